@@ -174,7 +174,7 @@ func (c *Client) anyNode() *node {
 	}
 	start := int(c.nextNode.Add(1) % uint64(len(addrs)))
 	for i := range addrs {
-		if n := c.node(addrs[(start+i)%len(addrs)]); !n.avoided() {
+		if n := c.node(addrs[(start+i)%len(addrs)]); !n.failedRecently() {
 			return n
 		}
 	}

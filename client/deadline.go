@@ -98,12 +98,12 @@ func (c *Conn) watch(ctx context.Context) (changed bool) {
 // read handles an error of the reply parser. If the reply is merely incomplete, read reads more bytes from the
 // socket into the parser. Any other parser error, and any failed read, closes the connection, because later replies
 // could no longer be matched to their commands.
-func (c *Conn) read(ctx context.Context, wanted error) error {
-	if isForeign(wanted) {
-		wanted = fmt.Errorf("%w: %s", wanted, portHint)
+func (c *Conn) read(ctx context.Context, parseErr error) error {
+	if isForeign(parseErr) {
+		parseErr = fmt.Errorf("%w: %s", parseErr, portHint)
 	}
-	if !errors.Is(wanted, resp.ErrIncomplete) {
-		return c.closeWith(&ConnError{Addr: c.addr, Doing: "receive", Err: wanted})
+	if !errors.Is(parseErr, resp.ErrIncomplete) {
+		return c.closeWith(&ConnError{Addr: c.addr, Doing: "receive", Err: parseErr})
 	}
 	if err := c.begin(ctx); err != nil {
 		// Replies are pending: the next user of the connection would mistake them for its own.

@@ -56,7 +56,7 @@ func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	c.refreshIfOutdated(ctx)
 	left := calls
 	for {
-		if ended := e.ended(ctx); ended != nil {
+		if ended := e.stopReason(ctx); ended != nil {
 			// Even a write that was never sent reports a request id in its error. Assigning and releasing the ids one
 			// call at a time keeps a large batch from growing the id pool.
 			for i, k := range left {
@@ -93,10 +93,10 @@ func unfinished(calls []*call) []*call {
 	return left
 }
 
-// ended returns why the retry loop must stop, or nil if another attempt is allowed. The reasons are a
+// stopReason returns why the retry loop must stop, or nil if another attempt is allowed. The reasons are a
 // closed client, the end of ctx, and [MaxCallTimeout], after which the cluster may have forgotten the
 // request ids and would apply a retried write again.
-func (e *execution) ended(ctx context.Context) error {
+func (e *execution) stopReason(ctx context.Context) error {
 	select {
 	case <-e.client.closed:
 		return ErrClosed
@@ -176,7 +176,7 @@ func (e *execution) chooseNode(k *call) *node {
 	count := 1 + len(held.Followers)
 	first := c.random.below(count)
 	for i := range count {
-		if n := c.node(held.replica((first + i) % count)); !n.avoided() {
+		if n := c.node(held.replica((first + i) % count)); !n.failedRecently() {
 			return n
 		}
 	}
@@ -201,7 +201,7 @@ func (e *execution) sendRound(ctx context.Context, round []*nodeBatch) {
 // enough such exchanges in flight, it shares a connection with the batches of other goroutines instead.
 func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	if b.canShare() {
-		if !b.sharing().begin() {
+		if !b.sharing().tryBegin() {
 			e.exchangeShared(ctx, b)
 			return
 		}
@@ -213,7 +213,7 @@ func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	if err != nil {
 		// If the caller's context has ended, the failure says nothing about the node.
 		if ctx.Err() == nil {
-			b.node.avoid()
+			b.node.markFailed()
 		}
 		e.failAll(b, b.calls, err)
 		return
@@ -314,11 +314,11 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 	default:
 		e.redirects = 0
 	}
-	misled := e.redirects > maxRedirects
-	if stale || misled {
+	redirectLoop := e.redirects > maxRedirects
+	if stale || redirectLoop {
 		e.client.refresh(ctx, e.routes, minRefresh)
 	}
-	if worst == stepRedirect && !misled {
+	if worst == stepRedirect && !redirectLoop {
 		return
 	}
 	if err := e.client.sleep(ctx, e.pause); err == nil {

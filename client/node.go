@@ -202,15 +202,15 @@ func (n *node) drop(conn *Conn) {
 	delete(n.mu.open, conn)
 }
 
-// avoid records that the node could not be reached, so that other nodes are preferred for avoidFor.
-func (n *node) avoid() {
+// markFailed records that the node could not be reached, so that other nodes are preferred for avoidFor.
+func (n *node) markFailed() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.failed = time.Now()
 }
 
-// avoided reports whether the node has failed within the last avoidFor.
-func (n *node) avoided() bool {
+// failedRecently reports whether the node has failed within the last avoidFor.
+func (n *node) failedRecently() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.mu.failed.IsZero() && time.Since(n.mu.failed) < avoidFor

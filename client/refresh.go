@@ -40,7 +40,7 @@ func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
 	// These reads are safe to repeat and do not block, so any pooled connection will do.
 	conn, err := n.take(ctx, mapTimeout, false, false)
 	if err != nil {
-		n.avoid()
+		n.markFailed()
 		return clusterInfo{}, err
 	}
 	defer n.put(conn, false)
@@ -184,7 +184,7 @@ func (c *Client) mapSources() []*node {
 	var good, bad []*node
 	for _, addr := range c.knownAddrs() {
 		n := c.node(addr)
-		if n.avoided() {
+		if n.failedRecently() {
 			bad = append(bad, n)
 		} else {
 			good = append(good, n)

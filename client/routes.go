@@ -18,12 +18,12 @@ type routes struct {
 func newRoutes(epoch katakv.Epoch, ranges []SlotRange) *routes {
 	slices.SortFunc(ranges, func(a, b SlotRange) int { return int(a.First) - int(b.First) })
 	r := &routes{epoch: epoch, ranges: ranges}
-	r.collect()
+	r.collectAddrs()
 	return r
 }
 
-// collect rebuilds addrs, the sorted and distinct addresses of all nodes, from the slot ranges.
-func (r *routes) collect() {
+// collectAddrs rebuilds addrs, the sorted and distinct addresses of all nodes, from the slot ranges.
+func (r *routes) collectAddrs() {
 	r.addrs = nil
 	for i := range r.ranges {
 		r.addrs = append(append(r.addrs, r.ranges[i].Leader), r.ranges[i].Followers...)
@@ -56,7 +56,7 @@ func (r *routes) withLeader(slot katakv.Slot, addr string) *routes {
 		}
 	}
 	learned.ranges[i] = SlotRange{First: was.First, Last: was.Last, Leader: addr, Followers: others}
-	learned.collect()
+	learned.collectAddrs()
 	return &learned
 }
 

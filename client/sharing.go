@@ -114,10 +114,10 @@ func (b *nodeBatch) sharing() *sharing {
 	return &b.node.reads
 }
 
-// begin reports whether a batch may start at once, on a connection of its own. That is so while the
+// tryBegin reports whether a batch may start at once, on a connection of its own. That is so while the
 // number of exchanges (round trips) in flight is below the limit. The caller must then call [sharing.end]
 // afterwards. Otherwise it queues the batch with [sharing.join], to share an exchange with others.
-func (s *sharing) begin() bool {
+func (s *sharing) tryBegin() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.running >= s.maxRunningLocked() {
@@ -127,7 +127,7 @@ func (s *sharing) begin() bool {
 	return true
 }
 
-// end finishes an exchange that [sharing.begin] allowed. If batches have queued meanwhile, a new
+// end finishes an exchange that [sharing.tryBegin] allowed. If batches have queued meanwhile, a new
 // goroutine sends them, so that the caller can return its own result.
 func (s *sharing) end() {
 	if s.continueOrStop() {
@@ -245,7 +245,7 @@ func (n *node) exchange(batch []*sharedCalls) {
 	defer cancel()
 	conn, err := n.take(ctx, timeout, batch[0].reliable, false)
 	if err != nil {
-		n.avoid()
+		n.markFailed()
 		for _, s := range batch {
 			for i := range s.answers {
 				s.answers[i].err = err

@@ -94,15 +94,15 @@ func (c Commands) XAutoClaim(
 	return found.entries, found.next, err
 }
 
-// largeReplies begin the errors that reject a write because its reply is too large to store with its request id.
-var largeReplies = []string{"ERR the value to be answered is over"}
+// tooLargeReplies begin the errors that reject a write because its reply is too large to store with its request id.
+var tooLargeReplies = []string{"ERR the value to be answered is over"}
 
 // doLarge executes a stream command that delivers pending entries, and whose reply may exceed what a shard stores for a
 // request id. The cluster rejects such a write without applying it, and doLarge then sends it again without an id. That
 // is safe: if the reply is lost, its entries are still pending. There is no fallback if the caller has chosen the id.
 func doLarge[T any](ctx context.Context, c Commands, build func() operation[T]) (T, error) {
 	result, err := do(ctx, c, build())
-	if c.set.id == "" && !c.set.noID && replyBeginsWith(err, largeReplies) {
+	if c.set.id == "" && !c.set.noID && replyBeginsWith(err, tooLargeReplies) {
 		return do(ctx, c.With(WithoutRequestID()), build())
 	}
 	return result, err

@@ -22,7 +22,7 @@ const maxBlockingRound = 10 * time.Second
 // All rounds send the same arguments. If the caller chose a request id, the id of each round is derived from it. So
 // another process that repeats the call gets the stored replies of these rounds, and does not pop a second element.
 func (c Commands) runBlocking(ctx context.Context, k *call) {
-	if k.wait.AfterLastID && !c.learnLastIDs(ctx, k) {
+	if k.wait.AfterLastID && !c.resolveLastIDs(ctx, k) {
 		return
 	}
 	rounds, round := 0, maxBlockingRound // zero rounds: no limit
@@ -63,10 +63,10 @@ func roundID(id string, round int) string {
 	return "round-" + base64.RawURLEncoding.EncodeToString(hash[:])
 }
 
-// learnLastIDs replaces each $ in the arguments of a blocking XREAD by the stream's current last id. The command is
+// resolveLastIDs replaces each $ in the arguments of a blocking XREAD by the stream's current last id. The command is
 // sent again for each long poll, and the server would resolve $ anew each time, skipping entries that were added in
 // between. It returns false if a lookup fails, which ends the call with that error.
-func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
+func (c Commands) resolveLastIDs(ctx context.Context, k *call) bool {
 	k.args = slices.Clone(k.args)
 	_, args := innerCommand(k.args)
 	o, _ := syntax.ParseXRead(args) // cannot fail: blockingOf has parsed the same arguments

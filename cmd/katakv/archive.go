@@ -49,7 +49,7 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is intact: %s restored as of %s. "+
 				"Base copies that match the replayed changes: %d\n",
-				english.Count(v.Shards, "shard"), v.Moment.Local().Format(momentFormat), v.Copies)
+				english.Count(v.Shards, "shard"), v.Moment.Local().Format(timeFormat), v.Copies)
 			return err
 		},
 	}

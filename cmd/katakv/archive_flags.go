@@ -159,8 +159,8 @@ func (s *scratch) fatal(cmd *cobra.Command) func(error) {
 	}
 }
 
-// momentText formats the time of a plan's restore point, in a form that --at accepts.
-func momentText(p *archive.Plan) string { return p.Time.Local().Format(momentFormat) }
+// planTime formats the time of a plan's restore point, in a form that --at accepts.
+func planTime(p *archive.Plan) string { return p.Time.Local().Format(timeFormat) }
 
 // planAt returns the plan to restore the archive as of the time in text, the value of --at, or to the latest restore
 // point if text is empty. say prints notices for the user. If data for the restore point is missing, planAt falls back
@@ -173,7 +173,7 @@ func planAt(ctx context.Context, a *archive.Archive, text string, say func(forma
 		plan = a.PlanAt
 		var assumed string
 		var err error
-		if moment, assumed, err = parseMoment(text, now); err != nil {
+		if moment, assumed, err = parseTime(text, now); err != nil {
 			return nil, usagef("--at: %w", err)
 		}
 		if assumed != "" {
@@ -181,7 +181,7 @@ func planAt(ctx context.Context, a *archive.Archive, text string, say func(forma
 		}
 		if moment.After(now) {
 			return nil, usagef("--at: %s is in the future: omit --at to use the latest restore point",
-				moment.Format(momentFormat))
+				moment.Format(timeFormat))
 		}
 	}
 	p, earlier, err := plan(ctx, moment)
@@ -194,7 +194,7 @@ func planAt(ctx context.Context, a *archive.Archive, text string, say func(forma
 		return nil, err
 	case text != "":
 		return nil, fmt.Errorf("%w\nThe nearest earlier restore point: --at %q", err,
-			momentText(earlier))
+			planTime(earlier))
 	}
 	say("%v. Using the latest complete restore point.", err)
 	return earlier, nil

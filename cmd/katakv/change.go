@@ -54,7 +54,7 @@ type changeFlags struct {
 
 func (f *changeFlags) add(cmd *cobra.Command) {
 	f.node.add(cmd)
-	f.node.limitWaiting(cmd)
+	f.node.describeWaitTimeout(cmd)
 	cmd.Flags().BoolVar(&f.wait, "wait", false,
 		"show progress until rebalancing has finished; with --json, one line per update")
 	addJSONFlag(cmd, &f.asJSON)

@@ -75,13 +75,13 @@ func (f *chaosFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return usagef("--nodes %d is out of range: use %d to %d",
 			o.Nodes, chaos.DefaultNodes, chaos.MaxNodes)
 	}
-	return f.play(ctx, scenarios, stdout, stderr)
+	return f.runAll(ctx, scenarios, stdout, stderr)
 }
 
-// play runs the fault-injection scenarios on temporary clusters of this executable, and prints their
+// runAll runs the fault-injection scenarios on temporary clusters of this executable, and prints their
 // results, also after an interruption. It deletes the clusters' files, unless a scenario failed and there
 // is no --report to preserve them. A failed scenario makes the exit code 1.
-func (f *chaosFlags) play(ctx context.Context, scenarios []*chaos.Scenario, stdout, stderr io.Writer) (err error) {
+func (f *chaosFlags) runAll(ctx context.Context, scenarios []*chaos.Scenario, stdout, stderr io.Writer) (err error) {
 	o := &f.options
 	if o.Binary, err = os.Executable(); err != nil {
 		return fmt.Errorf("locate the katakv executable: %w", err)

@@ -82,7 +82,7 @@ func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 // MOVED: a redirect means that --addr names a cluster port, so the error advises the plain port, which serves any key.
 func (f *dataFlags) send(ctx context.Context, conn *client.Conn, args ...any) (client.Value, error) {
 	if f.wanted() {
-		return f.follow(ctx, conn, f.asJSON, args)
+		return f.sendTraced(ctx, conn, f.asJSON, args)
 	}
 	value, err := conn.Do(ctx, args...)
 	var refused *client.ReplyError

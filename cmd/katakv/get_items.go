@@ -88,7 +88,7 @@ func (r *itemReader) advance(page client.Value, count int) (parts []client.Value
 				return nil, fmt.Errorf("unexpected entry of a stream: %v", entry)
 			}
 			parts = append(parts, entry.Elems...)
-			r.next = stream.StartBehind(entry.Elems[0].Bytes)
+			r.next = stream.NextPageStart(entry.Elems[0].Bytes)
 		}
 		r.ended = r.ended || r.next == ""
 		return parts, nil

@@ -101,7 +101,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 		return usagef("--verify cannot be combined with --state, --resume or --restart")
 	}
 	for _, addr := range f.config.Addrs {
-		if err := config.CheckDialled(addr); err != nil {
+		if err := config.CheckDialable(addr); err != nil {
 			return usagef("--addr: %w", err)
 		}
 	}

@@ -42,8 +42,8 @@ type progress struct {
 	noticed  bool         // whether say has written a line
 }
 
-// say writes line the first time that it is called, and does nothing later.
-func (p *progress) say(line string) {
+// sayOnce writes line the first time that it is called, and does nothing later.
+func (p *progress) sayOnce(line string) {
 	if !p.noticed {
 		p.noticed, p.lines = true, 0 // the bars continue below the line
 		_, _ = fmt.Fprintln(p.w, line)

@@ -96,7 +96,7 @@ type restoreAnswer struct {
 // run restores the backup in dir into the cluster at --addr, and prints the result. The default progress file has the
 // target cluster's id in its name, so that only a restore into the same cluster resumes from it.
 func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
-	if err := f.choose(); err != nil {
+	if err := f.chooseDatabase(); err != nil {
 		return err
 	}
 	ctx, began := cmd.Context(), time.Now()
@@ -171,10 +171,10 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 	return backup.Restore(ctx, dir, cluster, f.options)
 }
 
-// choose validates --database and --into, which restore a single database, perhaps under another number,
+// chooseDatabase validates --database and --into, which restore a single database, perhaps under another number,
 // and sets f.options.Choice from them. A negative value means that the flag was not given. The number
 // after 15, [slot.Single], stands for the separate database 0 of the plain port.
-func (f *restoreFlags) choose() error {
+func (f *restoreFlags) chooseDatabase() error {
 	if f.database < 0 {
 		if f.into >= 0 {
 			return usagef("--into requires --database")

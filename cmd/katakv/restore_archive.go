@@ -21,7 +21,7 @@ import (
 // a scratch directory, and then restores that backup into the cluster. If the second step fails, the directory is kept,
 // so that a repeated command resumes without rebuilding.
 func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
-	if err := f.choose(); err != nil {
+	if err := f.chooseDatabase(); err != nil {
 		return err
 	}
 	ctx := cmd.Context()
@@ -41,7 +41,7 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	say("Restoring the cluster as of %s.", momentText(p))
+	say("Restoring the cluster as of %s.", planTime(p))
 	if err := f.rebuild(cmd, a, p, dir, say); err != nil {
 		if interrupted(ctx) {
 			err = errors.New("interrupted: nothing has been written to the cluster")
@@ -49,7 +49,7 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 		return fmt.Errorf("restore: %w", errors.Join(err, dir.remove()))
 	}
 	if err := f.run(cmd, filepath.Join(dir.path, archive.BackupName)); err != nil {
-		say("To resume, run the command again with --at %q. The rebuilt data is kept in %s.", momentText(p),
+		say("To resume, run the command again with --at %q. The rebuilt data is kept in %s.", planTime(p),
 			dir.path)
 		return err
 	}
@@ -126,7 +126,7 @@ func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archiv
 		return writeJSON(out, c)
 	}
 	var b bytes.Buffer
-	text := func(t time.Time) string { return t.Local().Format(momentFormat) }
+	text := func(t time.Time) string { return t.Local().Format(timeFormat) }
 	_, _ = fmt.Fprintf(&b, "Cluster %s: %s in %d objects\n", c.Cluster, sizeText(c.Bytes), c.Objects)
 	if n := len(c.Copies); n > 0 {
 		_, _ = fmt.Fprintf(&b, "Base copies: %d, from %s to %s\n", n, text(c.Copies[0].Time),

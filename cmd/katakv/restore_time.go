@@ -9,23 +9,23 @@ import (
 	_ "time/tzdata" // containers and minimal systems have no time zone files
 )
 
-// momentFormat is how commands print the times of restore points. parseMoment accepts it.
-const momentFormat = "2006-01-02 15:04:05.000 -0700"
+// timeFormat is how commands print the times of restore points. parseTime accepts it.
+const timeFormat = "2006-01-02 15:04:05.000 -0700"
 
-// momentPattern splits a time into the optional date, the time of day, and the optional time zone.
-var momentPattern = regexp.MustCompile(
+// timePattern splits a time into the optional date, the time of day, and the optional time zone.
+var timePattern = regexp.MustCompile(
 	`^(?:(\d{4}-\d{1,2}-\d{1,2})(?:[Tt]|\s+))?(\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?)\s*(.*)$`)
 
-var errMoment = errors.New(`write a date and a time, such as "2026-12-22 14:05", "2026-12-22 14:05:30 +0100" or ` +
+var errBadTime = errors.New(`write a date and a time, such as "2026-12-22 14:05", "2026-12-22 14:05:30 +0100" or ` +
 	`"2026-12-22T13:05:30Z"`)
 
-// parseMoment parses the time of 'katakv restore --at'. The date defaults to today. The time zone defaults to that of
+// parseTime parses the time of 'katakv restore --at'. The date defaults to today. The time zone defaults to that of
 // now, and assumed is then a notice for the user. It rejects a time that daylight saving skips or repeats, because a
 // guess could restore data that is an hour off.
-func parseMoment(text string, now time.Time) (moment time.Time, assumed string, err error) {
-	parts := momentPattern.FindStringSubmatch(strings.TrimSpace(text))
+func parseTime(text string, now time.Time) (moment time.Time, assumed string, err error) {
+	parts := timePattern.FindStringSubmatch(strings.TrimSpace(text))
 	if parts == nil {
-		return moment, "", errMoment
+		return moment, "", errBadTime
 	}
 	zone, known, err := parseZone(parts[3], now.Location())
 	if err != nil {
@@ -41,7 +41,7 @@ func parseMoment(text string, now time.Time) (moment time.Time, assumed string, 
 	}
 	moment, err = time.ParseInLocation(layout, day+" "+clock, zone)
 	if err != nil {
-		return moment, "", errMoment
+		return moment, "", errBadTime
 	}
 	// ParseInLocation silently shifts a skipped time. Parsing in UTC, which skips none, gives the time as typed.
 	typed, _ := time.Parse(layout, day+" "+clock)

@@ -22,9 +22,9 @@ func TestParseMoment(t *testing.T) {
 		{"2026-12-22 14:05:30,250+01:00", "2026-12-22T13:05:30.25Z", ""},
 		{"2026-12-22 14:05 -0500", "2026-12-22T19:05:00Z", ""},
 		{"2026-12-22 14:05 America/New_York", "2026-12-22T19:05:00Z", ""},
-		{now.Format(momentFormat), "2026-12-22T14:00:00Z", ""},
+		{now.Format(timeFormat), "2026-12-22T14:00:00Z", ""},
 	} {
-		got, assumed, err := parseMoment(tt.text, now)
+		got, assumed, err := parseTime(tt.text, now)
 		if err != nil || got.UTC().Format(time.RFC3339Nano) != tt.want {
 			t.Errorf("%q: got %v, %v, want %s", tt.text, got.UTC(), err, tt.want)
 		}
@@ -44,7 +44,7 @@ func TestParseMoment(t *testing.T) {
 		"2026-03-29 02:30":     "there was no 02:30",
 		"2026-10-25 02:30":     "add +0",
 	} {
-		if got, _, err := parseMoment(text, now); err == nil || !strings.Contains(err.Error(), want) {
+		if got, _, err := parseTime(text, now); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, %v, want %s", text, got, err, want)
 		}
 	}

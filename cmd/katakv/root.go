@@ -44,15 +44,15 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 		newPromoteCommand(), newSwitchoverCommand(), newDemoteCommand())
 	root.AddCommand(newBenchCommand(), newChaosCommand(), newHealthCommand(), newManCommand(),
 		newRingCommand(), newVersionCommand())
-	showArguments(root)
+	addUsageToErrors(root)
 	return root, began
 }
 
-// showArguments makes cmd and all its subcommands append their usage line to the error for a wrong number
+// addUsageToErrors makes cmd and all its subcommands append their usage line to the error for a wrong number
 // of arguments.
-func showArguments(cmd *cobra.Command) {
+func addUsageToErrors(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
-		showArguments(sub)
+		addUsageToErrors(sub)
 	}
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {

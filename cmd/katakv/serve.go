@@ -86,7 +86,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 // memory and about misspelled variables.
 func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
 	capacity := config.FindCapacity(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
-	cfg.FitMemory(capacity, datadir.Sized(cfg.Data))
+	cfg.FitMemory(capacity, datadir.AutoMemory(cfg.Data))
 	if problem := cfg.MemoryProblem(capacity.ContainerBytes); problem != "" {
 		out.Logger.Warn(problem)
 	}

@@ -25,8 +25,8 @@ func (f *httpFlags) add(cmd *cobra.Command) {
 	addAccess(cmd)
 }
 
-// limitWaiting changes only the help of --timeout, to say that with --wait it limits the whole wait.
-func (f *httpFlags) limitWaiting(cmd *cobra.Command) {
+// describeWaitTimeout changes only the help of --timeout, to say that with --wait it limits the whole wait.
+func (f *httpFlags) describeWaitTimeout(cmd *cobra.Command) {
 	cmd.Flags().Lookup("timeout").Usage = "request timeout; if given with --wait, limits the whole wait"
 }
 
@@ -94,7 +94,7 @@ indexes. If a dead node leaves a shard with a bare quorum, it also waits until t
 		},
 	}
 	node.add(cmd)
-	node.limitWaiting(cmd)
+	node.describeWaitTimeout(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is safe to stop another node")
 	cmd.Flags().BoolVar(&shards, "shards", false, "list the shards even if they do not fit the terminal window")
 	addJSONFlag(cmd, &asJSON)

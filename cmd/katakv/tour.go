@@ -57,7 +57,7 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	out := cmd.OutOrStdout()
-	o.In, o.Out, o.Version, o.Follow = cmd.InOrStdin(), out, versionString(), followForTour
+	o.In, o.Out, o.Version, o.Follow = cmd.InOrStdin(), out, versionString(), traceForTour
 	o.Width = func() int { return terminalWidth(out) }
 	o.Colour = o.Width() > 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	summary, err := tour.Run(cmd.Context(), *o)
@@ -70,9 +70,9 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// followForTour sends a command with the prefix KATA JOURNEY, and returns its reply and its request trace, for the tour
+// traceForTour sends a command with the prefix KATA JOURNEY, and returns its reply and its request trace, for the tour
 // to display. An error reply of the traced command is nested in the answer, and is returned as the error.
-func followForTour(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error) {
+func traceForTour(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error) {
 	answer, err := conn.Do(ctx, append([]any{"KATA", "JOURNEY"}, command...)...)
 	if err != nil {
 		return answer, journey.Report{}, err

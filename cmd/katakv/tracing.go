@@ -37,11 +37,11 @@ func (t *tracing) register(cmd *cobra.Command) {
 // wanted reports whether a flag asks for the journey.
 func (t *tracing) wanted() bool { return t.journey || t.otlp != "" }
 
-// follow sends one command with the prefix KATA JOURNEY, shows its request trace (journey) even if the reply is an
+// sendTraced sends one command with the prefix KATA JOURNEY, shows its request trace (journey) even if the reply is an
 // error, and returns the command's own reply. With asJSON it writes no timeline: addJourney adds the trace to the
 // output. Failures after the answer has arrived wrap errNotShown, so that the user does not repeat a write that has
 // completed.
-func (t *tracing) follow(ctx context.Context, conn *client.Conn, asJSON bool, args []any) (client.Value, error) {
+func (t *tracing) sendTraced(ctx context.Context, conn *client.Conn, asJSON bool, args []any) (client.Value, error) {
 	before := clock.Wall()
 	answer, err := conn.Do(ctx, append([]any{"KATA", "JOURNEY"}, args...)...)
 	if err != nil {

@@ -124,7 +124,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	}
 	ca, anonymous := "", adminapi.ClientOptions{}
 	if f.secured {
-		if ca, err = f.secure(); err != nil {
+		if ca, err = f.enableTLS(); err != nil {
 			return err
 		}
 		anonymous.TLS = f.options.TLS.ClientConfig()

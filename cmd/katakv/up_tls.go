@@ -11,10 +11,10 @@ import (
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
-// secure sets up TLS for 'katakv up --tls': it issues one certificate that all local nodes share, adds it to their
+// enableTLS sets up TLS for 'katakv up --tls': it issues one certificate that all local nodes share, adds it to their
 // arguments, and returns the path of the CA certificate. The CA is kept in the cluster's directory and created only
 // once, so that clients can keep trusting it.
-func (f *upFlags) secure() (ca string, err error) {
+func (f *upFlags) enableTLS() (ca string, err error) {
 	path, err := filepath.Abs(filepath.Join(f.options.Dir, "tls"))
 	if err != nil {
 		return "", err

@@ -32,9 +32,9 @@ func watch(ctx context.Context, w io.Writer, c *localcluster.Cluster, events <-c
 		case <-ctx.Done():
 			return
 		case e := <-events:
-			say("%s", describe(e))
+			say("%s", describeEvent(e))
 		case <-ticker.C:
-			if now := look(ctx, c); now != lastState && ctx.Err() == nil {
+			if now := clusterSummary(ctx, c); now != lastState && ctx.Err() == nil {
 				say("%s", now)
 				lastState = now
 			}
@@ -42,8 +42,8 @@ func watch(ctx context.Context, w io.Writer, c *localcluster.Cluster, events <-c
 	}
 }
 
-// describe returns the line that 'katakv up' prints when the process of a node ends or is restarted.
-func describe(e localcluster.Event) string {
+// describeEvent returns the line that 'katakv up' prints when the process of a node ends or is restarted.
+func describeEvent(e localcluster.Event) string {
 	switch {
 	case e.Started:
 		return fmt.Sprintf("node n%d was restarted as process %d", e.Node.ID, e.Node.PID())
@@ -56,10 +56,10 @@ func describe(e localcluster.Event) string {
 	}
 }
 
-// look returns a one-line summary of the local cluster for 'katakv up': its state, first problem, leaders
+// clusterSummary returns a one-line summary of the local cluster for 'katakv up': its state, first problem, leaders
 // per node and epoch, from the first node that answers. It also tries nodes whose process has ended,
 // since the user may have restarted them by hand.
-func look(ctx context.Context, c *localcluster.Cluster) string {
+func clusterSummary(ctx context.Context, c *localcluster.Cluster) string {
 	for _, n := range c.Nodes {
 		view, err := adminapi.FetchCluster(ctx, n.HTTP, watchTimeout)
 		switch refused, _ := adminapi.Refused(err); {

@@ -58,7 +58,7 @@ func waitSettled(cmd *cobra.Command,
 			if reason == "" {
 				ready, reason = answered, english.Count(view.Moving+view.Planned, "replica move")+" remaining"
 			} else if answered.Sub(ready) > waitNotice {
-				p.say("Waiting: " + reason + ".")
+				p.sayOnce("Waiting: " + reason + ".")
 			}
 		case refused || !limited && time.Since(answered) > settleTimeout:
 			return nil, err

@@ -89,7 +89,7 @@ func (n *Node) assemble() error {
 	}
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{
-			QuietUntil: quietUntil, AwaitClocks: true, Leases: clusterMap.Settings.Leases(),
+			OldGrantsUntil: quietUntil, AwaitClocks: true, Leases: clusterMap.Settings.Leases(),
 			Subscribers: n.PubSub.Channels().Counts(),
 		})
 	}
@@ -103,7 +103,7 @@ func (n *Node) assemble() error {
 		l.core.SetMap(clusterMap)
 	}
 	n.backend.Store(m)
-	n.machine.Follow(id.Node, clusterMap)
+	n.machine.ApplyMap(id.Node, clusterMap)
 	id = n.dir.Identity() // with its new start
 	n.transport.SetIdentity(transport.Identity{Self: id.Node, Cluster: id.Cluster, Boot: id.Boot, Marks: id.Marks})
 	return nil
@@ -189,7 +189,7 @@ func (h host) Activate() error {
 func (n *Node) launch(m *backend) {
 	addresses := n.admission.AddressesToAsk()
 	if len(addresses) == 0 {
-		n.takePart(m)
+		n.startBackend(m)
 		return
 	}
 	n.group.Start(func() {
@@ -198,16 +198,16 @@ func (n *Node) launch(m *backend) {
 			m.haltOnce.Do(func() { close(m.halted) }) // ends calls that wait for the cores, which never run
 			return
 		}
-		n.takePart(m)
+		n.startBackend(m)
 	})
 }
 
-// takePart makes the node an active member of its cluster. It starts failure detection, the log writers, the core loops
+// startBackend makes the node an active member of its cluster. It starts failure detection, the log writers, the core loops
 // and all background services. A fatal error in one of them stops the node.
-func (n *Node) takePart(m *backend) {
+func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
-	n.machine.TakePart(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
+	n.machine.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
 	m.loops[0].inline = newInlineRunner(m.loops, m.writers, n.replyLoops.loops)
 	for _, w := range m.writers {
 		n.group.Start(func() {

@@ -71,7 +71,7 @@ func (n *Node) watchDisk() {
 		if interval = maxDiskInterval; !n.measureDisk() {
 			continue
 		}
-		if n.judgeSpace() {
+		if n.updateDiskStatus() {
 			n.machine.DiskChanged(n.disk.status())
 		}
 		untilSpent := time.Duration(n.disk.spendable()/(fillBytesPerSecond/1000)) * time.Millisecond
@@ -101,10 +101,10 @@ func (n *Node) measureCompactable() int64 {
 	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
 }
 
-// judgeSpace decides from the last measurement whether the disk is nearly full, publishes and logs that status, and
+// updateDiskStatus decides from the last measurement whether the disk is nearly full, publishes and logs that status, and
 // reports whether it has changed. The previous status is an input, for hysteresis. If almost no space is free, it stops
 // the node before a write can fail.
-func (n *Node) judgeSpace() (changed bool) {
+func (n *Node) updateDiskStatus() (changed bool) {
 	d := &n.disk
 	marks, free, before := d.marks(), d.freeBytes.Load(), d.status()
 	if free < marks.Stop() {

@@ -33,7 +33,7 @@ func TestDiskIsNearlyFull(t *testing.T) {
 		before := n.disk.status()
 		n.disk.freeBytes.Store(s.free)
 		n.disk.totalBytes.Store(total)
-		news := n.judgeSpace()
+		news := n.updateDiskStatus()
 		if full := n.disk.status().NearlyFull; full != s.full || news != (n.disk.status() != before) || n.failing.Load() != s.failed {
 			t.Errorf("%s: nearly full %v, news %v, stops %v; want %v, stops %v", s.name, full, news, n.failing.Load(), s.full, s.failed)
 		}

@@ -45,10 +45,10 @@ func (f *flusher) run(stop <-chan struct{}) error {
 			err = f.release()
 		case <-pressure.Next():
 			// Every flush ends with a token in wake, also those that the engine starts by itself.
-			if now := clock.Monotonic(); f.pressed() {
+			if now := clock.Monotonic(); f.logTooLarge() {
 				last, err = now, f.backend.engine.Flush()
 			} else if now-last >= flushInterval {
-				last, err = now, f.backend.engine.FlushAtLeisure()
+				last, err = now, f.backend.engine.FlushThrottled()
 			}
 		}
 		if err != nil {
@@ -76,8 +76,8 @@ func (n *Node) EmptyCaches() {
 	}
 }
 
-// pressed reports whether a log has grown beyond logPressureBytes.
-func (f *flusher) pressed() bool {
+// logTooLarge reports whether a log has grown beyond logPressureBytes.
+func (f *flusher) logTooLarge() bool {
 	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
 	return slices.ContainsFunc(f.backend.writers, large)
 }

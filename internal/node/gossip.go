@@ -70,8 +70,8 @@ func (n *Node) certificateExpiry() uint64 {
 	return uint64(n.cfg.CertificateExpiry().Unix())
 }
 
-// fullMemory is how long a database counts as full after it has rejected a write. It spans several metric scrapes.
-const fullMemory = time.Minute
+// fullDuration is how long a database counts as full after it has rejected a write. It spans several metric scrapes.
+const fullDuration = time.Minute
 
 // fullDatabases has, by the number that clients use, the monotonic time until which a database counts as full.
 type fullDatabases [slot.Single]atomic.Int64
@@ -80,7 +80,7 @@ type fullDatabases [slot.Single]atomic.Int64
 func (f *fullDatabases) record(calls []router.Call) {
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil && err.Code == katakv.CodeFull {
-			f[calls[i].Operation.DB%slot.Single].Store(int64(clock.Monotonic() + fullMemory))
+			f[calls[i].Operation.DB%slot.Single].Store(int64(clock.Monotonic() + fullDuration))
 		}
 	}
 }

@@ -149,7 +149,7 @@ func (h host) ClockChanged(change machine.ClockChange) {
 func (h host) Judged(v liveness.Verdict) {
 	h.Steering.SignalMembersChanged()
 	if v.Suspect {
-		h.logSilence(v.Node)
+		h.logSuspected(v.Node)
 	} else {
 		h.cfg.Logger.Info("a node is reachable again", "node", v.Node)
 	}

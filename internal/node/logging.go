@@ -31,9 +31,9 @@ func (n *Node) namesOf(shard katakv.ShardID, replicas []uint64) []string {
 	return names
 }
 
-// logSilence logs that the failure detector suspects a peer. That is a warning, unless the peer's last gossip has
+// logSuspected logs that the failure detector suspects a peer. That is a warning, unless the peer's last gossip has
 // announced a graceful shutdown. Nothing is logged for a peer that was removed from the cluster.
-func (n *Node) logSilence(id katakv.NodeID) {
+func (n *Node) logSuspected(id katakv.NodeID) {
 	address, known := n.Directory.Resolve(id)
 	switch gossip := n.machine.LastGossip(id); {
 	case !known: // it was removed

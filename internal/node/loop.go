@@ -307,7 +307,7 @@ func (n *Node) explainPanic(cause any) error {
 	}
 	if contradiction.Forgotten {
 		// true: the node has already exchanged messages with its peers from this old copy.
-		return n.dir.Outdate(contradiction.Error(), true)
+		return n.dir.MarkOldCopy(contradiction.Error(), true)
 	}
 	return fmt.Errorf("the other nodes have lost acknowledged writes that %s still has (%w): one of them was started "+
 		"from an old copy of its data directory. Keep this directory: it may be the only copy of those writes, and "+

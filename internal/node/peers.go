@@ -42,7 +42,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 			return
 		}
 		n.Directory.RecordAddress(from, m.Peer) // the map may have an old address until there is a majority
-		n.Search.Hear(m.Indexes)
+		n.Search.ReceiveGossip(m.Indexes)
 		if m.Clients.SentinelUsed {
 			n.Steering.MarkSentinelUsed()
 		}
@@ -82,7 +82,7 @@ func (n *Node) PeerRefused(node katakv.NodeID) {
 func (h host) Adopt(encoded []byte) {
 	clusterMap, err := placement.Decode(encoded)
 	if err != nil {
-		if !h.Directory.StopIfOutdated(err) {
+		if !h.Directory.StopIfTooOld(err) {
 			h.cfg.Logger.Error("ignored a cluster map that cannot be decoded: check the nodes' versions", "error", err)
 		}
 		return
@@ -120,7 +120,7 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	// the new permissions. That check blocks, so it runs on another goroutine.
 	enforce := n.Changes.BeginEnforcing(before.Map, clusterMap)
 	n.machine.SetMap(clusterMap)
-	n.machine.Follow(before.Self, clusterMap)
+	n.machine.ApplyMap(before.Self, clusterMap)
 	n.group.Start(func() {
 		enforce()
 		n.announceEpoch(before.Map, clusterMap)

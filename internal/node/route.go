@@ -179,7 +179,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	w.batch.Received = clock.BootByNow()
 	if w.batch.Waits() {
-		n.awaitElements(ctx, w)
+		n.awaitBlocking(ctx, w)
 		return
 	}
 	size := n.inflightBytes(w.batch.Calls)
@@ -212,11 +212,11 @@ func (n *Node) route(ctx context.Context, w *waiter) {
 	n.machine.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
 }
 
-// awaitElements routes a blocking command, such as BLPOP, and waits for its reply. It does not count toward
+// awaitBlocking routes a blocking command, such as BLPOP, and waits for its reply. It does not count toward
 // InflightBytes. When ctx ends, it cancels the command, or ends it like a timeout if the cause is
 // [router.ErrUnblocked]. It waits for the router's reply even then, because the router uses the batch until it has
 // answered.
-func (n *Node) awaitElements(ctx context.Context, w *waiter) {
+func (n *Node) awaitBlocking(ctx context.Context, w *waiter) {
 	n.route(ctx, w)
 	select {
 	case <-w.done:

@@ -58,9 +58,9 @@ func (m *Map) RequestShares(s *Shard) (own, inherited int) {
 	return m.sharesOf(s), smallClusterShards
 }
 
-// explained returns the change that splits s at a slot. It includes the reason only in a cluster with shards on demand
+// newSplit returns the change that splits s at a slot. It includes the reason only in a cluster with shards on demand
 // whose nodes can all decode that field.
-func (m *Map) explained(s *Shard, at katakv.Slot, reason string) SplitShard {
+func (m *Map) newSplit(s *Shard, at katakv.Slot, reason string) SplitShard {
 	split := SplitShard{Shard: s.ID, Configured: s.Configured, At: at}
 	if m.Growth.Shards && m.FeatureLevel >= feature.ShardsOnDemand {
 		split.Reason = reason
@@ -83,7 +83,7 @@ func planGrowth(m *Map) (splits []SplitShard, pending bool) {
 		// Split at a boundary between the final parts, not in the middle, so that an odd number of parts ends up equal
 		// too.
 		if at := s.Slots.First + katakv.Slot(s.Slots.Len()*(parts/2)/parts); m.checkSplit(s, at) == nil {
-			splits = append(splits, m.explained(s, at, "there are more nodes than replicas"))
+			splits = append(splits, m.newSplit(s, at, "there are more nodes than replicas"))
 		}
 	}
 	return splits, pending

@@ -151,7 +151,7 @@ func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][
 	for at := range limits {
 		f.full[at] = true
 	}
-	lowered = s.lower(limits, shards*g.replicas)
+	lowered = s.lowerLimits(limits, shards*g.replicas)
 	f.share = s.divide(shards * g.replicas)
 	// Widen the shares, so that a nearly full node is not forced to take replicas: it may stay below its share, and
 	// each other node may take one more.

@@ -94,7 +94,7 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 			text   string
 		}{{large, u.HalfBytes, "the size exceeded split-bytes"}, {hot, u.HalfLoad, "the load gains from more shards"}} {
 			if ok && reason.excess > 1 && m.checkSplit(s, reason.at) == nil {
-				found = append(found, urgent{m.explained(s, reason.at, reason.text), reason.excess})
+				found = append(found, urgent{m.newSplit(s, reason.at, reason.text), reason.excess})
 				break
 			}
 		}

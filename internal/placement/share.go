@@ -56,10 +56,10 @@ func smallestZoneCap(sizes []int, replicas int) int {
 	}
 }
 
-// lower caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could then no
+// lowerLimits caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could then no
 // longer hold all replicas (places) within the limit per zone, it changes nothing: full replication matters more. It
 // reports whether it applied any limit.
-func (d *sharing) lower(limits map[int]int, places int) bool {
+func (d *sharing) lowerLimits(limits map[int]int, places int) bool {
 	before, zones, capacity := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
 	for i, limit := range limits {
 		d.limit[i] = min(limit, d.shards)

@@ -150,7 +150,7 @@ var Settings = []Setting{
 		"max-bytes", "[DATABASE:|all:]SIZE", "0",
 		"size limit of a database (0 unless given) or of all together, counting one replica; 0 is unlimited",
 		func(value string) (placement.Change, error) {
-			database, size, err := ofDatabase(value)
+			database, size, err := cutDatabase(value)
 			if err != nil {
 				return placement.Change{}, err
 			}
@@ -162,7 +162,7 @@ var Settings = []Setting{
 		"maxmemory-policy", "[DATABASE:|all:]POLICY", "noeviction",
 		"eviction policy at max-bytes, such as allkeys-lru; noeviction rejects writes",
 		func(value string) (placement.Change, error) {
-			database, name, err := ofDatabase(value)
+			database, name, err := cutDatabase(value)
 			if err != nil {
 				return placement.Change{}, err
 			}
@@ -244,9 +244,9 @@ var Settings = []Setting{
 	},
 }
 
-// ofDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The prefix
+// cutDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The prefix
 // "all" yields placement.AllDatabases, the reserved number of the limit that all databases share.
-func ofDatabase(value string) (database uint8, rest string, err error) {
+func cutDatabase(value string) (database uint8, rest string, err error) {
 	number, rest, some := strings.Cut(value, ":")
 	if !some {
 		return 0, value, nil

@@ -58,7 +58,7 @@ func (c *Config) validateAddresses() []error {
 		}
 	}
 	for _, address := range c.JoinPeers() {
-		if err := CheckDialled(address); err != nil && c.Join != "" {
+		if err := CheckDialable(address); err != nil && c.Join != "" {
 			errs = append(errs, invalid("join", "%w", err))
 		}
 	}
@@ -100,12 +100,12 @@ func checkAdvertised(listenHost, listen, advertised string) error {
 		}
 		return nil
 	}
-	return CheckDialled(advertised)
+	return CheckDialable(advertised)
 }
 
-// CheckDialled returns an error unless address can be the target of a connection. A wildcard host and port 0 are valid
+// CheckDialable returns an error unless address can be the target of a connection. A wildcard host and port 0 are valid
 // only for listening.
-func CheckDialled(address string) error {
+func CheckDialable(address string) error {
 	host, port, err := splitAddress(address)
 	switch {
 	case err != nil:

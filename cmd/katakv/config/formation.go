@@ -34,7 +34,7 @@ func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 		return []error{invalid("peers", "%d nodes exceed the limit of %d", len(peers), katakv.MaxNodes)}
 	}
 	for i, peer := range peers {
-		if err := CheckDialled(peer); err != nil {
+		if err := CheckDialable(peer); err != nil {
 			errs = append(errs, invalid("peers", "%w", err))
 		} else if slices.Contains(peers[:i], peer) {
 			errs = append(errs, invalid("peers", "%s is listed twice", peer))

@@ -40,10 +40,10 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 	return a
 }
 
-// of returns a function that encodes the discovery announcement of a port: which port it is, the addresses of the
+// encoderFor returns a function that encodes the discovery announcement of a port: which port it is, the addresses of the
 // node's client ports, and the identity of process and cluster. It is computed for each request, because the node may
 // join a cluster later.
-func (a *announcer) of(kind discovery.Port) func() string {
+func (a *announcer) encoderFor(kind discovery.Port) func() string {
 	return func() string {
 		announcement := discovery.Announcement{Port: kind, Process: a.process, Addresses: a.addresses}
 		if m := a.node.Topology().Map; m != nil {

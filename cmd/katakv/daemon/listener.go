@@ -153,9 +153,9 @@ func (m *mergedListener) forward(l net.Listener) {
 	}
 }
 
-// lend returns a second listener that accepts from the same sockets as m. Closing it leaves m open, so the server that
+// share returns a second listener that accepts from the same sockets as m. Closing it leaves m open, so the server that
 // answers LOADING during an adoption can stop without closing the port.
-func (m *mergedListener) lend() net.Listener {
+func (m *mergedListener) share() net.Listener {
 	loan := merge()
 	loan.addr, loan.accepted = m.addr, m.accepted
 	return loan

@@ -8,15 +8,15 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/privileges"
 )
 
-// leavesRoot reports whether the process should become another user. SKIP_DROP_PRIVS is the official image's switch.
-func leavesRoot(cfg *config.Config) bool {
+// dropsRoot reports whether the process should become another user. SKIP_DROP_PRIVS is the official image's switch.
+func dropsRoot(cfg *config.Config) bool {
 	return cfg.InRedisImage && privileges.Possible() && os.Getenv("SKIP_DROP_PRIVS") == ""
 }
 
 // DropPrivilegesEarly leaves root before any file or port is opened, if root lacks the capabilities to work in Redis's
 // directory. It may change cfg.Data.
 func DropPrivilegesEarly(cfg *config.Config) (err error) {
-	if leavesRoot(cfg) && privileges.Early(cfg.Redis.Dir) {
+	if dropsRoot(cfg) && privileges.Early(cfg.Redis.Dir) {
 		cfg.Data, err = privileges.Drop(cfg.Data)
 	}
 	return err
@@ -26,7 +26,7 @@ func DropPrivilegesEarly(cfg *config.Config) (err error) {
 // Redis's. That user gets the data directory and the files that root has created. It may change cfg.Data to a path that
 // the user can reach. If the server has to stay root, it logs a warning.
 func dropPrivileges(cfg *Config, logger *slog.Logger) (err error) {
-	if leavesRoot(&cfg.Config) {
+	if dropsRoot(&cfg.Config) {
 		cfg.Data, err = privileges.Drop(cfg.Data, cfg.Redis.UnixSocket, cfg.Redis.LogFile, cfg.Redis.PIDFile)
 	} else if cfg.InRedisImage && os.Geteuid() == 0 {
 		logger.Warn("the server stays root, because SKIP_DROP_PRIVS is set or the container lacks the capability " +

@@ -107,7 +107,7 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	r.warnOfUnreadableFiles()
 	adoption.answerLoading = func(ctx context.Context) {
 		loading.Serve(ctx, loading.Config{
-			Listener: ports.plain.lend(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
+			Listener: ports.plain.share(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
 			Renames:        r.directives.Renames,
 			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),
 		})

@@ -99,7 +99,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
-			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
+			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes,
 		}
@@ -125,7 +125,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
-		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
+		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(),
 	})
 
@@ -199,9 +199,9 @@ func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) 
 	}
 }
 
-// followAccess reads the password and the CA certificates with which a standby cluster connects to its primary. Both
+// primaryAccess reads the password and the CA certificates with which a standby cluster connects to its primary. Both
 // are optional.
-func followAccess(cfg *Config) (access link.Access, err error) {
+func primaryAccess(cfg *Config) (access link.Access, err error) {
 	if cfg.FollowPasswordFile != "" {
 		if access.Password, err = tlsconfig.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
 			return access, err
@@ -216,7 +216,7 @@ func followAccess(cfg *Config) (access link.Access, err error) {
 // openNode translates the settings into a node.Config, and opens the node on its data directory. It does not start the
 // node. A single node gets no Formation, because prepareSingle creates its cluster before the ports start.
 func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
-	follow, err := followAccess(cfg)
+	follow, err := primaryAccess(cfg)
 	if err != nil {
 		return nil, err
 	}

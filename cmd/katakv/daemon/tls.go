@@ -62,7 +62,7 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	d.keepCurrent(ctx, keeper)
+	d.keepReloading(ctx, keeper)
 	d.peer = tlsconfig.Listen(d.peer, tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode,
 		Nodes: true, Refusal: transport.NeedsTLS,
@@ -99,13 +99,13 @@ func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *
 	if err != nil {
 		return nil, err
 	}
-	d.keepCurrent(ctx, keeper)
+	d.keepReloading(ctx, keeper)
 	return &tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Require, Refusal: redisNeedsTLS, Log: logger}, nil
 }
 
-// keepCurrent starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A node
+// keepReloading starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A node
 // can have two certificates, its own and that of Redis's tls-port. It reports the expiry of the one passed here first.
-func (d *openPorts) keepCurrent(ctx context.Context, keeper *tlsconfig.Keeper) {
+func (d *openPorts) keepReloading(ctx context.Context, keeper *tlsconfig.Keeper) {
 	if d.certificateExpiry == nil {
 		d.certificateExpiry = keeper.Expiry
 	}

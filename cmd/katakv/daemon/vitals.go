@@ -28,7 +28,7 @@ func (b *backend) vitalsReader() func() admin.Vitals {
 		}
 		v := admin.Vitals{CPU: clock.CPU(), MemoryBytes: residentBytes(), DiskBytes: diskBytes}
 		for _, port := range b.series.Redis {
-			v.Errors += port.Figures().Errors
+			v.Errors += port.Metrics().Errors
 		}
 		return v
 	}

@@ -13,7 +13,7 @@ import (
 func portMetrics(redis map[string]*server.Server) []admin.Metric {
 	var rows []admin.Metric
 	for _, name := range slices.Sorted(maps.Keys(redis)) {
-		f, port := redis[name].Figures(), []string{"port", name}
+		f, port := redis[name].Metrics(), []string{"port", name}
 		rows = append(rows,
 			gauge("katakv_connections", "Open connections of Redis clients.", f.Connections, port...),
 			counter("katakv_connections_accepted_total",
@@ -33,7 +33,7 @@ func portMetrics(redis map[string]*server.Server) []admin.Metric {
 }
 
 // commandMetrics returns the metrics of one command that clients of a port have sent.
-func commandMetrics(port string, c *monitoring.CommandFigures) []admin.Metric {
+func commandMetrics(port string, c *monitoring.CommandMetrics) []admin.Metric {
 	labels := []string{"port", port, "command", c.Name}
 	waits := &admin.Histogram{
 		Count: c.Waits.Count, Sum: c.Waits.Sum.Seconds(),

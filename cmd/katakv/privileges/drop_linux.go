@@ -39,7 +39,7 @@ func Drop(data string, files ...string) (string, error) {
 	// Open the directory while still root, so that the user can enter it by descriptor if its path is inaccessible.
 	dir, _ := os.Open(data) // if that fails, whoever creates or opens the directory next reports why
 	defer dir.Close()
-	if err := become(); err != nil {
+	if err := switchUser(); err != nil {
 		return "", fmt.Errorf("switch to user %d: %w", ID, err)
 	}
 	if _, err := os.Stat(data); errors.Is(err, fs.ErrPermission) && dir.Chdir() == nil {
@@ -48,9 +48,9 @@ func Drop(data string, files ...string) (string, error) {
 	return data, nil
 }
 
-// become switches all threads of the process from root to user and group [ID], and drops all capabilities. The user id
+// switchUser switches all threads of the process from root to user and group [ID], and drops all capabilities. The user id
 // changes last of the credentials, because the steps before it need root's capabilities.
-func become() error {
+func switchUser() error {
 	// Empty the bounding set, which limits the capabilities that an executed program could gain.
 	if has(unix.CAP_SETPCAP) {
 		for capability := uintptr(0); ; capability++ {

@@ -17,9 +17,9 @@ import (
 
 const (
 	rolePollInterval = 25 * time.Millisecond
-	// probePatience bounds the retries of the checks before a switchover. The old primary's test request to the standby
+	// probeTimeout bounds the retries of the checks before a switchover. The old primary's test request to the standby
 	// may fail at first, because the standby's change feed has only just been enabled.
-	probePatience = 5 * time.Second
+	probeTimeout = 5 * time.Second
 	// reopenTimeout covers the elections that may delay freezing the primary and reopening it.
 	reopenTimeout = 2 * time.Minute
 )
@@ -119,7 +119,7 @@ func (s *Switchover) locate(ctx context.Context, role *standby.Role) (*adminapi.
 	}
 	for _, s.Primary = range s.Resolve(ctx, followed.Addrs) {
 		var old *adminapi.ClusterView
-		if old, err = adminapi.FetchCluster(ctx, s.Primary, probePatience); err != nil {
+		if old, err = adminapi.FetchCluster(ctx, s.Primary, probeTimeout); err != nil {
 			continue
 		}
 		if old.Cluster != role.Primary.String() {
@@ -163,7 +163,7 @@ func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 	}
 	var probed standby.Demoted
 	request := standby.Demotion{Follow: s.Follow, Check: true}
-	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
+	for deadline := clock.Monotonic() + probeTimeout; ; <-clock.After(probeTimeout / 10) {
 		err := adminapi.Post(ctx, s.Primary, standby.DemotePath, request, &probed)
 		if err == nil {
 			break
@@ -187,10 +187,10 @@ func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 }
 
 // checkLimits returns an error if the standby's own size limits would evict keys that the primary keeps. The promotion
-// would replace such limits, which the operator must allow with Force. The check is repeated for probePatience, because
+// would replace such limits, which the operator must allow with Force. The check is repeated for probeTimeout, because
 // a recent change of the primary's limits may not have been replicated yet.
 func (s *Switchover) checkLimits(ctx context.Context) error {
-	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
+	for deadline := clock.Monotonic() + probeTimeout; ; <-clock.After(probeTimeout / 10) {
 		var primary adminapi.ClusterView
 		if err := adminapi.Fetch(ctx, s.Primary, "/v1/cluster", &primary); err != nil {
 			return err
@@ -213,8 +213,8 @@ func (s *Switchover) checkLimits(ctx context.Context) error {
 
 // drain freezes the primary, which stops writes and expiry, and waits up to MaxPause until the standby has applied all
 // its writes. It returns the primary's final log positions, for the promotion. After a failure it makes the primary
-// writable again, unless wasClosed says that the primary was read-only before.
-func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen, error) {
+// writable again, unless wasReadOnly says that the primary was read-only before.
+func (s *Switchover) drain(ctx context.Context, wasReadOnly bool) (*standby.Frozen, error) {
 	frozen, deadline := &standby.Frozen{}, clock.Wall().Add(s.MaxPause)
 	// Ctrl-C must not abandon the freeze request, which could otherwise take effect after writes were enabled again.
 	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout+s.MaxPause)
@@ -226,13 +226,13 @@ func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen
 	if err == nil {
 		limited, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		err = awaitRole(limited, s.Standby, func(r *standby.Role) bool { return r.Has(frozen) })
+		err = awaitRole(limited, s.Standby, func(r *standby.Role) bool { return r.CaughtUpWith(frozen) })
 	}
 	if err == nil {
 		return frozen, nil
 	}
 	// A primary that was already read-only stays so: an earlier run may be promoting the standby.
-	if !wasClosed {
+	if !wasReadOnly {
 		open := placement.Change{SetReadOnly: &placement.SetReadOnly{}}
 		if _, failure := adminapi.Change(lasting, s.Primary, open, true); failure == nil {
 			return nil, fmt.Errorf("the switchover has failed, and the primary accepts writes again: %w", err)

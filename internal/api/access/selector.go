@@ -216,13 +216,15 @@ func (s *selector) String() string {
 func compile(rules []byte) selector {
 	s := newSelector()
 	for rule := range bytes.FieldsFuncSeq(rules, func(r rune) bool { return r == ' ' }) {
-		if s.apply(string(rule)) != nil && !bytes.HasPrefix(rule, []byte("+")) && !isCommand(rule) {
+		if s.apply(string(rule)) != nil && !bytes.HasPrefix(rule, []byte("+")) && !deniesOneCommand(rule) {
 			s.commands.reset(false) // an unknown rule that forbids something: allow nothing
 		}
 	}
 	return s
 }
 
-// isCommand reports whether the rule forbids a single command. If this node does not know the command, nobody can run
+// deniesOneCommand reports whether the rule forbids a single command. If this node does not know the command, nobody can run
 // it anyway.
-func isCommand(rule []byte) bool { return rule[0] == '-' && !bytes.HasPrefix(rule, []byte("-@")) }
+func deniesOneCommand(rule []byte) bool {
+	return rule[0] == '-' && !bytes.HasPrefix(rule, []byte("-@"))
+}

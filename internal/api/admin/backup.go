@@ -74,7 +74,7 @@ func sendShards(
 	if r.Method == http.MethodHead {
 		return
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	out := &chunkWriter{w: w}
 	err = send(shards, rate, out)
 	switch {
@@ -86,10 +86,10 @@ func sendShards(
 	}
 }
 
-// liftDeadlines removes the HTTP server's deadlines from a request whose duration depends on the amount of data. The
+// clearDeadlines removes the HTTP server's deadlines from a request whose duration depends on the amount of data. The
 // read deadline must be removed too: when it expires, net/http treats the client as disconnected and cancels the
 // request.
-func liftDeadlines(w http.ResponseWriter) {
+func clearDeadlines(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Time{}) // if it fails, the server's deadlines stay
 	_ = controller.SetWriteDeadline(time.Time{})
@@ -167,7 +167,7 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, katakv.Errorf(katakv.CodeInvalid, "read a frame of a backup: %v", err)
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	operations, written, err := frame.Writes(choice, clock.Wall().UnixMilli())
 	if err != nil {
 		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
@@ -227,7 +227,7 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	answer := adminapi.Databases{Databases: []adminapi.Database{}}
 	for database := range uint8(slot.Single + 1) {
 		keys, err := b.count(r.Context(), t, database)

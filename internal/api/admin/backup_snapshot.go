@@ -25,7 +25,7 @@ func mayReadEverything(user *access.User) bool {
 // takeSnapshot serves POST /v1/snapshot: the leaders of all shards pin one consistent snapshot. The response has its
 // id, and for each shard the HTTP address of the node from which the client can download it.
 func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, error) {
-	liftDeadlines(w)
+	clearDeadlines(w)
 	id, pinned, err := b.backend.TakeSnapshot(r.Context())
 	if err != nil {
 		return nil, err

@@ -182,14 +182,14 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 		Risks: risksOf(next),
 	}
 	if change.SetFollow != nil && change.SetFollow.Follow == "" && t.Map.Settings.Follow != "" {
-		plan.Risks = append(plan.Risks, lostWith(survey))
+		plan.Risks = append(plan.Risks, describeDataLoss(survey))
 	}
 	if change.SetFollow != nil && change.SetFollow.Resync {
 		plan.Risks = append(plan.Risks, "keys that the primary lacks are deleted from this cluster")
 	}
 	// The fault tolerance does not drop during a move: the new replica becomes a voter once it has caught up, and the
 	// old one leaves in the same step. So only the maps before and after the moves are compared.
-	plan.Spare = min(e.spare(next), e.spare(after))
+	plan.Spare = min(e.faultTolerance(next), e.faultTolerance(after))
 	for i := range moves {
 		plan.Moves[i] = adminapi.Move{BeginMove: moves[i], Bytes: e.size(moves[i].Shard)}
 	}
@@ -213,8 +213,8 @@ func unreachableText(silent []katakv.NodeID) string {
 	return ": no answer from " + strings.Join(names, ", ")
 }
 
-// lostWith describes, as a risk in a plan, which data a standby would lack if it stopped replicating its primary now.
-func lostWith(survey usage.Survey) string {
+// describeDataLoss describes, as a risk in a plan, which data a standby would lack if it stopped replicating its primary now.
+func describeDataLoss(survey usage.Survey) string {
 	if survey.FollowedUntil.IsZero() {
 		return "keys of the primary cluster are missing, because the base copy is incomplete"
 	}

@@ -101,9 +101,9 @@ func (e *estimator) sender(id katakv.ShardID) katakv.NodeID {
 	return leader
 }
 
-// spare returns the fault tolerance of a cluster with the map m: how many more nodes can fail, whichever they are,
+// faultTolerance returns the fault tolerance of a cluster with the map m: how many more nodes can fail, whichever they are,
 // while every shard keeps its quorum. Dead and unreachable nodes count as failed already.
-func (e *estimator) spare(m *placement.Map) int {
+func (e *estimator) faultTolerance(m *placement.Map) int {
 	least := katakv.MaxReplicas
 	for i := range m.Shards {
 		voters := m.Shards[i].Voters()

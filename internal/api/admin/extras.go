@@ -160,7 +160,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	user, written := auth.UserOf(r.Context()), backup.ExtrasWritten{}
 	switch {
 	case len(extras.Scripts) == 0:

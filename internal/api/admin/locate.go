@@ -67,16 +67,16 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	for i := range t.Map.Shards {
 		if s := &t.Map.Shards[i]; s.Slots != nil && s.Slots.Contains(place.Slot) {
 			place.Shard, place.Leader = s.ID, t.Leaders[i]
-			place.Replicas = askReplicas(ctx, t.Map, s, uint8(database), key)
+			place.Replicas = queryReplicas(ctx, t.Map, s, uint8(database), key)
 		}
 	}
 	return place, nil
 }
 
-// askReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are
+// queryReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are
 // eventually consistent, so that each replica answers from its own state instead of the leader's. A replica that fails
 // or times out gets a Problem in its row.
-func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
+func queryReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	rows := make([]PlaceRow, len(s.Replicas))
@@ -91,7 +91,7 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	for i, replica := range s.Replicas {
 		rows[i].Replica = replica
 		group.Go(func() {
-			if err := rows[i].ask(ctx, m.Node(replica.Node).Addresses.HTTP, key, query); err != nil {
+			if err := rows[i].fetch(ctx, m.Node(replica.Node).Addresses.HTTP, key, query); err != nil {
 				rows[i].Problem = err.Error()
 			}
 		})
@@ -100,10 +100,10 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	return rows
 }
 
-// ask fills the row with a key's revision and the log index on one replica, by a HEAD request to the key-value API of
+// fetch fills the row with a key's revision and the log index on one replica, by a HEAD request to the key-value API of
 // its node at address. A missing key (404) is a valid result. A response from another node is an error: the read was
 // then forwarded, and says nothing about this replica.
-func (row *PlaceRow) ask(ctx context.Context, address, key, query string) error {
+func (row *PlaceRow) fetch(ctx context.Context, address, key, query string) error {
 	target := "http://" + address + httpapi.Path + "/" + url.PathEscape(key) + query
 	if key == "" {
 		target += "&key="

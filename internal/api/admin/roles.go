@@ -31,7 +31,7 @@ func serveRole[Request, Answer any](
 		if backend.Topology().Map == nil {
 			return nil, router.ErrNoCluster
 		}
-		liftDeadlines(w)
+		clearDeadlines(w)
 		answer, err := call(backend.Replicator(), r.Context(), request)
 		if err != nil {
 			return nil, err

@@ -18,9 +18,9 @@ const (
 	// watchInterval is how often the load of all nodes is polled while at least one client has /v1/watch open.
 	watchInterval = time.Second
 
-	// askTimeout is how long a node may take to answer. It is shorter than the interval, so that one node that hangs
+	// pollTimeout is how long a node may take to answer. It is shorter than the interval, so that one node that hangs
 	// does not delay the others.
-	askTimeout = watchInterval * 3 / 4
+	pollTimeout = watchInterval * 3 / 4
 
 	// maxRateInterval is the longest time between two readings from which a present rate can be computed.
 	maxRateInterval = 5 * watchInterval
@@ -84,17 +84,17 @@ func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error
 	}
 	// Watchers call once per interval, but with jitter. Without the margin, an early call would repeat the old sample.
 	if clock.Monotonic()-last.at >= watchInterval*9/10 {
-		last = last.ask(ctx, m)
+		last = last.pollNodes(ctx, m)
 	}
 	s.state <- last
 	return last.rows, nil
 }
 
-// ask fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It continues
+// pollNodes fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It continues
 // if the client that triggered it disconnects, because other watchers may be waiting for the result. A node that fails,
 // or whose address another node now has, gets a Problem in its row.
-func (s *sample) ask(ctx context.Context, m *placement.Map) *sample {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+func (s *sample) pollNodes(ctx context.Context, m *placement.Map) *sample {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
 	defer cancel()
 	loads, problems := make([]Load, len(m.Nodes)), make([]error, len(m.Nodes))
 	var group sync.WaitGroup

@@ -59,7 +59,7 @@ func (a *authorizer) answerStandby(
 	request.Denied = standby.Denied{
 		Users: !user.MayRun("acl|list"), Code: !user.MayRunOnAll("save") && !user.MayRun("function|dump"),
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	out := &chunkWriter{w: w}
 	if err := send(r.Context(), &request, out); err != nil {
 		if message, err := standby.FailureMessage(err).Encode(); err == nil {

@@ -38,17 +38,17 @@ func (v *ClusterView) RestartBlockers() string {
 	if len(reindexing) > 0 {
 		reasons = append(reasons, "search indexes on "+strings.Join(reindexing, ", ")+" are not ready")
 	}
-	if slices.ContainsFunc(v.Shards, func(s ShardRow) bool { return lostItsMargin(s.Replicas, dead) }) {
+	if slices.ContainsFunc(v.Shards, func(s ShardRow) bool { return noSpareVoter(s.Replicas, dead) }) {
 		reasons = append(reasons, "stopping another node can lose a quorum until the replicas of dead nodes "+
 			"are rebuilt, which needs a spare node")
 	}
 	return strings.Join(reasons, "; ")
 }
 
-// lostItsMargin reports whether a shard has voters on dead nodes, and would lack a quorum if one more voter stopped.
+// noSpareVoter reports whether a shard has voters on dead nodes, and would lack a quorum if one more voter stopped.
 // Shards without dead voters do not count: one with a single replica never has a voter to spare, so waiting would not
 // help.
-func lostItsMargin(replicas []placement.Replica, dead map[katakv.NodeID]bool) bool {
+func noSpareVoter(replicas []placement.Replica, dead map[katakv.NodeID]bool) bool {
 	voters, live := 0, 0
 	for _, r := range replicas {
 		if r.Votes() {

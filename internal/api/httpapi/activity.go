@@ -20,9 +20,9 @@ const ActivityPath = "/v1/activity"
 // slowAfter is the duration from which a request is listed as slow: the default of slowlog-log-slower-than.
 const slowAfter = 10 * time.Millisecond
 
-// summarize answers GET /v1/activity with the cluster's hot keys, big keys, busiest clients and slow commands.
+// serveActivity answers GET /v1/activity with the cluster's hot keys, big keys, busiest clients and slow commands.
 // The user needs the permission for INFO.
-func (x *exchange) summarize() *Problem {
+func (x *exchange) serveActivity() *Problem {
 	if !x.user.MayRun("info") {
 		denied := access.Decision{Reason: access.DeniedCommand, Object: "info"}
 		return problemOf(denied.Error(x.user))

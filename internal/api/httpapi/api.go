@@ -52,8 +52,8 @@ type endpoint struct{ method, path string }
 var endpoints = map[endpoint]func(*exchange) *Problem{
 	{http.MethodGet, Path}:         (*exchange).list,
 	{http.MethodPost, Path}:        (*exchange).transact,
-	{http.MethodGet, ChangesPath}:  (*exchange).follow,
-	{http.MethodGet, ActivityPath}: (*exchange).summarize,
+	{http.MethodGet, ChangesPath}:  (*exchange).serveChanges,
+	{http.MethodGet, ActivityPath}: (*exchange).serveActivity,
 	{http.MethodGet, indexesPath}:  (*exchange).listIndexes,
 	{http.MethodGet, indexPath}:    (*exchange).describeIndex,
 	{http.MethodPost, searchPath}:  (*exchange).search,

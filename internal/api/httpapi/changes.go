@@ -27,9 +27,9 @@ const (
 // feed streams the changes of all shards after a position to one HTTP client (CDC).
 type feed struct {
 	changes.Reader
-	exchange *exchange
-	held     share
-	told     time.Duration // when the last position was sent
+	exchange     *exchange
+	held         share
+	positionSent time.Duration // when the last position was sent
 	// atomic allows positions only at cuts: consistent points of all shards, which divide no transaction. beforeCut is
 	// set until the feed has reached the latest cut.
 	atomic, beforeCut bool
@@ -37,10 +37,10 @@ type feed struct {
 	unconfirmed bool
 }
 
-// follow answers GET /v1/changes: it streams changes (CDC) as lines of JSON, until the client disconnects or the
+// serveChanges answers GET /v1/changes: it streams changes (CDC) as lines of JSON, until the client disconnects or the
 // node ends the feed. With follow=false it ends once it has caught up. The first read precedes the status, so
 // that its error can be an HTTP error; a later error becomes the last line.
-func (x *exchange) follow() *Problem {
+func (x *exchange) serveChanges() *Problem {
 	if !x.user.HasFullKeyAccess() && !x.user.MayRun("scan") {
 		return problemOf(katakv.Errorf(katakv.CodeNoPermission,
 			"User %s has no permissions to run the 'scan' command", x.user.Name()))
@@ -214,9 +214,9 @@ func (f *feed) Ask(operations []command.Operation, level katakv.Consistency) []c
 // the feed was only just enabled.
 const beginTries = 30
 
-// awaitBegin sets a new feed's starting position. It retries TRYAGAIN errors for some seconds, because shards may still
+// retryBegin sets a new feed's starting position. It retries TRYAGAIN errors for some seconds, because shards may still
 // be starting their change logs if the feed was only just enabled.
-func (f *feed) awaitBegin() (problem *Problem) {
+func (f *feed) retryBegin() (problem *Problem) {
 	for range beginTries {
 		problem = f.begin()
 		if problem == nil || problem.Code != katakv.CodeTryAgain.String() || !f.pause() {

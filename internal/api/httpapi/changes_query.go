@@ -14,8 +14,8 @@ import (
 // newFeed builds a change feed from the parameters of GET /v1/changes, and checks that the user's permissions and the
 // feature level allow them. The feed resumes at the position in "after", or else starts with the next change.
 func (x *exchange) newFeed() (*feed, *Problem) {
-	f := &feed{exchange: x, held: share{memory: &x.api.memory}, told: clock.Monotonic()}
-	f.Checked, f.Query.Database = f.told, cdc.AllDatabases
+	f := &feed{exchange: x, held: share{memory: &x.api.memory}, positionSent: clock.Monotonic()}
+	f.Checked, f.Query.Database = f.positionSent, cdc.AllDatabases
 	values, err := url.ParseQuery(x.r.URL.RawQuery)
 	if err != nil {
 		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid, "the parameters are not percent-encoded: %v", err))
@@ -34,7 +34,7 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 			"User %s has no permissions to run the 'dump' command", x.user.Name()))
 	}
 	x.consistency = katakv.Consistency{} // values must be as new as their changes
-	if err := x.checkLevel(f.Query.Operation()); err != nil {
+	if err := x.checkFeatureLevel(f.Query.Operation()); err != nil {
 		return nil, problemOf(err)
 	}
 	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < feature.Annotations {
@@ -42,7 +42,7 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	}
 	after := values.Get("after")
 	if after == "" {
-		return f, f.awaitBegin()
+		return f, f.retryBegin()
 	}
 	position, cluster, ok := session.ParsePosition(after)
 	switch {

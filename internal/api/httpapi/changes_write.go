@@ -51,7 +51,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 		if problem != nil {
 			return false, problem
 		}
-		f.Passed(page)
+		f.Advance(page)
 		if f.unconfirmed && !f.atomic && f.positionDue() { // values may take long to read
 			f.writePosition(out)
 		}
@@ -64,7 +64,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 	return ended, nil
 }
 
-func (f *feed) positionDue() bool { return clock.Monotonic()-f.told >= changes.CheckInterval }
+func (f *feed) positionDue() bool { return clock.Monotonic()-f.positionSent >= changes.CheckInterval }
 
 // hidden reports whether a database is the one of the two databases 0 that plain ports do not show: the sharded one or
 // the single-slot one (slot.Single), depending on the setting plain-database-0.
@@ -78,7 +78,7 @@ func (f *feed) hidden(database uint8) bool {
 
 func (f *feed) writePosition(out *bufio.Writer) {
 	_, _ = out.WriteString(`{"position":"` + f.Position.Text(f.exchange.topology.Map.Cluster) + "\"}\n")
-	f.told, f.unconfirmed = clock.Monotonic(), false
+	f.positionSent, f.unconfirmed = clock.Monotonic(), false
 }
 
 // writeChange writes one CDC event as a line of JSON. Its field "transaction" is the shard and the log index, which
@@ -142,7 +142,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	if c.Type == command.TypeString {
 		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(c.Size))
 	}
-	if c.Partly {
+	if c.HasElements {
 		writeChanged(out, c)
 	}
 	if c.HasEdits {
@@ -157,7 +157,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	f.exchange.database = c.Database
 	var problem *Problem
 	if read, ok := kata.GetText(c.Type, c.Key, f.exchange.topology.Map.FeatureLevel); ok {
-		problem = f.writeLong(out, c, read, &held)
+		problem = f.writeValue(out, c, read, &held)
 	} else {
 		problem = f.writeElements(out, c, &held)
 	}
@@ -173,9 +173,9 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	return problem
 }
 
-// writeLong adds the field "value" to a CDC event whose change does not contain the string or document, by reading the
+// writeValue adds the field "value" to a CDC event whose change does not contain the string or document, by reading the
 // key's current value. If the key has another revision by now, it writes nothing: the value comes with a later event.
-func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, read command.Operation, held *share) *Problem {
+func (f *feed) writeValue(out *bufio.Writer, c *cdc.KeyChange, read command.Operation, held *share) *Problem {
 	x := f.exchange
 	if !held.grow(x.r.Context(), c.Size) {
 		return problemOf(errNoMemory)

@@ -128,16 +128,16 @@ func (x *exchange) executeAndDescribe(op command.Operation) *command.Reply {
 		h.Set(headerShard, strconv.FormatUint(uint64(served.Shard), 10))
 		h.Set(headerIndex, strconv.FormatUint(uint64(served.Index), 10))
 		h.Set(headerNode, strconv.FormatUint(uint64(served.Node), 10))
-		x.setLevel(h, served)
+		x.setFreshness(h, served)
 	} else if len(call.ServedByShard) > 0 { // several shards have answered, all at the same level
-		x.setLevel(h, &call.ServedByShard[0])
+		x.setFreshness(h, &call.ServedByShard[0])
 	}
 	return &call.Reply
 }
 
-// setLevel sets the response headers that say how fresh the data is: the consistency level, and an upper bound
+// setFreshness sets the response headers that say how fresh the data is: the consistency level, and an upper bound
 // for its age.
-func (x *exchange) setLevel(h http.Header, served *katakv.Served) {
+func (x *exchange) setFreshness(h http.Header, served *katakv.Served) {
 	h.Set(headerLevel, served.Level.String())
 	age := unknownAge
 	if served.Age != katakv.UnknownAge {

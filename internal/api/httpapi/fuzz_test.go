@@ -46,9 +46,9 @@ func FuzzTarget(f *testing.F) {
 			return
 		}
 		for _, key := range [][]byte{nil, {}, []byte("k"), {0xff, '&', '='}, ask.start} {
-			next, err := url.ParseRequestURI(ask.after(key))
+			next, err := url.ParseRequestURI(ask.nextLink(key))
 			if err != nil {
-				t.Fatalf("next %q: %v", ask.after(key), err)
+				t.Fatalf("next %q: %v", ask.nextLink(key), err)
 			}
 			got, refusal := listingOf(next.RawQuery)
 			if refusal != nil || !bytes.Equal(got.start, key) || got.started != (key != nil) || !bytes.Equal(got.prefix, ask.prefix) || got.limit != ask.limit {

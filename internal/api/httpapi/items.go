@@ -66,7 +66,7 @@ func (x *exchange) items(key []byte) *Problem {
 	ask, err := itemsOf(x.r.URL.Query())
 	describe := kata.Describe(key)
 	if err == nil {
-		err = x.checkLevel(describe)
+		err = x.checkFeatureLevel(describe)
 	}
 	if err == nil && !x.user.MayRead(key) { // a user who may read the value may also read this
 		err = x.checkAccess(describe)
@@ -116,7 +116,7 @@ func descriptionOf(reply *command.Reply) (kata.Record, *Problem) {
 // items. If the items are too large for one reply, it retries with an eighth as many.
 func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem {
 	for {
-		read := page.kind.Page(key, page.wanted.start, page.askFor())
+		read := page.kind.Page(key, page.wanted.start, page.readCount())
 		if err := x.checkAccess(read); err != nil {
 			return problemOf(err)
 		}

@@ -21,10 +21,10 @@ type itemsPage struct {
 	next       string          // start of the next page; "": this is the last one
 }
 
-// askFor returns how many items to read for a page. For a stream that is one more than wanted, because the extra
+// readCount returns how many items to read for a page. For a stream that is one more than wanted, because the extra
 // entry's id is where the next page starts. With a count of 1 none is added: a single entry may be so large that
 // no other can be read with it.
-func (p *itemsPage) askFor() int {
+func (p *itemsPage) readCount() int {
 	if p.kind.Start == command.AtID && p.wanted.count > 1 {
 		return p.wanted.count + 1
 	}
@@ -68,7 +68,7 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 	// The next page normally starts at the id of one extra entry that was read. For a count of 1 none was read, so the
 	// start is derived from this entry's id.
 	if p.wanted.count == 1 && len(p.components) > 0 && p.record.Elements > 1 {
-		p.next = stream.StartBehind(p.components[0].Bulk)
+		p.next = stream.NextPageStart(p.components[0].Bulk)
 	}
 	if end := min(p.fitting(), width*p.wanted.count); end < len(p.components) {
 		p.next = string(p.components[end].Bulk)

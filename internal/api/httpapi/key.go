@@ -25,7 +25,7 @@ func (x *exchange) get(key []byte) *Problem {
 // sendRecord executes a read of a key and responds with its value, with the revision as ETag. It answers 412 if
 // If-Match fails, 404 if the key is absent, and 304 if If-None-Match matches.
 func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem {
-	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
+	if err := cmp.Or(x.checkAccess(op), x.checkFeatureLevel(op)); err != nil {
 		return problemOf(err)
 	}
 	w, r, reply := x.w, x.r, x.executeAndDescribe(op)
@@ -112,7 +112,7 @@ func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry)
 	if err == nil {
 		op := operation(nil, condition, expiry)
 		if err = x.checkAccess(op); err == nil {
-			err = x.checkLevel(op)
+			err = x.checkFeatureLevel(op)
 		}
 	}
 	if err != nil {
@@ -173,7 +173,7 @@ func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Pro
 		return problem
 	}
 	op := operation(condition)
-	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
+	if err := cmp.Or(x.checkAccess(op), x.checkFeatureLevel(op)); err != nil {
 		return problemOf(err)
 	}
 	change, problem := x.write(op, idempotent)
@@ -208,8 +208,8 @@ func (x *exchange) limits() command.Limits {
 	return limits
 }
 
-// checkLevel returns an error if some nodes of the cluster do not support the operation yet.
-func (x *exchange) checkLevel(op command.Operation) *katakv.Error {
+// checkFeatureLevel returns an error if some nodes of the cluster do not support the operation yet.
+func (x *exchange) checkFeatureLevel(op command.Operation) *katakv.Error {
 	if level := x.topology.Map.FeatureLevel; op.FeatureLevel() > level {
 		return command.FeatureLevelError("this", op.FeatureLevel(), level)
 	}

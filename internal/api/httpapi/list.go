@@ -59,7 +59,7 @@ func (x *exchange) list() *Problem {
 	ask, err := listingOf(x.r.URL.RawQuery)
 	if err == nil && x.database != 0 {
 		// Other databases can be listed since the feature level of this operation.
-		err = x.checkLevel(kata.GetRecord(nil, katakv.MaxFeatureLevel))
+		err = x.checkFeatureLevel(kata.GetRecord(nil, katakv.MaxFeatureLevel))
 	}
 	if err != nil {
 		return problemOf(err)
@@ -106,7 +106,7 @@ func newScan(x *exchange, ask *listing) *scan {
 	}
 	if ask.started {
 		s.lastKey = ask.start
-		s.page.Next, s.page.Start = int(slot.In(x.database, ask.start)), internode.Behind(x.database, ask.start)
+		s.page.Next, s.page.Start = int(slot.In(x.database, ask.start)), internode.StartAfter(x.database, ask.start)
 	}
 	// Each database but 0 has a single slot. In database 0, a prefix with a complete hash tag determines the slot.
 	if x.database != 0 {
@@ -194,7 +194,7 @@ func (s *scan) finish(out *bufio.Writer, problem *Problem) {
 	line := lastLine{End: problem == nil && s.ended(), Error: problem, Session: s.exchange.token()}
 	s.freshness.describe(&line)
 	if !line.End {
-		line.Next = s.listing.after(s.lastKey)
+		line.Next = s.listing.nextLink(s.lastKey)
 	}
 	_, _ = out.Write(append(encode(line), '\n'))
 }

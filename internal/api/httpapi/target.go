@@ -112,9 +112,9 @@ func listingOf(rawQuery string) (*listing, *katakv.Error) {
 	return l, nil
 }
 
-// after returns the "next" link of a key listing: the same query, resumed after key. A nil key starts from the first
+// nextLink returns the "next" link of a key listing: the same query, resumed after key. A nil key starts from the first
 // one.
-func (l *listing) after(key []byte) string {
+func (l *listing) nextLink(key []byte) string {
 	values := url.Values{}
 	if key != nil {
 		values.Set("start", string(key))

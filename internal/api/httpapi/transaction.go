@@ -113,7 +113,7 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 		if err := limits.Check(&t.Commands[i]); err != nil {
 			return err
 		}
-		if err := x.checkLevel(t.Commands[i]); err != nil {
+		if err := x.checkFeatureLevel(t.Commands[i]); err != nil {
 			return err
 		}
 	}

@@ -19,9 +19,9 @@ import (
 // KATA CROSSSLOT ON, and KATA TRANSACTION on both ports. The router's coordinator executes them, see
 // docs/decisions/0046. Transactions within one slot need no coordinator, nor do reads such as MGET.
 
-// writesAnywhere reports whether the connection's transactions may use keys of several slots.
-func (c *conn) writesAnywhere(topology *router.Topology) bool {
-	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= feature.CrossShardTransactions
+// allowsCrossSlot reports whether the connection's transactions may use keys of several slots.
+func (c *conn) allowsCrossSlot(topology *router.Topology) bool {
+	return (!c.server.clustered() || c.crossSlotOn) && topology.Map.FeatureLevel >= feature.CrossShardTransactions
 }
 
 // kataCrossSlot answers KATA CROSSSLOT ON | OFF, which lets a connection to the cluster port use keys of several slots
@@ -34,7 +34,7 @@ func (r *request) kataCrossSlot() {
 		level := r.Topology.Map.FeatureLevel
 		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, level))
 	default:
-		r.anySlots = word == "on"
+		r.crossSlotOn = word == "on"
 		r.OK()
 	}
 }
@@ -52,18 +52,18 @@ func (r *request) kataConflicts() {
 	}
 }
 
-// awaitsAnywhere reports whether an operation may wait for elements of keys in several slots, or reads streams there.
-func (c *conn) awaitsAnywhere(op *command.Operation, topology *router.Topology) bool {
-	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Idempotent == nil && c.writesAnywhere(topology)
+// waitsCrossSlot reports whether an operation may wait for elements of keys in several slots, or reads streams there.
+func (c *conn) waitsCrossSlot(op *command.Operation, topology *router.Topology) bool {
+	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Idempotent == nil && c.allowsCrossSlot(topology)
 }
 
 // isAtomic reports whether an operation is a transaction over several slots.
 func (c *conn) isAtomic(op *command.Operation, topology *router.Topology) bool {
-	return isSpreadTransaction(op) || c.writesAnywhere(topology) && pipeline.NeedsTransaction(op)
+	return isCrossSlotTxn(op) || c.allowsCrossSlot(topology) && pipeline.NeedsTransaction(op)
 }
 
-// isSpreadTransaction reports whether an operation is a KATA TRANSACTION with keys in several slots.
-func isSpreadTransaction(op *command.Operation) bool {
+// isCrossSlotTxn reports whether an operation is a KATA TRANSACTION with keys in several slots.
+func isCrossSlotTxn(op *command.Operation) bool {
 	t := txn.Of(op)
 	return t != nil && !t.OneSlot()
 }
@@ -77,8 +77,8 @@ func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
 	c.push.Run(c.server.ctx, batch, topology)
 }
 
-// spreadTransaction is a transaction with keys in several slots or databases.
-type spreadTransaction struct {
+// crossSlotTxn is a transaction with keys in several slots or databases.
+type crossSlotTxn struct {
 	commands []command.Operation
 	watched  []txn.WatchedIn
 	// tracked is set if CLIENT TRACKING covers the keys that the commands read.
@@ -89,7 +89,7 @@ type spreadTransaction struct {
 
 // inOneDatabase converts the transaction into the form that a single shard executes. It also reports whether all
 // commands and watched keys are in one database; if not, that form is unusable. t must not be empty.
-func (t *spreadTransaction) inOneDatabase() (*txn.Transaction, bool) {
+func (t *crossSlotTxn) inOneDatabase() (*txn.Transaction, bool) {
 	one := &txn.Transaction{Commands: t.commands}
 	if len(t.commands) > 0 {
 		one.DB = t.commands[0].DB
@@ -106,7 +106,7 @@ func (t *spreadTransaction) inOneDatabase() (*txn.Transaction, bool) {
 }
 
 // flushesOtherShards reports whether the transaction has a flush that the shard of its keys cannot execute alone.
-func (t *spreadTransaction) flushesOtherShards(oneDatabase bool) bool {
+func (t *crossSlotTxn) flushesOtherShards(oneDatabase bool) bool {
 	return slices.ContainsFunc(t.commands, func(op command.Operation) bool {
 		return isFlush(op.Spec) && (op.Spec.Name == "flushall" || op.DB == 0 || !oneDatabase)
 	})
@@ -124,11 +124,11 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 	return op
 }
 
-// runSpread executes a transaction with keys in several slots or databases, through the cross-shard coordinator. The
+// runCrossSlot executes a transaction with keys in several slots or databases, through the cross-shard coordinator. The
 // reply is an array, or nil if a watched key has changed. id is the request id and traced the request trace; both may
 // be nil.
-func (r *request) runSpread(
-	t *spreadTransaction, id *command.Idempotent, traced *journey.Journey,
+func (r *request) runCrossSlot(
+	t *crossSlotTxn, id *command.Idempotent, traced *journey.Journey,
 ) (router.Call, *katakv.Error) {
 	batch := router.Batch{
 		Atomic: &router.Atomic{Watched: t.watched}, Calls: make([]router.Call, len(t.commands)),

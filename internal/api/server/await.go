@@ -41,7 +41,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	r.reads.recordServed(&calls[0])
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
-	if tookNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
+	if poppedNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
 		r.closing = true
 		return
 	}
@@ -52,8 +52,8 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	e.write(r, &calls[0])
 }
 
-// tookNothing reports whether a blocking command has ended without an effect, and could succeed at another node.
-func tookNothing(reply *command.Reply) bool {
+// poppedNothing reports whether a blocking command has ended without an effect, and could succeed at another node.
+func poppedNothing(reply *command.Reply) bool {
 	if reply.Kind == command.ReplyError {
 		return reply.Err.Code == katakv.CodeClusterDown || reply.Err.Code == katakv.CodeTryAgain
 	}
@@ -114,7 +114,7 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 	}()
 	reply := &batch.Calls[0].Reply
 	if r.server.stillPermits(w.user, &w.op) {
-		if r.push.Run(ctx, batch, r.Topology); !w.revoked.Load() || !tookNothing(reply) {
+		if r.push.Run(ctx, batch, r.Topology); !w.revoked.Load() || !poppedNothing(reply) {
 			return
 		}
 	}

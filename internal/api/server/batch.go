@@ -194,9 +194,9 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 		topology.Map.Settings.MultiKeyCommands == placement.MultiKeyPerShard {
 		op.PerShard = op.PerShard || !op.OneSlot()
 	}
-	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
-	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.awaitsAnywhere(&op, topology) {
-		if err = c.crossSlot(); op.Idempotent != nil && mayBlock(&op) && c.writesAnywhere(topology) {
+	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.crossSlotOn)
+	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.waitsCrossSlot(&op, topology) {
+		if err = c.crossSlot(); op.Idempotent != nil && mayBlock(&op) && c.allowsCrossSlot(topology) {
 			err = errCrossSlotIdempotent
 		}
 	}
@@ -352,14 +352,14 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 	options.applyTo(&batch)
 	// mode may have chosen this node's replica for a client that reads from followers without READONLY. Let that
 	// replica answer strong reads, as READONLY would.
-	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {
+	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.crossSlotOn {
 		batch.Read = asReadOnly(batch.Read)
 	}
 	return batch
 }
 
 func runsApart(call *router.Call) bool {
-	return call.Multi == router.NoMulti && isSpreadTransaction(&call.Operation)
+	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards
@@ -370,7 +370,7 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 	if op.NumKeys() == 0 && op.Spec.Flags.Has(command.SpecScript) {
 		return router.Forward // a script without keys may run on any node
 	}
-	if c.anySlots && (c.transaction.open || c.transaction.watched != nil || !op.OneSlot()) {
+	if c.crossSlotOn && (c.transaction.open || c.transaction.watched != nil || !op.OneSlot()) {
 		return router.Forward
 	}
 	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()

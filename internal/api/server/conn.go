@@ -41,8 +41,8 @@ type conn struct {
 	identity        identity
 	// remote is set on a protected port for a client on another machine.
 	remote bool
-	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and anySlots by KATA CROSSSLOT.
-	readOnly, noTouch, anySlots bool
+	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and crossSlotOn by KATA CROSSSLOT.
+	readOnly, noTouch, crossSlotOn bool
 	// retryWrites is [router.Batch.RetryWrites]. It is set once the client has waited for elements or used search,
 	// because queue workers and search frameworks exit if a write fails.
 	retryWrites bool

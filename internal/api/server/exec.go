@@ -154,8 +154,8 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.CrossShardFlush,
 			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
-	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):
-		return r.runSpread(all, id, trace)
+	case oneDatabase && oneSlot, r.allowsCrossSlot(r.Topology):
+		return r.runCrossSlot(all, id, trace)
 	case !oneDatabase:
 		return call, errDatabases
 	default:
@@ -187,8 +187,8 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 // collectTransaction returns the part of the open transaction that shards execute: the watched keys and the data
 // commands, each with its database. Queued SELECT and CLIENT CACHING commands run only afterwards, so their effects on
 // later commands are simulated here.
-func (r *request) collectTransaction() *spreadTransaction {
-	t, selected := &spreadTransaction{}, r.db.selected
+func (r *request) collectTransaction() *crossSlotTxn {
+	t, selected := &crossSlotTxn{}, r.db.selected
 	tracks := r.push.TracksReads()
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })

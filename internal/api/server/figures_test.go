@@ -35,11 +35,11 @@ func TestFigures(t *testing.T) {
 	n := startNode(t, router.Forward, nil)
 	c := connect(t, n.address())
 	runSteps(t, c, []step{{"SET a b", "+OK"}, {"GET a", `"b"`}, {"GET none", "nil"}, {"INCR a", "-ERR value is not an integer or out of range"}})
-	f := n.Figures()
+	f := n.Metrics()
 	if f.Connections != 1 || f.Accepted != 1 || f.Hits != 1 || f.Misses != 1 || f.ReceivedBytes == 0 || f.SentBytes == 0 {
 		t.Errorf("got %+v", f)
 	}
-	rows := map[string]monitoring.CommandFigures{}
+	rows := map[string]monitoring.CommandMetrics{}
 	for _, row := range f.Commands {
 		rows[row.Name] = row
 	}
@@ -68,7 +68,7 @@ func TestRedirectsAreNotErrors(t *testing.T) {
 		{"GET foo", "-MOVED 12182 " + nodes[2].address()},
 		{"GET", "-ERR wrong number of arguments for 'get' command"},
 	})
-	if got := nodes[0].Figures().Errors; got != 1 {
+	if got := nodes[0].Metrics().Errors; got != 1 {
 		t.Errorf("got %d errors, want 1", got)
 	}
 }

@@ -61,7 +61,7 @@ func (r *request) quit() {
 func (r *request) reset() {
 	r.setProtocol(resp.Protocol2)
 	r.setReadOnly(false)
-	r.noTouch, r.anySlots = false, false
+	r.noTouch, r.crossSlotOn = false, false
 	r.setDatabase(0)
 	r.push.Reset()
 	r.transaction.end()

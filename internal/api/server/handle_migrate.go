@@ -34,8 +34,8 @@ type migration struct {
 	refusal *client.ReplyError
 }
 
-// leaving is a key to migrate, with the value and revision that were read from this cluster.
-type leaving struct {
+// dumpedKey is a key to migrate, with the value and revision that were read from this cluster.
+type dumpedKey struct {
 	migrate.Copy
 	revision katakv.Revision
 }
@@ -45,7 +45,7 @@ type leaving struct {
 func (r *request) migrate() {
 	parsed, refusal := keyspace.ParseMigration(r.Args)
 	if refusal == nil {
-		refusal = r.checkPlace()
+		refusal = r.checkKeys()
 	}
 	if r.Failed(refusal) {
 		return
@@ -77,10 +77,10 @@ func (r *request) migrate() {
 	}
 }
 
-// checkPlace checks the keys of MIGRATE as if it were a data command: against the limits and the feature level, and on
+// checkKeys checks the keys of MIGRATE as if it were a data command: against the limits and the feature level, and on
 // the cluster port also their location. It returns CROSSSLOT if they are in several slots, and MOVED if another node
 // leads their shard.
-func (r *request) checkPlace() *katakv.Error {
+func (r *request) checkKeys() *katakv.Error {
 	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.db.current()}
 	err := r.checkOperation(&op, r.Topology)
 	if err != nil || !r.server.clustered() || op.NumKeys() == 0 {
@@ -113,7 +113,7 @@ func (m *migration) run() (exists bool, err error) {
 			return exists, err
 		}
 		for _, key := range changed {
-			if err := m.insist(key); err != nil {
+			if err := m.recopy(key); err != nil {
 				return exists, err
 			}
 		}
@@ -122,9 +122,9 @@ func (m *migration) run() (exists bool, err error) {
 	return exists, nil
 }
 
-// insist migrates a key again that was modified between its copy to the target server and its deletion here. It repeats
+// recopy migrates a key again that was modified between its copy to the target server and its deletion here. It repeats
 // copy and conditional deletion until the key stays unchanged in between, at most migrationTries times.
-func (m *migration) insist(key leaving) error {
+func (m *migration) recopy(key dumpedKey) error {
 	for range migrationTries {
 		found, _, err := m.read([][]byte{key.Key})
 		switch {
@@ -148,7 +148,7 @@ func (m *migration) insist(key leaving) error {
 
 // read dumps those of the keys that exist, for MIGRATE. asked is the number of leading keys that it has handled. That
 // is less than len(keys) if the values were too large for one batch.
-func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) {
+func (m *migration) read(keys [][]byte) (found []dumpedKey, asked int, err error) {
 	reads := make([]command.Operation, len(keys))
 	for i, key := range keys {
 		reads[i] = kata.DumpRecord(m.db.current(), key)
@@ -162,7 +162,7 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 		if i > 0 && isPostponed(&calls[i].Reply) {
 			return found, i, nil
 		}
-		key, exists, err := leavingKey(keys[i], &calls[i].Reply)
+		key, exists, err := decodeDump(keys[i], &calls[i].Reply)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -173,8 +173,8 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 	return found, len(keys), nil
 }
 
-// leavingKey decodes the reply to [kata.DumpRecord] into a key for MIGRATE: its DUMP payload, expiry and revision.
-func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, err error) {
+// decodeDump decodes the reply to [kata.DumpRecord] into a key for MIGRATE: its DUMP payload, expiry and revision.
+func decodeDump(name []byte, reply *command.Reply) (key dumpedKey, exists bool, err error) {
 	record, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
 		return key, false, refusal
@@ -187,7 +187,7 @@ func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, er
 // send copies keys to the target server of MIGRATE, and connects first if necessary. Unless COPY was given, it then
 // deletes the acknowledged keys from this cluster. It returns the keys that could not be deleted because they have
 // changed.
-func (m *migration) send(keys []leaving) (changed []leaving, err error) {
+func (m *migration) send(keys []dumpedKey) (changed []dumpedKey, err error) {
 	defer m.replies.release()
 	if len(keys) == 0 {
 		return nil, nil
@@ -202,7 +202,7 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 		copies[i] = keys[i].Copy
 		copies[i].Replace = copies[i].Replace || m.Replace
 	}
-	var taken []leaving
+	var taken []dumpedKey
 	for i, outcome := range m.other.Write(m.server.ctx, copies) {
 		if outcome == nil {
 			taken = append(taken, keys[i])
@@ -240,7 +240,7 @@ func (m *migration) recordError(err error) error {
 
 // remove deletes keys that MIGRATE has copied. Each deletion is a transaction that watches the copied revision, so that
 // a concurrent write is not lost. It returns the keys that have changed, and so were not deleted.
-func (m *migration) remove(keys []leaving) (changed []leaving, err error) {
+func (m *migration) remove(keys []dumpedKey) (changed []dumpedKey, err error) {
 	deletions := make([]command.Operation, len(keys))
 	for i, key := range keys {
 		unlessChanged := txn.Transaction{

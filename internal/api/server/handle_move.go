@@ -17,7 +17,7 @@ func (r *request) move() {
 	selected, err := r.db.parseSelect(r.Args[1:])
 	target := r.db.internal(selected)
 	switch {
-	case !r.writesAnywhere(r.Topology):
+	case !r.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case err == nil && target == r.db.current():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
@@ -32,7 +32,7 @@ func (r *request) move() {
 
 // copiesElsewhere reports whether an operation is a COPY to another database that the connection can reach.
 func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
-	if op.Spec.Name != "copy" || !c.writesAnywhere(topology) {
+	if op.Spec.Name != "copy" || !c.allowsCrossSlot(topology) {
 		return false
 	}
 	to, _ := keyspace.CopyOptions(op.Args)
@@ -48,7 +48,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 		return
 	}
 	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
-	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Idempotent, e.trace)
+	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{transfer}}, op.Idempotent, e.trace)
 	if err != nil {
 		call.Reply = command.ErrorReply(err)
 	} else {
@@ -59,7 +59,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 
 // runAcrossDatabases executes a write on two databases, and answers with its reply.
 func (r *request) runAcrossDatabases(op command.Operation) {
-	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{op}}, nil, nil)
+	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{op}}, nil, nil)
 	if !r.Failed(err) {
 		r.Reply(&call.Reply.Array[0])
 	}
@@ -94,7 +94,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
 	case min(a, b) < 0 || max(a, b) >= int64(r.db.count):
 		err = command.ErrNoDatabase
-	case !r.writesAnywhere(r.Topology):
+	case !r.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case first != second && min(first, second) == 0:
 		err = errSwapSpread

@@ -20,7 +20,7 @@ const maxInterruption = time.Second
 // transactions, and applies only on the plain port, by the setting pipeline-order.
 func (c *conn) order(topology *router.Topology) router.Order {
 	switch setting := topology.Map.Settings.PipelineOrder; {
-	case !c.writesAnywhere(topology):
+	case !c.allowsCrossSlot(topology):
 		return router.Unordered
 	case c.server.clustered(), setting == placement.PipelinePerShard:
 		return router.OrderPerShard

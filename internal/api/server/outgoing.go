@@ -78,13 +78,13 @@ func replyBytes(written []byte) int {
 	size, elements := 0, 0
 	switch written[0] {
 	case '$', '=':
-		if size = lineNumber(written[:n]); size >= 0 {
+		if size = headerNumber(written[:n]); size >= 0 {
 			return n + size + len("\r\n")
 		}
 	case '*', '~', '>':
-		elements = lineNumber(written[:n])
+		elements = headerNumber(written[:n])
 	case '%':
-		elements = 2 * lineNumber(written[:n])
+		elements = 2 * headerNumber(written[:n])
 	}
 	for range max(elements, 0) {
 		n += replyBytes(written[n:])
@@ -92,8 +92,8 @@ func replyBytes(written []byte) int {
 	return n
 }
 
-// lineNumber returns the number in a line such as "$5\r\n".
-func lineNumber(line []byte) int {
+// headerNumber returns the number in a line such as "$5\r\n".
+func headerNumber(line []byte) int {
 	n, _ := syntax.ParseInt(line[1 : len(line)-len("\r\n")])
 	return int(n)
 }

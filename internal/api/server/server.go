@@ -124,8 +124,8 @@ func (s *Server) Connections() int {
 	return len(s.mu.conns)
 }
 
-// Figures returns the port's counters.
-func (s *Server) Figures() monitoring.Figures { return s.recorder.Figures(s.Connections()) }
+// Metrics returns the port's counters.
+func (s *Server) Metrics() monitoring.Metrics { return s.recorder.Metrics(s.Connections()) }
 
 // ConnectionLimit returns the count of open connections and its bound, for other ports that share them.
 func (s *Server) ConnectionLimit() (open *atomic.Int64, limit int) {

@@ -29,7 +29,7 @@ func (c *conn) trySubmit(w *workspace) bool {
 	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
 	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
 	if w.publishes || c.hasLargeBuffer() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
-		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isSpreadTransaction(&w.calls[0].Operation) {
+		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isCrossSlotTxn(&w.calls[0].Operation) {
 		return false
 	}
 	batch := c.nextBatch(w.calls, w.callOptions, w.topology)

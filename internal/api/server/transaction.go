@@ -160,7 +160,7 @@ func (r *request) checkQueued() *katakv.Error {
 	if err := r.checkOperation(&op, r.Topology); err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
 	}
-	if r.anySlots {
+	if r.crossSlotOn {
 		return nil
 	}
 	if !op.OneSlot() {
@@ -213,7 +213,7 @@ func (r *request) watch() {
 	}
 	calls := []router.Call{{Operation: op}}
 	if err == nil && !op.OneSlot() {
-		if calls = revisionsBySlot(&op); !r.writesAnywhere(r.Topology) {
+		if calls = revisionsBySlot(&op); !r.allowsCrossSlot(r.Topology) {
 			err = r.crossSlot()
 		}
 	}

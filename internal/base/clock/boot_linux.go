@@ -33,9 +33,9 @@ const (
 
 // referencePoint is an instant at which all clocks were read.
 type referencePoint struct {
-	taken time.Time     // has the wall clock and Go's monotonic clock
-	boot  time.Duration // read after taken, so times derived from it are never too early
-	lead  time.Duration // how far the wall clock is ahead of the monotonic one
+	taken      time.Time     // has the wall clock and Go's monotonic clock
+	boot       time.Duration // read after taken, so times derived from it are never too early
+	wallOffset time.Duration // how far the wall clock is ahead of the monotonic one
 }
 
 var lastReference atomic.Pointer[referencePoint]
@@ -56,17 +56,17 @@ func BootByNow() time.Duration { return BootAt(time.Now()) }
 func BootAt(now time.Time) time.Duration {
 	if a := lastReference.Load(); a != nil {
 		passed := now.Sub(a.taken)
-		moved := lead(now) - a.lead
+		moved := wallOffset(now) - a.wallOffset
 		// A suspend stops the monotonic clock but not the wall clock. So if the offset between them has changed, the
 		// machine may have been suspended, and the boot clock must be read again.
 		if passed < referenceLife && moved < referenceTolerance && moved > -referenceTolerance {
 			return a.boot + passed
 		}
 	}
-	a := &referencePoint{taken: now, boot: Boot(), lead: lead(now)}
+	a := &referencePoint{taken: now, boot: Boot(), wallOffset: wallOffset(now)}
 	lastReference.Store(a)
 	return a.boot
 }
 
-// lead returns how far the wall clock is ahead of the monotonic one.
-func lead(now time.Time) time.Duration { return time.Duration(now.UnixNano()) - now.Sub(start) }
+// wallOffset returns how far the wall clock is ahead of the monotonic one.
+func wallOffset(now time.Time) time.Duration { return time.Duration(now.UnixNano()) - now.Sub(start) }

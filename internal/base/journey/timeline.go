@@ -24,37 +24,37 @@ func Timeline(r Report) string {
 	if len(r.Steps) == 0 {
 		return ""
 	}
-	t := timeline{lanes: lanesOf(r.Steps), shards: shardsWidth(r.Steps)}
-	t.head()
+	t := timeline{nodes: nodesOf(r.Steps), shards: shardsWidth(r.Steps)}
+	t.header()
 	before := time.Duration(0)
 	for i := range r.Steps {
 		t.step(&r.Steps[i], before)
 		before = r.Steps[i].At
 	}
-	t.foot(r)
+	t.footer(r)
 	return t.out.String()
 }
 
 // timeline is the state of Timeline.
 type timeline struct {
 	out    strings.Builder
-	lanes  []katakv.NodeID
+	nodes  []katakv.NodeID
 	shards int           // width of the column for shards; zero: there is none
 	margin time.Duration // the largest
 }
 
-// lanesOf returns the sorted ids of all nodes that appear in a trace. Each gets a column in the diagram of Timeline.
-func lanesOf(steps []Step) []katakv.NodeID {
-	var lanes []katakv.NodeID
+// nodesOf returns the sorted ids of all nodes that appear in a trace. Each gets a column in the diagram of Timeline.
+func nodesOf(steps []Step) []katakv.NodeID {
+	var nodes []katakv.NodeID
 	for i := range steps {
 		for _, node := range []katakv.NodeID{steps[i].Node, steps[i].Peer} {
 			if node != 0 {
-				lanes = append(lanes, node)
+				nodes = append(nodes, node)
 			}
 		}
 	}
-	slices.Sort(lanes)
-	return slices.Compact(lanes)
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // shardsWidth returns the width of the shard column in the diagram of Timeline: that of the longest shard name. It
@@ -83,13 +83,13 @@ const gap = 3
 
 // width returns the width of a node's column: that of its mark or of the longest node name, and the gap.
 func (t *timeline) width() int {
-	longest := t.lanes[len(t.lanes)-1].String()
+	longest := t.nodes[len(t.nodes)-1].String()
 	return max(gap+1, len(longest)+2)
 }
 
-func (t *timeline) head() {
+func (t *timeline) header() {
 	names := ""
-	for _, node := range t.lanes {
+	for _, node := range t.nodes {
 		names += pad(node.String(), t.width())
 	}
 	fmt.Fprintf(&t.out, "  %8s  %8s   %s\n", "at ms", "+ms", strings.TrimRight(names, " "))
@@ -107,7 +107,7 @@ func (t *timeline) step(s *Step, before time.Duration) {
 		later = milliseconds(s.At - before)
 	}
 	fmt.Fprintf(&t.out, "%s %8s  %8s   %s%-8s  %s%s\n",
-		mark, milliseconds(s.At), later, t.lane(s), s.Role, t.shard(s), s.Text())
+		mark, milliseconds(s.At), later, t.nodeColumns(s), s.Role, t.shard(s), s.Text())
 }
 
 // shard returns the padded shard column of a step's line in the diagram. It is blank for a step that concerns the whole
@@ -122,16 +122,16 @@ func (t *timeline) shard(s *Step) string {
 	return pad(s.Shard.String(), t.shards+2)
 }
 
-// lane draws the node columns of a step's line in the sequence diagram: a vertical line for each node, a dot for
+// nodeColumns draws the node columns of a step's line in the sequence diagram: a vertical line for each node, a dot for
 // the node that performed the step, and an arrow if the step involves a message to or from another node.
-func (t *timeline) lane(s *Step) string {
+func (t *timeline) nodeColumns(s *Step) string {
 	width := t.width()
-	row := []rune(strings.Repeat("│"+strings.Repeat(" ", width-1), len(t.lanes)))
-	at := slices.Index(t.lanes, s.Node) * width
+	row := []rune(strings.Repeat("│"+strings.Repeat(" ", width-1), len(t.nodes)))
+	at := slices.Index(t.nodes, s.Node) * width
 	if at >= 0 {
 		row[at] = '●'
 	}
-	other := slices.Index(t.lanes, s.Peer) * width
+	other := slices.Index(t.nodes, s.Peer) * width
 	if at >= 0 && other >= 0 && at != other {
 		drawArrow(row, at, other, s.Kind)
 	}
@@ -163,9 +163,9 @@ func drawArrow(row []rune, at, other int, k Kind) {
 	}
 }
 
-// foot writes the notes below the diagram: the largest error of the times that other nodes have measured, and the
+// footer writes the notes below the diagram: the largest error of the times that other nodes have measured, and the
 // number of steps that did not fit into the trace.
-func (t *timeline) foot(r Report) {
+func (t *timeline) footer(r Report) {
 	if t.margin > 0 {
 		fmt.Fprintf(&t.out, "~ timed on another node: accurate to within %s ms\n",
 			milliseconds(t.margin))

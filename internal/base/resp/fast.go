@@ -3,11 +3,11 @@ package resp
 // minArgBytes is the least that an argument occupies on the wire: "$0\r\n\r\n".
 const minArgBytes = 6
 
-// whole is the parser's fast path. It parses and consumes the RESP array at the start of b, the unread input,
+// parseComplete is the parser's fast path. It parses and consumes the RESP array at the start of b, the unread input,
 // if all its bytes have arrived and no limit is exceeded. Otherwise it returns nil and consumes nothing, and the
 // incremental parser takes over and reports any error. It runs once for each command, so its work is linear in the
 // bytes received.
-func (p *Parser) whole(b []byte) [][]byte {
+func (p *Parser) parseComplete(b []byte) [][]byte {
 	count, at, ok := parseLength(b, 1)
 	// The last test keeps a large declared count from allocating memory before the arguments have arrived.
 	if !ok || count < 1 || count > p.limits.MaxArgs || count > len(b)/minArgBytes {

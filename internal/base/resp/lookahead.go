@@ -11,7 +11,7 @@ func (p *Parser) Bookmark() Bookmark { return Bookmark{p.in.read} }
 // only after the parser has returned a command.
 func (p *Parser) Lookahead() [][]byte {
 	if unread := p.in.unread(); len(unread) > 0 && unread[0] == '*' {
-		return p.whole(unread)
+		return p.parseComplete(unread)
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func (p *Parser) directSpace(minBytes int) []byte {
 		p.bulkLeft < directBytes || received < directBytes {
 		return nil
 	}
-	p.data = reserve(p.data, 0, p.target())
+	p.data = reserve(p.data, 0, p.expectedBytes())
 	end := min(cap(p.data), received+p.bulkLeft)
 	if end-received < minBytes {
 		return nil
@@ -141,7 +141,7 @@ func (p *Parser) next() ([][]byte, error) {
 			}
 			continue
 		}
-		if args := p.whole(unread); args != nil {
+		if args := p.parseComplete(unread); args != nil {
 			return args, nil
 		}
 		if err := p.beginCommand(); err != nil {
@@ -213,7 +213,7 @@ func (p *Parser) argument() error {
 	if unread := p.in.unread(); p.bulkLeft > 0 && len(unread) > 0 {
 		chunk := unread[:min(p.bulkLeft, len(unread))]
 		if p.refused == nil {
-			p.data = append(reserve(p.data, len(chunk), p.target()), chunk...)
+			p.data = append(reserve(p.data, len(chunk), p.expectedBytes()), chunk...)
 		}
 		p.bulkLeft -= len(chunk)
 		p.in.consume(len(chunk))
@@ -272,13 +272,13 @@ func (p *Parser) refuse(why TooLargeError) {
 	p.marks = p.marks[:0]
 }
 
-// fewArgs is the most remaining arguments for which [Parser.target] estimates their sizes.
+// fewArgs is the most remaining arguments for which [Parser.expectedBytes] estimates their sizes.
 const fewArgs = 8
 
-// target estimates the total size of the current command's arguments, so that p.data can be allocated with
+// expectedBytes estimates the total size of the current command's arguments, so that p.data can be allocated with
 // little copying or waste. It adds the rest of the current argument and a small guess for each later one. If many
 // arguments are missing it returns the limit, so that p.data grows geometrically.
-func (p *Parser) target() int {
+func (p *Parser) expectedBytes() int {
 	const argGuessBytes = 64
 	later := p.argsLeft - 1
 	if later > fewArgs {

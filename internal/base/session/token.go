@@ -79,23 +79,23 @@ func unseal(text []byte, version byte) (b []byte, problem string) {
 // nothing here. Its errors have CodeInvalid, and say what to do.
 func Parse(token []byte, cluster katakv.ClusterID) (*Session, *katakv.Error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
-		return nil, refuse("is too long")
+		return nil, tokenError("is too long")
 	}
 	body, problem := unseal(token, tokenVersion)
 	if problem != "" {
-		return nil, refuse("%s", problem)
+		return nil, tokenError("%s", problem)
 	}
 	if id := katakv.ClusterID(binary.LittleEndian.Uint64(body[1:])); id != cluster {
-		return nil, refuse("belongs to cluster %v, this is cluster %v", id, cluster)
+		return nil, tokenError("belongs to cluster %v, this is cluster %v", id, cluster)
 	}
 	s, ok := parseBody(body[headBytes:])
 	if !ok {
-		return nil, refuse("has invalid contents")
+		return nil, tokenError("has invalid contents")
 	}
 	return s, nil
 }
 
-func refuse(format string, args ...any) *katakv.Error {
+func tokenError(format string, args ...any) *katakv.Error {
 	return katakv.Errorf(katakv.CodeInvalid, "the session token %s: "+
 		"get a new one with KATA SESSION, or from the HTTP response to a request without one",
 		fmt.Sprintf(format, args...))
@@ -141,11 +141,11 @@ func canonicalUvarint(d *codec.Decoder) uint64 {
 // not check the rest of the token: see [Parse].
 func ClusterOf(token []byte) (katakv.ClusterID, error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
-		return 0, refuse("is too long")
+		return 0, tokenError("is too long")
 	}
 	b, err := tokenText.DecodeString(string(token))
 	if err != nil || len(b) < headBytes+checksumBytes {
-		return 0, refuse("is truncated or malformed")
+		return 0, tokenError("is truncated or malformed")
 	}
 	return katakv.ClusterID(binary.LittleEndian.Uint64(b[1:])), nil
 }

@@ -75,9 +75,9 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &conn{Conn: tcp, tcp: tcp, listener: l}, nil
 }
 
-// refused logs that a client was rejected for a failed or missing TLS handshake. It logs each host and reason only
+// logRefusal logs that a client was rejected for a failed or missing TLS handshake. It logs each host and reason only
 // once, so that a client that keeps reconnecting does not flood the log.
-func (l *listener) refused(from net.Addr, reason error) {
+func (l *listener) logRefusal(from net.Addr, reason error) {
 	if l.port.Log == nil {
 		return
 	}
@@ -191,7 +191,7 @@ func (c *conn) detect() (net.Conn, error) {
 		c.failed = err
 		// A connection that was merely closed is not worth a log line.
 		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-			c.listener.refused(c.RemoteAddr(), err)
+			c.listener.logRefusal(c.RemoteAddr(), err)
 		}
 		return nil, err
 	}

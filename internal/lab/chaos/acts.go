@@ -34,11 +34,11 @@ func (st *environment) endProcess(n *localcluster.Node, kind FaultKind, act func
 	}
 	end := st.faults.begin(kind, n.ID, "node %d", n.ID)
 	st.change(n.ID, func(c *condition) { c.endFault = end })
-	return unlessEnded(n, act())
+	return ignoreIfExited(n, act())
 }
 
-// unlessEnded drops the error of an action on a process that has ended meanwhile: processEnded handles that.
-func unlessEnded(n *localcluster.Node, err error) error {
+// ignoreIfExited drops the error of an action on a process that has ended meanwhile: processEnded handles that.
+func ignoreIfExited(n *localcluster.Node, err error) error {
 	if err != nil && n.Running() {
 		return err
 	}
@@ -52,10 +52,10 @@ func (st *environment) start(n *localcluster.Node) error {
 		return nil
 	}
 	// The previous exit must be classified as expected or not before the condition that explains it is reset.
-	st.awaitJudged(n)
-	var dark bool
-	st.change(n.ID, func(c *condition) { dark = c.noPower })
-	if dark {
+	st.awaitExitHandled(n)
+	var noPower bool
+	st.change(n.ID, func(c *condition) { noPower = c.noPower })
+	if noPower {
 		if err := st.disks[n.ID-1].Restore(); err != nil {
 			return fmt.Errorf("remount the disk of node %d: %w", n.ID, err)
 		}
@@ -75,36 +75,36 @@ func (st *environment) start(n *localcluster.Node) error {
 // SIGKILL is sent first, because the kernel may report success for a sync that the cut interrupts, and the process must
 // not live to acknowledge that write.
 func (st *environment) cutPower(n *localcluster.Node) error {
-	var dark bool
+	var noPower bool
 	end := st.faults.begin(FaultPowerCut, n.ID, "node %d", n.ID)
 	st.change(n.ID, func(c *condition) {
-		dark = c.noPower
+		noPower = c.noPower
 		c.mayStop, c.noPower = true, true
 		if c.endFault == nil {
 			c.endFault = end
 		}
 	})
-	if dark {
+	if noPower {
 		return nil
 	}
-	if err := unlessEnded(n, n.BeginKill()); err != nil {
+	if err := ignoreIfExited(n, n.BeginKill()); err != nil {
 		return err
 	}
 	if err := st.disks[n.ID-1].Cut(); err != nil {
 		return fmt.Errorf("cut the power of node %d: %w", n.ID, err)
 	}
-	return unlessEnded(n, n.Kill())
+	return ignoreIfExited(n, n.Kill())
 }
 
 // pause injects a fault: it suspends a node's process with SIGSTOP until resume is called.
 func (st *environment) pause(n *localcluster.Node) (resume func() error, err error) {
-	if err := unlessEnded(n, n.BeginPause()); err != nil {
+	if err := ignoreIfExited(n, n.BeginPause()); err != nil {
 		return nil, err
 	}
 	end := st.faults.begin(FaultPause, n.ID, "node %d", n.ID)
 	return func() error {
 		end()
-		return unlessEnded(n, n.Resume())
+		return ignoreIfExited(n, n.Resume())
 	}, nil
 }
 

@@ -200,8 +200,8 @@ func (w *clients) wait(d time.Duration) bool {
 // have been halted.
 func (w *clients) observations() *observations {
 	e := &observations{streams: w.streams, shared: w.shared}
-	for _, errand := range w.taskClients {
-		e.taskSteps += errand.steps
+	for _, task := range w.taskClients {
+		e.taskSteps += task.steps
 	}
 	for _, k := range w.workers {
 		e.history = append(e.history, k.history...)
@@ -254,41 +254,41 @@ func (k *worker) run() {
 // history that is checked after the run. It returns false if an operation failed or none could be sent.
 func (k *worker) exchange(ctx context.Context, count int) bool {
 	calls := make([]*call, count)
-	lanes, generations := make([]*keySeries, count), make([]*generation, count)
+	series, generations := make([]*keySeries, count), make([]*generation, count)
 	at := k.rng.IntN(len(k.series))
 	for i := range calls {
 		// Half of the time the previous series is kept, so that pipelines have several operations on one key.
 		if k.rng.IntN(2) == 0 {
 			at = k.rng.IntN(len(k.series))
 		}
-		lanes[i] = k.series[at]
-		generations[i] = lanes[i].take(1, clock.Monotonic())
-		invent := k.generator.next
+		series[i] = k.series[at]
+		generations[i] = series[i].take(1, clock.Monotonic())
+		generate := k.generator.next
 		if k.readOnly {
-			invent = k.generator.read
+			generate = k.generator.read
 		}
-		calls[i] = &call{op: invent(lanes[i].kind, generations[i].keys)}
+		calls[i] = &call{op: generate(series[i].kind, generations[i].keys)}
 	}
 	if !k.connection.exchange(ctx, calls) {
 		return false
 	}
 	good := true
 	for i, c := range calls {
-		settle(c, k.workload.tally)
+		recordOutcome(c, k.workload.tally)
 		k.history = append(k.history, c.op)
 		// Each write of unknown outcome makes the linearizability check costlier, so a key is retired after a few.
 		if c.op.Outcome == katakv.OutcomeUnknown {
-			lanes[i].addUnknown(generations[i])
+			series[i].addUnknown(generations[i])
 		}
 		good = good && c.err == nil
 	}
 	return good
 }
 
-// settle converts a finished call's reply or error into the outcome that the history checkers need, and counts it in
+// recordOutcome converts a finished call's reply or error into the outcome that the history checkers need, and counts it in
 // the tally. A failed read counts as not applied, since it changed nothing. An operation of unknown outcome gets no
 // return time, since it may still take effect at any later moment.
-func settle(c *call, t *tally) {
+func recordOutcome(c *call, t *tally) {
 	c.op.Outcome = client.OutcomeOf(c.err)
 	if c.err != nil {
 		t.countError(c.err)

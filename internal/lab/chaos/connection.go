@@ -26,8 +26,8 @@ type connection interface {
 	// exchange sends the calls as one pipeline and records times and replies. It returns false if no node accepted a
 	// connection; then no call was sent.
 	exchange(ctx context.Context, calls []*call) bool
-	// leave closes the connection, so that the next exchange uses another node, if there is one.
-	leave()
+	// switchNode closes the connection, so that the next exchange uses another node, if there is one.
+	switchNode()
 	close()
 }
 
@@ -61,12 +61,12 @@ func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 	if calls[len(calls)-1].err == nil {
 		d.refusals = 0
 	} else if d.refusals++; d.refusals == maxRefusals || d.conn.Err() != nil {
-		d.leave()
+		d.switchNode()
 	}
 	return true
 }
 
-func (d *plainConnection) leave() {
+func (d *plainConnection) switchNode() {
 	d.close()
 	d.addrIndex++
 }
@@ -190,7 +190,7 @@ func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn
 	return conn, err
 }
 
-func (d *clusterConnection) leave() {
+func (d *clusterConnection) switchNode() {
 	d.close()
 	clear(d.owners)
 	d.addrIndex++

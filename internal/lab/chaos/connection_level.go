@@ -68,7 +68,7 @@ func (d *levelConnection) exchange(ctx context.Context, calls []*call) bool {
 		d.token = token.value.Text()
 	}
 	if !good || d.rng.IntN(100) < movePercent {
-		d.leave()
+		d.switchNode()
 	}
 	return true
 }

@@ -93,7 +93,7 @@ func isFinal(err error) bool {
 // repeat tests idempotency: it resends an acknowledged write under the same request id, on a new connection to the next
 // node. A reply that differs from the first one is a violation.
 func (d *retryConnection) repeat(ctx context.Context, c *call) {
-	d.leave()
+	d.switchNode()
 	again := &call{op: c.op, id: c.id}
 	if !d.connection.exchange(ctx, []*call{again}) {
 		return

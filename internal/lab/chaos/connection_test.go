@@ -14,7 +14,7 @@ func set(key, value string) *call { return &call{op: operation(check.Set, []stri
 // outcomes settles calls and returns what became of them.
 func outcomes(calls []*call, t *tally) (all []katakv.Outcome) {
 	for _, c := range calls {
-		settle(c, t)
+		recordOutcome(c, t)
 		all = append(all, c.op.Outcome)
 	}
 	return all

@@ -21,12 +21,12 @@ func (st *environment) processEnded(e localcluster.Event) {
 	if e.Started {
 		return
 	}
-	// The Done channel identifies the process. Storing it lets awaitJudged, and so the node's restart, continue.
+	// The Done channel identifies the process. Storing it lets awaitExitHandled, and so the node's restart, continue.
 	done := e.Node.Done()
 	defer st.change(e.Node.ID, func(c *condition) { c.judged = done })
 	switch {
 	case e.Meant:
-	case st.explained(e):
+	case st.exitExpected(e):
 		st.faults.logf("node %d ended: %v", e.Node.ID, e.Err)
 	default:
 		st.faults.logf("VIOLATION: node %d exited unexpectedly: %v", e.Node.ID, e.Err)
@@ -35,19 +35,19 @@ func (st *environment) processEnded(e localcluster.Event) {
 	}
 }
 
-// explained reports whether an injected fault accounts for a node's exit: either the fault allows any exit, or the node
+// exitExpected reports whether an injected fault accounts for a node's exit: either the fault allows any exit, or the node
 // stopped cleanly because its disk was filled. Such a shutdown can outlast the full disk, so the logged reason and exit
 // code 1 decide, not the time. A panic or a signal has another exit code.
-func (st *environment) explained(e localcluster.Event) bool {
+func (st *environment) exitExpected(e localcluster.Event) bool {
 	var mayStop bool
 	st.change(e.Node.ID, func(c *condition) { mayStop = c.mayStop })
 	exit, failed := errors.AsType[*exec.ExitError](e.Err)
 	return mayStop || failed && exit.ExitCode() == 1 && st.stopsForFullDisk(e.Node)
 }
 
-// awaitJudged waits until processEnded has classified the last exit of a stopped node as expected or as a violation. It
+// awaitExitHandled waits until processEnded has classified the last exit of a stopped node as expected or as a violation. It
 // must precede every restart, which resets the node's record of faults: an expected exit could then look unexpected.
-func (st *environment) awaitJudged(n *localcluster.Node) {
+func (st *environment) awaitExitHandled(n *localcluster.Node) {
 	for done := n.Done(); ; <-clock.After(time.Millisecond) {
 		var judged bool
 		if st.change(n.ID, func(c *condition) { judged = c.judged == done }); judged {
@@ -93,7 +93,7 @@ func (st *environment) restartAfterFullDisk(n *localcluster.Node) error {
 	case <-clock.After(LivenessLimit):
 		st.tally.violate("node %d began to stop because its disk was full, and has not exited after %v",
 			n.ID, LivenessLimit)
-		if err := unlessEnded(n, n.Kill()); err != nil {
+		if err := ignoreIfExited(n, n.Kill()); err != nil {
 			return err
 		}
 	}

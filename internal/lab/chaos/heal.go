@@ -39,16 +39,16 @@ func (st *environment) heal() error {
 		mount.Clear()
 	}
 	for i, disk := range st.disks {
-		var dark bool
-		st.change(i+1, func(c *condition) { dark = c.noPower })
+		var noPower bool
+		st.change(i+1, func(c *condition) { noPower = c.noPower })
 		// A disk without power cannot be changed. start remounts it below.
-		if !dark {
+		if !noPower {
 			errs = append(errs, disk.Free())
 		}
 	}
 	for _, n := range st.cluster.Nodes {
 		if n.Running() {
-			errs = append(errs, unlessEnded(n, n.Resume()))
+			errs = append(errs, ignoreIfExited(n, n.Resume()))
 		}
 		errs = append(errs, st.restartAfterFullDisk(n), st.start(n))
 	}
@@ -95,7 +95,7 @@ func (st *environment) writeToShards(ctx context.Context, n *localcluster.Node, 
 	defer d.close()
 	for _, s := range shards {
 		key := s.slots.Key(fmt.Sprintf("life:%v:%d", s.id, n.ID))
-		if err := st.writeUntilTaken(ctx, n, d, key); err != nil {
+		if err := st.writeUntilAcked(ctx, n, d, key); err != nil {
 			return fmt.Errorf("shard %v takes no write through node %d (running: %v): %w", s.id, n.ID, n.Running(), err)
 		}
 	}
@@ -103,8 +103,8 @@ func (st *environment) writeToShards(ctx context.Context, n *localcluster.Node, 
 	return nil
 }
 
-// writeUntilTaken probes a node's recovery after the faults: it retries a SET of key until it succeeds or ctx ends.
-func (st *environment) writeUntilTaken(
+// writeUntilAcked probes a node's recovery after the faults: it retries a SET of key until it succeeds or ctx ends.
+func (st *environment) writeUntilAcked(
 	ctx context.Context, n *localcluster.Node, d *plainConnection, key string,
 ) error {
 	for {

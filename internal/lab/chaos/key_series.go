@@ -69,12 +69,12 @@ type generation struct {
 // newKeySeries returns perShard key series for each shard, cycling through kinds. A series supplies test clients with
 // keys of one kind in one shard, and replaces them before their histories get too long to check.
 func newKeySeries(perShard int, shards []shardSlots, kinds []keyKind) []*keySeries {
-	lanes := make([]*keySeries, perShard*len(shards))
-	for i := range lanes {
+	series := make([]*keySeries, perShard*len(shards))
+	for i := range series {
 		s := shards[i%len(shards)]
-		lanes[i] = &keySeries{number: i, kind: kinds[i/len(shards)%len(kinds)], shard: s.id, slots: s.slots}
+		series[i] = &keySeries{number: i, kind: kinds[i/len(shards)%len(kinds)], shard: s.id, slots: s.slots}
 	}
-	return lanes
+	return series
 }
 
 // shardSlots is a shard with its slots.

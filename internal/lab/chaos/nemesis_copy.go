@@ -32,7 +32,7 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 		return err
 	}
 	// The copy can be recognized as old only if the witness knows of a later start of the victim.
-	if !h.awaitSeen(ctx, old, victim, witness) {
+	if !h.awaitStartRecorded(ctx, old, victim, witness) {
 		return os.RemoveAll(old)
 	}
 	h.sleep(ctx, 0.5, 3) // the copy lacks what clients write now
@@ -52,11 +52,11 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// awaitSeen waits until witness has persisted a newer boot id of the node started than the one in copied, an old copy
+// awaitStartRecorded waits until witness has persisted a newer boot id of the node started than the one in copied, an old copy
 // of that node's data directory. From then on the witness can detect a start from that copy. It returns false after a
 // timeout, or if ctx ends. The started node's own directory is no evidence: on a busy machine the node may not have
 // recorded its new start yet.
-func (h *injector) awaitSeen(ctx context.Context, copied string, started, witness *localcluster.Node) bool {
+func (h *injector) awaitStartRecorded(ctx context.Context, copied string, started, witness *localcluster.Node) bool {
 	const timeout = 20 * time.Second
 	for deadline := clock.Monotonic() + timeout; clock.Monotonic() < deadline; {
 		var identity struct {

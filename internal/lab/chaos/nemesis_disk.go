@@ -32,9 +32,9 @@ func fillDisk(ctx context.Context, h *injector) error {
 	if n == nil {
 		return h.startAll(ctx)
 	}
-	var dark bool
-	h.change(n.ID, func(c *condition) { dark = c.noPower })
-	if dark {
+	var noPower bool
+	h.change(n.ID, func(c *condition) { noPower = c.noPower })
+	if noPower {
 		return nil
 	}
 	h.allowFullDiskExit(n)
@@ -151,7 +151,7 @@ func (h *injector) failSync(ctx context.Context, n *localcluster.Node) error {
 // the node exits by itself, and logs how an operator can recover.
 func (h *injector) expectRefusal(n *localcluster.Node, why string) error {
 	const timeout = 30 * time.Second // a start takes long on a busy machine
-	h.awaitJudged(n)
+	h.awaitExitHandled(n)
 	if err := n.Start(); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (h *injector) expectRefusal(n *localcluster.Node, why string) error {
 	case <-n.Done():
 	case <-clock.After(timeout):
 		h.tally.violate("node %d starts again although %s", n.ID, why)
-		return unlessEnded(n, n.Kill())
+		return ignoreIfExited(n, n.Kill())
 	}
 	if log := n.LogTail(); !strings.Contains(log, "let the node rejoin the cluster as a new one") {
 		h.tally.violate("node %d refuses to start because %s, but logs no recovery steps:\n%s", n.ID, why, log)

@@ -48,7 +48,7 @@ func WriteReport(dir string, results []*Result) error {
 		if len(r.Violations) == 0 && r.Trouble == "" {
 			continue
 		}
-		if err := r.keep(filepath.Join(dir, r.Scenario)); err != nil {
+		if err := r.saveEvidence(filepath.Join(dir, r.Scenario)); err != nil {
 			return fmt.Errorf("save the files of scenario %s: %w", r.Scenario, err)
 		}
 	}
@@ -71,9 +71,9 @@ func WriteReport(dir string, results []*Result) error {
 	return nil
 }
 
-// keep saves the evidence of a failed chaos scenario in dir: the clients' history, a drawing of the operations that are
+// saveEvidence saves the evidence of a failed chaos scenario in dir: the clients' history, a drawing of the operations that are
 // not linearizable if there are any, and each node's log. It saves as much as it can, and returns all errors.
-func (r *Result) keep(dir string) error {
+func (r *Result) saveEvidence(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *Result) keep(dir string) error {
 	return errors.Join(err, globErr)
 }
 
-// keptFiles returns the links that the HTML report shows for a failed scenario: the files that [Result.keep] has saved,
+// keptFiles returns the links that the HTML report shows for a failed scenario: the files that [Result.saveEvidence] has saved,
 // relative to the page. A scenario that passed has none.
 func keptFiles(r *Result) []string {
 	if len(r.Violations) == 0 && r.Trouble == "" {

@@ -219,10 +219,10 @@ func (st *environment) runWorkload(
 	stop := st.report(w)
 	defer stop()
 	w.wait(calmTime)
-	raging, cancel := context.WithTimeout(ctx, o.Duration)
-	err := st.scenario.nemesis(raging, st.newInjector(seed, 0))
+	faultPhase, cancel := context.WithTimeout(ctx, o.Duration)
+	err := st.scenario.nemesis(faultPhase, st.newInjector(seed, 0))
 	if err == nil {
-		<-raging.Done() // a nemesis may return early
+		<-faultPhase.Done() // a nemesis may return early
 	}
 	cancel()
 	err = errors.Join(err, st.heal())

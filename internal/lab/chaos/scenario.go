@@ -79,7 +79,7 @@ var scenarios = []*Scenario{
 		Name: "bank",
 		Title: "clients move money between all shards while nodes die, join and are drained, links are cut " +
 			"and shards split",
-		nodes: 4, replicas: 3, joins: 1, tellers: 12, network: bridged, nemesis: raid,
+		nodes: 4, replicas: 3, joins: 1, tellers: 12, network: bridged, nemesis: bankFaults,
 	},
 	{
 		Name: "cut", Title: "network partitions between pairs of nodes",

@@ -75,7 +75,7 @@ func (s *stream) run(w *clients) {
 			}
 			continue
 		}
-		settle(c, w.tally)
+		recordOutcome(c, w.tally)
 		s.History = append(s.History, c.op)
 	}
 }
@@ -122,7 +122,7 @@ func readAll(ctx context.Context, d connection, keys []string, clientNumber int)
 			if failed = c.err; !sent || failed != nil {
 				break
 			}
-			settle(c, t)
+			recordOutcome(c, t)
 			read = append(read, c.op)
 			keys = keys[1:]
 		}

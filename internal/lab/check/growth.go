@@ -123,12 +123,12 @@ func checkGrowth(found *Findings, key string, all []measurement, counter bool) {
 	for i := range byCall {
 		op := &byCall[i]
 		for ; len(ended) > 0 && ended[0].Return < op.Call; ended = ended[1:] {
-			if n, tells := ended[0].value(counter); tells && n > highest {
+			if n, known := ended[0].value(counter); known && n > highest {
 				highest, most = n, &ended[0]
 			}
 		}
-		n, tells := op.value(counter)
-		if tells && most != nil && n < highest+op.growth() {
+		n, known := op.value(counter)
+		if known && most != nil && n < highest+op.growth() {
 			found.Add("key %q: told %d, though %d had been told before it was called: %v; before: %v", key, n, highest,
 				op.Operation, most.Operation)
 		}
@@ -142,7 +142,7 @@ func checkGrowth(found *Findings, key string, all []measurement, counter bool) {
 		for ; len(called) > 0 && called[0].Call <= op.Return; called = called[1:] {
 			possible += called[0].growth()
 		}
-		if n, tells := op.value(counter); tells && (n > possible || n < op.growth()) {
+		if n, known := op.value(counter); known && (n > possible || n < op.growth()) {
 			found.Add("key %q: told %d, though all writes until it returned make %d: %v",
 				key, n, possible, op.Operation)
 		}

@@ -65,10 +65,10 @@ type jobHistory struct {
 //   - No client waits in vain while the queue contains a job.
 func Jobs(all []JobEvent, left map[string][]string) error {
 	var found Findings
-	lives, lostTakes := followJobs(&found, all)
+	jobs, lostTakes := followJobs(&found, all)
 	for _, key := range slices.Sorted(maps.Keys(left)) {
 		for _, job := range left[key] {
-			l := lives[job]
+			l := jobs[job]
 			if l == nil {
 				found.Add("job %q lies in %s, and nobody has put it anywhere", job, key)
 				continue
@@ -76,22 +76,22 @@ func Jobs(all []JobEvent, left map[string][]string) error {
 			l.remaining = append(l.remaining, key)
 		}
 	}
-	for _, job := range slices.Sorted(maps.Keys(lives)) {
-		lives[job].check(&found, job, lostTakes)
+	for _, job := range slices.Sorted(maps.Keys(jobs)) {
+		jobs[job].check(&found, job, lostTakes)
 	}
-	checkTakeOrder(&found, all, lives)
+	checkTakeOrder(&found, all, jobs)
 	return found.Err()
 }
 
 // followJobs groups the events of a job queue test by job: its put, take and finish. It reports jobs that were
 // delivered without a put, or delivered twice. lostTakes counts, for each queue, the takes of unknown outcome that may
 // have removed a job without a trace. Each of them can excuse one missing job.
-func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, lostTakes map[string]int) {
+func followJobs(found *Findings, all []JobEvent) (jobs map[string]*jobHistory, lostTakes map[string]int) {
 	// The events are in no particular order, so all puts are collected first.
-	lives, lostTakes = make(map[string]*jobHistory), make(map[string]int)
+	jobs, lostTakes = make(map[string]*jobHistory), make(map[string]int)
 	for i := range all {
 		if h := &all[i]; h.Step == PutJob {
-			lives[h.Job] = &jobHistory{put: h}
+			jobs[h.Job] = &jobHistory{put: h}
 		}
 	}
 	for i := range all {
@@ -102,7 +102,7 @@ func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, 
 		if h.Step == PutJob || h.Job == "" || h.Outcome == katakv.OutcomeNotApplied {
 			continue
 		}
-		l := lives[h.Job]
+		l := jobs[h.Job]
 		switch {
 		case l == nil || l.put.Call > h.Return:
 			found.Add("a job from nowhere: %v", h)
@@ -116,7 +116,7 @@ func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, 
 			l.taken = h
 		}
 	}
-	return lives, lostTakes
+	return jobs, lostTakes
 }
 
 // check verifies the fate of one job at the end of a job queue test. It reports a job that remains in two lists,
@@ -143,10 +143,10 @@ func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int
 // checkTakeOrder checks the order in which a job queue delivered its jobs. A take must not return a job while one that
 // precedes it is queued, nor return nothing while any job is queued. Only jobs that were certainly queued during the
 // take count, because concurrent operations may take effect in either order.
-func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistory) {
+func checkTakeOrder(found *Findings, all []JobEvent, jobs map[string]*jobHistory) {
 	byQueue := make(map[string][]*jobHistory)
-	for _, job := range slices.Sorted(maps.Keys(lives)) {
-		if l := lives[job]; l.put.Outcome == katakv.OutcomeApplied {
+	for _, job := range slices.Sorted(maps.Keys(jobs)) {
+		if l := jobs[job]; l.put.Outcome == katakv.OutcomeApplied {
 			byQueue[l.put.Queue] = append(byQueue[l.put.Queue], l)
 		}
 	}
@@ -163,7 +163,7 @@ func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistor
 				found.Add("waited in vain, while there was %v: %v", other.put, take)
 				break
 			}
-			if l := lives[take.Job]; l != nil && other.comesBefore(l) {
+			if l := jobs[take.Job]; l != nil && other.comesBefore(l) {
 				found.Add("taken out of turn, before %v: %v, which had been %v", other.put, take, l.put)
 				break
 			}

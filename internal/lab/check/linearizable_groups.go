@@ -51,7 +51,7 @@ func (in *input) unknown() bool { return in.Return == Never }
 // initial has the values before the history. The groups are sorted by their first keys.
 func groupsOf(h History, initial map[string]string) []*group {
 	var fragments []*input
-	ties := newKeyUnion()
+	union := newKeyUnion()
 	for i := range h {
 		h[i].MustBeWellFormed()
 		if !h[i].IsRelevant() {
@@ -59,12 +59,12 @@ func groupsOf(h History, initial map[string]string) []*group {
 		}
 		for _, fragment := range split(&h[i]) {
 			fragments = append(fragments, fragment)
-			ties.add(fragment.Keys)
+			union.add(fragment.Keys)
 		}
 	}
 	byRoot := map[string]*group{}
 	for _, fragment := range fragments {
-		root := ties.root(fragment.Keys[0])
+		root := union.root(fragment.Keys[0])
 		if byRoot[root] == nil {
 			byRoot[root] = &group{}
 		}

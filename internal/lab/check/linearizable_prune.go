@@ -10,15 +10,15 @@ import (
 // exact value or overwrites it blindly. Then no operation can depend on the write, and any legal order stays legal
 // without it.
 func (g *group) dropUnseen() {
-	type sight struct {
+	type observation struct {
 		key string
 		value
 	}
-	seen := map[sight]bool{}
+	seen := map[observation]bool{}
 	// inexact has the keys on whose value some operation depends without returning it, such as INCRBY or WATCH.
 	inexact := map[string]bool{}
 	see := func(key string, reply Reply) {
-		seen[sight{key, value{text: reply.Bulk, present: reply.Kind == Bulk}}] = true
+		seen[observation{key, value{text: reply.Bulk, present: reply.Kind == Bulk}}] = true
 	}
 	var steps []*input // transactions taken apart
 	for _, in := range g.inputs {
@@ -56,7 +56,7 @@ func (g *group) dropUnseen() {
 			if in.Kind != Del {
 				written = value{text: in.Values[i], present: true}
 			}
-			drop = !inexact[key] && !seen[sight{key, written}]
+			drop = !inexact[key] && !seen[observation{key, written}]
 		}
 		if !drop {
 			kept = append(kept, in)

@@ -133,7 +133,7 @@ func (s *state) beforeWrite(ctx context.Context, n *node, bytes int) (allowed in
 		s.mu.counters.FailedWrites++
 		return 0, syscall.EIO
 	}
-	taken, errno := s.takeLocked(int64(bytes))
+	taken, errno := s.chargeSpaceLocked(int64(bytes))
 	return int(taken), errno
 }
 
@@ -145,7 +145,7 @@ func (s *state) beforeAllocate(n *node, bytes int64) syscall.Errno {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	taken, errno := s.takeLocked(bytes)
+	taken, errno := s.chargeSpaceLocked(bytes)
 	if errno == 0 && taken < bytes { // unlike a write, an allocation succeeds as a whole or not at all
 		s.mu.faults.FullAfterBytes += taken
 		s.mu.counters.NoSpace++
@@ -154,10 +154,10 @@ func (s *state) beforeAllocate(n *node, bytes int64) syscall.Errno {
 	return errno
 }
 
-// takeLocked charges a write or allocation to the simulated disk's free space, and returns how many of its bytes fit.
+// chargeSpaceLocked charges a write or allocation to the simulated disk's free space, and returns how many of its bytes fit.
 // It returns EROFS if the disk is read-only, and ENOSPC if no space is left. Without the fault Full, space is
 // unlimited.
-func (s *state) takeLocked(bytes int64) (int64, syscall.Errno) {
+func (s *state) chargeSpaceLocked(bytes int64) (int64, syscall.Errno) {
 	f := &s.mu.faults
 	switch {
 	case f.ReadOnly:

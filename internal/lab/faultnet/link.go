@@ -147,14 +147,14 @@ func (l *link) addTo(sum *Counters) {
 // send passes a frame on, delays it or drops it. The frame stays the caller's. If nothing delays it and the queue is
 // empty, it is written at once.
 func (l *link) send(frame []byte) {
-	if l.take(frame, time.Now()) {
+	if l.applyFaults(frame, time.Now()) {
 		_, _ = l.out.Write(frame) // a frame is lost if the buffer is full or the link is down
 	}
 }
 
-// take applies the link's injected faults to a frame that arrives at now: it drops the frame, or queues it with a
+// applyFaults applies the link's injected faults to a frame that arrives at now: it drops the frame, or queues it with a
 // delay, and perhaps twice. It returns true if the frame needs none of that, and the caller must write it at once.
-func (l *link) take(frame []byte, now time.Time) (pass bool) {
+func (l *link) applyFaults(frame []byte, now time.Time) (pass bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c, r := &l.mu.counters, l.mu.random

@@ -39,7 +39,7 @@ func PauseProcess(p *os.Process) error {
 // awaitStop polls /proc until SIGSTOP has taken effect on a process, for at most maxPauseWait. Until then the process
 // may still answer requests. proc is nil on systems without /proc, where awaitStop returns at once.
 func awaitStop(proc fs.FS, pid int) error {
-	for deadline := time.Now().Add(maxPauseWait); proc != nil && executes(proc, pid); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(maxPauseWait); proc != nil && stillRunning(proc, pid); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("process %d is still running %v after SIGSTOP", pid, maxPauseWait)
 		}
@@ -50,9 +50,9 @@ func awaitStop(proc fs.FS, pid int) error {
 // Resume continues a paused process.
 func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
 
-// executes reports whether a process exists and has not been stopped by SIGSTOP yet. One thread in state T (stopped) is
+// stillRunning reports whether a process exists and has not been stopped by SIGSTOP yet. One thread in state T (stopped) is
 // enough: the others then stop before they return to user mode.
-func executes(proc fs.FS, pid int) bool {
+func stillRunning(proc fs.FS, pid int) bool {
 	threads, _ := fs.Glob(proc, fmt.Sprintf("%d/task/*/status", pid)) // only a malformed pattern is an error
 	for _, thread := range threads {
 		if status, err := fs.ReadFile(proc, thread); err == nil && bytes.Contains(status, []byte("\nState:\tT")) {

@@ -30,9 +30,9 @@ const (
 	mountOptions = "commit=300,noauto_da_alloc,errors=remount-ro"
 )
 
-// copiesTimeout is how long other mount namespaces may keep a copy of the disk's mount. On a busy machine their
+// namespaceTimeout is how long other mount namespaces may keep a copy of the disk's mount. On a busy machine their
 // processes need seconds to unmount it: see [LeaveToOthers].
-var copiesTimeout = 30 * time.Second
+var namespaceTimeout = 30 * time.Second
 
 // unmountLocked unmounts the disk and waits until the kernel has released its loop device, so that no cached state
 // survives into the next mount. It retries briefly on EBUSY, since the kernel may keep the disk in use after its users
@@ -51,7 +51,7 @@ func (d *Disk) unmountLocked() error {
 		return fmt.Errorf("unmount %s, end the processes that use it first: %w", d.dir, err)
 	}
 	// The device stays attached while another mount namespace has a copy of the mount.
-	deadline = time.Now().Add(copiesTimeout)
+	deadline = time.Now().Add(namespaceTimeout)
 	for attached(d.mu.device, d.image) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("unmount %s: still mounted in another mount namespace; stop its processes first",

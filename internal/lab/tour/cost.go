@@ -104,14 +104,14 @@ func (t *tour) keysBetween(ctx context.Context, leader, follower *localcluster.N
 // measure runs the read benchmark for one consistency level, and records in p how much CPU time the leader and the
 // other nodes have used meanwhile.
 func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token string, leader *localcluster.Node) error {
-	before, err := t.processorTimes(ctx)
+	before, err := t.cpuTimes(ctx)
 	if err != nil {
 		return err
 	}
 	if err := p.measure(ctx, keys, token); err != nil {
 		return err
 	}
-	after, err := t.processorTimes(ctx)
+	after, err := t.cpuTimes(ctx)
 	if err != nil {
 		return err
 	}
@@ -125,8 +125,8 @@ func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token st
 	return nil
 }
 
-// processorTimes returns the CPU time that each node has used so far.
-func (t *tour) processorTimes(ctx context.Context) ([]time.Duration, error) {
+// cpuTimes returns the CPU time that each node has used so far.
+func (t *tour) cpuTimes(ctx context.Context) ([]time.Duration, error) {
 	times := make([]time.Duration, len(t.cluster.Nodes))
 	for i, n := range t.cluster.Nodes {
 		var err error

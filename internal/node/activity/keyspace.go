@@ -20,7 +20,7 @@ const (
 	// Key counts that no client has explicitly requested are throttled to a small share of one CPU. Each record that
 	// they read, and each request to a shard, delays the next count by about ten times its CPU time. Counts may run
 	// ahead of that budget by countBurst.
-	restPerRecord, restPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
+	costPerRecord, costPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
 	// no previous count.
@@ -81,10 +81,10 @@ type Keyspace struct {
 	hub    *Hub
 	ranges func(*router.Topology) []ShardRange
 
-	mu        sync.Mutex
-	latest    Count
-	running   *runningCount // nil: none
-	restUntil time.Duration
+	mu             sync.Mutex
+	latest         Count
+	running        *runningCount // nil: none
+	throttledUntil time.Duration
 
 	// results has each range's last result, which stands in while its shard is down. It belongs to the running count.
 	results map[ShardRange]keycounts.Result
@@ -137,7 +137,7 @@ func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t, now := k.hub.cfg.Shards.Topology(), clock.Monotonic()
-	if t.Map == nil || k.latest.started >= asked || !force && now+countBurst < k.restUntil {
+	if t.Map == nil || k.latest.started >= asked || !force && now+countBurst < k.throttledUntil {
 		return k.latest, nil
 	}
 	if k.running == nil {
@@ -151,7 +151,7 @@ func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount)
 
 // run performs one count in the background: it queries the shards, sums their key counts by database, ranks their
 // biggest keys, and publishes the result to the waiting callers. Unless the count was forced or is the first, its cost
-// is charged to k.restUntil, which throttles later counts.
+// is charged to k.throttledUntil, which throttles later counts.
 func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount, forced bool) {
 	rest := k.askShards(ctx, t)
 	count := Count{started: r.started, known: true}
@@ -169,7 +169,7 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !forced && k.latest.known { // the first count reads everything, and makes the next ones cheap
-		k.restUntil = max(k.restUntil, r.started) + rest
+		k.throttledUntil = max(k.throttledUntil, r.started) + rest
 	}
 	k.latest, k.running = count, nil
 	close(r.done)
@@ -192,7 +192,7 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 		for i, r := range ranges[:len(calls)] {
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
-			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
+			rest += costPerRequest + time.Duration(result.Read)*costPerRecord
 			if err != nil || next <= int(r.Slots.First) {
 				result = k.results[r]
 			} else if next <= int(r.Slots.Last) { // the shard was split

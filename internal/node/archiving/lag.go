@@ -37,11 +37,11 @@ func (s *Service) updateLag(url string, began time.Time) {
 		passes := false
 		if w := s.writer.Load(); w != nil {
 			p := w.Progress()
-			lag.complete, lag.problem, passes = p.Complete, p.Problem, p.Passes
+			lag.complete, lag.problem, passes = p.Complete, p.Problem, p.Transient
 		} else if _, err := archive.OpenStore(url); err != nil {
 			lag.problem = err.Error()
 		}
-		until, failure := s.moments.latest(s.cfg.Host.LeadsMeta())
+		until, failure := s.points.latest(s.cfg.Host.LeadsMeta())
 		if until.Before(lag.complete) { // changes after the last restore point cannot be restored
 			lag.complete = until
 		}
@@ -109,21 +109,21 @@ func (s *Service) Losses() int64 {
 	return 0
 }
 
-// storedMoments tracks up to which time the archive has restore points.
-type storedMoments struct {
+// storedPoints tracks up to which time the archive has restore points.
+type storedPoints struct {
 	mu sync.Mutex
 	// until is the time of the last stored restore point, or of a later one with the same log positions.
 	until   time.Time
 	problem error // of the last attempt to store one
 }
 
-func (s *storedMoments) stored(until time.Time) {
+func (s *storedPoints) stored(until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.until, s.problem = until, nil
 }
 
-func (s *storedMoments) failed(err error) {
+func (s *storedPoints) failed(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.problem = err
@@ -132,7 +132,7 @@ func (s *storedMoments) failed(err error) {
 // latest returns the time of the newest stored restore point, and the error that keeps later ones from being stored.
 // finds says that this node leads the meta shard, and so is the one that stores them. On any other node, and on the
 // first call, the time is reset to now, so that restore points add nothing to the node's archive lag.
-func (s *storedMoments) latest(finds bool) (until time.Time, problem error) {
+func (s *storedPoints) latest(finds bool) (until time.Time, problem error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !finds || s.until.IsZero() {

@@ -64,7 +64,7 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	}
 	// The stored restore point has the same state, so the archive is complete up to this one's time.
 	if cut.Time.Sub(s.last.Time) < idleCutInterval && slices.Equal(cut.Shards, s.last.Shards) {
-		s.service.moments.stored(cut.Time)
+		s.service.points.stored(cut.Time)
 		return
 	}
 	if now < s.next || !s.service.cfg.Consistent(ctx, cut) {
@@ -79,9 +79,9 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	err := s.store(ctx, archive.Cut{Time: cut.Time, Shards: located})
 	if err == nil {
 		s.last, s.located = cut, located
-		s.service.moments.stored(cut.Time)
+		s.service.points.stored(cut.Time)
 	} else if ctx.Err() == nil {
-		s.service.moments.failed(err)
+		s.service.points.failed(err)
 	}
 	if keep := s.service.retention(); err == nil && keep != 0 && now >= s.prune {
 		s.prune = now + cutsPruneInterval

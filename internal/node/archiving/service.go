@@ -57,8 +57,8 @@ type Service struct {
 	cuts chan cuts.Cut
 	// writer writes the archive; nil: none does.
 	writer atomic.Pointer[archiver.Archiver]
-	// moments tracks the restore points that this node has stored.
-	moments storedMoments
+	// points tracks the restore points that this node has stored.
+	points storedPoints
 	// lag is the last computed archive lag of the shards that this node leads; nil: there is no archive.
 	lag atomic.Pointer[archiveLag]
 	// verified is how the archive was last verified; nil: it was not, or this is not known.

@@ -25,9 +25,9 @@ const (
 	// maxBackups limits the backups and RDB exports that are read at a time. Each prevents the engine from deleting
 	// old data, and may use the whole rate.
 	maxBackups = 4
-	// viewPatience is how long a backup waits until this node has applied what the leaders of its shards have;
+	// viewTimeout is how long a backup waits until this node has applied what the leaders of its shards have;
 	// viewInterval is how often it checks.
-	viewPatience = 5 * time.Second
+	viewTimeout  = 5 * time.Second
 	viewInterval = 5 * time.Millisecond
 )
 
@@ -146,7 +146,7 @@ func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan
 
 // viewOf returns a snapshot of the local engine that has all writes to the shards that were acknowledged before the
 // call. The local replicas may be followers, so it gets each leader's index by a strong read, and polls for up to
-// viewPatience until they have applied it. The caller must close the snapshot.
+// viewTimeout until they have applied it. The caller must close the snapshot.
 func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snapshot, error) {
 	t := s.cfg.Host.Topology()
 	if t.Map == nil {
@@ -182,7 +182,7 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 		if err != nil {
 			return nil, katakv.Errorf(katakv.CodeTryAgain, "%v", err)
 		}
-		if clock.Monotonic()-began > viewPatience {
+		if clock.Monotonic()-began > viewTimeout {
 			return nil, katakv.Errorf(katakv.CodeTryAgain,
 				"this node's replica of %v is lagging: retry on its leader", *behind)
 		}

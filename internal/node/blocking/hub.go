@@ -133,7 +133,7 @@ func (h *Hub) sweep() {
 		readOnly := h.readOnly()
 		h.mu.Lock()
 		if h.mu.sweep(); readOnly {
-			h.mu.rouseTakers()
+			h.mu.wakeConsumers()
 		}
 		more = len(h.mu.bySource) > 0
 		h.mu.sweeping = more

@@ -8,9 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// minCrowd is how many clients must wait for each key before a new one skips its first attempt. Fewer clients cause
+// minWaitersToSkip is how many clients must wait for each key before a new one skips its first attempt. Fewer clients cause
 // little load, and skipping delays an error such as WRONGTYPE until the next sweep.
-const minCrowd = 8
+const minWaitersToSkip = 8
 
 // Streams are polled in addition to their watch, once in so many sweeps.
 const (
@@ -144,7 +144,7 @@ func newQueues(startWatch func(*watch) (stop func())) *queues {
 
 // join adds a newly blocked client to the queue of each of its keys, and creates missing queues. Unless the returned
 // client is asleep, it must make a non-blocking attempt. With maySkip it starts asleep if every queue has a running
-// watch and at least minCrowd clients, which spares the shards an attempt for each idle worker. A group's consumer must
+// watch and at least minWaitersToSkip clients, which spares the shards an attempt for each idle worker. A group's consumer must
 // also have reset its idle time recently.
 func (qs *queues) join(sources []source, consumer string, maySkip bool, wake func()) *client {
 	qs.arrivals++
@@ -155,7 +155,7 @@ func (qs *queues) join(sources []source, consumer string, maySkip bool, wake fun
 			q = &queue{source: s}
 			qs.bySource[s], qs.unsettled[q] = q, struct{}{}
 		}
-		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minCrowd &&
+		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minWaitersToSkip &&
 			(!s.inGroup() || q.consumers.fresh(consumer, qs.sweeps))
 		c.places[i], q.unused = place{q, q.clients.PushBack(c)}, false
 	}
@@ -289,8 +289,8 @@ func (qs *queues) remove(q *queue) {
 	delete(qs.unsettled, q)
 }
 
-// rouseTakers wakes all clients whose commands write.
-func (qs *queues) rouseTakers() {
+// wakeConsumers wakes all clients whose commands write.
+func (qs *queues) wakeConsumers() {
 	for _, q := range qs.bySource {
 		if q.takes {
 			q.rouse(q.clients.Len())

@@ -155,7 +155,7 @@ func (x *Exchange) refreshPeers() {
 		}
 		if suspected := slices.Contains(suspects, id); suspected != p.suspected {
 			p.suspected = suspected
-			x.expose(id, p)
+			x.publishCounts(id, p)
 		}
 		current[id] = p
 	}
@@ -167,8 +167,8 @@ func (x *Exchange) refreshPeers() {
 	x.peers = current
 }
 
-// expose makes a peer's subscribers count, unless it is down.
-func (x *Exchange) expose(id katakv.NodeID, p *peer) {
+// publishCounts makes a peer's subscribers count, unless it is down.
+func (x *Exchange) publishCounts(id katakv.NodeID, p *peer) {
 	if p.suspected {
 		x.hub.counts.replace(id, nil)
 	} else {
@@ -282,7 +282,7 @@ func (x *Exchange) applyUpdate(from katakv.NodeID, p *peer, m *wire.SubscriberCo
 	}
 	if m.Complete && p.counted != p.filling {
 		p.counted = p.filling
-		x.expose(from, p)
+		x.publishCounts(from, p)
 	}
 	x.network.Send(from, &wire.SubscriberCountsAck{Boot: m.Boot, Sequence: m.Sequence})
 }

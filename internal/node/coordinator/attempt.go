@@ -160,7 +160,7 @@ func (c *Coordinator) Answered(r *Request, replies []command.Reply) {
 		c.judge(r.attempt, replies)
 		return
 	}
-	c.finish(r.attempt, replies)
+	c.stepsAnswered(r.attempt, replies)
 }
 
 // votes count the answers to the prepares of an attempt.
@@ -257,7 +257,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
 		// Merged writers wait for the primary instead. That round lets their clients join the next merged transaction,
 		// which would otherwise be half as large.
-		c.release(a)
+		c.commitEarly(a)
 	default:
 		// The transaction is committed. But after finishTime a takeover may have aborted it, and all shards may have
 		// forgotten that abort. Then the client has to wait for the primary's decision.

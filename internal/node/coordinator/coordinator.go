@@ -251,7 +251,7 @@ func (c *Coordinator) answer(t *Transaction) {
 		return
 	}
 	if t.Err == nil {
-		c.advanced(t)
+		c.recordProgress(t)
 	}
 	if t.setsAbsent {
 		t.restoreMSetNX()

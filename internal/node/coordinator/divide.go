@@ -60,7 +60,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
 		op := &t.Commands[i]
-		switch slots, all, flushes := keyspace.Flushes(op); {
+		switch slots, all, flushes := keyspace.FlushRangeOf(op); {
 		case flushes:
 			s.addFlush(i, op.DB, slots, all)
 		case op.NumKeys() == 0:
@@ -173,7 +173,7 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 		joined[i] = m.Reply()
 	}
 	for i := range t.Commands {
-		if _, _, flushes := keyspace.Flushes(&t.Commands[i]); flushes {
+		if _, _, flushes := keyspace.FlushRangeOf(&t.Commands[i]); flushes {
 			joined[i] = command.OKReply()
 		}
 	}

@@ -76,10 +76,10 @@ func (a *attempt) addStep(p participant, step txn.Step) {
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
 }
 
-// release is the fast path of a commit, for an attempt whose prepares were all logged in time. It answers the client,
+// commitEarly is the fast path of a commit, for an attempt whose prepares were all logged in time. It answers the client,
 // and makes all participants apply their writes and unlock their keys in one round, in parallel with the primary's
 // decision.
-func (c *Coordinator) release(a *attempt) {
+func (c *Coordinator) commitEarly(a *attempt) {
 	// The primary has not decided yet, so a takeover may still count the prepares. A participant that had applied its
 	// writes and kept nothing would look as if it had never been prepared, and the takeover would abort an acknowledged
 	// transaction. StepApplyEarly therefore leaves an applied record. An attempt that only reads needs none, since an
@@ -92,7 +92,7 @@ func (c *Coordinator) release(a *attempt) {
 	a.followed = a.transaction.Followed
 	c.committed(a)
 	a.phase, a.steps = applying, []slotStep{{a.id, a.participants[0].slot, txn.StepCommit}}
-	c.spread(a, step)
+	c.sendToOthers(a, step)
 }
 
 // sendSteps sends the outstanding commit protocol steps of an attempt to their shards. If none are left, the current
@@ -152,10 +152,10 @@ func (c *Coordinator) end(a *attempt) {
 	}
 }
 
-// finish handles the shards' answers to the steps that follow the prepares in a two-phase commit, or to those of a
+// stepsAnswered handles the shards' answers to the steps that follow the prepares in a two-phase commit, or to those of a
 // takeover for a lost coordinator. It schedules a retry of the steps that have failed, or moves the attempt to its next
 // phase.
-func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
+func (c *Coordinator) stepsAnswered(a *attempt, replies []command.Reply) {
 	var failed []slotStep
 	// After the loop, state is the last answer. The phases that use it have only one step, that of the primary.
 	var state txn.State
@@ -210,10 +210,10 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 		}
 		c.committed(a)
 		a.phase = applying
-		c.spread(a, txn.StepApply)
+		c.sendToOthers(a, txn.StepApply)
 	case txn.Aborted:
 		a.phase = dropping
-		c.spread(a, txn.StepDrop)
+		c.sendToOthers(a, txn.StepDrop)
 		if t := a.transaction; t != nil {
 			a.transaction = nil
 			c.repeat(t)
@@ -228,9 +228,9 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	}
 }
 
-// spread sends a commit protocol step to all participants but the primary, and lets the transactions that are queued
+// sendToOthers sends a commit protocol step to all participants but the primary, and lets the transactions that are queued
 // for the attempt's keys proceed.
-func (c *Coordinator) spread(a *attempt, step txn.Step) {
+func (c *Coordinator) sendToOthers(a *attempt, step txn.Step) {
 	for _, p := range a.participants[1:] {
 		a.addStep(p, step)
 	}

@@ -50,7 +50,7 @@ func (c *Coordinator) merge(t *Transaction) bool {
 	}
 	into.Commands, into.Merged = append(into.Commands, t.Commands...), append(into.Merged, t)
 	into.bytes += t.bytes
-	c.use(into, t)
+	c.registerKeys(into, t)
 	c.stats.Waited++
 	return true
 }

@@ -45,7 +45,7 @@ func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
 	// with the holder's next turn.
 	lead := uint64(turnStride)<<min(t.repeats, maxBoost) - 1
 	c.nextTurn = max(c.nextTurn, priority>>attemptBits+lead)
-	c.advanced(t)
+	c.recordProgress(t)
 	pause := min(time.Duration(max(t.repeats, immediateRepeats)-immediateRepeats)*pauseStep, maxPause)
 	if c.now+pause-t.since > t.patience()/2 {
 		c.renew(t)

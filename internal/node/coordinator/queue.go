@@ -57,7 +57,7 @@ func hashOf(database uint8, key []byte) uint32 {
 func (c *Coordinator) enqueue(t *Transaction) (waits bool) {
 	c.enqueued++
 	t.place.number = c.enqueued
-	c.use(t, t)
+	c.registerKeys(t, t)
 	if t.place.waits = t.place.ahead > 0; t.place.waits {
 		// After half of its time, the transaction begins anyway if the queue is stuck: see keepsWaiting.
 		t.repeatAt, t.contended = c.now+(t.RepeatUntil-c.now)/2, true
@@ -77,17 +77,17 @@ func (c *Coordinator) keepsWaiting(t *Transaction) bool {
 	return true
 }
 
-// advanced records progress for the wait chain of a transaction: the transaction was executed, or competes with a live
+// recordProgress records progress for the wait chain of a transaction: the transaction was executed, or competes with a live
 // one. The transactions queued after it then keep waiting.
-func (c *Coordinator) advanced(t *Transaction) {
+func (c *Coordinator) recordProgress(t *Transaction) {
 	if t.place.advanced != nil {
 		*t.place.advanced = c.now
 	}
 }
 
-// use registers user as the newest transaction on each key of t, and queues user after the previous transaction on each
+// registerKeys registers user as the newest transaction on each key of t, and queues user after the previous transaction on each
 // of those keys. t is user itself, or a transaction that was merged into user.
-func (c *Coordinator) use(user, t *Transaction) {
+func (c *Coordinator) registerKeys(user, t *Transaction) {
 	counted := false
 	for database, key := range t.keys {
 		hash := hashOf(database, key)

@@ -60,5 +60,5 @@ func (c *Coordinator) primaryAsked(a *attempt, state txn.State) {
 		return
 	}
 	a.phase = counting
-	c.spread(a, txn.StepAsk)
+	c.sendToOthers(a, txn.StepAsk)
 }

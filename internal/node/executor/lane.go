@@ -63,7 +63,7 @@ func (l *Lane) Next() *router.Batch {
 			l.guard(step)
 			continue
 		}
-		if l.executor.rest(l) {
+		if l.executor.becomeIdle(l) {
 			return nil
 		}
 		l.step = l.begin

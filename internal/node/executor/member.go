@@ -27,7 +27,7 @@ func Needed(batch *router.Batch) bool {
 	mayUseOtherKeys, alone := false, len(batch.Calls) == 1 && len(batch.Atomic.Watched) == 0
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
-		_, _, flushes := keyspace.Flushes(op)
+		_, _, flushes := keyspace.FlushRangeOf(op)
 		switch {
 		case flushes:
 		case op.NumKeys() == 0, keyspace.IsTransfer(op), txn.Of(op) != nil:
@@ -49,7 +49,7 @@ func Needed(batch *router.Batch) bool {
 func unsupported(commands ...command.Operation) *katakv.Error {
 	for i := range commands {
 		op := &commands[i]
-		if _, _, flushes := keyspace.Flushes(op); flushes {
+		if _, _, flushes := keyspace.FlushRangeOf(op); flushes {
 			return errFlush
 		}
 		if op.Spec.Group == command.GroupKata {

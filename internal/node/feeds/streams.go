@@ -25,8 +25,8 @@ const (
 	feedPause = 100 * time.Millisecond
 	// feedRetry is the pause after a failure.
 	feedRetry = time.Second
-	// feedPatience is for how long a stream may fail before this node warns: longer than a shard is without a leader.
-	feedPatience = 10 * time.Second
+	// feedWarnAfter is for how long a stream may fail before this node warns: longer than a shard is without a leader.
+	feedWarnAfter = 10 * time.Second
 )
 
 // Host is the local node.
@@ -86,7 +86,7 @@ func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.Feed
 				failing = clock.Monotonic()
 			}
 			lasting := errors.Is(err, &katakv.Error{Code: katakv.CodeKeyExists}) ||
-				clock.Monotonic()-failing >= feedPatience
+				clock.Monotonic()-failing >= feedWarnAfter
 			if lasting && !warned && ctx.Err() == nil {
 				warned = true
 				log.Warn("cannot append change events to a feed stream; retrying", "error", err)

@@ -13,7 +13,7 @@ func TestAnnouncedEpochReachesAllNodes(t *testing.T) {
 	recipients()
 	next := *h.topology.Map
 	next.Epoch++
-	m.Follow(h.topology.Self, &next)
+	m.ApplyMap(h.topology.Self, &next)
 	before := recipients()
 	m.AnnounceEpoch(next.Epoch)
 	if announced, after := recipients(), recipients(); announced != nodes-1 || before >= announced || after != before {

@@ -81,7 +81,7 @@ func (c *Controller) Look() {
 		c.surveyed = now.Monotonic
 		c.state.SetUsage(c.Machine.Survey().Shards)
 	}
-	c.state.Tick(now.Monotonic, c.Machine.Living(t.Map))
+	c.state.Tick(now.Monotonic, c.Machine.Liveness(t.Map))
 	if !c.NoAudits {
 		c.state.Audit(time.Duration(now.Wall) * time.Millisecond)
 	}

@@ -261,7 +261,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		m.host.Send(from, &wire.MapRequest{Epoch: epoch, Differences: true})
 	}
 	m.Watch(func(w *liveness.Watch) {
-		w.Ask(m.host.Boot(), suspected)
+		w.StartProbing(m.host.Boot(), suspected)
 		// Gossip is not acknowledged while this node lacks its map or its measurements. After a restart, the peer may
 		// leave out measurements that only the earlier process had. Without an acknowledgement, it sends them again.
 		if g.Epoch <= epoch && !g.SameMeasured {

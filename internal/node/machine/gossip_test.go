@@ -63,7 +63,7 @@ func startAs(t *testing.T, self katakv.NodeID, nodes int) (*machine.Machine, *ho
 	r.SetMap(self, clusterMap)
 	h := &host{topology: r.Topology(), told: map[katakv.NodeID]bool{}}
 	m := machine.New(h, r, machine.Locks{})
-	m.TakePart(liveness.Config{Boot: 1})
+	m.StartProbing(liveness.Config{Boot: 1})
 	return m, h
 }
 
@@ -152,7 +152,7 @@ func TestManyDifferences(t *testing.T) {
 	for range 1200 {
 		next := *h.topology.Map
 		next.Epoch++
-		m.Follow(1, &next)
+		m.ApplyMap(1, &next)
 	}
 	m.Receive(2, &wire.MapRequest{Epoch: h.topology.Map.Epoch - 1100, Differences: true})
 	if _, err := wire.Decode(wire.Append(nil, h.reply)); err != nil {
@@ -171,7 +171,7 @@ func TestAllHearWhoKnowsOfAClosedCluster(t *testing.T) {
 		next := *h.topology.Map
 		next.Epoch++
 		change(&next.Settings)
-		m.Follow(self, &next)
+		m.ApplyMap(self, &next)
 		clear(h.told)
 		m.Gossip()
 		return len(h.told)

@@ -58,7 +58,7 @@ type Host interface {
 	SetDozing(dozing bool)
 
 	// Adopt makes a cluster map durable if it is newer than the current one, and then calls [Machine.SetMap] and
-	// [Machine.Follow].
+	// [Machine.ApplyMap].
 	Adopt(encoded []byte)
 	// AdoptMap does the same with a map that is decoded already.
 	AdoptMap(m *placement.Map)

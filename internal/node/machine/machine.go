@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// RouterInterval is how often the router checks its deadlines, and restInterval how often it does while the node
+	// RouterInterval is how often the router checks its deadlines, and idleInterval how often it does while the node
 	// gets no requests: each check wakes a thread.
 	RouterInterval = 25 * time.Millisecond
-	restInterval   = 4 * RouterInterval
+	idleInterval   = 4 * RouterInterval
 )
 
 // StallLimit is how long the log's disk may make no progress before the node hands over the shards that it leads. It is
@@ -53,7 +53,7 @@ type Machine struct {
 	clockStep, undoable recentStep
 
 	// Under the lock of the watch:
-	watch  *liveness.Watch // nil before TakePart and after StopProbing
+	watch  *liveness.Watch // nil before StartProbing and after StopProbing
 	probes uint64          // probes and answers to them that were sent
 	clocks wallClocks
 }
@@ -213,7 +213,7 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 		r.Tick(m.host.Monotonic())
 		m.considerDozing(r, m.host.Monotonic())
 		if m.use.record(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
-			next = restInterval
+			next = idleInterval
 		}
 		m.gossip.due = m.usages.takeDue(m.host.Monotonic()) || m.gossip.due
 		soon = m.gossip.takeDue(m.host.Monotonic())
@@ -267,14 +267,14 @@ func (m *Machine) Evacuate() {
 	m.onEveryCore((*core.Core).Evacuate)
 }
 
-// SetMap gives the cores a new cluster map, which must be durable. Call [Machine.Follow] next.
+// SetMap gives the cores a new cluster map, which must be durable. Call [Machine.ApplyMap] next.
 func (m *Machine) SetMap(clusterMap *placement.Map) {
 	m.onEveryCore(func(c *core.Core) { c.SetMap(clusterMap) })
 }
 
-// Follow passes a new cluster map to the router and the failure detector, after SetMap has passed it to the cores. It
+// ApplyMap passes a new cluster map to the router and the failure detector, after SetMap has passed it to the cores. It
 // drops the gossip of removed nodes, and keeps the difference from the previous map for peers that request it.
-func (m *Machine) Follow(self katakv.NodeID, clusterMap *placement.Map) {
+func (m *Machine) ApplyMap(self katakv.NodeID, clusterMap *placement.Map) {
 	before := m.host.Topology().Map
 	m.Route(func(r *router.Router) {
 		r.SetMap(self, clusterMap)

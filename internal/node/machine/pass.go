@@ -128,7 +128,7 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 		c.PutLater(replica.MaxHold, Event{Do: func(state *core.Core) error { state.ResumeWrites(shard); return nil }})
 	}
 	if unfinished := fx.Unfinished; len(unfinished) > 0 {
-		m.Route(func(r *router.Router) { r.Finish(m.host.Monotonic(), m.host.Boot(), unfinished) })
+		m.Route(func(r *router.Router) { r.TakeOver(m.host.Monotonic(), m.host.Boot(), unfinished) })
 	}
 	if fx.ClockStep != nil {
 		m.recordShardStep(fx.ClockStep)

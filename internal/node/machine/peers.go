@@ -26,7 +26,7 @@ func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 		m.Route(func(r *router.Router) { r.ForwardReply(m.host.Monotonic(), from, msg) })
 	case *wire.Probe:
 		m.Watch(func(w *liveness.Watch) { w.Probe(m.host.Boot(), from, msg) })
-		m.Route(func(r *router.Router) { r.Clock(from, msg.Sent, m.host.Boot()) })
+		m.Route(func(r *router.Router) { r.RecordPeerClock(from, msg.Sent, m.host.Boot()) })
 	case *wire.ProbeAnswer:
 		m.Watch(func(w *liveness.Watch) {
 			w.Answer(m.host.Boot(), from, msg)
@@ -101,7 +101,7 @@ func (m *Machine) LastGossip(id katakv.NodeID) *wire.Gossip {
 // in transfer. The peer is also probed, because it may be partitioned from this node alone, and then no other node
 // reports it.
 func (m *Machine) PeerDown(node katakv.NodeID, class wire.Class) {
-	m.Watch(func(w *liveness.Watch) { w.Ask(m.host.Boot(), []katakv.NodeID{node}) })
+	m.Watch(func(w *liveness.Watch) { w.StartProbing(m.host.Boot(), []katakv.NodeID{node}) })
 	switch class {
 	case wire.ClassBulk:
 		m.Route(func(r *router.Router) { r.PeerDown(node) })

@@ -11,10 +11,10 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Living collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
+// Liveness collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
 // report. It includes the suspicions in the peers' gossip, so that a node counts as silent only if a majority cannot
 // reach it.
-func (m *Machine) Living(clusterMap *placement.Map) controller.Liveness {
+func (m *Machine) Liveness(clusterMap *placement.Map) controller.Liveness {
 	suspects, heard := m.PeerStates()
 	l := controller.NewLiveness(clusterMap, suspects, heard, func(id katakv.NodeID) []katakv.NodeID {
 		if gossip := m.LastGossip(id); gossip != nil {

@@ -29,7 +29,7 @@ func TestVerdictsAreLoggedOutsideTheLock(t *testing.T) {
 	h, r := &judgingHost{host: base}, router.New(time.Second, 1)
 	r.SetMap(1, h.topology.Map)
 	m := machine.New(h, r, machine.Locks{Router: &sync.Mutex{}, Watch: &h.watch})
-	m.TakePart(liveness.Config{Boot: 1})
+	m.StartProbing(liveness.Config{Boot: 1})
 	m.Watch(func(w *liveness.Watch) { w.Refused(h.Boot(), 2) })
 	if h.unlocked != 1 {
 		t.Errorf("got %d verdicts outside the lock, want 1", h.unlocked)

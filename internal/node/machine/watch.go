@@ -10,9 +10,9 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// TakePart starts the watch (the failure detector), which probes the other nodes and answers their probes. It also
+// StartProbing starts the watch (the failure detector), which probes the other nodes and answers their probes. It also
 // schedules this node's first gossip.
-func (m *Machine) TakePart(cfg liveness.Config) {
+func (m *Machine) StartProbing(cfg liveness.Config) {
 	m.locks.Watch.Lock()
 	m.watch = liveness.New(cfg)
 	m.locks.Watch.Unlock()
@@ -96,7 +96,7 @@ func (m *Machine) Pulse() (next time.Duration) {
 	m.dozing.sincePulse = m.dozing.on
 	m.locks.Router.Unlock()
 	m.Watch(func(w *liveness.Watch) {
-		if m.progresses(w.ExtendIfDelayed(progressLimit)) {
+		if m.coresResponsive(w.ExtendIfDelayed(progressLimit)) {
 			// An idle node probes less often. After dozing, this call is late on purpose, which must not count as a
 			// scheduling delay.
 			if w.SetResting(resting); dozed {
@@ -111,9 +111,9 @@ func (m *Machine) Pulse() (next time.Duration) {
 	return next
 }
 
-// progresses reports whether the node has cores and none of them hangs. A core hangs if an event has waited for it for
+// coresResponsive reports whether the node has cores and none of them hangs. A core hangs if an event has waited for it for
 // longer than limit, unless it has reported large work, such as a command on a huge collection.
-func (m *Machine) progresses(limit time.Duration) bool {
+func (m *Machine) coresResponsive(limit time.Duration) bool {
 	cores := m.host.Cores()
 	now := m.host.Boot()
 	for _, c := range cores {
@@ -142,7 +142,7 @@ func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 func (m *Machine) applyVerdict(v liveness.Verdict) {
 	if v.Suspect {
 		delete(m.clocks.steps, v.Node) // the node may never report the end of its clock steps
-		m.watch.Ask(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
+		m.watch.StartProbing(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
 	}
 	m.Route(func(r *router.Router) {
 		m.gossip.due = true // gossip names the suspected nodes

@@ -60,7 +60,7 @@ func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error
 func (x *Changer) awaitChange(ctx context.Context, r *Result) error {
 	switch c := &r.Change; {
 	case c.SetReadOnly != nil && c.SetReadOnly.ReadOnly:
-		return x.awaitClosed(ctx, r.Epoch)
+		return x.awaitReadOnly(ctx, r.Epoch)
 	case c.SetFollow != nil && c.SetFollow.Follow == "" && r.Before.Settings.FollowSince != 0:
 		// This also completes a promotion that was interrupted before the cluster accepted writes.
 		if _, err := Await(x.ctx, x.cfg.Node, r.Epoch); err != nil {

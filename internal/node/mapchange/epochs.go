@@ -46,7 +46,7 @@ func (x *Changer) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, igno
 				"retry, and check their logs and disks if this persists", behind)
 		}
 		// Nodes that share no shard with this one are probed only on demand.
-		x.cfg.Machine.Watch(func(w *liveness.Watch) { w.Ask(clock.Boot(), behind) })
+		x.cfg.Machine.Watch(func(w *liveness.Watch) { w.StartProbing(clock.Boot(), behind) })
 		<-clock.After(ConfirmInterval)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-// awaitClosed waits until the cluster is really read-only, after the map of an epoch has enabled that mode: every
+// awaitReadOnly waits until the cluster is really read-only, after the map of an epoch has enabled that mode: every
 // reachable node has the map, and no client write in flight can still take effect.
-func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
+func (x *Changer) awaitReadOnly(ctx context.Context, epoch katakv.Epoch) error {
 	for {
 		// Nodes that no other node can reach cannot commit a write alone, and get the map as soon as they are reachable
 		// again.
@@ -26,7 +26,7 @@ func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 		}
 		// Each leader confirms that it leads, applies what it has accepted, and ends the transactions that are
 		// prepared. So nothing that a silent node has accepted as an earlier leader can be committed later.
-		if err := x.awaitLogged(ctx); err != nil {
+		if err := x.writeBarrier(ctx); err != nil {
 			return err
 		}
 		// A node that has become reachable meanwhile may have been one of those leaders: it must have the map, too.
@@ -54,10 +54,10 @@ func (x *Changer) silentToAll() []katakv.NodeID {
 	})
 }
 
-// awaitLogged is a write barrier across all data shards: it returns once every leader has applied the writes that it
+// writeBarrier is a write barrier across all data shards: it returns once every leader has applied the writes that it
 // had accepted before, and its prepared transactions are decided. Its own operations are marked as internal or only
 // read, so a read-only cluster accepts them.
-func (x *Changer) awaitLogged(ctx context.Context) error {
+func (x *Changer) writeBarrier(ctx context.Context) error {
 	keys := keyInEach(x.cfg.Node.Topology())
 	writes, reads := make([]router.Call, len(keys)), make([]router.Call, len(keys))
 	for i, key := range keys {

@@ -74,7 +74,7 @@ func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, o
 	}
 	// Another connection of the peer may have stored a start while this one waited for the lock.
 	last := a.lastStart(hello.From)
-	if !last.KnownTo(hello.Boot, hello.Marks) {
+	if !last.InHistory(hello.Boot, hello.Marks) {
 		where, _ := a.directory.Resolve(hello.From)
 		return fmt.Sprintf("node %v has seen start %d of node %v, at %s, which is missing from this copy",
 			a.cfg.Transport.Identity().Self, last.Boot, hello.From, where), true
@@ -135,7 +135,7 @@ func (a *Admission) Admit(hello *wire.Hello, speaks bool) (reason string, outdat
 // Outdated stops this node: another one has seen a later state of its data directory. transport calls it.
 func (a *Admission) Outdated(reason string) {
 	if !a.cfg.Host.Failing() {
-		a.cfg.Host.Fail(a.cfg.Dir.Outdate(a.locate(reason), true))
+		a.cfg.Host.Fail(a.cfg.Dir.MarkOldCopy(a.locate(reason), true))
 	}
 }
 
@@ -192,7 +192,7 @@ func (a *Admission) CheckNotOldCopy(ctx context.Context, addresses []string) err
 func (a *Admission) askForLaterStart(ctx context.Context, address string, me transport.Identity) error {
 	other, err := a.cfg.Dial.CheckAdmission(ctx, address, me)
 	if outdated, ok := errors.AsType[*transport.OutdatedError](err); ok {
-		return a.cfg.Dir.Outdate(a.locate(outdated.Reason), false)
+		return a.cfg.Dir.MarkOldCopy(a.locate(outdated.Reason), false)
 	}
 	if level, ok := errors.AsType[*placement.LevelError](err); ok && level.Cluster == me.Cluster {
 		return level
@@ -205,7 +205,7 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 		}
 		// The other node continues. The mark keeps this directory from being used once that node has stopped. If the
 		// mark cannot be written, this start fails all the same.
-		_ = a.cfg.Dir.Outdate(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
+		_ = a.cfg.Dir.MarkOldCopy(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
 		return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at %s: "+
 			"delete the copy; to add a node, start it with an empty directory and --join %s",
 			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)

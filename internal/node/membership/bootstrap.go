@@ -108,15 +108,15 @@ func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
 	if err := j.checkNewMap(m); err != nil {
 		return err
 	}
-	return j.found(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
+	return j.initDirectory(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 
-// found initializes the empty data directory as that of member self of the cluster with map m, in the stage Prepared.
+// initDirectory initializes the empty data directory as that of member self of the cluster with map m, in the stage Prepared.
 // fill writes the first contents of the new state engine. The identity is written last: until then the directory counts
 // as empty, also after a crash.
-func (j *Joiner) found(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
+func (j *Joiner) initDirectory(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
 	id := datadir.Identity{
-		Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true, Single: j.single.Load(),
+		Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, AutoMemory: true, Single: j.single.Load(),
 	}
 	if err := j.cfg.Dir.Prepare(id); err != nil {
 		return err

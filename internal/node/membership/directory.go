@@ -70,9 +70,9 @@ func (d *Directory) MapVersion() (katakv.FeatureLevel, katakv.Epoch) {
 	return m.FeatureLevel, m.Epoch
 }
 
-// StopIfOutdated stops the node if err says that its cluster has a feature level which this program does not support.
+// StopIfTooOld stops the node if err says that its cluster has a feature level which this program does not support.
 // It reports whether it did.
-func (d *Directory) StopIfOutdated(err error) bool {
+func (d *Directory) StopIfTooOld(err error) bool {
 	level, ok := errors.AsType[*placement.LevelError](err)
 	if ok = ok && level.Cluster == d.cfg.Transport.Identity().Cluster; ok {
 		d.cfg.Host.Fail(level)
@@ -181,7 +181,7 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeStatus, error) {
 	answer, err := d.cfg.Dial.Ask(ctx, address, &wire.NodeStatusRequest{})
 	if err != nil {
-		d.StopIfOutdated(err)
+		d.StopIfTooOld(err)
 		return nil, err
 	}
 	status, ok := answer.(*wire.NodeStatus)

@@ -36,8 +36,8 @@ const (
 	announceInterval = time.Second
 )
 
-// errOutdated says that the node has become part of a cluster while it asked to join one.
-var errOutdated = errors.New("this node belongs to a cluster by now")
+// errIsMember says that the node has become part of a cluster while it asked to join one.
+var errIsMember = errors.New("this node belongs to a cluster by now")
 
 // Joiner makes this node a member of a cluster, and adds other nodes that ask it.
 type Joiner struct {
@@ -71,7 +71,7 @@ func (j *Joiner) join() {
 		}
 		again, err := j.tryToJoin(j.ctx, address)
 		switch {
-		case err == nil, errors.Is(err, errOutdated), j.ctx.Err() != nil:
+		case err == nil, errors.Is(err, errIsMember), j.ctx.Err() != nil:
 			return
 		case !again:
 			j.cfg.Host.Fail(fmt.Errorf("join the cluster of %s: %w", address, err))
@@ -119,27 +119,27 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 	return false, j.becomeMember(reply.Node, clusterMap)
 }
 
-// joinToken returns the durable token that identifies this node's join requests. It fails with errOutdated if the node
+// joinToken returns the durable token that identifies this node's join requests. It fails with errIsMember if the node
 // has become a member meanwhile.
 func (j *Joiner) joinToken() (string, error) {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
 	if id := j.cfg.Dir.Identity(); !id.Empty() {
-		return "", errOutdated
+		return "", errIsMember
 	}
 	return j.cfg.Dir.JoinToken()
 }
 
 // becomeMember initializes the data directory of a node that a cluster has admitted, and starts the node. Its engine
-// starts empty: if the map has replicas here already, they are learners, which begin empty too. It returns errOutdated
+// starts empty: if the map has replicas here already, they are learners, which begin empty too. It returns errIsMember
 // if the node has become a member by another way meanwhile.
 func (j *Joiner) becomeMember(self katakv.NodeID, m *placement.Map) error {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
 	if id := j.cfg.Dir.Identity(); !id.Empty() {
-		return errOutdated
+		return errIsMember
 	}
-	if err := j.found(self, m, func(*pebble.Engine) error { return nil }); err != nil {
+	if err := j.initDirectory(self, m, func(*pebble.Engine) error { return nil }); err != nil {
 		return err
 	}
 	return j.activate()

@@ -55,7 +55,7 @@ type planner struct {
 // divided. Reads such as MGET are validated instead. Blocking commands and those on several streams are not atomic.
 func NeedsTransaction(op *command.Operation) bool {
 	if op.Spec.Join != command.JoinNone {
-		return op.Writes() && op.NeedsOneMoment()
+		return op.Writes() && op.AtomicAcrossSlots()
 	}
 	return op.Wait == nil && op.Spec.Group != command.GroupStream && op.Spec.Group != command.GroupKata && !op.OneSlot()
 }
@@ -219,7 +219,7 @@ func (p *planner) unorderedRun(calls []router.Call) int {
 	mayRepeat := false
 	return leading(calls, func(call *router.Call) bool {
 		op := &call.Operation
-		mayRepeat = mayRepeat || p.topology.NeedsView(op, p.read)
+		mayRepeat = mayRepeat || p.topology.NeedsSnapshot(op, p.read)
 		return (!mayRepeat || !op.Writes()) && !p.isCrossShard(call)
 	})
 }

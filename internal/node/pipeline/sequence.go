@@ -102,7 +102,7 @@ func (s *Sequence) plan(p *planner) step {
 	if n := leading(calls[:s.sent], s.unfinished); n < s.sent {
 		calls = calls[:n]
 	}
-	view := p.topology.NeedsView(&calls[0].Operation, s.batch.Read)
+	view := p.topology.NeedsSnapshot(&calls[0].Operation, s.batch.Read)
 	if s.torn >= maxTorn || view && s.torn == 0 && s.batch.TornReads.ShouldLock() {
 		if view && s.torn > 0 {
 			s.batch.TornReads.Record(true)

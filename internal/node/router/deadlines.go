@@ -145,7 +145,7 @@ func (d *deadlines) healthy() bool {
 // before it is resent. All extensions end before the final deadline, at which the outcome would be unknown.
 func (d *deadlines) grantGrace(g *group) bool {
 	extra := max(*d.now-g.sendBy, 0) + graceTime
-	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.cover(g, g.sendBy+extra) {
+	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.allowSendUntil(g, g.sendBy+extra) {
 		return false
 	}
 	if g.sendBy += extra; g.request.Until != 0 {
@@ -162,23 +162,23 @@ func (g *group) postponeDeadlines(by time.Duration) {
 }
 
 const (
-	// leadLoss makes the known lead of another node's clock decay by 1/leadLoss of the elapsed time, which is faster
+	// leadDecay makes the known lead of another node's clock decay by 1/leadDecay of the elapsed time, which is faster
 	// than clocks drift.
-	leadLoss = 40
-	// longestWay is longer than any probe travels. If the lead shrinks by more, the node has another clock, for example
+	leadDecay = 40
+	// maxTransit is longer than any probe travels. If the lead shrinks by more, the node has another clock, for example
 	// since a restart of its machine.
-	longestWay = 10 * time.Second
+	maxTransit = 10 * time.Second
 )
 
-// Clock updates a lower bound on how far a peer's monotonic clock is ahead of this node's, from a probe. there is the
+// RecordPeerClock updates a lower bound on how far a peer's monotonic clock is ahead of this node's, from a probe. there is the
 // peer's time when it sent the probe, and here is this node's time at its arrival. With that bound, a forwarded write
 // carries its deadline by the receiver's clock, however long it travels.
-func (r *Router) Clock(node katakv.NodeID, there, here time.Duration) {
+func (r *Router) RecordPeerClock(node katakv.NodeID, there, here time.Duration) {
 	lead := there - here
 	// Transit time makes each sample too low, so the highest one counts. It decays to allow for clock drift. A drop by
-	// longestWay or more means that the peer has a new clock, as after a reboot.
-	if last, known := r.clockLeads[node]; known && last.lead-lead < longestWay {
-		lead = max(lead, last.lead-(here-last.recordedAt)/leadLoss)
+	// maxTransit or more means that the peer has a new clock, as after a reboot.
+	if last, known := r.clockLeads[node]; known && last.lead-lead < maxTransit {
+		lead = max(lead, last.lead-(here-last.recordedAt)/leadDecay)
 	}
 	r.clockLeads[node] = clockLead{lead, here}
 }
@@ -190,8 +190,8 @@ type clockLead struct{ lead, recordedAt time.Duration }
 // Zero means no limit. The result has the type Index, because a forward carries it in the field that holds the index
 // for reads.
 func (r *Router) deadlineAt(g *group, node katakv.NodeID) katakv.Index {
-	if g.request.Until == longOver {
-		return katakv.Index(longOver)
+	if g.request.Until == pastDeadline {
+		return katakv.Index(pastDeadline)
 	}
 	last, known := r.clockLeads[node]
 	// If a leader has twice ended a blocking command too early, the estimate of its clock is unreliable.
@@ -288,7 +288,7 @@ func (r *Router) Awaited(request *replica.Request) bool {
 // extendWait gives a blocking command, such as BLPOP, another request timeout, and reports whether it did. The leader
 // enforces the command's own timeout. The router gives up only if there is no answer a request timeout after that.
 func (d *deadlines) extendWait(g *group) bool {
-	if g.waitsUntil != forEver && *d.now >= g.waitsUntil+d.timeout {
+	if g.waitsUntil != forever && *d.now >= g.waitsUntil+d.timeout {
 		return false
 	}
 	g.deadline = *d.now + d.timeout

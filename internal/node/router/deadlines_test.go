@@ -80,8 +80,8 @@ func TestForwardsTellUntilWhenTheirWritesMayBeProposed(t *testing.T) {
 	if got := forward(write).Index; got != 0 {
 		t.Errorf("without news of the clock there: %d", got)
 	}
-	h.router.Clock(2, 900*time.Second, 99*time.Second) // it is ahead by 801 s
-	h.router.Clock(2, 901*time.Second, 103*time.Second)
+	h.router.RecordPeerClock(2, 900*time.Second, 99*time.Second) // it is ahead by 801 s
+	h.router.RecordPeerClock(2, 901*time.Second, 103*time.Second)
 	got := time.Duration(forward(write).Index) - 901*time.Second
 	if want := router.ProposeTimeout(timeout); got <= 0 || got > want {
 		t.Errorf("it may be proposed for %v; want up to %v", got, want)

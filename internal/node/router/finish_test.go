@@ -21,8 +21,8 @@ func TestFinishAsksOneAfterTheOther(t *testing.T) {
 		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{primary, other}}
 		return []command.Reply{s.Reply()}
 	}
-	h.router.Finish(h.now, h.now, lost)
-	h.router.Finish(h.now, h.now, lost) // another core reports it, too
+	h.router.TakeOver(h.now, h.now, lost)
+	h.router.TakeOver(h.now, h.now, lost) // another core reports it, too
 	steps := 0
 	for _, outcomes := range [][2]txn.Outcome{
 		{txn.Logged, txn.Logged},
@@ -47,7 +47,7 @@ func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	if steps != 5 {
 		t.Errorf("%d steps, want 5", steps)
 	}
-	h.router.Finish(h.now, h.now, lost)
+	h.router.TakeOver(h.now, h.now, lost)
 	if fx := h.router.Effects(); len(fx.Submit) != 1 {
 		t.Error("it is not asked for again")
 	}

@@ -58,8 +58,8 @@ type group struct {
 	// unblocked is set once the leader was asked to end the wait. Any answer after that is final.
 	unblocked bool
 	early     int // how often a leader has ended the wait too early
-	// asksFor is the client's XREAD with the id $, while the group queries the streams' last ids: see learnLastIDs.
-	asksFor *command.Operation
+	// pendingRead is the client's XREAD with the id $, while the group queries the streams' last ids: see learnLastIDs.
+	pendingRead *command.Operation
 	// began is set once those ids are known. From then on the client is blocked.
 	began bool
 	// reusable is set once only deadlines.active refers to the group.

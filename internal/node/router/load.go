@@ -15,24 +15,24 @@ const (
 	// client leave capacity for others. It also keeps several nodes that ask the same one equal: without it, a node
 	// with fewer requests there would also see fewer finished, and get an ever lower limit.
 	fewAtNode = 256
-	// lookInterval is how often the router measures how much the nodes finish, and paceLooks over how many measurements
+	// sampleInterval is how often the router measures how much the nodes finish, and rateSamples over how many measurements
 	// it averages.
-	lookInterval = 100 * time.Millisecond
-	paceLooks    = 5
-	// tooManyLooks is how many measurements in a row must find too much under way before the nodes get limits, so that
+	sampleInterval = 100 * time.Millisecond
+	rateSamples    = 5
+	// overloadSamples is how many measurements in a row must find too much under way before the nodes get limits, so that
 	// a short burst is not enough. Measurements of a node that has finished nothing do not count: it waits for its
 	// disk, or the shard changes its leader.
-	tooManyLooks = 5
-	// enoughLooks is how many measurements in a row must find no held batch before the limits end.
-	enoughLooks = 10
+	overloadSamples = 5
+	// recoverySamples is how many measurements in a row must find no held batch before the limits end.
+	recoverySamples = 10
 )
 
 // load counts the groups that clients of this node have under way at one other node, or at this one.
 type load struct {
-	underWay int
+	inFlight int
 	finished int      // since the last measurement
 	pace     float64  // recent average of groups finished per second
-	most     int      // the limit for underWay, when there are limits
+	most     int      // the limit for inFlight, when there are limits
 	held     []*Batch // batches that wait until fewer are under way, the oldest first
 }
 
@@ -58,14 +58,14 @@ func (l *load) next() *Batch {
 // latency at about longWait.
 func (l *load) measure(took time.Duration) (moves bool) {
 	moves = l.finished > 0
-	l.pace += (float64(l.finished)/took.Seconds() - l.pace) / paceLooks
+	l.pace += (float64(l.finished)/took.Seconds() - l.pace) / rateSamples
 	l.finished = 0
 	l.most = int(l.pace*longWait.Seconds()) + fewAtNode
 	return moves
 }
 
 // full reports whether the node has reached its limit.
-func (l *load) full() bool { return l.underWay >= l.most }
+func (l *load) full() bool { return l.inFlight >= l.most }
 
 // loads has the load of every node.
 type loads struct {
@@ -87,12 +87,12 @@ func (s *loads) full(node katakv.NodeID) *load {
 	return nil
 }
 
-// update samples the load of all nodes each lookInterval, and turns admission control on or off, with hysteresis.
-// Limits begin after tooManyLooks samples in a row with an overloaded node, and end after enoughLooks samples in a row
+// update samples the load of all nodes each sampleInterval, and turns admission control on or off, with hysteresis.
+// Limits begin after overloadSamples samples in a row with an overloaded node, and end after recoverySamples samples in a row
 // without a held batch. It is called with every tick.
 func (s *loads) update(now time.Duration) {
 	took := now - s.looked
-	if took < lookInterval {
+	if took < sampleInterval {
 		return
 	}
 	s.looked = now
@@ -112,7 +112,7 @@ func (s *loads) update(now time.Duration) {
 	case s.limited || tooMany:
 		s.looks++
 	}
-	if s.limited && s.looks == enoughLooks || !s.limited && s.looks == tooManyLooks {
+	if s.limited && s.looks == recoverySamples || !s.limited && s.looks == overloadSamples {
 		s.looks, s.limited = 0, !s.limited
 	}
 }
@@ -128,7 +128,7 @@ func (s *loads) begin(g *group, node katakv.NodeID) {
 		l = &load{}
 		s.byNode[node], s.ordered = l, append(s.ordered, l)
 	}
-	l.underWay++
+	l.inFlight++
 	g.load = l
 }
 
@@ -138,7 +138,7 @@ func (s *loads) end(g *group, finished bool) {
 	if g.load == nil {
 		return
 	}
-	g.load.underWay--
+	g.load.inFlight--
 	if finished {
 		g.load.finished++
 	}

@@ -32,8 +32,8 @@ func (r *Router) split(b *Batch) []*group {
 		case b.Meta:
 			s.add(katakv.MetaShard, fragment{call: i}, *op)
 		// These reads are validated against the shards' versions, so that they see a consistent snapshot.
-		case b.Dated || r.cluster.topology.NeedsView(op, b.Read):
-			s.addView(i, *op)
+		case b.Dated || r.cluster.topology.NeedsSnapshot(op, b.Read):
+			s.addSnapshotRead(i, *op)
 		default:
 			if shard := r.cluster.topology.shardOfKeys(op); shard != nil {
 				s.add(shard.ID, fragment{call: i}, *op)

@@ -89,9 +89,9 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
-// Finish takes over the cross-shard transactions that local replicas have reported as unfinished for too long, because
+// TakeOver takes over the cross-shard transactions that local replicas have reported as unfinished for too long, because
 // their coordinator may be lost. now is as in Tick, boot as in SetBootTime.
-func (r *Router) Finish(now, boot time.Duration, transactions []replica.Unfinished) {
+func (r *Router) TakeOver(now, boot time.Duration, transactions []replica.Unfinished) {
 	r.now, r.transactions.boot = now, boot
 	r.setCoordinatorTime()
 	for _, t := range transactions {

@@ -20,8 +20,8 @@ import (
 // XREAD with the id $ waits for entries after the current last one. The router first queries the last ids, and puts
 // them in place of $, so that the next leader continues where this one stopped.
 
-// forEver is the end of a wait without a timeout.
-const forEver = time.Duration(math.MaxInt64)
+// forever is the end of a wait without a timeout.
+const forever = time.Duration(math.MaxInt64)
 
 // Waits reports whether a batch is a single operation that waits for elements.
 func (b *Batch) Waits() bool { return len(b.Calls) == 1 && b.Calls[0].Operation.Wait != nil }
@@ -39,8 +39,8 @@ func (r *Router) beginWait(g *group) {
 	if len(g.request.Operations) != 1 || g.request.Operations[0].Wait == nil {
 		return
 	}
-	g.waits, g.waitsUntil = true, forEver
-	if timeout := g.request.Operations[0].Wait.Timeout; timeout > 0 && timeout < forEver-r.now {
+	g.waits, g.waitsUntil = true, forever
+	if timeout := g.request.Operations[0].Wait.Timeout; timeout > 0 && timeout < forever-r.now {
 		g.waitsUntil = r.now + timeout
 	}
 	if g.batch == nil {
@@ -50,7 +50,7 @@ func (r *Router) beginWait(g *group) {
 	g.batch.waiting, g.named = g, g.request.Operations[0].Idempotent != nil
 	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
-		g.asksFor, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
+		g.pendingRead, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
 	}
 	g.setWaitEnd()
 }
@@ -60,7 +60,7 @@ func (r *Router) beginWait(g *group) {
 // over.
 func (g *group) setWaitEnd() {
 	g.request.Until = 0
-	if wait := g.request.Operations[0].Wait; wait != nil && g.batch.Received != 0 && g.waitsUntil != forEver {
+	if wait := g.request.Operations[0].Wait; wait != nil && g.batch.Received != 0 && g.waitsUntil != forever {
 		g.request.Until = g.batch.Received + wait.Timeout
 	}
 }
@@ -69,14 +69,14 @@ func (g *group) setWaitEnd() {
 // the XREAD with those ids in place of $, so that a retry at another leader misses no entry. It returns false if the
 // request was no such query, or if the reply is an error, which then goes to the client.
 func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
-	if g.asksFor == nil || replies[0].Kind == command.ReplyError {
+	if g.pendingRead == nil || replies[0].Kind == command.ReplyError {
 		return false
 	}
 	r.admission.loads.end(g, false)
-	g.request.Operations = []command.Operation{stream.WithLastIDs(g.asksFor, &replies[0])}
+	g.request.Operations = []command.Operation{stream.WithLastIDs(g.pendingRead, &replies[0])}
 	g.batch.Calls[0].Operation = g.request.Operations[0] // so that the caller can repeat the read
 	g.began = true
-	if g.asksFor = nil; g.unblocked {
+	if g.pendingRead = nil; g.unblocked {
 		r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})
 		return true
 	}
@@ -85,8 +85,8 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	return true
 }
 
-// earliest is by how much a leader may end a blocking command before its timeout without causing a retry.
-const earliest = 10 * time.Millisecond
+// earlyMargin is by how much a leader may end a blocking command before its timeout without causing a retry.
+const earlyMargin = 10 * time.Millisecond
 
 // endedEarly reports whether a leader has answered a blocking command with nil before its timeout, so that it must be
 // resent. That happens if the estimate of the leader's clock came from a slow probe. The next attempt uses a newer
@@ -96,7 +96,7 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	if g.began && replies[0].WrongType() {
 		replies[0] = command.Reply{Kind: command.ReplyNilArray}
 	}
-	if !g.waits || g.unblocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earliest {
+	if !g.waits || g.unblocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earlyMargin {
 		return false
 	}
 	// A reply that the shard has stored under a request id is final: it may belong to an earlier attempt, and a retry
@@ -145,9 +145,9 @@ func (r *Router) Cancel(now time.Duration, b *Batch) {
 // [Router.Unblock].
 var ErrUnblocked = errors.New("the client was unblocked")
 
-// longOver is a deadline in the distant past, since zero means none. A leader answers a blocking command with it at
+// pastDeadline is a deadline in the distant past, since zero means none. A leader answers a blocking command with it at
 // once.
-const longOver time.Duration = 1
+const pastDeadline time.Duration = 1
 
 // Unblock ends a blocking command as if it had timed out, while its client stays connected. The reply comes only after
 // the leader has answered, because the leader may have popped an element for the command meanwhile. A command that is
@@ -164,7 +164,7 @@ func (r *Router) Unblock(now time.Duration, b *Batch) {
 	if g.state != waiting {
 		r.endWait(g)
 	} else if !r.answerExpiredWait(g) {
-		g.request.Until = longOver
+		g.request.Until = pastDeadline
 	}
 }
 
@@ -175,7 +175,7 @@ func (r *Router) refusedUnblocked(g *group, err *katakv.Error) bool {
 	if (err.Code != katakv.CodeUnknown || !g.writes) && r.answerExpiredWait(g) {
 		return true
 	}
-	g.request.Until = longOver
+	g.request.Until = pastDeadline
 	if err.Code != katakv.CodeClusterDown {
 		return false
 	}

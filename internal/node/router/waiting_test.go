@@ -74,7 +74,7 @@ func TestWaitsWithoutALeaderEndInTime(t *testing.T) {
 func TestWaitsLastAsLongAsAsked(t *testing.T) {
 	h := newHarness(t)
 	h.lead(1, 2, 5)
-	h.router.Clock(2, 100*time.Second, 103*time.Second)
+	h.router.RecordPeerClock(2, 100*time.Second, 103*time.Second)
 	began := 200 * time.Second
 	h.tick(began)
 	b := &router.Batch{Mode: router.Forward, Received: began, Calls: []router.Call{{Operation: pop(h.key(1, 0), "4")}}}

@@ -64,10 +64,10 @@ func (r *copyRate) perSecond(now time.Duration) uint64 {
 // may call it.
 func (s *Sender) updateLeft(o *outgoing, reader *snapshot.Reader) {
 	now := clock.Monotonic()
-	if now < o.lookAt {
+	if now < o.estimateAt {
 		return
 	}
-	o.lookAt = now + progressInterval
+	o.estimateAt = now + progressInterval
 	left := int64(0)
 	for _, span := range reader.Left() {
 		bytes, err := s.host.Engine().DiskUsage(span)

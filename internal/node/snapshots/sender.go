@@ -60,9 +60,9 @@ type outgoing struct {
 	to     katakv.NodeID
 	shard  katakv.ShardID
 	stream uint64
-	// sent and left are bytes of the snapshot, guarded by Sender.mu. lookAt is when left is computed again.
+	// sent and left are bytes of the snapshot, guarded by Sender.mu. estimateAt is when left is computed again.
 	sent, left uint64
-	lookAt     time.Duration
+	estimateAt time.Duration
 	acks       chan *wire.SnapshotAck // has only the latest acknowledgement
 }
 

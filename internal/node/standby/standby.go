@@ -101,13 +101,13 @@ func (s *Standby) Promote(epoch katakv.Epoch) error {
 	} else if !s.awaitKeyCopyEnd(ctx, epoch) {
 		return errNotPromoted
 	}
-	return s.openAfterPromotion()
+	return s.enableWrites()
 }
 
-// openAfterPromotion is the last step of a promotion. It clears the cluster's read-only setting, which first applies
+// enableWrites is the last step of a promotion. It clears the cluster's read-only setting, which first applies
 // the last replicated cut, and waits until the nodes have the new cluster map. Other nodes that do not confirm the map
 // only cause a warning: a faulty node must not fail a disaster recovery, and without the map it merely rejects writes.
-func (s *Standby) openAfterPromotion() error {
+func (s *Standby) enableWrites() error {
 	opened, err := s.cfg.Changes.Commit(s.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}})
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func (d *Director) Members() (*placement.Map, []affinity.Report) {
 	if m == nil {
 		return nil, nil
 	}
-	return m, d.cfg.Machine.Living(m).Reports
+	return m, d.cfg.Machine.Liveness(m).Reports
 }
 
 // RecordFailover keeps the new Sentinel master of a received cluster map in memory, before the map is stored. So this

@@ -64,8 +64,8 @@ func (h *history) since(r Read) (reports []report, complete bool) {
 // after the read was sent, or the replica that answered had not applied them.
 func (p *report) mayFollow(r Read) bool { return p.mark > r.Began || p.index > r.Served }
 
-// names reports whether the report contains a key.
-func (p *report) names(key []byte) (found bool) {
+// containsKey reports whether the report contains a key.
+func (p *report) containsKey(key []byte) (found bool) {
 	if bytes.Contains(p.keys, key) { // much faster than decoding, and mostly false
 		w := wire.Written{Keys: p.keys}
 		w.EachKey(func(written []byte) { found = found || bytes.Equal(written, key) })

@@ -71,7 +71,7 @@ func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 			r.askForReports(false)
 			r.table.Tick(clock.Boot())
 		}
-		r.repeatReports()
+		r.sendHeartbeats()
 	}
 }
 
@@ -96,14 +96,14 @@ func (r *Reporter) ReportTo(node katakv.NodeID, now bool) {
 	case begins:
 		r.host.ReportWritten(true)
 	case now:
-		r.repeatReports()
+		r.sendHeartbeats()
 	}
 }
 
-// repeatReports sends a heartbeat, a report without keys, for each shard that this node still leads. Without
+// sendHeartbeats sends a heartbeat, a report without keys, for each shard that this node still leads. Without
 // heartbeats, nodes with tracking clients would treat an idle shard as lost, and invalidate its keys. It also drops
 // expired subscriptions, and turns reporting off in the cores when none is left.
-func (r *Reporter) repeatReports() {
+func (r *Reporter) sendHeartbeats() {
 	r.mu.Lock()
 	wanted := r.reports.Wanted()
 	r.mu.Unlock()
@@ -113,7 +113,7 @@ func (r *Reporter) repeatReports() {
 	leading := r.host.Leading() // locks the router, which must not happen under mu
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	reports, ends := r.reports.Repeat(leading, clock.Boot())
+	reports, ends := r.reports.Heartbeats(leading, clock.Boot())
 	if ends {
 		r.host.ReportWritten(false)
 	}
@@ -128,7 +128,7 @@ func (r *Reporter) Send(reports []wire.Written) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.reports.Made(reports)
+	r.reports.Record(reports)
 	r.sendLocked(reports)
 }
 

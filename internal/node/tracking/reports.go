@@ -46,9 +46,9 @@ func (r *Reports) Wanted() bool { return len(r.until) > 0 }
 // Receivers returns the nodes that want reports, in order.
 func (r *Reports) Receivers() []katakv.NodeID { return slices.Sorted(maps.Keys(r.until)) }
 
-// Made records the term and index at which each shard's latest report of written keys ends. Heartbeats repeat that
+// Record records the term and index at which each shard's latest report of written keys ends. Heartbeats repeat that
 // position, so that a receiver notices a lost report.
-func (r *Reports) Made(reports []wire.Written) {
+func (r *Reports) Record(reports []wire.Written) {
 	if r.last == nil {
 		return
 	}
@@ -57,10 +57,10 @@ func (r *Reports) Made(reports []wire.Written) {
 	}
 }
 
-// Repeat returns a heartbeat for each shard that this node still leads: a report without keys, which repeats the
+// Heartbeats returns a heartbeat for each shard that this node still leads: a report without keys, which repeats the
 // position of the shard's last report. A shard that has not reported in its current term has no such position, and gets
 // none. Expired subscriptions are dropped first. If none is left, ends is true, and the cores must stop reporting.
-func (r *Reports) Repeat(leading []wire.Leading, now time.Duration) (reports []wire.Written, ends bool) {
+func (r *Reports) Heartbeats(leading []wire.Leading, now time.Duration) (reports []wire.Written, ends bool) {
 	if !r.Wanted() {
 		return nil, false
 	}

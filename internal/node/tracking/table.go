@@ -196,7 +196,7 @@ func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 	missed, complete := p.since(read)
 	stale := !complete
 	for i := 0; i < len(missed) && tracked; i++ {
-		if missed[i].names([]byte(key)) {
+		if missed[i].containsKey([]byte(key)) {
 			var invalidate bool
 			invalidate, tracked = r.after(missed[i].index)
 			stale = stale || invalidate
@@ -280,9 +280,9 @@ func (t *Table) drop(at place) {
 	delete(t.tracked, at)
 }
 
-// changed handles a leader's report that a key was written at or before a log index. It sends an invalidation to the
+// invalidateKey handles a leader's report that a key was written at or before a log index. It sends an invalidation to the
 // clients that have cached the key, and stops tracking it for them, as [reading.after] decides for each.
-func (t *Table) changed(at place, index katakv.Index) {
+func (t *Table) invalidateKey(at place, index katakv.Index) {
 	n := t.tracked[at]
 	if n == nil {
 		return
@@ -324,21 +324,21 @@ func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	case p == nil:
 		p = &position{history: restarted}
 		t.shards[w.Shard] = p
-		t.lose(w.Shard)
+		t.invalidateShard(w.Shard)
 	case w.Term != p.term || w.After != p.index || from != p.leader || w.All:
 		p.history = restarted
-		t.lose(w.Shard)
+		t.invalidateShard(w.Shard)
 	default:
-		w.EachKey(func(key []byte) { t.changed(place{w.Shard, string(key)}, w.Index) })
-		t.broadcast(w)
+		w.EachKey(func(key []byte) { t.invalidateKey(place{w.Shard, string(key)}, w.Index) })
+		t.notifyPrefixes(w)
 		p.add(t.mark, w)
 	}
 	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
 }
 
-// broadcast sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message for
+// notifyPrefixes sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message for
 // each matching prefix, without duplicate keys.
-func (t *Table) broadcast(w *wire.Written) {
+func (t *Table) notifyPrefixes(w *wire.Written) {
 	for c, prefixes := range t.prefixes {
 		for _, prefix := range prefixes {
 			var keys []string
@@ -354,10 +354,10 @@ func (t *Table) broadcast(w *wire.Written) {
 	}
 }
 
-// lose invalidates all cached keys of a shard, when it is unknown which of them were written. As Redis does for a
+// invalidateShard invalidates all cached keys of a shard, when it is unknown which of them were written. As Redis does for a
 // flush, it sends one message without keys, which empties the whole cache, to each client that has read a key of the
 // shard. All clients in broadcast mode get it too, since their prefixes may match any key.
-func (t *Table) lose(shard katakv.ShardID) {
+func (t *Table) invalidateShard(shard katakv.ShardID) {
 	concerned := make(map[Client]struct{})
 	for _, at := range slices.Backward(t.places) {
 		if at.shard != shard {
@@ -392,7 +392,7 @@ func (t *Table) Tick(now time.Duration) {
 	for _, shard := range slices.Sorted(maps.Keys(t.shards)) {
 		if now-t.shards[shard].heard > Silence {
 			delete(t.shards, shard)
-			t.lose(shard)
+			t.invalidateShard(shard)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.Index, error) {
 	var found []katakv.Index
 	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
-		if c, ok := parseDone(shard, name); ok && a.shows(shard, c.Index, c.Timeline) {
+		if c, ok := parseDone(shard, name); ok && a.inView(shard, c.Index, c.Timeline) {
 			found = append(found, c.Index)
 		}
 		return true

@@ -35,7 +35,7 @@ func (l *listing) list(ctx context.Context, folder string) error {
 		if strings.HasSuffix(full, "/") {
 			err = l.enter(ctx, full)
 		} else {
-			err = l.tell(ctx, full)
+			err = l.visitFile(ctx, full)
 		}
 		if err != nil {
 			return err
@@ -54,9 +54,9 @@ func (l *listing) enter(ctx context.Context, folder string) error {
 	return l.list(ctx, folder)
 }
 
-// tell passes a file's name and size to the listing's callback, if it is a valid object name that has the prefix and
+// visitFile passes a file's name and size to the listing's callback, if it is a valid object name that has the prefix and
 // sorts after l.after. It ends the listing if the callback returns false.
-func (l *listing) tell(ctx context.Context, name string) error {
+func (l *listing) visitFile(ctx context.Context, name string) error {
 	if name <= l.after || !strings.HasPrefix(name, l.prefix) || checkName(name) != nil {
 		return nil
 	}

@@ -85,19 +85,19 @@ func parseKeys(data []byte) (*Keys, error) {
 
 // encrypt appends a random salt and the body, encrypted with the first key, to dst. The last argument is AES-GCM's
 // additional data: it is authenticated but not stored, and decryption needs the same bytes.
-func (k *Keys) encrypt(dst, body, bound []byte) ([]byte, error) {
+func (k *Keys) encrypt(dst, body, additionalData []byte) ([]byte, error) {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails
 	aead, nonce, err := objectCipher(k.keys[0], salt)
 	if err != nil {
 		return nil, err
 	}
-	return aead.Seal(append(dst, salt...), nonce, body, bound), nil
+	return aead.Seal(append(dst, salt...), nonce, body, additionalData), nil
 }
 
 // decrypt reverses [Keys.encrypt] for the body of an archive object. Keys are rotated, and an object does not say which
 // one it needs, so each key is tried until one authenticates the data.
-func (k *Keys) decrypt(data, bound []byte) ([]byte, error) {
+func (k *Keys) decrypt(data, additionalData []byte) ([]byte, error) {
 	if len(data) < saltBytes {
 		return nil, errDamaged
 	}
@@ -106,7 +106,7 @@ func (k *Keys) decrypt(data, bound []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if body, err := aead.Open(nil, nonce, data[saltBytes:], bound); err == nil {
+		if body, err := aead.Open(nil, nonce, data[saltBytes:], additionalData); err == nil {
 			return body, nil
 		}
 	}

@@ -73,7 +73,7 @@ func seal(name string, body []byte, keys *Keys) ([]byte, error) {
 		object[headerBytes-1] = flagEncrypted
 		var err error
 		packed := compressor().EncodeAll(body, nil)
-		if object, err = keys.encrypt(object, packed, bound(object, name)); err != nil {
+		if object, err = keys.encrypt(object, packed, additionalData(object, name)); err != nil {
 			return nil, fmt.Errorf("encrypt %s: %w", name, err)
 		}
 	}
@@ -117,7 +117,7 @@ func openBody(name string, object []byte, keys *Keys) ([]byte, error) {
 		return nil, errors.New("it is encrypted: set archive-key-file")
 	default:
 		var err error
-		if packed, err = keys.decrypt(packed, bound(object, name)); err != nil {
+		if packed, err = keys.decrypt(packed, additionalData(object, name)); err != nil {
 			return nil, err
 		}
 	}
@@ -133,7 +133,7 @@ func sum(name string, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, content)
 }
 
-// bound returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and name.
-func bound(object []byte, name string) []byte {
+// additionalData returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and name.
+func additionalData(object []byte, name string) []byte {
 	return append(slices.Clone(object[:headerBytes]), name...)
 }

@@ -66,7 +66,7 @@ func (a *Archive) usedByOthers(
 ) (bool, error) {
 	var others []Copy
 	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
-		if c, ok := parseDone(shard, name); ok && c.Index < below && !a.shows(shard, c.Index, c.Timeline) {
+		if c, ok := parseDone(shard, name); ok && c.Index < below && !a.inView(shard, c.Index, c.Timeline) {
 			others = append(others, c)
 		}
 		return true

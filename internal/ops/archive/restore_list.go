@@ -88,7 +88,7 @@ func (a *Archive) hasCopiesFor(ctx context.Context, cut *Cut, copies []Copy) (bo
 	if err != nil {
 		return false, err
 	}
-	foreign := func(c Copy) bool { return !view.shows(c.Shard, c.Index, c.Timeline) }
+	foreign := func(c Copy) bool { return !view.inView(c.Shard, c.Index, c.Timeline) }
 	copies = slices.DeleteFunc(slices.Clone(copies), foreign)
 	_, lacking := chooseBases(cut, copies)
 	return len(lacking) == 0, nil

@@ -72,8 +72,8 @@ func (a *Archive) timelineAt(shard katakv.ShardID, index katakv.Index) katakv.Ti
 	return id
 }
 
-// shows reports whether an index on a timeline belongs to this view.
-func (a *Archive) shows(shard katakv.ShardID, index katakv.Index, timeline katakv.TimelineID) bool {
+// inView reports whether an index on a timeline belongs to this view.
+func (a *Archive) inView(shard katakv.ShardID, index katakv.Index, timeline katakv.TimelineID) bool {
 	id, _, ok := a.timelinesOf(shard).At(index)
 	return ok && id == timeline
 }

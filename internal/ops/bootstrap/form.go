@@ -68,7 +68,7 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 			silent = fmt.Errorf("node at %s advertises %s", peer, status.Addresses.Peer)
 		case status.Active:
 			f.sawCluster = true
-			return follow(own, candidate{peer, status})
+			return joinOrActivate(own, candidate{peer, status})
 		}
 	}
 	switch {
@@ -86,10 +86,10 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 	return Done, nil
 }
 
-// follow returns what a node that is not active does once it has found an active cluster member. An empty node joins as
+// joinOrActivate returns what a node that is not active does once it has found an active cluster member. An empty node joins as
 // a new member. A node that has prepared for that cluster activates itself, since an active member proves that all
 // nodes have prepared. A node that has prepared for another cluster needs the operator.
-func follow(own *wire.NodeStatus, member candidate) (Action, error) {
+func joinOrActivate(own *wire.NodeStatus, member candidate) (Action, error) {
 	switch {
 	case own.Empty:
 		return Join, nil

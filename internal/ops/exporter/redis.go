@@ -163,7 +163,7 @@ func (s *redisTarget) Processes(ctx context.Context, known map[string]string) (m
 
 // forOlderStreams translates a stream command, from the change feed or the copy of a large stream, for a server without
 // XNACK and XIDMPRECORD. Commands for idempotency state become a harmless XLEN. XNACK becomes an XCLAIM that gives the
-// pending entry to a consumer with an empty name. The result matches [rdb.Stream.Older].
+// pending entry to a consumer with an empty name. The result matches [rdb.Stream.ForRedis70].
 func forOlderStreams(args []any) []any {
 	name, _ := args[0].(string)
 	if word, ok := args[0].([]byte); ok {

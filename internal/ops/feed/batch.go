@@ -58,13 +58,13 @@ func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLev
 			if err != nil {
 				return nil, err
 			}
-			index, told := changes[0].Index, 0
+			index, delivered := changes[0].Index, 0
 			if b.begun.shard == page.Shard && b.position[page.Shard].Next == index {
-				told = b.begun.told
+				delivered = b.begun.delivered
 			}
 			b.position[page.Shard] = page.place(index)
 			b.begun = begun{}
-			if whole, err := s.addTransaction(b, page.Shard, changes, told, c, level); err != nil || !whole {
+			if whole, err := s.addTransaction(b, page.Shard, changes, delivered, c, level); err != nil || !whole {
 				return pages, err
 			}
 			b.position[page.Shard] = page.place(index + 1)

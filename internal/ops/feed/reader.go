@@ -66,7 +66,7 @@ type Reader struct {
 	// OneShot is for a caller that stops once it has caught up: each Read then sees everything that was written before
 	// it. Otherwise changes may arrive a little later.
 	OneShot bool
-	// Pages are the changes that were read last. The caller advances the position past them; see [Reader.Passed].
+	// Pages are the changes that were read last. The caller advances the position past them; see [Reader.Advance].
 	Pages []Page
 	// Checked is when all shards have last answered with a recent state.
 	Checked time.Duration
@@ -150,8 +150,8 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 	return more, nil
 }
 
-// Passed advances the reader's position past a page.
-func (r *Reader) Passed(p *Page) { r.Position[p.Shard] = p.place(p.Next) }
+// Advance advances the reader's position past a page.
+func (r *Reader) Advance(p *Page) { r.Position[p.Shard] = p.place(p.Next) }
 
 // Split adds the new shard of a change with the effect ShardSplit to a position. The new shard needs no timeline
 // yet: that of its parent covers the split.

@@ -90,7 +90,7 @@ func TestReaderJudgesPositions(t *testing.T) {
 			continue
 		}
 		for i := range r.Pages {
-			r.Passed(&r.Pages[i])
+			r.Advance(&r.Pages[i])
 		}
 		if !maps.Equal(r.Position, position) {
 			t.Errorf("%s: the position becomes %v, want %v", test.name, r.Position, position)

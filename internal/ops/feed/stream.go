@@ -47,8 +47,8 @@ type Stream struct {
 
 // begun is a transaction that was too large for one batch: its shard, and how many of its changes are in the stream.
 type begun struct {
-	shard katakv.ShardID
-	told  int
+	shard     katakv.ShardID
+	delivered int
 }
 
 // NewStream returns the writer of one of the streams that the cluster fills.
@@ -68,17 +68,17 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 			return false, err
 		}
 		if reason := s.resume(position, m.Cluster); reason != "" {
-			return true, s.begin(c, m, now, reason)
+			return true, s.restartWithGap(c, m, now, reason)
 		}
 		s.reader.Checked = now
 	}
 	if len(s.rest) == 0 {
 		s.more, err = s.reader.Read(c, m, now)
 		if errors.Is(err, ErrGone) {
-			return true, s.begin(c, m, now, gapHistory)
+			return true, s.restartWithGap(c, m, now, gapHistory)
 		}
 		if errors.Is(err, ErrAbandoned) {
-			return true, s.begin(c, m, now, gapAbandoned)
+			return true, s.restartWithGap(c, m, now, gapAbandoned)
 		}
 		if err != nil { // a shard has not answered for long: the next step continues with the others
 			s.known = false
@@ -118,14 +118,14 @@ func (s *Stream) resume(stored string, cluster katakv.ClusterID) (reason string)
 	if len(words) == 3 {
 		shard, _ := strconv.ParseUint(words[1], 10, 64)
 		s.begun.shard = katakv.ShardID(shard)
-		s.begun.told, _ = strconv.Atoi(words[2])
+		s.begun.delivered, _ = strconv.Atoi(words[2])
 	}
 	return ""
 }
 
-// begin restarts a CDC stream at the present, when it is new or cannot continue at its position. It appends a gap entry
+// restartWithGap restarts a CDC stream at the present, when it is new or cannot continue at its position. It appends a gap entry
 // with the reason, which tells consumers that changes may be missing before it.
-func (s *Stream) begin(c Cluster, m *placement.Map, now time.Duration, reason string) error {
+func (s *Stream) restartWithGap(c Cluster, m *placement.Map, now time.Duration, reason string) error {
 	s.known = false // until the stream has the new position
 	next := Reader{Query: s.definition.Query}
 	if err := next.Begin(c, m); err != nil {
@@ -155,7 +155,7 @@ func (s *Stream) ahead(position session.Position) bool {
 func (s *Stream) store(c Cluster, b *batch, cluster katakv.ClusterID, now time.Duration) error {
 	text := b.position.Text(cluster)
 	if b.begun != (begun{}) {
-		text += fmt.Sprintf(" %d %d", b.begun.shard, b.begun.told)
+		text += fmt.Sprintf(" %d %d", b.begun.shard, b.begun.delivered)
 	}
 	_, done, err := s.append(c, &cdc.FeedAppend{
 		After: []byte(s.stored), Position: []byte(text), KeepBytes: s.definition.KeepBytes, Entries: b.entries,

@@ -29,7 +29,7 @@ type cluster struct {
 	random *rand.Rand
 	late   []command.Operation
 	lost   katakv.ShardID // has no leader, and no replica that answers
-	// wrote has what clients did in each shard, one element for each change, in the words of [cluster.told].
+	// wrote has what clients did in each shard, one element for each change, in the words of [cluster.delivered].
 	wrote map[katakv.ShardID][]string
 }
 
@@ -141,19 +141,19 @@ func (c *cluster) entries(key string) (all []entry) {
 	return all
 }
 
-// told returns what the stream says of each shard's changes. Those of a transaction must follow each other.
-func (c *cluster) told(key string) map[katakv.ShardID][]string {
-	told, last := make(map[katakv.ShardID][]string), entry{"part": "0/0"}
+// delivered returns what the stream says of each shard's changes. Those of a transaction must follow each other.
+func (c *cluster) delivered(key string) map[katakv.ShardID][]string {
+	delivered, last := make(map[katakv.ShardID][]string), entry{"part": "0/0"}
 	for _, e := range c.entries(key)[1:] {
 		var shard katakv.ShardID
 		_, _ = fmt.Sscanf(e["transaction"], "%d-", &shard)
-		told[shard] = append(told[shard], fmt.Sprintf("%s %s %s %s %s", e["transaction"], e["part"], e["event"], e["key"], e["value"]))
+		delivered[shard] = append(delivered[shard], fmt.Sprintf("%s %s %s %s %s", e["transaction"], e["part"], e["event"], e["key"], e["value"]))
 		if n, of, _ := strings.Cut(last["part"], "/"); n != of && e["transaction"] != last["transaction"] {
 			c.t.Errorf("%v follows %v", e, last)
 		}
 		last = e
 	}
-	return told
+	return delivered
 }
 
 func streamsOf(t *testing.T, text string) []cdc.FeedStream {
@@ -211,9 +211,9 @@ func TestStreamHasEachChangeOnce(t *testing.T) {
 		}
 		for i, key := range []string{"changes", "other"} {
 			c.settle(writers[i])
-			told := c.told(key)
+			delivered := c.delivered(key)
 			for shard, want := range c.wrote {
-				got := told[shard]
+				got := delivered[shard]
 				for i := range max(len(got), len(want)) {
 					if i >= len(got) || i >= len(want) || got[i] != want[i] {
 						t.Fatalf("seed %d, %s: of shard %v change %d is told as %.100q, want %.100q",

@@ -50,7 +50,7 @@ func newEvents(r *run, m *master) *events {
 // follow implements [changeSource]: it subscribes to the source's keyspace notifications, and resubscribes after
 // each error, until the import ends.
 func (e *events) follow(ctx context.Context, started func()) error {
-	if err := e.run.insist(ctx, func() error { return e.checkSetting(ctx) }); err != nil {
+	if err := e.run.retry(ctx, func() error { return e.checkSetting(ctx) }); err != nil {
 		return err
 	}
 	for {
@@ -124,7 +124,7 @@ func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value, s
 	case "psubscribe":
 		e.use(conn)
 		if e.subscribed {
-			e.run.beginAnew("events of the source were missed")
+			e.run.recopyAll("events of the source were missed")
 		}
 		e.subscribed = true
 		started()
@@ -158,7 +158,7 @@ func (e *events) use(conn net.Conn) {
 // Notifications have no offsets, so it sends a numbered PING on the subscribed connection as a barrier. The reply
 // arrives after every notification that the source had sent before.
 func (e *events) catchUp(ctx context.Context) error {
-	if err := e.look(ctx); err != nil {
+	if err := e.checkFlushes(ctx); err != nil {
 		return err
 	}
 	e.mu.Lock()
@@ -191,10 +191,10 @@ func (e *events) catchUp(ctx context.Context) error {
 
 var errUnsubscribed = errors.New("the subscription to the source's events is broken")
 
-// look detects FLUSHALL, FLUSHDB and SWAPDB at the source, which send no keyspace notifications. If their call
+// checkFlushes detects FLUSHALL, FLUSHDB and SWAPDB at the source, which send no keyspace notifications. If their call
 // counts in INFO commandstats have changed since the last check, it schedules a new copy of all databases. It returns
 // errMoved if the master has become a replica.
-func (e *events) look(ctx context.Context) error {
+func (e *events) checkFlushes(ctx context.Context) error {
 	conn, err := e.master.Dial(ctx)
 	if err != nil {
 		return err
@@ -213,7 +213,7 @@ func (e *events) look(ctx context.Context) error {
 	stats := remote.ParseInfo(reply.Text())
 	calls := stats.Calls("flushall") + stats.Calls("flushdb") + stats.Calls("swapdb")
 	if e.flushes >= 0 && calls != e.flushes { // negative before the first check
-		if err := e.run.changedWhole(ctx, []int{remote.AllDatabases}); err != nil {
+		if err := e.run.recopyDatabases(ctx, []int{remote.AllDatabases}); err != nil {
 			return err
 		}
 	}

@@ -130,9 +130,9 @@ func (r *run) successor(ctx context.Context, m *master) string {
 // that role until seconds after a failover.
 func (r *run) checkRoles(ctx context.Context) error {
 	if r.config.Source.Nodes != nil {
-		return r.insist(ctx, func() error { return r.checkPrimary(ctx) })
+		return r.retry(ctx, func() error { return r.checkPrimary(ctx) })
 	}
-	return r.insist(ctx, func() error {
+	return r.retry(ctx, func() error {
 		if r.masters.standalone() {
 			return r.checkRole(ctx, r.masters.all[0])
 		}

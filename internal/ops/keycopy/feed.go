@@ -41,13 +41,13 @@ type feed struct {
 func newFeed(r *run, m *master, from Position) *feed {
 	f := &feed{
 		run: r, master: m, reading: make(chan struct{}, 1),
-		http: &http.Client{Transport: &http.Transport{TLSClientConfig: m.TLS, DialContext: dialImpatiently}},
+		http: &http.Client{Transport: &http.Transport{TLSClientConfig: m.TLS, DialContext: dialWithTimeouts}},
 	}
 	f.mu.position, m.Nodes.Strong = from, true
 	return f
 }
 
-func dialImpatiently(ctx context.Context, network, addr string) (net.Conn, error) {
+func dialWithTimeouts(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: remote.NodeTimeout}).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (f *feed) move(to string) {
 func (f *feed) follow(ctx context.Context, started func()) error {
 	defer f.http.CloseIdleConnections()
 	for {
-		if err := f.run.insist(ctx, func() error { return f.catchUp(ctx) }); err != nil {
+		if err := f.run.retry(ctx, func() error { return f.catchUp(ctx) }); err != nil {
 			return err
 		}
 		started()
@@ -132,8 +132,8 @@ func (f *feed) begin(ctx context.Context, before string) error {
 		return err
 	}
 	if before != "" {
-		f.run.beginAnew("the cluster has trimmed changes that were not copied yet")
-		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
+		f.run.recopyAll("the cluster has trimmed changes that were not copied yet")
+		if err := f.run.rereadReplayed(ctx, f.run.config.Source.Databases()...); err != nil {
 			return err
 		}
 	}
@@ -173,7 +173,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 	}
 	var flushed []int
 	var together transaction
-	return f.ask(ctx, f.node, from, func(l *feedLine) error {
+	return f.fetch(ctx, f.node, from, func(l *feedLine) error {
 		if l.Position != "" || l.Transaction != together.name {
 			if err := together.queue(ctx, f.run.queue); err != nil {
 				return err
@@ -187,7 +187,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 				if err := f.run.finishQueued(ctx); err != nil {
 					return err
 				}
-				if err := f.run.changedWhole(ctx, flushed); err != nil {
+				if err := f.run.recopyDatabases(ctx, flushed); err != nil {
 					return err
 				}
 				flushed = nil
@@ -203,7 +203,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 			if !f.run.config.Target.ExactExpiry() {
 				l.forRedis5()
 			}
-			if c := l.change(key.Name); c != nil && f.run.queue.lane(key).follows(key) {
+			if c := l.change(key.Name); c != nil && f.run.queue.lane(key).isReplayed(key) {
 				return f.run.queue.addChange(ctx, key, c)
 			}
 			together.add(l.Database, l.written(key.Name))
@@ -212,10 +212,10 @@ func (f *feed) read(ctx context.Context, from string) error {
 	})
 }
 
-// ask requests /v1/changes from a node, and calls take for each line after the position from. If from is "", the
+// fetch requests /v1/changes from a node, and calls take for each line after the position from. If from is "", the
 // response has only the present position. A complete response ends with a position line, so any other end is reported
 // as truncation.
-func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) error) error {
+func (f *feed) fetch(ctx context.Context, node, from string, take func(*feedLine) error) error {
 	query := url.Values{"follow": {"false"}, "elements": {"true"}, "dumps": {"true"}}
 	if from != "" {
 		query.Set("after", from)

@@ -16,17 +16,17 @@ import (
 // the changed key.
 const clusterHistory = "katakv"
 
-// followedAt returns the position of a key in a KataKV source, from the reply to KATA TYPE: the key's revision
+// revisionState returns the position of a key in a KataKV source, from the reply to KATA TYPE: the key's revision
 // serves as its offset. The result is zero if the key does not exist or the revision is invalid.
-func followedAt(description client.Value) followed {
+func revisionState(description client.Value) replayState {
 	if len(description.Elems) < 2 {
-		return followed{} // there is no such key
+		return replayState{} // there is no such key
 	}
 	revision, err := katakv.ParseRevision(description.Elems[1].Text())
 	if err != nil {
-		return followed{}
+		return replayState{}
 	}
-	return followed{history: clusterHistory, offset: int64(revision)}
+	return replayState{history: clusterHistory, offset: int64(revision)}
 }
 
 // feedElement is an element of a large collection that has changed.

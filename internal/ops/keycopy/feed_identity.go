@@ -29,7 +29,7 @@ var errOtherCluster = sourceChanged("another cluster answers in place of the one
 // id. So it returns [ErrSourceChanged] if the node belongs to another cluster than the earlier position before, which
 // may be "".
 func (f *feed) presentPosition(ctx context.Context, node, before string) (now string, err error) {
-	err = f.ask(ctx, node, "", func(l *feedLine) error {
+	err = f.fetch(ctx, node, "", func(l *feedLine) error {
 		now = l.Position
 		return nil
 	})

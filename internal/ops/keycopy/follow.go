@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// followBytes is the minimum size of a replayed key: a value whose changes are executed on the target as commands,
+	// replayBytes is the minimum size of a replayed key: a value whose changes are executed on the target as commands,
 	// instead of copying the whole value again after each.
-	followBytes = 16 << 10
+	replayBytes = 16 << 10
 	// slowBytes is the size at which a collection is replayed from its first copy. It takes so long to write that a
 	// change is likely meanwhile, which would cause a second full copy.
 	slowBytes = 256 << 10
@@ -35,11 +35,11 @@ const (
 	expiryMargin = time.Second
 )
 
-// mustFollow reports whether a value that was just read is large enough to become a replayed key, whose later changes
+// mustReplay reports whether a value that was just read is large enough to become a replayed key, whose later changes
 // are executed on the target as commands. The caller then reads it again together with its replication offset. JSON
 // documents are always copied whole.
-func (r *run) mustFollow(t task, v dump.Value) bool {
-	if len(v.Payload) < followBytes || !r.executesChanges() || rdb.HoldsDocument(v.Payload) {
+func (r *run) mustReplay(t task, v dump.Value) bool {
+	if len(v.Payload) < replayBytes || !r.executesChanges() || rdb.HoldsDocument(v.Payload) {
 		return false
 	}
 	return t == taskChanged || t == taskCopy && len(v.Payload) >= slowBytes && v.Payload[0] != rdb.StringForm
@@ -50,12 +50,12 @@ func (r *run) executesChanges() bool {
 	return r.config.Method == MethodReplica || r.config.Method == MethodFeed
 }
 
-// changedFollowed queues the replayed keys of some databases for a full read, after changes were missed or a database
+// rereadReplayed queues the replayed keys of some databases for a full read, after changes were missed or a database
 // was flushed. These are the large keys whose changes are executed on the target as commands. Copy passes skip them,
 // and further commands would apply to a stale value.
-func (r *run) changedFollowed(ctx context.Context, databases ...int) error {
+func (r *run) rereadReplayed(ctx context.Context, databases ...int) error {
 	for _, n := range databases {
-		for _, key := range r.queue.followed(n) {
+		for _, key := range r.queue.replayedKeys(n) {
 			if err := r.queue.add(ctx, key, taskChanged); err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ var errReadAgain = errors.New("the key must be read again")
 // executeOn replays the queued changes of one large key on the target, in transactions of at most maxExecuted changes,
 // and advances state. It halves a transaction that the target rejects, and returns errReadAgain if a single change is
 // rejected. After any other error the state is unknown, so the next attempt copies the key whole.
-func (w *worker) executeOn(ctx context.Context, key Key, state *followed, entries []entry) error {
+func (w *worker) executeOn(ctx context.Context, key Key, state *replayState, entries []entry) error {
 	for together := maxExecuted; len(entries) > 0; {
 		some := entries[:min(together, len(entries))]
 		switch err := w.executeTogether(ctx, key, state, some); {
@@ -91,7 +91,7 @@ func (w *worker) executeOn(ctx context.Context, key Key, state *followed, entrie
 // executeTogether replays changes of one large key on the target as one transaction, and advances state. Commands such
 // as LPUSH must apply exactly once, so it skips changes at or before state's offset. It returns errReadAgain if the key
 // must be copied whole instead. After a refusal, nothing has changed.
-func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, entries []entry) error {
+func (w *worker) executeTogether(ctx context.Context, key Key, state *replayState, entries []entry) error {
 	var commands [][]any
 	expires, offset := state.expires, state.offset
 	soonest := expires // the earliest expiry that the key has at any point in these commands
@@ -137,12 +137,12 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	return err
 }
 
-// hugePlaces is a semaphore that limits how many values of hugeBytes or more are in memory at a time.
-type hugePlaces chan struct{}
+// hugeSemaphore is a semaphore that limits how many values of hugeBytes or more are in memory at a time.
+type hugeSemaphore chan struct{}
 
 // enter acquires the semaphore if a value of that size needs it, which bounds the memory for huge values. The caller
 // must call leave.
-func (p hugePlaces) enter(ctx context.Context, bytes int) (leave func(), err error) {
+func (p hugeSemaphore) enter(ctx context.Context, bytes int) (leave func(), err error) {
 	if bytes < hugeBytes {
 		return func() {}, nil
 	}
@@ -181,11 +181,11 @@ func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 	return expires, true
 }
 
-// readFollowed copies a large key together with its offset in the source's changes. That makes it a replayed key: later
+// readReplayed copies a large key together with its offset in the source's changes. That makes it a replayed key: later
 // commands on it are executed on the target, instead of copying it again. If t is a comparison, the key is written only
 // if it differs or cannot be compared. Replay ends if the value is small, has no offset, or is rejected by the target.
-func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
-	state := w.lane.follow(key, true) // before the read, so that the commands of all later changes are queued
+func (w *worker) readReplayed(ctx context.Context, key Key, t task) error {
+	state := w.lane.setReplayed(key, true) // before the read, so that the commands of all later changes are queued
 	leave, err := w.run.huge.enter(ctx, state.bytes)
 	if err != nil {
 		return err
@@ -215,8 +215,8 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	if err := w.run.write(ctx, key.Database, []read{{entry: entry, value: v}}); err != nil {
 		return err
 	}
-	if len(v.Payload) < followBytes || now.history == "" || w.run.hasRefused(key) {
-		w.lane.follow(key, false)
+	if len(v.Payload) < replayBytes || now.history == "" || w.run.hasRefused(key) {
+		w.lane.setReplayed(key, false)
 		return nil
 	}
 	*state = now
@@ -240,7 +240,7 @@ func (r *run) hasRefused(key Key) bool {
 // A false result makes the caller write v. It also returns true, without comparing, if the changes do not arrive in
 // time or the key is already queued for a full copy.
 func (w *worker) compareAt(
-	ctx context.Context, m *master, key Key, state *followed, v dump.Value, offset int64,
+	ctx context.Context, m *master, key Key, state *replayState, v dump.Value, offset int64,
 ) (same bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -270,10 +270,10 @@ var lengthCommands = map[string]string{
 	"string": "STRLEN", "list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN",
 }
 
-// glance verifies a large replayed key during the cutover, when writes are blocked and a full comparison would
+// quickCompare verifies a large replayed key during the cutover, when writes are blocked and a full comparison would
 // take too long. It compares only type, length and expiry. If those differ it compares the whole value, because the
 // length of a hash counts expired fields until the server removes them. A key that really differs is copied again.
-func (w *worker) glance(ctx context.Context, e entry) error {
+func (w *worker) quickCompare(ctx context.Context, e entry) error {
 	conn, err := w.connect(ctx, w.run.masters.of(e.key.Name), e.key.Database)
 	if err != nil {
 		return err
@@ -284,7 +284,7 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 	}
 	length := lengthCommands[kind.Text()]
 	if length == "" { // it is gone, has migrated, or its type is unknown
-		return w.readFollowed(ctx, e.key, taskChanged)
+		return w.readReplayed(ctx, e.key, taskChanged)
 	}
 	commands := [][]any{{"TYPE", e.key.Name}, {length, e.key.Name}, {w.run.reader.ExpiryCommand(), e.key.Name}}
 	same := true
@@ -311,7 +311,7 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 	if text == "" {
 		return nil
 	}
-	return w.readFollowed(ctx, e.key, taskChanged)
+	return w.readReplayed(ctx, e.key, taskChanged)
 }
 
 // wholeDifference reads the whole value of a large replayed key at the source and the target, and describes how they

@@ -65,10 +65,10 @@ func TestLateChangeOfExpiredCollection(t *testing.T) {
 	if err := from.Do(t.Context(), 0, hset); err != nil {
 		t.Fatal(err)
 	}
-	state := w.lane.follow(key, true)
-	*state = followed{history: "h", offset: 1, expires: clock.Wall().UnixMilli() - 1} // so the target has no such key
+	state := w.lane.setReplayed(key, true)
+	*state = replayState{history: "h", offset: 1, expires: clock.Wall().UnixMilli() - 1} // so the target has no such key
 	late := change{commands: [][][]byte{bytes.Fields([]byte("HSET large new 1"))}, history: "h", offset: 2}
-	if _, err := w.withoutFollowed(t.Context(), []entry{{key: key, task: taskExecute, change: &late}}); err != nil {
+	if _, err := w.processReplayed(t.Context(), []entry{{key: key, task: taskExecute, change: &late}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := to.Run(t.Context(), 0, [][]any{{"HLEN", key.Name}})[0]; got.Err != nil || got.Value.Int != fields {
@@ -87,7 +87,7 @@ func TestDeletionBehindAComparison(t *testing.T) {
 	if err := r.queue.add(t.Context(), key, taskCheck); err != nil {
 		t.Fatal(err)
 	}
-	*w.lane.follow(key, true) = followed{history: "h", offset: 1, read: r.queue.last()}
+	*w.lane.setReplayed(key, true) = replayState{history: "h", offset: 1, read: r.queue.last()}
 	if err := r.queue.addChange(t.Context(), key, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestManyChangesOfALargeCollection(t *testing.T) {
 	key := Key{0, "large"}
 	r := &run{config: Config{Target: forgetful{to, 100}, Database: remote.AllDatabases}, queue: newQueue(1)}
 	w := &worker{run: r, lane: r.queue.lanes[0]}
-	state := w.lane.follow(key, true)
+	state := w.lane.setReplayed(key, true)
 	state.history, state.offset = "h", 10
 	var entries []entry
 	const changes = 3000
@@ -163,14 +163,14 @@ func TestFailoverEndsTheRun(t *testing.T) {
 	}
 	defer conn.Close()
 	r := &run{masters: found}
-	if err := newEvents(r, found.all[0]).look(t.Context()); err != nil {
+	if err := newEvents(r, found.all[0]).checkFlushes(t.Context()); err != nil {
 		t.Errorf("before the failover: %v", err)
 	}
 	host, port, _ := net.SplitHostPort(require.Redis(t))
 	if _, err := conn.Do(t.Context(), "REPLICAOF", host, port); err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range []follower{newReplica(r, found.all[0], Position{}), newEvents(r, found.all[0])} {
+	for _, f := range []changeSource{newReplica(r, found.all[0], Position{}), newEvents(r, found.all[0])} {
 		if err := f.catchUp(t.Context()); !errors.Is(err, errMoved) {
 			t.Errorf("%T: got %v, want %v", f, err, errMoved)
 		}
@@ -197,7 +197,7 @@ func TestSourceIsDialledAgain(t *testing.T) {
 		{"a comparison of a key that is followed", true, entry{key: key, task: taskRecheck}},
 		{"a part of a transaction", false, entry{key: key, task: taskWrite, written: []written{{key: key.Name}}}},
 	} {
-		w.lane.follow(key, test.followed)
+		w.lane.setReplayed(key, test.followed)
 		batch := []entry{test.entry}
 		conn, err := w.connect(t.Context(), w.run.masters.of(key.Name), 0)
 		if err != nil {

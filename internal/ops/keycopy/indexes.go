@@ -22,7 +22,7 @@ func (r *run) copyIndexes(ctx context.Context) (all []searchindex.Index, err err
 		return nil, nil
 	}
 	source := r.masters.all[0]
-	err = r.insist(ctx, func() (err error) {
+	err = r.retry(ctx, func() (err error) {
 		all, err = searchindex.Read(ctx, source.Server)
 		return err
 	})
@@ -53,7 +53,7 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 	reported, leftOut := r.progress().LeftOut, []string(nil)
 	for _, ix := range all {
 		attempts := 0
-		err := r.insist(ctx, func() error {
+		err := r.retry(ctx, func() error {
 			problems, err := searchindex.Create(ctx, r.executorFor(ix.Database), ix, replace)
 			if attempts++; err != nil && attempts == indexAttempts {
 				problems, err = []string{err.Error()}, nil
@@ -90,7 +90,7 @@ func (r *run) awaitIndexes(ctx context.Context) error {
 	waited := false
 	for len(all) > 0 && err == nil {
 		building, attempts := false, 0
-		err = r.insist(ctx, func() (err error) {
+		err = r.retry(ctx, func() (err error) {
 			building, err = searchindex.Building(ctx, r.executorFor(all[0].Database), all[0].Name)
 			if attempts++; err != nil && attempts == indexAttempts {
 				return remote.Permanentf("check %v before the cutover: %w", all[0], err)

@@ -73,9 +73,9 @@ func (r *run) addJobs(jobs []job) {
 	signal(r.moreJobs)
 }
 
-// beginAnew replaces all jobs by a full copy and comparison, since changes may have been missed. It reports why to the
+// recopyAll replaces all jobs by a full copy and comparison, since changes may have been missed. It reports why to the
 // user.
-func (r *run) beginAnew(why string) {
+func (r *run) recopyAll(why string) {
 	r.config.OnNote(why + ": every key is copied and compared again")
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,17 +83,17 @@ func (r *run) beginAnew(why string) {
 	signal(r.moreJobs)
 }
 
-// changedWhole schedules a new copy of databases that were flushed or swapped at the source, since such commands
+// recopyDatabases schedules a new copy of databases that were flushed or swapped at the source, since such commands
 // name no keys. For each, one job deletes the target's keys that the source lacks, and others copy the source's keys.
 // These jobs go before all waiting ones.
-func (r *run) changedWhole(ctx context.Context, databases []int) error {
+func (r *run) recopyDatabases(ctx context.Context, databases []int) error {
 	if slices.Contains(databases, remote.AllDatabases) {
 		databases = r.config.Source.Databases()
 	}
 	var jobs []job
 	for _, n := range databases {
 		if r.config.Source.Includes(n) {
-			if err := r.changedFollowed(ctx, n); err != nil {
+			if err := r.rereadReplayed(ctx, n); err != nil {
 				return err
 			}
 			r.queue.markDatabaseDirty(n) // the flush explains differences that were found before

@@ -170,7 +170,7 @@ func (c *keyConn) positionCommand() []any {
 // KataKV cluster. Before Redis 4.0, INFO has no replication id, and history is "".
 func (c *keyConn) position(reply client.Value) (history string, offset int64) {
 	if c.master.Nodes != nil {
-		at := followedAt(reply)
+		at := revisionState(reply)
 		return at.history, at.offset
 	}
 	info := remote.ParseInfo(reply.Text())
@@ -222,10 +222,10 @@ func (c *keyConn) bracketed(ctx context.Context, commands [][]any) ([]remote.Res
 
 // dump reads the source key by one DUMP, and returns its value and its position in the source's changes. A JSON
 // document in a version-specific binary encoding is read again by JSON.GET, and gets the position of that read.
-func (c *keyConn) dump(ctx context.Context) (dump.Value, followed, error) {
+func (c *keyConn) dump(ctx context.Context) (dump.Value, replayState, error) {
 	o, err := c.observe(ctx, []any{"DUMP", c.key.Name})
 	if err := cmp.Or(err, remote.FirstError(o.results)); err != nil {
-		return dump.Value{}, followed{}, err
+		return dump.Value{}, replayState{}, err
 	}
 	v, at := c.valueAt(&o, o.results[0].Value.Bytes)
 	if !v.NeedsText() {
@@ -233,16 +233,16 @@ func (c *keyConn) dump(ctx context.Context) (dump.Value, followed, error) {
 	}
 	o, err = c.observe(ctx, []any{"JSON.GET", c.key.Name})
 	if err := cmp.Or(err, remote.FirstError(o.results)); err != nil {
-		return dump.Value{}, followed{}, err
+		return dump.Value{}, replayState{}, err
 	}
 	v, at = c.valueAt(&o, v.WithText(o.results[0].Value).Payload)
 	return v, at, nil
 }
 
 // valueAt returns the key's value and state at an observation, given its payload at that time.
-func (c *keyConn) valueAt(o *observation, payload []byte) (dump.Value, followed) {
+func (c *keyConn) valueAt(o *observation, payload []byte) (dump.Value, replayState) {
 	v := c.run.reader.Decode(client.Value{Bytes: payload}, o.expiry)
-	return v, followed{history: o.history, offset: o.offset, expires: v.Expires}
+	return v, replayState{history: o.history, offset: o.offset, expires: v.Expires}
 }
 
 // watch starts detecting changes of the source key, and returns a function that reports whether there was one since. A
@@ -262,7 +262,7 @@ func (c *keyConn) watch(ctx context.Context) (changed func() (bool, error), err 
 		before, err := last(false, c.positionCommand())
 		return func() (bool, error) {
 			after, err := last(false, c.positionCommand())
-			return followedAt(after) != followedAt(before), err
+			return revisionState(after) != revisionState(before), err
 		}, err
 	}
 	_, err = last(c.asking, []any{"UNWATCH"}, []any{"WATCH", c.key.Name})

@@ -30,16 +30,16 @@ type lane struct {
 		waiting []entry
 		places  map[Key]uint64 // the number of the entry by which a key waits to be read
 		working uint64         // the number of the first entry of the batch in progress; 0: none
-		// followed has the replayed keys: large values whose changes are executed on the target as commands. Only
+		// replayed has the replayed keys: large values whose changes are executed on the target as commands. Only
 		// the lane's worker changes their states.
-		followed map[Key]*followed
+		replayed map[Key]*replayState
 		bytes    int // of waiting changes and values
 	}
 }
 
-// followed is the state at the target of a replayed key: a large value whose changes are executed there as
+// replayState is the state at the target of a replayed key: a large value whose changes are executed there as
 // commands, instead of copying it again.
-type followed struct {
+type replayState struct {
 	history string // the replication id that offset belongs to; "": the state is unknown
 	offset  int64  // the target has all changes up to here
 	expires int64  // in Unix milliseconds; 0: never
@@ -61,7 +61,7 @@ func (l *lane) add(q *queue, e entry) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.change != nil && l.mu.followed[e.key] == nil {
+	if e.change != nil && l.mu.replayed[e.key] == nil {
 		e.task, e.change = taskChanged, nil
 	}
 	number, waits := l.mu.places[e.key]
@@ -106,29 +106,29 @@ func (e *entry) size() int {
 	return size
 }
 
-// follows reports whether a key's changes are replayed on the target as commands.
-func (l *lane) follows(key Key) bool { return l.state(key) != nil }
+// isReplayed reports whether a key's changes are replayed on the target as commands.
+func (l *lane) isReplayed(key Key) bool { return l.state(key) != nil }
 
 // state returns the state of a replayed key, or nil for any other key.
-func (l *lane) state(key Key) *followed {
+func (l *lane) state(key Key) *replayState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.followed[key]
+	return l.mu.replayed[key]
 }
 
-// follow starts or stops the replay of a key, and returns its state, or nil when stopping. While a key is
+// setReplayed starts or stops the replay of a key, and returns its state, or nil when stopping. While a key is
 // replayed, its changes are executed on the target as commands, instead of copying it again. An existing state is kept.
-func (l *lane) follow(key Key, begin bool) *followed {
+func (l *lane) setReplayed(key Key, begin bool) *replayState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !begin {
-		delete(l.mu.followed, key)
+		delete(l.mu.replayed, key)
 		return nil
 	}
-	if l.mu.followed[key] == nil {
-		l.mu.followed[key] = &followed{}
+	if l.mu.replayed[key] == nil {
+		l.mu.replayed[key] = &replayState{}
 	}
-	return l.mu.followed[key]
+	return l.mu.replayed[key]
 }
 
 // beginReading is called just before a replayed key is copied whole. It removes the key's waiting copy, which that read

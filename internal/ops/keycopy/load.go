@@ -56,7 +56,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 		writers.Go(func() {
 			defer func() { <-semaphore }()
 			database := values[0].entry.key.Database
-			if err := r.insist(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
+			if err := r.retry(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
 				cancel(err)
 			}
 		})

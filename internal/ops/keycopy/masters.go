@@ -19,7 +19,7 @@ import (
 type master struct {
 	remote.Server
 	info    remote.Info
-	changes follower
+	changes changeSource
 }
 
 // masters are all servers of a source.

@@ -31,10 +31,10 @@ func (r *run) problems() []KeyProblem {
 	return append(refused[:min(len(refused), maxDescribed)], r.mu.differed...)
 }
 
-// refused handles the error of writing a key. If the target will never accept the value, it records the key for
+// recordRefusal handles the error of writing a key. If the target will never accept the value, it records the key for
 // the report and returns nil, so that the run continues. It returns any other error for a retry, and fails once
 // maxRefused keys were rejected.
-func (r *run) refused(key Key, err error) error {
+func (r *run) recordRefusal(key Key, err error) error {
 	if !remote.IsRefusal(err) {
 		return err
 	}
@@ -47,8 +47,8 @@ func (r *run) refused(key Key, err error) error {
 	return nil
 }
 
-// taken records that the target has accepted the latest value of a key, which clears an earlier refusal.
-func (r *run) taken(key Key) {
+// clearRefusal records that the target has accepted the latest value of a key, which clears an earlier refusal.
+func (r *run) clearRefusal(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.refused) > 0 {
@@ -56,9 +56,9 @@ func (r *run) taken(key Key) {
 	}
 }
 
-// loses warns the user that streams are copied without a feature that the target lacks, which what names. It warns
+// warnLoss warns the user that streams are copied without a feature that the target lacks, which what names. It warns
 // once for each feature, with the first key as an example.
-func (r *run) loses(key Key, what string) {
+func (r *run) warnLoss(key Key, what string) {
 	r.mu.Lock()
 	known := r.mu.losses[what]
 	if r.mu.losses == nil {
@@ -97,13 +97,13 @@ func (r *run) judged(key Key, problem string) {
 	defer r.mu.Unlock()
 	r.mu.progress.Compared++
 	if problem != "" {
-		r.differs(key, problem)
+		r.countDifferenceLocked(key, problem)
 	}
 }
 
-// differs counts a confirmed difference between source and target, and describes the first maxDescribed
+// countDifferenceLocked counts a confirmed difference between source and target, and describes the first maxDescribed
 // for the report. The caller holds r.mu, and sees to it that the key is repaired.
-func (r *run) differs(key Key, problem string) {
+func (r *run) countDifferenceLocked(key Key, problem string) {
 	r.mu.progress.Differed++
 	if len(r.mu.differed) < maxDescribed {
 		mended := "; it was copied again"

@@ -29,7 +29,7 @@ const (
 // readExactly reads the whole value of a source key, and the position in the master's changes at which it had that
 // value. If replaces is set, the caller will write the value to the target, so queued changes that the value includes
 // may be dropped.
-func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v dump.Value, at followed, err error) {
+func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v dump.Value, at replayState, err error) {
 	c, err := w.locate(ctx, key)
 	if err == nil {
 		v, at, err = w.readBySize(ctx, c, replaces)
@@ -46,7 +46,7 @@ func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v dum
 // with a warning. A changing key above maxDumpBytes fails instead, and is retried.
 //
 // DUMP does not block a KataKV source, so pages are read from one only if it rejects the DUMP as too large.
-func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v dump.Value, at followed, err error) {
+func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v dump.Value, at replayState, err error) {
 	if c.bytes < pagedBytes {
 		if v, at, err = c.dump(ctx); c.master.Nodes == nil || !remote.IsRefusal(err) {
 			return v, at, err
@@ -92,10 +92,10 @@ type pagedRead struct {
 // source's changes have offsets, they are recorded and applied between the pages, which gives the exact value at the
 // last page. Otherwise a list, whose indexes shift, is watched and must not change. It returns [paging.ErrChanged] if a
 // concurrent write invalidates the read. See readExactly for replaces.
-func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump.Value, followed, error) {
+func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump.Value, replayState, error) {
 	first, err := c.observe(ctx)
 	if err != nil {
-		return dump.Value{}, followed{}, err
+		return dump.Value{}, replayState{}, err
 	}
 	c.positioned = c.positioned && first.history != ""
 	p := &pagedRead{keyConn: c, kind: first.kind}
@@ -126,7 +126,7 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump
 		changed, err = c.watch(ctx)
 	}
 	if err != nil {
-		return dump.Value{}, followed{}, err
+		return dump.Value{}, replayState{}, err
 	}
 	v, at, err := p.collect(ctx, changed)
 	if err == nil && paging.NeedsDump(p.collector) {
@@ -138,8 +138,8 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump
 // withIdempotencyIDs reads a stream again by DUMP after it was read in pages, because only DUMP returns its idempotency
 // ids. If the stream is too large for DUMP, it warns and returns the paged value, without those ids.
 func (w *worker) withIdempotencyIDs(
-	ctx context.Context, c *keyConn, paged dump.Value, at followed,
-) (dump.Value, followed, error) {
+	ctx context.Context, c *keyConn, paged dump.Value, at replayState,
+) (dump.Value, replayState, error) {
 	if c.bytes <= maxDumpBytes {
 		if v, at, err := c.dump(ctx); !remote.IsRefusal(err) {
 			return v, at, err
@@ -152,16 +152,16 @@ func (w *worker) withIdempotencyIDs(
 
 // readUndivided reads a large key whose type cannot be read in pages, by DUMP. A string above the highest possible
 // limit for a value is returned as a refusal without being read, which spares the source a useless DUMP.
-func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, followed, error) {
+func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, replayState, error) {
 	if kind == "string" {
 		o, err := c.observe(ctx, []any{"STRLEN", c.key.Name})
 		if err != nil {
-			return dump.Value{}, followed{}, err
+			return dump.Value{}, replayState{}, err
 		}
 		if length := o.results[0].Value.Int; length > katakv.MaxValueBytes {
 			refusal := katakv.Errorf(katakv.CodeTooLarge, "the string has %d MiB; max-value-bytes is at most %d MiB",
 				length>>20, katakv.MaxValueBytes>>20)
-			return dump.Value{Refusal: refusal}, followed{}, nil
+			return dump.Value{Refusal: refusal}, replayState{}, nil
 		}
 	}
 	return c.dump(ctx)
@@ -170,7 +170,7 @@ func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, f
 // collect reads all pages of a source collection, and returns the assembled value with the position of the last page.
 // It adapts the elements per page so that a page has about [dump.PageBytes]. It returns [paging.ErrChanged] if changed
 // reports a concurrent write, or if a collection that exists came out empty.
-func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (dump.Value, followed, error) {
+func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (dump.Value, replayState, error) {
 	for n, complete := paging.FirstPageElements, false; !complete; {
 		o, err := p.observe(ctx, p.collector.Next(n)...)
 		if remote.IsRefusal(cmp.Or(err, remote.FirstError(o.results))) && n > 1 {
@@ -178,7 +178,7 @@ func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (
 			continue
 		}
 		if err != nil {
-			return dump.Value{}, followed{}, err
+			return dump.Value{}, replayState{}, err
 		}
 		if o.kind == "none" { // the key was deleted meanwhile
 			v, at := p.valueAt(&o, nil)
@@ -186,7 +186,7 @@ func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (
 		}
 		var bytes int
 		if bytes, complete, err = p.add(ctx, &o); err != nil {
-			return dump.Value{}, followed{}, err
+			return dump.Value{}, replayState{}, err
 		}
 		if bytes < dump.PageBytes/2 {
 			n = min(2*n, dump.PageElements)
@@ -196,11 +196,11 @@ func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (
 	}
 	spoiled, err := changed()
 	if err != nil {
-		return dump.Value{}, followed{}, err
+		return dump.Value{}, replayState{}, err
 	}
 	collection := p.collector.Value()
 	if spoiled || len(collection.Elements) == 0 && collection.Stream == nil {
-		return dump.Value{}, followed{}, paging.ErrChanged
+		return dump.Value{}, replayState{}, paging.ErrChanged
 	}
 	v, at := p.valueAt(&p.last, dump.Encode(collection))
 	return v, at, nil

@@ -397,7 +397,7 @@ func TestHugeStringIsRefusedUnread(t *testing.T) {
 	w.run.mu.refused = map[Key]string{}
 	err := errors.Join(from.Do(t.Context(), 0, []any{"SETRANGE", "k", katakv.MaxValueBytes, "x"}),
 		to.Do(t.Context(), 0, wordsOf("SET k earlier")))
-	w.run.huge = make(hugePlaces, 1)
+	w.run.huge = make(hugeSemaphore, 1)
 	if err := errors.Join(err, w.process(t.Context(), []entry{{key: Key{0, "k"}, task: taskCheck}})); err != nil {
 		t.Fatal(err)
 	}

@@ -53,8 +53,8 @@ type entry struct {
 type queue struct {
 	seed  maphash.Seed
 	lanes []*lane
-	// together is set if keys are assigned to lanes by transaction scope, so that one worker writes a transaction.
-	together bool
+	// byScope is set if keys are assigned to lanes by transaction scope, so that one worker writes a transaction.
+	byScope bool
 	// recordings counts the keys that are being read in pages.
 	recordings atomic.Int32
 
@@ -77,7 +77,7 @@ func newQueue(lanes int) *queue {
 	q.mu.whole = map[int]uint64{}
 	for range lanes {
 		l := &lane{added: make(chan struct{}, 1), taken: make(chan struct{}, 1), widened: make(chan struct{}, 1)}
-		l.mu.places, l.mu.followed = map[Key]uint64{}, map[Key]*followed{}
+		l.mu.places, l.mu.replayed = map[Key]uint64{}, map[Key]*replayState{}
 		q.lanes = append(q.lanes, l)
 	}
 	return q
@@ -93,8 +93,8 @@ func signal(c chan struct{}) {
 
 // lane returns the lane of a key.
 func (q *queue) lane(key Key) *lane {
-	if q.together {
-		return q.lanes[maphash.Comparable(q.seed, homeOf(key))%uint64(len(q.lanes))]
+	if q.byScope {
+		return q.lanes[maphash.Comparable(q.seed, scopeOf(key))%uint64(len(q.lanes))]
 	}
 	return q.lanes[maphash.Comparable(q.seed, key)%uint64(len(q.lanes))]
 }
@@ -229,13 +229,13 @@ func (q *queue) changedSince(key Key, number uint64) bool {
 	return max(q.mu.dirty[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
 }
 
-// followed returns the replayed keys of a database, from all lanes: the large values whose changes are executed on
+// replayedKeys returns the replayed keys of a database, from all lanes: the large values whose changes are executed on
 // the target as commands.
-func (q *queue) followed(database int) []Key {
+func (q *queue) replayedKeys(database int) []Key {
 	var keys []Key
 	for _, l := range q.lanes {
 		l.mu.Lock()
-		for key := range l.mu.followed {
+		for key := range l.mu.replayed {
 			if key.Database == database {
 				keys = append(keys, key)
 			}

@@ -117,7 +117,7 @@ func TestChangesOfFollowedKeysKeepTheirOrder(t *testing.T) {
 	if batch, _ := lane.take(t.Context(), 10); len(batch) != 1 || batch[0].change != nil {
 		t.Fatalf("got %+v, want the key", batch)
 	}
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	lane.done()
 	add(&change{offset: 2})
 	add(&change{offset: 3})
@@ -142,7 +142,7 @@ func TestChangesOfFollowedKeysKeepTheirOrder(t *testing.T) {
 	if batch, _ := lane.take(t.Context(), 10); len(batch) != 1 || batch[0].task != taskChanged {
 		t.Errorf("got %+v, want the key", batch)
 	}
-	if keys := q.followed(3); len(keys) != 1 || len(q.followed(0)) != 0 {
+	if keys := q.replayedKeys(3); len(keys) != 1 || len(q.replayedKeys(0)) != 0 {
 		t.Errorf("got %v in database 3, want one key there only", keys)
 	}
 }
@@ -157,7 +157,7 @@ func TestChangesWhileALargeKeyIsRead(t *testing.T) {
 		}
 	}
 	add(taskExecute, &change{offset: 1}) // waits for the key to be read
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	lane.beginReading(key)
 	add(taskExecute, &change{offset: 2})
 	add(taskCheck, nil)
@@ -177,7 +177,7 @@ func TestFollowedKeysAreReadAgainAfterAGap(t *testing.T) {
 		masters: &masters{all: []*master{m}}, moreJobs: make(chan struct{}, 1),
 	}
 	lane, key := r.queue.lanes[0], Key{3, "large"}
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	before := Position{History: "old", Offset: 7}
 	f := newReplica(r, m, before)
 	err := f.reset(t.Context(), "new", "9", before)

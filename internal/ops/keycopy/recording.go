@@ -14,7 +14,7 @@ type recording struct {
 	key   Key
 	// replaces is set if the lane no longer needs the changes that were taken.
 	replaces bool
-	followed bool // the key was a replayed key before the recording
+	replayed bool // the key was a replayed key before the recording
 
 	mu struct {
 		sync.Mutex
@@ -30,8 +30,8 @@ type recording struct {
 // recordingCapacityFactor. Only the worker of the key's lane may call it, and must call stop.
 func (q *queue) record(key Key, replaces bool) *recording {
 	l := q.lane(key)
-	r := &recording{queue: q, lane: l, key: key, replaces: replaces, followed: l.follows(key)}
-	l.follow(key, true) // the feed queues commands only for replayed keys
+	r := &recording{queue: q, lane: l, key: key, replaces: replaces, replayed: l.isReplayed(key)}
+	l.setReplayed(key, true) // the feed queues commands only for replayed keys
 	l.recording.Store(r)
 	q.recordings.Add(1)
 	for _, l := range q.lanes {
@@ -43,7 +43,7 @@ func (q *queue) record(key Key, replaces bool) *recording {
 func (r *recording) stop() {
 	r.queue.recordings.Add(-1)
 	r.lane.recording.Store(nil)
-	r.lane.follow(r.key, r.followed)
+	r.lane.setReplayed(r.key, r.replayed)
 }
 
 // capacityFactor returns the factor for the limits on waiting changes.

@@ -109,7 +109,7 @@ func (f *replica) connect(ctx context.Context, started func()) error {
 	defer func() { _ = conn.Close() }()
 	in := bufio.NewReaderSize(conn, 64<<10)
 	from := f.position()
-	reply, err := f.greet(conn, in, from)
+	reply, err := f.handshake(conn, in, from)
 	if err != nil {
 		return err
 	}
@@ -152,8 +152,8 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 		return fmt.Errorf("invalid offset in the source's reply to PSYNC: %q", offset)
 	}
 	if from.History != "" {
-		f.run.beginAnew("the source's replication backlog no longer has the changes to resume from")
-		if err := f.run.changedFollowed(ctx, f.run.config.Source.Databases()...); err != nil {
+		f.run.recopyAll("the source's replication backlog no longer has the changes to resume from")
+		if err := f.run.rereadReplayed(ctx, f.run.config.Source.Databases()...); err != nil {
 			return err
 		}
 	}
@@ -162,9 +162,9 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 	return nil
 }
 
-// greet performs the replication handshake with a Redis master: AUTH, REPLCONF and PSYNC. It requests the changes
+// handshake performs the replication handshake with a Redis master: AUTH, REPLCONF and PSYNC. It requests the changes
 // after from, or a full resync if from is empty. It returns the first line of the reply to PSYNC.
-func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string, error) {
+func (f *replica) handshake(conn io.Writer, in *bufio.Reader, from Position) (string, error) {
 	ask := func(words ...string) (string, error) {
 		if _, err := conn.Write(resp.AppendCommandStrings(nil, words...)); err != nil {
 			return "", err
@@ -256,7 +256,7 @@ func (f *replica) read(ctx context.Context, commands *commandReader) error {
 				}
 			}
 			if len(e.databases) > 0 {
-				if err := f.run.changedWhole(ctx, e.databases); err != nil {
+				if err := f.run.recopyDatabases(ctx, e.databases); err != nil {
 					return err
 				}
 			}
@@ -304,7 +304,7 @@ func (f *replica) catchUp(ctx context.Context) error {
 		if err := checkMaster(info); err != nil {
 			return err
 		}
-		f.release(ctx, conn, info)
+		f.unblockMaster(ctx, conn, info)
 		reached, err := f.reach(ctx, info.Number("master_repl_offset"))
 		if reached || err != nil {
 			return err
@@ -312,10 +312,10 @@ func (f *replica) catchUp(ctx context.Context) error {
 	}
 }
 
-// release keeps a Redis master from pausing its writers indefinitely because of this import, which acknowledges
+// unblockMaster keeps a Redis master from pausing its writers indefinitely because of this import, which acknowledges
 // one byte less than it has so that FAILOVER never elects it. info is the master's INFO. A master that is shutting down
 // gets exact acknowledgements from now on. A FAILOVER that has no real replica to wait for is aborted.
-func (f *replica) release(ctx context.Context, conn *remote.Conn, info remote.Info) {
+func (f *replica) unblockMaster(ctx context.Context, conn *remote.Conn, info remote.Info) {
 	f.mu.Lock()
 	f.mu.stopping = info["shutdown_in_milliseconds"] != ""
 	f.mu.Unlock()

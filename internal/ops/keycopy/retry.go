@@ -23,9 +23,9 @@ var (
 	reconnectBackoff = backoff.Exponential{First: 10 * time.Millisecond, Max: retryBackoff.Max}
 )
 
-// insist calls do until it succeeds, with exponential backoff. It gives up on a permanent error, on denied access, when
+// retry calls do until it succeeds, with exponential backoff. It gives up on a permanent error, on denied access, when
 // ctx ends, or when nothing in the whole run has succeeded for GiveUpAfter.
-func (r *run) insist(ctx context.Context, do func() error) error {
+func (r *run) retry(ctx context.Context, do func() error) error {
 	for pause := retryBackoff.First; ; pause = retryBackoff.Next(pause) {
 		err := do()
 		if err == nil {

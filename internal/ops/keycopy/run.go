@@ -39,7 +39,7 @@ type run struct {
 	closed     atomic.Bool // the cutover has blocked writes to the source, or its writers have stopped
 	// lacksModuleEvents is set if a master's keyspace notifications do not cover documents.
 	lacksModuleEvents atomic.Bool
-	huge              hugePlaces
+	huge              hugeSemaphore
 	moreJobs          chan struct{}     // has an element when a job may have come
 	settling          sync.Mutex        // is held by settle, and taken before mu
 	savedAt           time.Time         // when the state was last saved; guarded by settling
@@ -59,8 +59,8 @@ type run struct {
 	}
 }
 
-// follower receives the changes of one source master, and adds them to the queue.
-type follower interface {
+// changeSource receives the changes of one source master, and adds them to the queue.
+type changeSource interface {
 	// follow runs until ctx ends, or until the run cannot continue. It calls started once changes are followed, and
 	// may call it again.
 	follow(ctx context.Context, started func()) error
@@ -104,15 +104,15 @@ func Run(ctx context.Context, config Config) (Progress, error) {
 			return progress, err
 		}
 		config.OnNote(err.Error() + ": the import restarts with the new masters")
-		r, err = r.again(ctx, config, err)
+		r, err = r.restart(ctx, config, err)
 	}
 	return Progress{}, err
 }
 
-// again returns a new run after the source's masters have changed, as in a failover, and retries until it finds them.
+// restart returns a new run after the source's masters have changed, as in a failover, and retries until it finds them.
 // why is the error that ended r. The old masters, and the server that reported the change, serve as hints for finding
 // the new ones.
-func (r *run) again(ctx context.Context, config Config, why error) (next *run, err error) {
+func (r *run) restart(ctx context.Context, config Config, why error) (next *run, err error) {
 	var hints []string
 	if moved, ok := errors.AsType[*movedError](why); ok {
 		hints = append(hints, moved.seenBy)
@@ -127,7 +127,7 @@ func (r *run) again(ctx context.Context, config Config, why error) (next *run, e
 	if config.Switch != nil {
 		config.Switch.Closed = 0
 	}
-	err = r.insist(ctx, func() error {
+	err = r.retry(ctx, func() error {
 		config.OnProgress(r.progress())
 		next, err = newRun(ctx, config, hints...)
 		return err
@@ -217,9 +217,9 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 	r := &run{
 		config: config, queue: newQueue(Workers), masters: found,
 		reader:   dump.Reader{Exact: config.Target.ExactExpiry()},
-		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
+		moreJobs: make(chan struct{}, 1), huge: make(hugeSemaphore, hugeAtOnce),
 	}
-	r.queue.together = config.Method == MethodFeed
+	r.queue.byScope = config.Method == MethodFeed
 	r.queue.rotateDirty() // starts the tracking of dirty keys
 	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}
 	r.mu.lastSuccess, r.mu.settledAt = clock.Wall(), clock.Wall()

@@ -70,7 +70,7 @@ func (r *run) state() State {
 // settle is a barrier: it returns once the target has all changes that the source had made before the call. It retries
 // while either side is unavailable. It also decides which differences from before the call are real.
 func (r *run) settle(ctx context.Context) error {
-	return r.insist(ctx, func() error { return r.trySettle(ctx) })
+	return r.retry(ctx, func() error { return r.trySettle(ctx) })
 }
 
 // trySettle is one attempt of the barrier [run.settle]: it waits until the source's changes so far are queued, and then
@@ -147,8 +147,8 @@ func (r *run) settled(at time.Time, suspects map[Key]suspect) (differ []Key) {
 		delete(r.mu.suspects, key)
 		copying := slices.ContainsFunc(r.mu.jobs, func(j job) bool { return j.copies() && j.Database == key.Database })
 		if !copying && !r.queue.changedSince(key, s.seen) {
-			r.differs(key, s.problem)
-			if r.queue.together {
+			r.countDifferenceLocked(key, s.problem)
+			if r.queue.byScope {
 				differ = append(differ, key)
 			}
 		}

@@ -255,7 +255,7 @@ func (r *run) stillClosed(ctx context.Context) (closed bool, err error) {
 		return true, nil
 	}
 	for _, m := range r.masters.all {
-		err := r.insist(ctx, func() (err error) { closed, err = m.isClosed(ctx); return err })
+		err := r.retry(ctx, func() (err error) { closed, err = m.isClosed(ctx); return err })
 		if !closed || err != nil {
 			return false, err
 		}
@@ -271,10 +271,10 @@ func (r *run) closeSource(ctx context.Context) error {
 		return nil
 	}
 	if f, ok := r.masters.all[0].changes.(*feed); ok {
-		return r.insist(ctx, func() error { return f.setReadOnly(ctx, true) })
+		return r.retry(ctx, func() error { return f.setReadOnly(ctx, true) })
 	}
 	for _, m := range r.masters.all {
-		if err := r.insist(ctx, func() error { return r.closeServer(ctx, m.Server) }); err != nil {
+		if err := r.retry(ctx, func() error { return r.closeServer(ctx, m.Server) }); err != nil {
 			return err
 		}
 	}

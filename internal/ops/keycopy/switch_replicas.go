@@ -18,7 +18,7 @@ func (r *run) closeReplicas(ctx context.Context) error {
 	}
 	for _, m := range r.masters.all {
 		var info remote.Info
-		if err := r.insist(ctx, func() (err error) { info, err = m.ReadInfo(ctx); return err }); err != nil {
+		if err := r.retry(ctx, func() (err error) { info, err = m.ReadInfo(ctx); return err }); err != nil {
 			return err
 		}
 		_, remembered := r.replicas.snapshot()

@@ -66,7 +66,7 @@ func (r *run) checkTarget(ctx context.Context) error {
 		r.config.OnNote("the cluster's nodes have restarted: every key is compared again")
 		r.addJobs(r.compareJobs())
 	} else {
-		r.beginAnew("the Redis has restarted")
+		r.recopyAll("the Redis has restarted")
 	}
 	return nil
 }

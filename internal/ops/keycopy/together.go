@@ -26,36 +26,36 @@ type written struct {
 	offset int64
 }
 
-// home is a transaction scope, the keys that are written to the target atomically: one slot of database 0, or the
+// txScope is a transaction scope, the keys that are written to the target atomically: one slot of database 0, or the
 // whole of another database.
-type home struct {
+type txScope struct {
 	database int
 	slot     katakv.Slot
 }
 
-func homeOf(key Key) home {
+func scopeOf(key Key) txScope {
 	if key.Database != 0 {
-		return home{database: key.Database}
+		return txScope{database: key.Database}
 	}
-	return home{slot: slot.Of([]byte(key.Name))}
+	return txScope{slot: slot.Of([]byte(key.Name))}
 }
 
 // transaction collects the writes of one transaction of the source, by transaction scope.
 type transaction struct {
 	name      string
-	homes     []home
-	fragments map[home][]written
+	scopes    []txScope
+	fragments map[txScope][]written
 }
 
 // add appends a write to the fragment of its transaction scope: its slot in database 0, or else its database. Fragments
 // keep the order in which they first appeared.
 func (t *transaction) add(database int, w written) {
-	at := homeOf(Key{database, w.key})
+	at := scopeOf(Key{database, w.key})
 	if t.fragments == nil {
-		t.fragments = map[home][]written{}
+		t.fragments = map[txScope][]written{}
 	}
 	if _, known := t.fragments[at]; !known {
-		t.homes = append(t.homes, at)
+		t.scopes = append(t.scopes, at)
 	}
 	t.fragments[at] = append(t.fragments[at], w)
 }
@@ -63,7 +63,7 @@ func (t *transaction) add(database int, w written) {
 // queue hands a source transaction to the workers, and resets t for the next one. Each fragment, the writes in one slot
 // or database, becomes a single queue entry, so that one worker writes it atomically.
 func (t *transaction) queue(ctx context.Context, q *queue) error {
-	for _, at := range t.homes {
+	for _, at := range t.scopes {
 		fragment := t.fragments[at]
 		e := entry{key: Key{at.database, fragment[0].key}, task: taskWrite, written: fragment}
 		if err := q.addEntry(ctx, e); err != nil {
@@ -131,21 +131,21 @@ func (g *group) add(values []written) {
 // transaction is written atomically, so that readers never see half of one. All other keys, and those of transactions
 // that the target rejects, are written individually.
 func (w *worker) writeTogether(ctx context.Context, batch []entry) error {
-	databases := map[int]map[home]*group{}
+	databases := map[int]map[txScope]*group{}
 	for _, e := range batch {
 		groups := databases[e.key.Database]
 		if groups == nil {
-			groups = map[home]*group{}
+			groups = map[txScope]*group{}
 			databases[e.key.Database] = groups
 		}
-		at := homeOf(e.key)
+		at := scopeOf(e.key)
 		if groups[at] == nil {
 			groups[at] = &group{places: map[string]int{}}
 		}
 		groups[at].add(e.written)
 	}
 	for database, groups := range databases {
-		if err := w.complete(ctx, database, groups); err != nil {
+		if err := w.fillGroups(ctx, database, groups); err != nil {
 			return err
 		}
 		var linked [][]read
@@ -171,10 +171,10 @@ func (w *worker) writeTogether(ctx context.Context, batch []entry) error {
 	return nil
 }
 
-// complete fills each group's reads with the values to write to the target. Values that the CDC feed did not include
+// fillGroups fills each group's reads with the values to write to the target. Values that the CDC feed did not include
 // are read from the source, for all groups of the database together, since the source may be far away. It leaves out
 // large keys, which it copies by themselves, and replayed keys that the target already has in a later state.
-func (w *worker) complete(ctx context.Context, database int, groups map[home]*group) error {
+func (w *worker) fillGroups(ctx context.Context, database int, groups map[txScope]*group) error {
 	var unknown []entry
 	for _, g := range groups {
 		for _, v := range g.values {
@@ -183,14 +183,14 @@ func (w *worker) complete(ctx context.Context, database int, groups map[home]*gr
 			switch {
 			case state != nil && state.history != "" && state.offset >= v.offset:
 			case v.known:
-				w.lane.follow(e.key, false) // the new value replaces the one that was being replayed
+				w.lane.setReplayed(e.key, false) // the new value replaces the one that was being replayed
 				g.reads = append(g.reads, read{entry: e, value: v.value})
 			default:
 				unknown = append(unknown, e)
 			}
 		}
 	}
-	unknown, err := w.withoutFollowed(ctx, unknown)
+	unknown, err := w.processReplayed(ctx, unknown)
 	if err != nil || len(unknown) == 0 {
 		return err
 	}
@@ -199,7 +199,7 @@ func (w *worker) complete(ctx context.Context, database int, groups map[home]*gr
 		return err
 	}
 	large, err := w.read(ctx, conn, unknown, func(v read) error {
-		g := groups[homeOf(v.entry.key)]
+		g := groups[scopeOf(v.entry.key)]
 		g.reads = append(g.reads, v)
 		return nil
 	})
@@ -228,7 +228,7 @@ func (r *run) writeTransactions(ctx context.Context, database int, transactions 
 		default:
 			r.count(transactions[i])
 			for _, v := range transactions[i] {
-				r.taken(v.entry.key)
+				r.clearRefusal(v.entry.key)
 			}
 		}
 	}

@@ -75,8 +75,8 @@ func TestWriteTogether(t *testing.T) {
 		target := &counting{Target: to, refuses: refuses}
 		r := &run{config: Config{Target: target, Database: remote.AllDatabases}, queue: newQueue(1)}
 		w := &worker{run: r, lane: r.queue.lanes[0]}
-		*w.lane.follow(Key{2, "newer"}, true) = followed{history: "h", offset: 8}
-		*w.lane.follow(Key{2, "older"}, true) = followed{history: "h", offset: 6}
+		*w.lane.setReplayed(Key{2, "newer"}, true) = replayState{history: "h", offset: 8}
+		*w.lane.setReplayed(Key{2, "older"}, true) = replayState{history: "h", offset: 6}
 		gone := written{key: "gone", known: true, offset: 7}
 		err = w.process(t.Context(), []entry{
 			{key: Key{2, "a"}, task: taskWrite, written: []written{text("a", "1"), text("gone", "1"), text("older", "1")}},
@@ -105,7 +105,7 @@ func TestWriteTogether(t *testing.T) {
 				t.Errorf("refused: %v: %s in %d is %q (%v), want %q", refuses, want.key, want.database, got.Value.Text(), got.Err, want.value)
 			}
 		}
-		if w.lane.follows(Key{2, "older"}) || !w.lane.follows(Key{2, "newer"}) {
+		if w.lane.isReplayed(Key{2, "older"}) || !w.lane.isReplayed(Key{2, "newer"}) {
 			t.Error("a key is followed that was written whole, or one is not that is newer")
 		}
 	}
@@ -120,7 +120,7 @@ func TestFollowedKeyGetsANewValue(t *testing.T) {
 	if err := from.Do(t.Context(), 0, []any{"SET", key.Name, "new"}); err != nil {
 		t.Fatal(err)
 	}
-	*w.lane.follow(key, true) = followed{history: "h", offset: 6, read: r.queue.last()}
+	*w.lane.setReplayed(key, true) = replayState{history: "h", offset: 6, read: r.queue.last()}
 	e := entry{key: key, task: taskWrite, written: []written{{key: key.Name, offset: 7}}}
 	if err := r.queue.addEntry(t.Context(), e); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func TestComparisonWaitsForTransactions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.queue.together, r.mu.suspects = true, map[Key]suspect{}
+	r.queue.byScope, r.mu.suspects = true, map[Key]suspect{}
 	r.queue.rotateDirty()
 	changed, lost := Key{0, "changed"}, Key{0, "lost"}
 	for _, key := range []Key{changed, lost} {

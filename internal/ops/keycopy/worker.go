@@ -38,11 +38,11 @@ func (w *worker) work(ctx context.Context) error {
 	w.sources = map[*master]*remote.Conn{}
 	defer w.disconnect()
 	for {
-		batch, err := w.lane.take(ctx, w.fitting(batchKeys))
+		batch, err := w.lane.take(ctx, w.batchLimit(batchKeys))
 		if err != nil {
 			return err
 		}
-		if err := w.run.insist(ctx, func() error { return w.process(ctx, batch) }); err != nil {
+		if err := w.run.retry(ctx, func() error { return w.process(ctx, batch) }); err != nil {
 			return err
 		}
 		w.lane.done()
@@ -68,7 +68,7 @@ func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 	if batch[0].task == taskWrite {
 		return w.writeTogether(ctx, batch)
 	}
-	if batch, err = w.withoutFollowed(ctx, batch); err != nil {
+	if batch, err = w.processReplayed(ctx, batch); err != nil {
 		return err
 	}
 	type place struct {
@@ -96,18 +96,18 @@ func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 	return nil
 }
 
-// withoutFollowed processes the entries of replayed keys, and returns the other entries of the batch. A replayed key is
+// processReplayed processes the entries of replayed keys, and returns the other entries of the batch. A replayed key is
 // a large value whose changes are executed on the target as commands, instead of copying it again. Entries that the
 // replay makes redundant are dropped. Its recheck is postponed until the cutover has blocked writes. If replay fails,
 // the key is copied whole.
-func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, error) {
+func (w *worker) processReplayed(ctx context.Context, batch []entry) ([]entry, error) {
 	var left []entry
 	changes := map[Key][]entry{}
 	for _, e := range batch {
 		switch {
 		case e.change != nil:
 			changes[e.key] = append(changes[e.key], e)
-		case !w.lane.follows(e.key):
+		case !w.lane.isReplayed(e.key):
 			left = append(left, e)
 		case e.task == taskRecheck && !w.run.closed.Load():
 			w.run.queue.markDirty(e.key) // to be compared once writes are blocked
@@ -116,11 +116,11 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 		case e.task == taskChanged && e.latest <= w.lane.state(e.key).read && w.lane.state(e.key).history != "":
 			// The last full copy already includes this change.
 		case e.task == taskRecheck:
-			if err := w.glance(ctx, e); err != nil {
+			if err := w.quickCompare(ctx, e); err != nil {
 				return nil, err
 			}
 		default:
-			if err := w.readFollowed(ctx, e.key, e.task); err != nil {
+			if err := w.readReplayed(ctx, e.key, e.task); err != nil {
 				return nil, err
 			}
 		}
@@ -133,7 +133,7 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 		}
 		err := w.executeOn(ctx, key, state, entries)
 		if errors.Is(err, errReadAgain) {
-			err = w.readFollowed(ctx, key, taskChanged)
+			err = w.readReplayed(ctx, key, taskChanged)
 		}
 		if err != nil {
 			return nil, err
@@ -158,7 +158,7 @@ func (w *worker) connect(ctx context.Context, m *master, database int) (*remote.
 
 // processPlace copies or compares keys that are in one database of one source master. It writes the values whenever
 // about batchBytes have been read, to bound memory. Large keys that change, or may change before they are written, come
-// last: they become replayed keys, whose changes are executed on the target; see readFollowed.
+// last: they become replayed keys, whose changes are executed on the target; see readReplayed.
 func (w *worker) processPlace(ctx context.Context, conn *remote.Conn, database int, entries []entry) error {
 	entries, err := w.withoutPresent(ctx, conn, entries)
 	if err != nil {
@@ -202,7 +202,7 @@ func (w *worker) read(
 		return nil, err
 	}
 	for len(entries) > 0 {
-		asked := entries[:min(len(entries), w.fitting(askedKeys))]
+		asked := entries[:min(len(entries), w.batchLimit(askedKeys))]
 		entries = entries[len(asked):]
 		for _, e := range asked {
 			err = cmp.Or(err, w.run.reader.Send(conn, e.key.Name))
@@ -220,8 +220,8 @@ func (w *worker) read(
 			case remote.IsRefusal(err) && w.run.config.Source.Nodes != nil: // too large for DUMP
 				apart, err = append(apart, sized{e, hugeBytes}), nil
 			case err != nil:
-			case w.run.mustFollow(e.task, v):
-				w.lane.follow(e.key, true).bytes = len(v.Payload)
+			case w.run.mustReplay(e.task, v):
+				w.lane.setReplayed(e.key, true).bytes = len(v.Payload)
 				large = append(large, e.key)
 			case v.NeedsText():
 				documents = append(documents, read{entry: e, value: v})
@@ -240,7 +240,7 @@ func (w *worker) read(
 	}
 	for _, e := range apart {
 		if w.run.executesChanges() && e.task >= taskCopy {
-			w.lane.follow(e.key, true).bytes = e.bytes
+			w.lane.setReplayed(e.key, true).bytes = e.bytes
 			large = append(large, e.key)
 		} else if err := w.readApart(ctx, e, take); err != nil {
 			return nil, err
@@ -303,15 +303,15 @@ func (w *worker) readApart(ctx context.Context, e sized, take func(read) error) 
 // on the target as commands.
 func (w *worker) readLarge(ctx context.Context, keys []Key) error {
 	for _, key := range keys {
-		if err := w.readFollowed(ctx, key, taskChanged); err != nil {
+		if err := w.readReplayed(ctx, key, taskChanged); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fitting returns how many keys to work on at a time, at most n: fewer while values are large.
-func (w *worker) fitting(n int) int { return max(1, min(n, batchBytes/max(w.largest, 1))) }
+// batchLimit returns how many keys to work on at a time, at most n: fewer while values are large.
+func (w *worker) batchLimit(n int) int { return max(1, min(n, batchBytes/max(w.largest, 1))) }
 
 // withoutPresent filters the entries from a scan of the target's keys (taskDelete, taskExtra), which only look for keys
 // that the source lacks. It drops those that EXISTS finds at the source, which saves reading their values. All other

@@ -83,10 +83,10 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 			failures[i] = v.value.Refusal
 		}
 		if failures[i] == nil {
-			r.taken(v.entry.key)
+			r.clearRefusal(v.entry.key)
 			continue
 		}
-		if err := r.refused(v.entry.key, failures[i]); err != nil {
+		if err := r.recordRefusal(v.entry.key, failures[i]); err != nil {
 			return err
 		}
 		left = append(left, []any{"DEL", v.entry.key.Name})
@@ -116,7 +116,7 @@ func (r *run) mayBeReconfigured(v dump.Value) bool {
 // awaitsChange reports whether a comparison must leave a differing key unwritten for now. With the CDC feed, the
 // difference may be a transaction in flight, and writing one of its keys early would break its atomicity. If no change
 // arrives, the key is copied later; see [run.settled].
-func (r *run) awaitsChange() bool { return r.queue.together && !r.closed.Load() }
+func (r *run) awaitsChange() bool { return r.queue.byScope && !r.closed.Load() }
 
 // withoutEqual returns the values that must be written to the target. Values with a comparison task are compared with
 // the target's, the result is recorded, and equal ones are left out. So are differing ones while awaitsChange holds.
@@ -244,7 +244,7 @@ func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 		return r.writer().Do(ctx, database, set)
 	}
 	if parsed.Lost != "" {
-		r.loses(v.entry.key, parsed.Lost)
+		r.warnLoss(v.entry.key, parsed.Lost)
 	}
 	write := func() error {
 		return (&dump.Replacement{
@@ -261,13 +261,13 @@ func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 	// The first chunk of a stream is a RESTORE, whose format an older target may reject. Try again in the format of
 	// Redis 7.0, which has no idempotency ids: first in chunks, then as one RESTORE.
 	idempotent := parsed.Stream.Idempotency != nil
-	parsed.Stream = parsed.Stream.Older()
+	parsed.Stream = parsed.Stream.ForRedis70()
 	if err = write(); remote.IsRefusal(err) {
 		v.value.Payload = dump.Encode(&parsed)
 		err = r.writer().Do(ctx, database, v.restore())
 	}
 	if err == nil && idempotent {
-		r.loses(v.entry.key, "idempotency ids")
+		r.warnLoss(v.entry.key, "idempotency ids")
 	}
 	return err
 }
@@ -285,7 +285,7 @@ func (r *run) writeChunk(ctx context.Context, database int, commands [][]any, re
 	}
 	var final error
 	began := clock.Wall()
-	err := r.insist(ctx, func() error {
+	err := r.retry(ctx, func() error {
 		if clock.Wall().Sub(began) > dump.StagingLife/2 {
 			return nil
 		}

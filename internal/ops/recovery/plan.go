@@ -313,13 +313,13 @@ func (p *Plan) nextMap(old *placement.Map, reports []*Report) *placement.Map {
 	// The new cluster id is a hash of the whole plan, including this map, so it is computed last.
 	next.Cluster = 0
 	p.Map = &next
-	next.Cluster = p.incarnation()
+	next.Cluster = p.newClusterID()
 	return p.Map
 }
 
-// incarnation derives the id of the recovered cluster by hashing the rest of the plan. The same reports thus give the
+// newClusterID derives the id of the recovered cluster by hashing the rest of the plan. The same reports thus give the
 // same id, while nodes that have applied different plans cannot talk to each other. The id is never zero.
-func (p *Plan) incarnation() katakv.ClusterID {
+func (p *Plan) newClusterID() katakv.ClusterID {
 	encoded, err := json.Marshal(p)
 	if err != nil {
 		panic("BUG: a plan that cannot be encoded: " + err.Error())

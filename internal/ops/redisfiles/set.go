@@ -72,7 +72,7 @@ func Choose(s Settings) (*Set, error) {
 			set.ignore("the configured name is "+name[0], filepath.Join(s.Dir, name[1]))
 		}
 	}
-	return set.unless(err)
+	return set.closeOnError(err)
 }
 
 // addAOF adds the files of a manifest, or else the single file of a Redis before 7.0.
@@ -130,13 +130,13 @@ func OpenAOF(path string) (*Set, error) {
 	}
 	set := &Set{AOF: true}
 	if !strings.HasSuffix(path, manifestSuffix) {
-		return set.unless(set.add(path))
+		return set.closeOnError(set.add(path))
 	}
 	m, err := readManifest(path)
 	if err == nil {
 		err = set.addListed(filepath.Dir(path), m)
 	}
-	return set.unless(err)
+	return set.closeOnError(err)
 }
 
 // findAOFs returns the AOFs that a directory holds: its manifests, or else the manifests in its subdirectories, or else
@@ -200,8 +200,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// unless returns the set, or closes it if there is an error.
-func (s *Set) unless(err error) (*Set, error) {
+// closeOnError returns the set, or closes it if there is an error.
+func (s *Set) closeOnError(err error) (*Set, error) {
 	if err != nil {
 		s.Close()
 		return nil, err

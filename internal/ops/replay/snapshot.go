@@ -114,7 +114,7 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		}
 		// The chunks of one key must stay in order, so the connection may change only between keys.
 		if !record.More {
-			r.out.mayReorder()
+			r.out.allowReorder()
 		}
 	}
 }

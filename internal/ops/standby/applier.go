@@ -80,7 +80,7 @@ func (a *Applier) Step(primary Primary, now time.Time) (more bool, err error) {
 	if version := a.state.Version; errors.Is(err, ErrSuperseded) || a.Load() != nil || a.state.Version != version {
 		return false, err
 	}
-	return a.react(err)
+	return a.recordError(err)
 }
 
 // Load reads the replication state that is stored in the standby. If the state was written under other replication
@@ -121,8 +121,8 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	}
 	// Expiry must be off before the first change arrives. Otherwise a shard could delete a key whose TTL the primary
 	// has extended in a change that is still to come.
-	if !s.Held {
-		if err := a.hold(); err != nil {
+	if !s.ExpiryOff {
+		if err := a.disableExpiry(); err != nil {
 			return false, err
 		}
 	}
@@ -143,11 +143,11 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	return false, nil
 }
 
-// react records the error of a replication step in the stored state, and returns the results of [Applier.Step]. Data
+// recordError records the error of a replication step in the stored state, and returns the results of [Applier.Step]. Data
 // that has diverged needs a base copy of all shards, and a trimmed change log one of the affected shards. A primary
 // with another identity stops replication until an operator decides. Any other error is only stored for status reports,
 // unless it is stored already.
-func (a *Applier) react(cause error) (more bool, err error) {
+func (a *Applier) recordError(cause error) (more bool, err error) {
 	s := &a.state
 	failure, _ := errors.AsType[*Failure](cause)
 	switch {
@@ -158,7 +158,7 @@ func (a *Applier) react(cause error) (more bool, err error) {
 	case failure != nil && failure.Reason == ReasonIdentity:
 		s.Stopped, cause = failure.Text, fmt.Errorf("%w: %s", ErrStopped, failure.Text)
 	case failure != nil && failure.Reason == ReasonTrimmed:
-		s.Cursors, more = s.Cursors.lose(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) }), true
+		s.Cursors, more = s.Cursors.markLost(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) }), true
 	case s.Problem == cause.Error():
 		return false, cause
 	}
@@ -175,12 +175,12 @@ func (a *Applier) request() *Request {
 	}
 }
 
-// hold disables the deletion of expired keys on every shard of the standby, and records that in the state.
-func (a *Applier) hold() error {
+// disableExpiry disables the deletion of expired keys on every shard of the standby, and records that in the state.
+func (a *Applier) disableExpiry() error {
 	if err := a.markShards(false); err != nil {
 		return err
 	}
-	a.state.Held = true
+	a.state.ExpiryOff = true
 	return a.state.store(a.cluster)
 }
 
@@ -202,7 +202,7 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 	s := &a.state
 	if s.CodeMissing && !m.Denied.Code { // the permission was granted: copy the shard with scripts and functions again
 		s.CodeMissing = false
-		s.Cursors = s.Cursors.lose(func(c Cursor) bool { return c.Slots.Contains(slot.In(slot.Functions, nil)) })
+		s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return c.Slots.Contains(slot.In(slot.Functions, nil)) })
 		return errors.Join(s.store(a.cluster), errAgain)
 	}
 	if m.Catalog != nil {

@@ -50,8 +50,8 @@ func (all Cursors) with(c Cursor) Cursors {
 	return append(all, c)
 }
 
-// lose returns a copy in which the matching cursors are marked as lost, so that their slots get a new base copy.
-func (all Cursors) lose(match func(Cursor) bool) Cursors {
+// markLost returns a copy in which the matching cursors are marked as lost, so that their slots get a new base copy.
+func (all Cursors) markLost(match func(Cursor) bool) Cursors {
 	all = slices.Clone(all)
 	for i := range all {
 		all[i].Lost = all[i].Lost || match(all[i])

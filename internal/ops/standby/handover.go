@@ -64,7 +64,7 @@ func HandOver(c Cluster, source Source, link Link, from *Frozen) (State, error) 
 		return s, err
 	case role.Promoted:
 		return Promote(c, link, false)
-	case !role.Has(from):
+	case !role.CaughtUpWith(from):
 		return s, errBehind
 	}
 	cursors, cut, err := cursorsAt(source)

@@ -64,7 +64,7 @@ func (a *Applier) promote(force bool, handover *Handover) (err error) {
 		if !s.Promoted {
 			s.Handover = handover
 		}
-		s.Promoted, s.Held, s.Problem, s.Freeze, s.Next = true, false, "", 0, nil
+		s.Promoted, s.ExpiryOff, s.Problem, s.Freeze, s.Next = true, false, "", 0, nil
 		// This stores the state, which fails every other applier's next compare-and-swap. It then moves each shard's
 		// position above all batches, so that their requests still in flight are ignored.
 		err = a.markShards(true)

@@ -100,10 +100,10 @@ func (s *State) Role(link Link) Role {
 	return r
 }
 
-// Has reports whether a standby has caught up with a frozen primary, so that a switchover loses nothing. It must have
+// CaughtUpWith reports whether a standby has caught up with a frozen primary, so that a switchover loses nothing. It must have
 // applied each shard's log up to the freeze, and the primary's users and settings. If it reports data that it cannot
 // replicate (LeftOut), users and settings are not awaited.
-func (r *Role) Has(f *Frozen) bool {
+func (r *Role) CaughtUpWith(f *Frozen) bool {
 	lacks := func(wanted Cursor) bool {
 		return !slices.ContainsFunc(r.Applied, func(c Cursor) bool {
 			return c.Shard == wanted.Shard && !c.Lost && c.Next >= wanted.Next

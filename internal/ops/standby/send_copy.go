@@ -90,7 +90,7 @@ func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 			return err
 		}
 		for i := range patches {
-			c.release(patches[i].Kind == patch.KindUpdate)
+			c.addHeld(patches[i].Kind == patch.KindUpdate)
 			c.held = &patches[i]
 		}
 		if from = next; c.full() {
@@ -99,14 +99,14 @@ func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 			}
 		}
 	}
-	c.release(false)
+	c.addHeld(false)
 	return nil
 }
 
-// release adds the patch that was held back to the batch of a base copy. continued says that more patches of the same
+// addHeld adds the patch that was held back to the batch of a base copy. continued says that more patches of the same
 // value follow. Such a value is assembled under a hidden staging key and renamed with its last patch, so that readers
 // of the standby never see a part of it.
-func (c *copier) release(continued bool) {
+func (c *copier) addHeld(continued bool) {
 	if c.held == nil {
 		return
 	}

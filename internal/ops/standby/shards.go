@@ -123,7 +123,7 @@ func (s *shards) divide(steps []byte, toAll bool) ([]fragment, error) {
 func (s *shards) round(request internode.StandbyApply, fragments []fragment) (left []fragment, err error) {
 	operations := make([]command.Operation, len(fragments))
 	for i := range fragments {
-		operations[i] = fragments[i].portion(request)
+		operations[i] = fragments[i].nextRequest(request)
 	}
 	for i, reply := range s.cluster.Ask(operations) {
 		answer, err := internode.DecodeStandbyApplied(&reply)
@@ -146,10 +146,10 @@ func (s *shards) round(request internode.StandbyApply, fragments []fragment) (le
 	return left, nil
 }
 
-// portion returns the request that carries the next steps of a fragment, one shard's share of a replicated batch. It
+// nextRequest returns the request that carries the next steps of a fragment, one shard's share of a replicated batch. It
 // ends the request at about requestBytes, but only between two log entries of the primary, so that even a stale read of
 // one slot sees whole transactions. Only an entry above maxRequestBytes is divided.
-func (h *fragment) portion(request internode.StandbyApply) command.Operation {
+func (h *fragment) nextRequest(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {
 		next, size := &h.steps[i], len(request.Steps)

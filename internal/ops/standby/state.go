@@ -71,9 +71,9 @@ type State struct {
 	Commit *Point `json:"commit,omitempty"`
 	// Point is the cut that was last applied. It is zero while the data is not consistent, as during a base copy.
 	Point
-	// Held is set once expiry is disabled on all shards. Promoted ends replication for this Link.Since.
-	Held     bool `json:"held,omitempty"`
-	Promoted bool `json:"promoted,omitempty"`
+	// ExpiryOff is set once expiry is disabled on all shards. Promoted ends replication for this Link.Since.
+	ExpiryOff bool `json:"held,omitempty"`
+	Promoted  bool `json:"promoted,omitempty"`
 	// Handover is set if a switchover has promoted the cluster. Freeze is [Frozen.Freeze] while it is a frozen primary.
 	Handover *Handover `json:"handover,omitempty"`
 	Freeze   uint64    `json:"freeze,omitempty"`
@@ -192,7 +192,7 @@ func (s *State) adopt(link Link, origin *Origin) error {
 		// 'katakv recover' has given the standby a new id. Any shard may have lost writes, also the one that disabled
 		// expiry.
 		if link.By != was.By {
-			s.Held = false
+			s.ExpiryOff = false
 			s.diverge()
 		}
 		// An operator has accepted the changed primary: forget the old identity, and copy everything again.
@@ -206,6 +206,6 @@ func (s *State) adopt(link Link, origin *Origin) error {
 
 // diverge records that the data no longer follows from the cursors: all slots need a base copy.
 func (s *State) diverge() {
-	s.Cursors, s.Commit, s.Point = s.Cursors.lose(everyCursor), nil, Point{}
+	s.Cursors, s.Commit, s.Point = s.Cursors.markLost(everyCursor), nil, Point{}
 	s.Staging.drop()
 }

@@ -8,7 +8,7 @@ func (c *Core) NotSent(f Frame) {
 	for i := range f.Message.Items {
 		item := &f.Message.Items[i]
 		if m := c.members[item.Shard]; m != nil {
-			m.resting = false
+			m.skipTicks = false
 			m.NotSent(item.Message)
 		}
 	}

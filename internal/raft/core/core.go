@@ -63,9 +63,9 @@ type Config struct {
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may still be in force.
+	// OldGrantsUntil is the monotonic time until which lease grants from earlier runs of the node may still be in force.
 	// Before it, the node's replicas neither vote nor campaign.
-	QuietUntil time.Duration
+	OldGrantsUntil time.Duration
 	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
 	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
 	// expire too early.
@@ -99,14 +99,14 @@ type member struct {
 	*replica.Replica
 	// dirty is set while the replica is in Core.dirty, to be served by the next round.
 	dirty bool
-	// resting is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip such
+	// skipTicks is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip such
 	// replicas, which are most of those on an idle node.
-	resting bool
-	// named is set while the map names this replica as a voter on this node that may lead. Only then does it answer
+	skipTicks bool
+	// servesReads is set while the map names this replica as a voter on this node that may lead. Only then does it answer
 	// reads that any replica may answer.
-	named bool
-	// short is set while this replica leads a shard that is short of disk space.
-	short bool
+	servesReads bool
+	// shortOfSpace is set while this replica leads a shard that is short of disk space.
+	shortOfSpace bool
 	// preferred is the node that should lead the shard.
 	preferred katakv.NodeID
 	// lastLeader is the last known leader, and silent the number of ticks since its last append or heartbeat.
@@ -316,7 +316,7 @@ func (c *Core) maySnapshot() bool {
 
 // markDirty schedules a replica for the next round of a pass, which serves only replicas that may have work.
 func (c *Core) markDirty(m *member) {
-	m.resting = false
+	m.skipTicks = false
 	if !m.dirty {
 		m.dirty = true
 		c.dirty = append(c.dirty, m)
@@ -335,7 +335,7 @@ func (c *Core) Submit(req *replica.Request) {
 		return
 	}
 	// A learner or a quarantined replica, or one that is being removed, must not serve follower reads.
-	if !ok || (req.Read.Anywhere() && !m.named) {
+	if !ok || (req.Read.Anywhere() && !m.servesReads) {
 		c.out.Completions = append(c.out.Completions, replica.Completion{
 			Request: req,
 			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node has no replica of %v: use another node", req.Shard),
@@ -380,7 +380,7 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 		}
 		// A leader that steps down announces that with a revocation, which Raft never sees. If no election is under way
 		// yet, the designated successor campaigns without waiting for an election timeout.
-		if revokes, vacant := m.Election.Revokes(item.Message); revokes {
+		if revokes, vacant := m.Election.HandleRevocation(item.Message); revokes {
 			if vacant {
 				c.campaignAtOnce(m, katakv.ReplicaID(item.Message.GetFrom()))
 			}
@@ -428,7 +428,7 @@ func (c *Core) deliver(waiting []replica.Awaiting) {
 func (c *Core) PeerUnreachable(node katakv.NodeID) {
 	for _, p := range c.replicasOn[node] {
 		m := c.members[p.Shard]
-		m.resting = false
+		m.skipTicks = false
 		m.Unreachable(p.Replica)
 	}
 }
@@ -463,7 +463,7 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 	// be created while this one held its slots, or had no state yet.
 	c.freed = c.freed || before != nil && (first || *before != *m.Slots())
 	if c.superseded(shard, m.ID()) {
-		return c.follow() // a replica is not destroyed while it installs a snapshot
+		return c.reconcile() // a replica is not destroyed while it installs a snapshot
 	}
 	return nil
 }
@@ -504,7 +504,7 @@ func (c *Core) round() error {
 	batch := c.dirty
 	c.dirty = nil
 	for _, m := range batch {
-		m.dirty, m.resting = false, false // a tick may have set resting after the replica was marked dirty
+		m.dirty, m.skipTicks = false, false // a tick may have set resting after the replica was marked dirty
 		if err := m.Collect(c.writer, &c.out); err != nil {
 			return err
 		}

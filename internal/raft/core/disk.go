@@ -26,7 +26,7 @@ func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	c.fullChanged = true
 	c.full[node] = status.NearlyFull
 	if c.clusterMap != nil {
-		c.locate() // the size limits of change logs and databases depend on full disks
+		c.applyMap() // the size limits of change logs and databases depend on full disks
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *Core) writeRefusal(req *replica.Request) *katakv.Error {
 // whose throttled writes can continue. Call it with each tick.
 func (c *Core) UpdateShortages() {
 	for _, m := range c.ordered {
-		if c.updateShortage(m); m.short && m.HasWork() {
+		if c.updateShortage(m); m.shortOfSpace && m.HasWork() {
 			c.markDirty(m)
 		}
 	}
@@ -95,11 +95,11 @@ func (c *Core) UpdateShortages() {
 // updateShortage sets or clears the restrictions on writes that a leader applies while its shard is short of disk
 // space.
 func (c *Core) updateShortage(m *member) {
-	if len(c.reserves) == 0 && !m.short {
+	if len(c.reserves) == 0 && !m.shortOfSpace {
 		return
 	}
 	shortage := c.shortageOf(m)
-	m.short = shortage != nil
+	m.shortOfSpace = shortage != nil
 	m.SetShortage(shortage)
 }
 

@@ -30,8 +30,8 @@ func (p *grants) Suspects(member katakv.ReplicaID) bool {
 	return len(p.core.suspects) > 0 && p.core.suspects[p.core.nodeOf[member]]
 }
 
-// Quiet reports whether lease grants from an earlier run of this node may still last.
-func (p *grants) Quiet() bool { return p.core.now.Monotonic < p.core.cfg.QuietUntil }
+// OldGrantsMayHold reports whether lease grants from an earlier run of this node may still last.
+func (p *grants) OldGrantsMayHold() bool { return p.core.now.Monotonic < p.core.cfg.OldGrantsUntil }
 
 // SetGrants sets the lease grants that other nodes have given to this one. Call it before SetTime. The core keeps the
 // map, which must not change any more.

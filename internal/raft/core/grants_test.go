@@ -194,7 +194,7 @@ func TestLeaderThatStepsDownSaysSo(t *testing.T) {
 }
 
 func TestRestartedNodeIsQuiet(t *testing.T) {
-	h := newHarness(t, 1, 1, func(cfg *core.Config) { cfg.QuietUntil = 5 })
+	h := newHarness(t, 1, 1, func(cfg *core.Config) { cfg.OldGrantsUntil = 5 })
 	c := h.cores[0]
 	for range 50 {
 		c.Tick()

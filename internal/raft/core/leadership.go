@@ -15,11 +15,11 @@ const (
 	// because Raft clears its record of recently active members at each election timeout: a multiple of that would
 	// always check just after a reset.
 	balanceTicks = 23
-	// maxGivenBack bounds how often the pause between two transfers to the preferred leader doubles: up to 18 s, so
+	// maxReturnBackoff bounds how often the pause between two transfers to the preferred leader doubles: up to 18 s, so
 	// that a node that was restarted several times does not wait longer than that for its share. A transfer that comes
 	// more than calmTicks after that pause counts as the first again.
-	maxGivenBack = 3
-	calmTicks    = 600
+	maxReturnBackoff = 3
+	calmTicks        = 600
 	// startTicks is how long after a core's start the preferred leaders of its shards may campaign before an election
 	// timeout, and startCampaignTicks how often they do. It saves a new cluster that timeout. Followers of a living
 	// leader refuse such a campaign (PreVote), so it does no harm.
@@ -50,8 +50,8 @@ func (c *Core) Tick() {
 	c.fullChanged = false
 	c.lendWindows()
 	for _, m := range c.ordered {
-		m.resting = !all && (m.resting || m.Idle()) && !m.trouble.any()
-		if m.resting {
+		m.skipTicks = !all && (m.skipTicks || m.Idle()) && !m.trouble.any()
+		if m.skipTicks {
 			continue
 		}
 		m.Tick()
@@ -130,7 +130,7 @@ func (c *Core) returnLeadership(m *member) {
 	if c.ticks > m.returnLeadershipAt+calmTicks {
 		m.returnedLeadership = 0
 	}
-	m.returnedLeadership = min(m.returnedLeadership+1, maxGivenBack)
+	m.returnedLeadership = min(m.returnedLeadership+1, maxReturnBackoff)
 	m.returnLeadershipAt = c.ticks + balanceTicks<<m.returnedLeadership
 }
 
@@ -149,7 +149,7 @@ func (c *Core) mustHandOver(m *member) bool {
 
 // Wake makes ticks serve an idle replica again. A quiesced leader resumes its heartbeats.
 func (m *member) Wake() {
-	m.resting = false
+	m.skipTicks = false
 	m.Replica.Wake()
 }
 

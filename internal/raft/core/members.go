@@ -20,7 +20,7 @@ import (
 func (c *Core) SetMap(m *placement.Map) {
 	previous := c.clusterMap
 	c.clusterMap = m
-	err := c.follow()
+	err := c.reconcile()
 	if err == nil {
 		err = c.dropStrays(previous) // the snapshot that left stray data may have arrived before this map
 	}
@@ -29,9 +29,9 @@ func (c *Core) SetMap(m *placement.Map) {
 	}
 }
 
-// follow reconciles this core's replicas with the cluster map. It destroys those that the map has removed from this
+// reconcile reconciles this core's replicas with the cluster map. It destroys those that the map has removed from this
 // node, creates the missing ones, and passes each replica its members and settings from the map.
-func (c *Core) follow() error {
+func (c *Core) reconcile() error {
 	for _, m := range slices.Clone(c.ordered) {
 		if !c.superseded(m.Shard(), m.ID()) {
 			continue
@@ -47,7 +47,7 @@ func (c *Core) follow() error {
 		return err
 	}
 	c.forgetOrphans()
-	c.locate()
+	c.applyMap()
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (c *Core) makeEmpty(s *placement.Shard, here placement.Replica) error {
 		return err
 	}
 	// A voter that once had state may have acknowledged entries. Empty, it could help elect a leader that lacks them.
-	if !here.Learner && c.lost(s.ID, here.ID) {
+	if !here.Learner && c.hadState(s.ID, here.ID) {
 		return errors.New("replica state is missing, but its log exists: let the node rejoin as a new one")
 	}
 	if err := inventory.MakeEmpty(c.cfg.Engine, s.ID, here.ID, s.Slots); err != nil {
@@ -144,10 +144,10 @@ func (c *Core) forgetOrphans() {
 	})
 }
 
-// locate rebuilds what the core derives from the cluster map: the node of each member of its shards, and each shard's
+// applyMap rebuilds what the core derives from the cluster map: the node of each member of its shards, and each shard's
 // preferred leader. It also passes each replica its desired members, pending split and cluster settings, and
 // quarantines a replica that an audit has found corrupt.
-func (c *Core) locate() {
+func (c *Core) applyMap() {
 	clear(c.nodeOf)
 	clear(c.replicasOn)
 	clear(c.retiring)
@@ -157,7 +157,7 @@ func (c *Core) locate() {
 		// A read lease names the nodes of the voters, which come from the map.
 		m.Lease.ResetReadLease()
 		c.markDirty(m)
-		m.named = false
+		m.servesReads = false
 		s := c.clusterMap.Shard(m.Shard())
 		if s == nil {
 			continue
@@ -165,7 +165,7 @@ func (c *Core) locate() {
 		m.preferred = c.clusterMap.LeaderOf(s)
 		wanted := membersOf(s)
 		for _, r := range s.Replicas {
-			m.named = m.named || r.ID == m.ID() && r.Node == c.cfg.Self && r.MayLead()
+			m.servesReads = m.servesReads || r.ID == m.ID() && r.Node == c.cfg.Self && r.MayLead()
 			wanted.IsVoter = wanted.IsVoter || r.ID == m.ID() && !r.Learner
 			if r.ID == m.ID() && r.Quarantined {
 				m.Quarantine(&c.out)

@@ -43,7 +43,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	if err := c.dropStrays(nil); err != nil {
 		return err
 	}
-	if err := c.follow(); err != nil {
+	if err := c.reconcile(); err != nil {
 		return err
 	}
 	for _, shard := range shards {
@@ -55,9 +55,9 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	return nil
 }
 
-// lost reports whether a replica that has no state in the engine once had one: its recovered Raft log has entries or a
+// hadState reports whether a replica that has no state in the engine once had one: its recovered Raft log has entries or a
 // snapshot mark. A vote alone does not count, since a replica may vote before it has any state.
-func (c *Core) lost(shard katakv.ShardID, replica katakv.ReplicaID) bool {
+func (c *Core) hadState(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 	for i := range c.recovered {
 		if r := &c.recovered[i]; r.Shard == shard && r.Replica == replica {
 			return r.Snapshot != (raftlog.SnapshotMark{}) || len(r.Entries) > 0

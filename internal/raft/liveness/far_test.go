@@ -116,7 +116,7 @@ func TestOthersAreSuspectedOnceTheyAreAsked(t *testing.T) {
 	c := newCrowd(t, 100)
 	c.run(time.Second)
 	c.silent[50] = true
-	c.watch.Ask(c.now, []katakv.NodeID{50, 51})
+	c.watch.StartProbing(c.now, []katakv.NodeID{50, 51})
 	c.run(liveness.DefaultTimeout + 2*liveness.ProbeInterval)
 	if want := []liveness.Verdict{{Node: 50, Suspect: true}}; !slices.Equal(c.found, want) {
 		t.Fatalf("got %v, want %v", c.found, want)

@@ -74,7 +74,7 @@ func (w *Watch) Confirmed(node katakv.NodeID) uint64 {
 }
 
 func (w *Watch) sendGossip(now time.Duration, p *peer) {
-	w.ask(now, p) // the answer confirms the gossip
+	w.startProbing(now, p) // the answer confirms the gossip
 	p.gossip.lastSent = now
 	w.out.SendGossipTo = append(w.out.SendGossipTo, p.node)
 }

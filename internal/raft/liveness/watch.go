@@ -115,7 +115,7 @@ func New(cfg Config) *Watch {
 
 // SetPeers sets the nodes to watch, after a change of the cluster map. Partners are those with which this node shares
 // shards: leases and elections depend on frequent probes to them. The others are probed only when there is a reason,
-// see [Watch.Ask]. New nodes get the whole timeout, and known ones keep their state.
+// see [Watch.StartProbing]. New nodes get the whole timeout, and known ones keep their state.
 func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	peers := make([]*peer, 0, len(nodes))
 	for _, id := range nodes {
@@ -150,23 +150,23 @@ func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 			p.lastAnswered = now // the time without probes is no gap
 		}
 	case !partner && p.partner:
-		w.ask(now, p)
+		w.startProbing(now, p)
 	}
 	p.partner = partner
 }
 
-// Ask starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt them:
+// StartProbing starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt them:
 // another node suspects them, or one of their partners has failed. Those that do not answer within the timeout are
 // suspected.
-func (w *Watch) Ask(now time.Duration, nodes []katakv.NodeID) {
+func (w *Watch) StartProbing(now time.Duration, nodes []katakv.NodeID) {
 	for _, id := range nodes {
 		if p := w.peer(id); p != nil {
-			w.ask(now, p)
+			w.startProbing(now, p)
 		}
 	}
 }
 
-func (w *Watch) ask(now time.Duration, p *peer) {
+func (w *Watch) startProbing(now time.Duration, p *peer) {
 	if !p.partner && !p.asked {
 		p.asked, p.lastHeard = true, now
 	}
@@ -208,7 +208,7 @@ func (w *Watch) Tick(now time.Duration) {
 		return
 	}
 	w.nextProbes = now + w.interval()
-	w.askNextRoundRobin(now)
+	w.probeNextRoundRobin(now)
 	for _, p := range w.peers {
 		if p.probed() {
 			w.out.Frames = append(w.out.Frames, Frame{To: p.node, Message: &wire.Probe{Boot: w.cfg.Boot, Sent: now}})
@@ -231,9 +231,9 @@ func (w *Watch) interval() time.Duration {
 	return min(max(RestInterval, partners*restForPartner), longestRest)
 }
 
-// askNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs of
+// probeNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs of
 // nodes eventually compare clocks and detect a partition between them, at a cost that does not grow with the cluster.
-func (w *Watch) askNextRoundRobin(now time.Duration) {
+func (w *Watch) probeNextRoundRobin(now time.Duration) {
 	if now < w.nextFar {
 		return
 	}
@@ -241,7 +241,7 @@ func (w *Watch) askNextRoundRobin(now time.Duration) {
 	for range w.peers {
 		w.farCursor = (w.farCursor + 1) % len(w.peers)
 		if p := w.peers[w.farCursor]; !p.probed() {
-			w.ask(now, p)
+			w.startProbing(now, p)
 			return
 		}
 	}
@@ -287,7 +287,7 @@ func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 		return
 	}
 	if m.Boot > p.boot || p.suspect {
-		w.ask(now, p) // a new process has no gossip yet, and a suspected node lives
+		w.startProbing(now, p) // a new process has no gossip yet, and a suspected node lives
 	}
 	w.recordBoot(p, m.Boot)
 	answer := &wire.ProbeAnswer{

@@ -163,7 +163,7 @@ func (r *Replica) Finish(out *Output) {
 	}
 	r.committed.responses = r.committed.responses[:0]
 	r.writes.beginEvaluating()
-	r.writes.followLimits(out)
+	r.writes.updateLimits(out)
 	// While a Raft snapshot is being installed, the engine may hold the old state or the new one, so reads wait.
 	if !r.Snapshots.installing {
 		r.reads.run(out)
@@ -172,7 +172,7 @@ func (r *Replica) Finish(out *Output) {
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	}
 	out.Reconfigured = append(out.Reconfigured, takeAll(&r.members.reconfigured)...)
-	r.Audit.handOut(out)
+	r.Audit.emitResults(out)
 	r.trimWindow()
 	r.trace.endPass(out)
 	// The read lease is published before the core hands out this pass's replies. So a client that reads after its write

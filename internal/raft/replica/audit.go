@@ -87,9 +87,9 @@ func (a *Auditor) closeView() {
 	}
 }
 
-// handOut moves the audit's pending results to out: the engine snapshot whose checksum is to be computed outside the
+// emitResults moves the audit's pending results to out: the engine snapshot whose checksum is to be computed outside the
 // core, and a leader's new verdict on the checksums.
-func (a *Auditor) handOut(out *Output) {
+func (a *Auditor) emitResults(out *Output) {
 	if a.view != nil {
 		out.Audits = append(out.Audits, Audit{Shard: a.raft.shard, Replica: a.raft.id, Index: a.index, View: a.view})
 		a.view = nil

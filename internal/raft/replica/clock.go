@@ -78,8 +78,8 @@ const (
 
 // clocks compute the stamps for the two clocks of a shard.
 type clocks struct {
-	requests pace // the clock by which request ids are forgotten
-	keys     pace // the clock by which keys expire
+	requests stampClock // the clock by which request ids are forgotten
+	keys     stampClock // the clock by which keys expire
 	// heldFrom is the first index that was applied while a leap of the wall clock was held back; zero if there is none.
 	heldFrom katakv.Index
 	// stepped is a clock step that this replica has yet to report, or nil.
@@ -121,7 +121,7 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 	return layout.Stamp{Clock: c.requests.stamp(now), Time: c.keys.stamp(now)}
 }
 
-// pace computes the stamps of a leader's entries. Stamps set the shard's clock, and move it towards the leader's wall
+// stampClock computes the stamps of a leader's entries. Stamps set the shard's clock, and move it towards the leader's wall
 // clock. However wrong the wall clock is, the shard's clock runs at half to twice the speed of the leader's monotonic
 // clock, from where the leader last saw it. So a shard with a wrong wall clock forgets requests after half the time at
 // the earliest, a later leader with a right one corrects the error, and the clock never stands still.
@@ -140,41 +140,41 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 // too early. A leader makes stamps only after it has applied an entry of its own term, and with it everything that
 // other leaders may have committed. Measured from an earlier entry, its stamps could leap ahead of a clock that others
 // have moved slowly since.
-type pace struct {
+type stampClock struct {
 	leaps bool // may follow the wall clock at once where a majority agrees
 	steps bool // leaves leaps beyond StepTolerance to clock steps
 	// seen is the shard's clock after the last entry that was applied.
-	seen moment
+	seen clockReading
 	// last is what the next stamp is measured from: seen or, if own is set, the last stamp of this leadership. Stamps
 	// of an earlier leadership do not count, as they may never take effect.
-	last moment
+	last clockReading
 	own  bool
 	// alarmed is set while the clocks are too far apart.
 	alarmed bool
 }
 
-// moment is a time that a shard's clock showed, in milliseconds, and the monotonic time at which it did.
-type moment struct {
+// clockReading is a time that a shard's clock showed, in milliseconds, and the monotonic time at which it did.
+type clockReading struct {
 	clock int64
 	since time.Duration
 }
 
 // record stores the shard's clock after an entry was applied.
-func (p *pace) record(clock int64, now Time) {
-	p.seen = moment{clock, now.Monotonic}
+func (p *stampClock) record(clock int64, now Time) {
+	p.seen = clockReading{clock, now.Monotonic}
 	if !p.own || clock > p.last.clock {
 		p.last, p.own = p.seen, false
 	}
 }
 
 // beginTerm must be called when a leadership begins.
-func (p *pace) beginTerm() { p.last, p.own = p.seen, false }
+func (p *stampClock) beginTerm() { p.last, p.own = p.seen, false }
 
 // stamp returns the timestamp of an entry that is proposed now, and makes it the reference for the next one. Stamps of
 // one leadership never decrease.
-func (p *pace) stamp(now Time) int64 {
+func (p *stampClock) stamp(now Time) int64 {
 	if next := p.next(now); next > p.last.clock { // otherwise keep last, until a full millisecond has passed since
-		p.last, p.own = moment{next, now.Monotonic}, true
+		p.last, p.own = clockReading{next, now.Monotonic}, true
 	}
 	return p.last.clock
 }
@@ -183,7 +183,7 @@ func (p *pace) stamp(now Time) int64 {
 // limited so that the shard's clock runs at half to twice the speed of the monotonic clock: a wrong wall clock then
 // neither stops it nor expires everything at once. Only the clock for key expiry may jump ahead, and only to a trusted
 // time: one that a majority of nodes agrees on, or that of a node that is alone.
-func (p *pace) next(now Time) int64 {
+func (p *stampClock) next(now Time) int64 {
 	// The shard's first stamp has nothing to be measured from.
 	if p.last.clock == 0 {
 		return max(now.Wall, now.Latest)
@@ -207,15 +207,15 @@ func (p *pace) next(now Time) int64 {
 }
 
 // current returns the shard's clock if it has run at normal speed since the last stamp.
-func (p *pace) current(now Time) int64 {
+func (p *stampClock) current(now Time) int64 {
 	return p.last.clock + max(now.Monotonic-p.last.since, 0).Milliseconds()
 }
 
 // restart makes later stamps continue from a clock step that this leader has proposed and applied.
-func (p *pace) restart(at moment) { p.seen, p.last, p.own = at, at, true }
+func (p *stampClock) restart(at clockReading) { p.seen, p.last, p.own = at, at, true }
 
 // highest returns the highest stamp that an entry could get now, whatever becomes known of other wall clocks.
-func (p *pace) highest(now Time) int64 {
+func (p *stampClock) highest(now Time) int64 {
 	now.Agreement = ClocksAgree
 	return max(p.next(now), now.Wall)
 }
@@ -223,7 +223,7 @@ func (p *pace) highest(now Time) int64 {
 // alarm returns a warning when this node's wall clock begins to differ from the shard's last timestamp by more than
 // clockAlarm, otherwise "". It warns only while the nodes' clocks disagree. If a majority shows the same time, the
 // difference only means that the shard had no entries for that long.
-func (p *pace) alarm(now Time) string {
+func (p *stampClock) alarm(now Time) string {
 	apart := now.Wall - p.last.clock
 	was := p.alarmed
 	p.alarmed = now.Agreement == ClocksDiffer && (apart > clockAlarm || apart < -clockAlarm)

@@ -89,7 +89,7 @@ func (c *clockState) step(index katakv.Index) layout.ClockStep {
 type proposedStep struct {
 	index katakv.Index // zero if there is none
 	// at is the time that it sets, and when that was read; zero if it only ends a conversion.
-	at moment
+	at clockReading
 }
 
 // wantedStep returns the clock step that would make the shard's expiry clock jump to the nodes' wall clock. wanted is
@@ -124,7 +124,7 @@ func (w *writePath) wantsShift() bool {
 // that it sets. There are two kinds: a new jump, or the last step again with Pending cleared, once all stored expiry
 // times have been rewritten for it. A new jump that shifts expiry times waits until that rewrite is over and no
 // transaction holds locks.
-func (w *writePath) dueStep() (step layout.ClockStep, at moment, due bool) {
+func (w *writePath) dueStep() (step layout.ClockStep, at clockReading, due bool) {
 	last := &w.raft.state.Meta().Step
 	step, due = w.wantedStep()
 	switch {
@@ -133,9 +133,9 @@ func (w *writePath) dueStep() (step layout.ClockStep, at moment, due bool) {
 		step.Pending = false
 	case due:
 		now := w.cfg.now()
-		at, due = moment{now.Wall, now.Monotonic}, !w.wantsShift() || !last.Pending && !w.evaluator.LocksFrom(0)
+		at, due = clockReading{now.Wall, now.Monotonic}, !w.wantsShift() || !last.Pending && !w.evaluator.LocksFrom(0)
 	}
-	return step, at, due && w.mayEvaluate() && !w.raft.stalled && w.raft.hearsMajority(w.cfg.silent)
+	return step, at, due && w.mayEvaluate() && !w.raft.refusing && w.raft.hearsMajority(w.cfg.silent)
 }
 
 // stepDue reports whether proposeStep would do something.

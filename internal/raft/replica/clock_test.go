@@ -29,7 +29,7 @@ func TestPace(t *testing.T) {
 		{"even when no time passes", at(17, -3600), 11.5},
 		{"an idle hour may be one", at(3617, 3612), 3612},
 	}
-	var p pace
+	var p stampClock
 	for _, tt := range tests {
 		if got, want := p.stamp(tt.now), 1_000_000+int64(tt.stamp*1000); got != want {
 			t.Errorf("%s: got %d, want %d", tt.name, got, want)
@@ -40,7 +40,7 @@ func TestPace(t *testing.T) {
 // A new shard whose leader's wall clock is behind another one, and nobody knows which is right, begins with the later:
 // else what is written now expires too early once a majority agrees on that.
 func TestPaceBeginsWithTheLatestClock(t *testing.T) {
-	p := pace{leaps: true}
+	p := stampClock{leaps: true}
 	first := p.stamp(at(1, -2400).Judged(ClocksDiffer, at(1, 0).WallAhead()))
 	later := p.stamp(at(11, -2390).Judged(ClocksAgree, at(11, 10).WallAhead()))
 	if first != 1_000_000 || later != 1_010_000 {
@@ -50,7 +50,7 @@ func TestPaceBeginsWithTheLatestClock(t *testing.T) {
 
 // Stamps that come faster than a millisecond must not keep the clock from moving.
 func TestPaceOfManyStamps(t *testing.T) {
-	var p pace
+	var p stampClock
 	p.stamp(at(0, 0))
 	for i := range 100_000 { // ten seconds
 		p.stamp(at(float64(i)/10_000, -50))
@@ -58,7 +58,7 @@ func TestPaceOfManyStamps(t *testing.T) {
 	if got := p.last.clock - 1_000_000; got < 4900 || got > 5000 {
 		t.Errorf("slowed down: the clock moved by %d ms in 10 s, want half of that", got)
 	}
-	p = pace{}
+	p = stampClock{}
 	p.stamp(at(0, 0))
 	for i := range 100_000 {
 		p.stamp(at(float64(i)/10_000, 3600))
@@ -70,7 +70,7 @@ func TestPaceOfManyStamps(t *testing.T) {
 
 // A leader goes on from where it saw the clock, however long ago that was, and not from its own wall clock.
 func TestPaceOfNewLeader(t *testing.T) {
-	var p pace
+	var p stampClock
 	p.record(1_000_000, at(10, 0))
 	if got := p.stamp(at(15, 7200)); got != 1_010_000 {
 		t.Errorf("after 5 s with a clock 2 hours ahead: got %d, want 10 s on", got)
@@ -94,7 +94,7 @@ func TestPaceOfNewLeader(t *testing.T) {
 // What a leader stamped and nobody committed is no time that has passed: whoever leads anew goes on from what others
 // committed meanwhile. Seed 925352011016681650, where a shard forgot a request at once.
 func TestPaceAfterLostStamps(t *testing.T) {
-	var p pace
+	var p stampClock
 	p.record(1_000_000, at(0, 0))
 	p.beginTerm()
 	if got := p.stamp(at(5, 3600)); got != 1_010_000 {
@@ -109,7 +109,7 @@ func TestPaceAfterLostStamps(t *testing.T) {
 
 // A leader makes its first stamp after it has applied what others committed: it goes on from there.
 func TestPaceAfterWhatOthersCommitted(t *testing.T) {
-	var p pace
+	var p stampClock
 	p.record(1_000_000, at(0, 0))
 	p.beginTerm()
 	p.record(1_010_000, at(20, 3600)) // others went on, at half the speed
@@ -121,7 +121,7 @@ func TestPaceAfterWhatOthersCommitted(t *testing.T) {
 // An entry that did not move the clock remembers things from when it was applied all the same. Seed 604, where nobody
 // led for a while.
 func TestPaceCountsFromTheLastEntry(t *testing.T) {
-	var p pace
+	var p stampClock
 	p.record(1_000_000, at(0, 0))
 	p.record(1_000_000, at(20, 3600))
 	p.beginTerm()
@@ -137,7 +137,7 @@ func TestPaceCountsFromTheLastEntry(t *testing.T) {
 
 func TestPaceOfIdleShardWhileClocksDiffer(t *testing.T) {
 	for wall, want := range map[float64]int64{3660: 1_061_000, -3540: 1_059_500} {
-		p := pace{leaps: true, steps: true}
+		p := stampClock{leaps: true, steps: true}
 		p.stamp(at(0, 0))
 		if got := p.stamp(at(60, wall).Judged(ClocksDiffer, at(60, wall).WallAhead())); got != want {
 			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want %d", wall, got, want)

@@ -7,21 +7,21 @@ import (
 )
 
 // Close answers everything that is pending: proposed writes have an unknown outcome, other requests had no effect.
-func (r *Replica) Close(out *Output) { r.giveUp("the node is shutting down", out) }
+func (r *Replica) Close(out *Output) { r.shutDown("the node is shutting down", out) }
 
 // Destroy does the same as Close, and deletes the replica's state. No method may be called after it. Do not destroy a
 // replica while a snapshot is being installed: the engine would keep what it is about to install.
 func (r *Replica) Destroy(out *Output) error {
 	invariant.Check(!r.Snapshots.installing, "%v: replica %v is destroyed while a snapshot is installed",
 		r.raft.shard, r.raft.id)
-	r.giveUp("the replica has left the shard", out)
+	r.shutDown("the replica has left the shard", out)
 	out.Leaderships = append(out.Leaderships, Leadership{Shard: r.raft.shard, Term: r.raft.term, Left: true})
 	return kv.Destroy(r.cfg.Engine, r.raft.state)
 }
 
-// giveUp shuts the replica down: it refuses all pending requests, and releases the Raft and engine snapshots that it
+// shutDown shuts the replica down: it refuses all pending requests, and releases the Raft and engine snapshots that it
 // holds. why is part of the error for proposed writes.
-func (r *Replica) giveUp(why string, out *Output) {
+func (r *Replica) shutDown(why string, out *Output) {
 	r.raft.leads = false
 	r.refuseAll(why, out)
 	r.Snapshots.drop()

@@ -55,7 +55,7 @@ func (w *writePath) refuse(req *Request, err *katakv.Error) {
 
 // hasWork reports whether propose would do something.
 func (w *writePath) hasWork() bool {
-	return w.hasAdmitted() && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue() || w.stepDue()
+	return w.hasAdmitted() && !w.raft.refusing && w.mayEvaluate() || w.deletionDue() || w.claimsDue() || w.stepDue()
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
@@ -96,10 +96,10 @@ func (w *writePath) comparedClocks() bool {
 	return agreement != ClocksUnknown && (agreement != ClocksAlone || len(w.raft.voters()) == 1)
 }
 
-// expires reports whether this leader should propose an entry just to delete expired keys, or to evict some, since
+// deletionDue reports whether this leader should propose an entry just to delete expired keys, or to evict some, since
 // there are no requests whose entry could do that.
-func (w *writePath) expires() bool {
-	return w.mayEvaluate() && !w.raft.stalled && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
+func (w *writePath) deletionDue() bool {
+	return w.mayEvaluate() && !w.raft.refusing && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
 		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && !w.throttle.exhausted() &&
 		w.raft.hearsMajority(w.cfg.silent)
 }
@@ -117,13 +117,13 @@ func (w *writePath) endEvaluating() {
 // of expired keys, and claims of idle stream entries.
 func (w *writePath) propose() error {
 	w.proposeStep()
-	p, due := &w.proposals, w.expires() || w.claimsDue()
+	p, due := &w.proposals, w.deletionDue() || w.claimsDue()
 	if len(p.queue) == 0 && !due || !w.mayEvaluate() {
 		return nil
 	}
 	w.refuseMisplaced()
 	w.refuseOverdue()
-	w.refuseUnheard()
+	w.refuseWithoutQuorum()
 	// The evaluator gets the current settings from the cluster map.
 	w.evaluator.MaxValueBytes = cmp.Or(w.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
 	if w.target.Voters != nil { // it knows the cluster map
@@ -136,7 +136,7 @@ func (w *writePath) propose() error {
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}
-	for (w.hasAdmitted() || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
+	for (w.hasAdmitted() || due) && !w.raft.refusing && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
 		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
 		// may be proposed between here and Propose; proposals.number checks that.
@@ -152,7 +152,7 @@ func (w *writePath) propose() error {
 			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
 			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
 			// effects.
-			w.raft.stalled = true
+			w.raft.refusing = true
 			w.waits.undo()
 			w.blocked.tried = nil
 			return nil

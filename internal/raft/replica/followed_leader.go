@@ -40,15 +40,15 @@ type followedLeader struct {
 // campaignTransfer is the context by which Raft marks requests for votes from the target of a transfer.
 const campaignTransfer = "CampaignTransfer"
 
-// stamp says for which leader and term an acknowledgement counts, and in which session of this node's lease grant.
-type stamp struct {
+// ackStamp says for which leader and term an acknowledgement counts, and in which session of this node's lease grant.
+type ackStamp struct {
 	leader  katakv.ReplicaID
 	term    katakv.Term
 	session wire.Session
 }
 
 // sessionOf returns the session to send with a message; zero: none. Only acknowledgements of appends have one.
-func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
+func (s *ackStamp) sessionOf(m *raftpb.Message) wire.Session {
 	if m.GetType() != raftpb.MsgAppResp || m.GetReject() ||
 		m.GetTo() != uint64(s.leader) || m.GetTerm() != uint64(s.term) {
 		return wire.Session{}
@@ -85,7 +85,7 @@ func (e *Election) Release(leader katakv.ReplicaID) bool {
 
 // WithholdsVote reports whether a lease grant forbids this replica to vote and to campaign: the grant to the followed
 // leader's node or, for a while after a start, any that the previous process may have given.
-func (e *Election) WithholdsVote() bool { return e.cfg.Grants.Quiet() || e.boundByGrant() }
+func (e *Election) WithholdsVote() bool { return e.cfg.Grants.OldGrantsMayHold() || e.boundByGrant() }
 
 // boundByGrant reports whether this node's lease grant to the followed leader's node is in force.
 func (e *Election) boundByGrant() bool {
@@ -103,19 +103,19 @@ func (e *Election) fromGrantedLeader(m *raftpb.Message) bool {
 // if it follows no leader under a grant. The leader counts the grant toward its lease only after an acknowledgement
 // with that session. An acknowledgement waits for the log sync, and may be sent after this replica has voted in a later
 // term. So it must get its stamp before it waits.
-func (e *Election) currentStamp() stamp {
+func (e *Election) currentStamp() ackStamp {
 	if e.followed.leader == 0 {
-		return stamp{}
+		return ackStamp{}
 	}
 	session := e.cfg.Grants.Given(e.followed.leader)
 	if session == (wire.Session{}) {
-		return stamp{}
+		return ackStamp{}
 	}
 	s := e.raft.BasicStatus()
 	if s.Lead != uint64(e.followed.leader) || s.GetTerm() != uint64(e.followed.term) {
-		return stamp{}
+		return ackStamp{}
 	}
-	return stamp{leader: e.followed.leader, term: e.followed.term, session: session}
+	return ackStamp{leader: e.followed.leader, term: e.followed.term, session: session}
 }
 
 // stepVote handles a vote or pre-vote request. While a lease grant forbids this replica to vote, the request is kept
@@ -130,7 +130,7 @@ func (e *Election) stepVote(m *raftpb.Message) {
 		e.ForgetLeader()
 	}
 	// The target of a transfer may be answered in spite of the grant: the former leader has given up its lease.
-	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Grants.Quiet()
+	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Grants.OldGrantsMayHold()
 	if e.WithholdsVote() && !transfer {
 		e.withhold(m)
 		return
@@ -182,7 +182,7 @@ func (e *Election) stepWithheld() {
 // stepTimeoutNow handles Raft's MsgTimeoutNow, which makes the target of a leadership transfer campaign at once. It is
 // ignored shortly after a restart, while lease grants of the previous process may still be in force.
 func (e *Election) stepTimeoutNow(m *raftpb.Message) {
-	if e.cfg.Grants.Quiet() {
+	if e.cfg.Grants.OldGrantsMayHold() {
 		return
 	}
 	// The followed leader has given up its lease for the rest of the term, so the grant to it ends.
@@ -213,11 +213,11 @@ func (e *Election) revoke() {
 	}
 }
 
-// Revokes handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this replica
+// HandleRevocation handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this replica
 // to vote in spite of its lease grant. revokes reports whether m was such a message. vacant reports whether the shard
 // now needs an election. A revocation from another replica than the followed leader, or of an earlier term, has no
 // effect.
-func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
+func (e *Election) HandleRevocation(m *raftpb.Message) (revokes, vacant bool) {
 	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(e.raft.id) {
 		return false, false
 	}

@@ -20,5 +20,5 @@ func (noGrants) Node(katakv.ReplicaID) katakv.NodeID { return 0 }
 // Suspects returns false.
 func (noGrants) Suspects(katakv.ReplicaID) bool { return false }
 
-// Quiet returns false.
-func (noGrants) Quiet() bool { return false }
+// OldGrantsMayHold returns false.
+func (noGrants) OldGrantsMayHold() bool { return false }

@@ -24,9 +24,9 @@ type History struct {
 	// trim is the index below which the history is to be deleted. There is nothing to delete once the history begins
 	// there.
 	trim katakv.Index
-	// before caches the total size of what was trimmed from the history. It is valid while the history begins at from.
-	before uint64
-	from   katakv.Index
+	// trimmedBytes caches the total size of what was trimmed from the history. It is valid while the history begins at from.
+	trimmedBytes uint64
+	from         katakv.Index
 	// proposed is the index of the last entry about the history that this leader proposed, in that term.
 	proposed katakv.Index
 	term     katakv.Term
@@ -82,14 +82,14 @@ func (h *History) wantsChange() bool {
 	default:
 		// If the start of the change log has moved, its cached size is outdated, and propose must measure it again.
 		return !stored.On() || h.wantsTimeline() ||
-			h.trim > stored.From || h.from != stored.From || stored.Total-h.before > limit
+			h.trim > stored.From || h.from != stored.From || stored.Total-h.trimmedBytes > limit
 	}
 }
 
 // due reports whether this leader should propose an entry for the change log now. Only one such entry is in flight at a
 // time.
 func (h *History) due() bool {
-	return h.raft.leads && h.wantsChange() && h.raft.termApplied() && !h.raft.stalled && !h.split.pending() &&
+	return h.raft.leads && h.wantsChange() && h.raft.termApplied() && !h.raft.refusing && !h.split.pending() &&
 		!h.pause.holdsWrites() && h.raft.transferring() == 0 &&
 		(h.term != h.raft.term || h.raft.applied() >= h.proposed)
 }
@@ -120,7 +120,7 @@ func (h *History) propose() error {
 		if err != nil {
 			return err
 		}
-		h.from, h.before = stored.From, stored.Total-kept
+		h.from, h.trimmedBytes = stored.From, stored.Total-kept
 		if from = h.trim; kept > limit {
 			// Trim to well below the limit, or each further write would need another such entry.
 			fits, err := history.Fit(h.cfg.Engine, h.raft.shard, meta, uint64(float64(limit)*keptAfterTrim))
@@ -130,7 +130,7 @@ func (h *History) propose() error {
 			from = max(from, fits)
 		}
 		if from <= stored.From {
-			h.before = stored.Total - min(kept, limit) // a last entry that is larger stays until the next one
+			h.trimmedBytes = stored.Total - min(kept, limit) // a last entry that is larger stays until the next one
 			return nil
 		}
 	}

@@ -27,8 +27,8 @@ type Grants interface {
 	Node(member katakv.ReplicaID) katakv.NodeID
 	// Suspects reports whether the node of a member seems to be down or unreachable.
 	Suspects(member katakv.ReplicaID) bool
-	// Quiet reports whether grants that this node gave before its last start may still hold.
-	Quiet() bool
+	// OldGrantsMayHold reports whether grants that this node gave before its last start may still hold.
+	OldGrantsMayHold() bool
 }
 
 // Lease is a leader's right to answer strong reads without asking a quorum. The leader has it while a majority of

@@ -33,11 +33,11 @@ type limits struct {
 	usages []quota.Usage
 }
 
-// followLimits maintains what a leader needs to evict keys at the databases' memory limits. It passes the current
+// updateLimits maintains what a leader needs to evict keys at the databases' memory limits. It passes the current
 // limits and the sizes of all shards to the evaluator, updates the tables of access statistics, and requests a count of
 // the databases' sizes outside the core if one is needed. It then reports changed sizes. The engine must hold exactly
 // what is applied.
-func (w *writePath) followLimits(out *Output) {
+func (w *writePath) updateLimits(out *Output) {
 	if w.evaluator != nil {
 		before := w.raft.state.AccessStats()
 		w.evaluator.SetLimits(w.target.Limits)

@@ -156,7 +156,7 @@ func (r *readPath) answerRead(q read, out *Output) {
 	}
 	if len(q.Operations) == 1 && q.Operations[0].AsksLeader() && r.raft.leads {
 		reply, final := r.answerStatus(&q.Operations[0])
-		if !final && r.awaitStatus(q) {
+		if !final && r.longPollStatus(q) {
 			return
 		}
 		done.Replies = []command.Reply{reply}
@@ -214,10 +214,10 @@ func (r *readPath) answerStatus(op *command.Operation) (reply command.Reply, fin
 	return status.Reply(), status.Satisfies(op)
 }
 
-// awaitStatus implements the long poll with which the controller waits for a membership change of the shard. The status
+// longPollStatus implements the long poll with which the controller waits for a membership change of the shard. The status
 // is not yet the wanted one, so the request is parked, and each pass checks it again. It returns false once statusWait
 // has passed since the first call: the caller then replies with the current status, before the request can time out.
-func (r *readPath) awaitStatus(q read) bool {
+func (r *readPath) longPollStatus(q read) bool {
 	now := r.cfg.now().Monotonic
 	if q.until == 0 {
 		q.until = now + statusWait

@@ -84,7 +84,7 @@ type Reconfigured struct {
 type Awaiting struct {
 	Replica   *Replica
 	Responses []*raftpb.Message
-	stamp     stamp
+	stamp     ackStamp
 }
 
 // Outgoing is a message for another member of a shard.

@@ -45,7 +45,7 @@ func (p *proposals) proposed(requests []evaluated, events []keyevent.Event, term
 func (p *proposals) proposeInternal(n *raftNode, data []byte) bool {
 	index := n.nextIndex()
 	if n.Propose(data) != nil {
-		n.stalled = true
+		n.refusing = true
 		return false
 	}
 	n.unlogged++

@@ -90,18 +90,18 @@ func TestLaterTermsOverwriteProposals(t *testing.T) {
 func TestReadsShareARound(t *testing.T) {
 	var r reads
 	r.queue = []read{{Request: &Request{}}, {Request: &Request{}}}
-	first, ok := r.next(0)
+	first, ok := r.startRound(0)
 	if !ok {
 		t.Fatal("no round")
 	}
 	r.queue = []read{{Request: &Request{}}}
-	if _, ok := r.next(0); ok {
+	if _, ok := r.startRound(0); ok {
 		t.Fatal("two rounds at a time")
 	}
 	for range readRetryTicks {
 		r.tick(0)
 	}
-	second, ok := r.next(0)
+	second, ok := r.startRound(0)
 	if !ok || string(first) == string(second) {
 		t.Fatalf("the round was not tried again with a new context: %x, %x", first, second)
 	}

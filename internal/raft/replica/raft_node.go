@@ -32,9 +32,9 @@ type raftNode struct {
 
 	// unlogged counts the entries that were proposed here and are not in the window yet.
 	unlogged uint64
-	// stalled is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
+	// refusing is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
 	// message or tick clears it.
-	stalled bool
+	refusing bool
 	// outbox has the messages that Raft has not created itself, until the next Finish.
 	outbox []*raftpb.Message
 }
@@ -57,7 +57,7 @@ func (n *raftNode) send(t raftpb.MessageType, to uint64, m *raftpb.Message) {
 // step passes a message to Raft. Errors are ignored, since they mean that the message has no effect here: its sender
 // was removed, or it asks for something that this replica's role does not do.
 func (n *raftNode) step(m *raftpb.Message) {
-	n.stalled = false
+	n.refusing = false
 	_ = n.Step(m)
 }
 

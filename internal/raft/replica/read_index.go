@@ -24,8 +24,8 @@ type indexRequest struct {
 // of another length have another purpose.
 const contextBytes = 8
 
-// askLeader sends a follower's request for the read index to the leader. context identifies the round.
-func (r *readPath) askLeader(context []byte, out *Output) {
+// requestReadIndex sends a follower's request for the read index to the leader. context identifies the round.
+func (r *readPath) requestReadIndex(context []byte, out *Output) {
 	out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: &raftpb.Message{
 		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(r.raft.id)), To: new(uint64(r.raft.leader)),
 		Context: context,
@@ -107,29 +107,29 @@ func (r *readPath) finishRound(context []byte, index katakv.Index) {
 	r.trace.roundEnded(r.pending.confirmed)
 }
 
-// ask begins a read index round (Raft's ReadIndex) for all queued reads and followers' index requests, unless a round
+// beginRound begins a read index round (Raft's ReadIndex) for all queued reads and followers' index requests, unless a round
 // is under way. A round finds the commit index that must be applied before those reads are linearizable. A leader uses
 // its own commit index, once its leadership is confirmed: at once by its lease, or else by a quorum of heartbeat
 // responses. A follower requests the index from the leader.
-func (r *readPath) ask(out *Output) {
-	if !r.mayAsk() {
+func (r *readPath) beginRound(out *Output) {
+	if !r.mayBeginRound() {
 		return
 	}
-	context, ok := r.pending.next(r.cfg.now().Monotonic)
+	context, ok := r.pending.startRound(r.cfg.now().Monotonic)
 	switch {
 	case !ok:
 		return
 	case r.raft.leads:
 		r.confirmLeadership(context)
 	default:
-		r.askLeader(context, out)
+		r.requestReadIndex(context, out)
 	}
 	r.trace.roundBegun(r.pending.asking)
 }
 
-// mayAsk reports whether a round may begin: a leader must be able to confirm its leadership, a follower must know its
+// mayBeginRound reports whether a round may begin: a leader must be able to confirm its leadership, a follower must know its
 // leader.
-func (r *readPath) mayAsk() bool {
+func (r *readPath) mayBeginRound() bool {
 	if r.raft.leads {
 		return r.raft.mayConfirm()
 	}

@@ -22,7 +22,7 @@ import (
 type ReadLease struct {
 	*leaseQuorum
 	applied   katakv.Index
-	keyPace   pace // moves the clock by which keys expire
+	keyPace   stampClock // moves the clock by which keys expire
 	agreement ClockAgreement
 	ahead     time.Duration // of the wall clock before the monotonic one: see [Time.Judged]
 	recent    kv.Recent     // the locks and deletions of the state
@@ -74,7 +74,7 @@ func (l *Lease) ResetReadLease() {
 // publishReadLease publishes a read lease, which lets other goroutines serve strong reads without the core, if this
 // replica may have one and none is published. keyPace is the shard's expiry clock. The engine must hold exactly what is
 // applied.
-func (l *Lease) publishReadLease(keyPace *pace) {
+func (l *Lease) publishReadLease(keyPace *stampClock) {
 	// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them
 	// without it. Followers may serve reads that include those entries, so the leader withdraws the read lease for its
 	// older state. No message of this pass contains a later commit index than stored.hardState.

@@ -17,7 +17,7 @@ func TestQuestionsOfEarlierLives(t *testing.T) {
 		}
 		for range 100 {
 			r.reads.pending.refresh = true
-			context, ok := r.reads.pending.next(0)
+			context, ok := r.reads.pending.startRound(0)
 			if !ok || asked[string(context)] {
 				t.Fatalf("start %d asks with context %x, which was used before", boot, context)
 			}

@@ -136,7 +136,7 @@ func New(
 	// Only the clock for key expiry may jump to the wall clock; the one for request ids never does.
 	r.clocks.keys.leaps = true
 	r.recordClocks()
-	if err := checkReaches(recovered, meta.Applied); err != nil {
+	if err := checkNoLogGap(recovered, meta.Applied); err != nil {
 		return nil, fmt.Errorf("start %v of %v: %w", meta.Replica, shard, err)
 	}
 	r.raft.restoreLog(recovered)
@@ -263,7 +263,7 @@ func (r *Replica) Submit(req *Request, out *Output) {
 func (r *Replica) Tick() {
 	// In the next pass, a leader tries again to propose, and a follower applies the committed entries that it has
 	// buffered.
-	r.raft.stalled = false
+	r.raft.refusing = false
 	r.committed.due = len(r.committed.messages) > 0
 	if !r.timersStopped() {
 		r.excuseFollowers()
@@ -273,7 +273,7 @@ func (r *Replica) Tick() {
 	r.members.ticksSinceChange++
 	r.Election.revoke()
 	r.writes.refuseOverdue()
-	r.writes.refuseUnheard()
+	r.writes.refuseWithoutQuorum()
 	r.writes.retryReserved()
 	r.writes.endWaits()
 	for _, q := range r.reads.pending.tick(r.cfg.now().Monotonic) {
@@ -297,7 +297,7 @@ func (r *Replica) HasWork() bool {
 		return len(r.writes.answered) > 0
 	}
 	return r.committed.due || r.members.mayChange() || r.split.due(r.writes.evaluator) || r.History.due() ||
-		r.writes.hasWork() || (r.reads.pending.startable() && r.reads.mayAsk()) ||
+		r.writes.hasWork() || (r.reads.pending.startable() && r.reads.mayBeginRound()) ||
 		len(r.writes.answered) > 0 || len(r.raft.outbox) > 0 ||
 		(len(r.Election.followed.withheld) > 0 && !r.Election.WithholdsVote()) || r.raft.HasReady() ||
 		r.reads.pending.statusOverdue(r.cfg.now().Monotonic) || r.looksForUnfinished()
@@ -329,7 +329,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		return err
 	}
 	r.split.propose(r.writes.evaluator)
-	r.reads.ask(out)
+	r.reads.beginRound(out)
 	if !r.raft.HasReady() {
 		return nil
 	}

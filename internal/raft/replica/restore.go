@@ -9,11 +9,11 @@ import (
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
-// checkReaches returns an error at startup if there is a gap between the engine's applied index and the beginning of
+// checkNoLogGap returns an error at startup if there is a gap between the engine's applied index and the beginning of
 // the recovered Raft log. Entries are deleted from the log, and a log restarts at a snapshot, only after the engine has
 // made their effects durable. So a gap means that the engine has lost data. To continue from applied would forget
 // entries that this replica has acknowledged.
-func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) error {
+func checkNoLogGap(recovered *raftlog.RecoveredReplica, applied katakv.Index) error {
 	if recovered == nil {
 		return nil
 	}

@@ -29,7 +29,7 @@ func NewSalvage(machine *kv.ShardState, recovered *raftlog.RecoveredReplica) (*S
 	if recovered == nil {
 		return s, nil
 	}
-	if err := checkReaches(recovered, meta.Applied); err != nil {
+	if err := checkNoLogGap(recovered, meta.Applied); err != nil {
 		return s, err
 	}
 	if logHolds(recovered, meta.Applied, meta.AppliedTerm) {

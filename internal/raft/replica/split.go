@@ -60,7 +60,7 @@ func (s *splitter) wanted() bool {
 // and no transaction may hold locks in the slots that move. A leader proposes each split only once in its term, since
 // the entry then stays in its log.
 func (s *splitter) due(evaluator *kv.Evaluator) bool {
-	if !s.raft.leads || !s.wanted() || s.raft.stalled || !s.raft.termApplied() || !s.members.settled() ||
+	if !s.raft.leads || !s.wanted() || s.raft.refusing || !s.raft.termApplied() || !s.members.settled() ||
 		s.raft.transferring() != 0 {
 		return false
 	}

@@ -334,7 +334,7 @@ func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]ev
 
 // claimsDue reports whether an evaluation is needed for the requests that wait for idle entries.
 func (w *writePath) claimsDue() bool {
-	return w.waits.claimsDue && w.waits.left > 0 && !w.raft.stalled && w.mayEvaluate()
+	return w.waits.claimsDue && w.waits.left > 0 && !w.raft.refusing && w.mayEvaluate()
 }
 
 // serveClaims serves the blocked stream consumers that claim pending entries once those have been idle long enough, and

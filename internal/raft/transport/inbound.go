@@ -112,7 +112,7 @@ func (t *Transport) inbound(conn net.Conn) {
 	if conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
-	t.receive(conn, lane{hello.From, hello.Carries})
+	t.receive(conn, peerClass{hello.From, hello.Carries})
 }
 
 // checkHello decides whether to accept an inbound connection, and returns the reason for a refusal, or "". A connection
@@ -142,7 +142,7 @@ func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, o
 
 // receive passes the messages of an inbound peer connection to the Handler, until the connection breaks or is replaced.
 // There is one such connection for each peer and class of messages, so this one replaces any older one.
-func (t *Transport) receive(conn net.Conn, l lane) {
+func (t *Transport) receive(conn net.Conn, l peerClass) {
 	done := make(chan struct{})
 	defer close(done)
 	r, older := t.replaceReceiver(conn, l, done)
@@ -195,7 +195,7 @@ func allowedOn(m wire.Message, class wire.Class) bool {
 // replaceReceiver makes conn the inbound connection for a peer and class of messages, and closes the previous one.
 // older is nil if there was none. Otherwise it is closed once the previous connection's last message was handled, which
 // the caller awaits to keep messages in order.
-func (t *Transport) replaceReceiver(conn net.Conn, l lane, done chan struct{}) (r *receiver, older <-chan struct{}) {
+func (t *Transport) replaceReceiver(conn net.Conn, l peerClass, done chan struct{}) (r *receiver, older <-chan struct{}) {
 	t.mu.Lock()
 	r = t.mu.receivers[l]
 	if r == nil {
@@ -223,7 +223,7 @@ func (t *Transport) endReceiving(r *receiver, conn net.Conn) {
 
 // logEnd logs why an inbound connection has ended. A network failure or a close is routine, and logged at debug level.
 // An invalid message is logged as an error.
-func (t *Transport) logEnd(conn net.Conn, l lane, err error) {
+func (t *Transport) logEnd(conn net.Conn, l peerClass, err error) {
 	attributes := []any{"node", l.node, "class", l.class, "from", conn.RemoteAddr(), "error", err}
 	var network net.Error
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) ||

@@ -28,20 +28,20 @@ const warnAfterFailures = 7
 // sender sends the messages of one class to one peer: it has a queue of encoded frames, and a goroutine that keeps a
 // connection open and writes to it.
 type sender struct {
-	lane
+	peerClass
 	t *Transport
 	queue
 	random   *rand.Rand    // used by run only
 	retryNow chan struct{} // capacity 1; receiving an element ends the wait before the next attempt
 }
 
-func newSender(t *Transport, l lane) *sender {
+func newSender(t *Transport, l peerClass) *sender {
 	return &sender{
-		lane:     l,
-		t:        t,
-		queue:    newQueue(t.cfg.Limits.QueueBytes[l.class], t.cfg.Limits.QueueMessages),
-		random:   rand.New(rand.NewPCG(t.cfg.Seed, uint64(l.node)<<8|uint64(l.class))),
-		retryNow: make(chan struct{}, 1),
+		peerClass: l,
+		t:         t,
+		queue:     newQueue(t.cfg.Limits.QueueBytes[l.class], t.cfg.Limits.QueueMessages),
+		random:    rand.New(rand.NewPCG(t.cfg.Seed, uint64(l.node)<<8|uint64(l.class))),
+		retryNow:  make(chan struct{}, 1),
 	}
 }
 

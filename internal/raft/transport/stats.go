@@ -28,25 +28,25 @@ type PeerStats struct {
 
 // Stats returns the counters of all nodes and classes that have had a connection or an attempt, by node and class.
 func (t *Transport) Stats() []PeerStats {
-	senders, byLane := map[lane]*sender{}, map[lane]*PeerStats{}
+	senders, byPeer := map[peerClass]*sender{}, map[peerClass]*PeerStats{}
 	t.mu.RLock()
 	for l, s := range t.mu.senders {
 		senders[l] = s
-		byLane[l] = &PeerStats{Node: l.node, Class: l.class}
+		byPeer[l] = &PeerStats{Node: l.node, Class: l.class}
 	}
 	for l, r := range t.mu.receivers {
-		if byLane[l] == nil {
-			byLane[l] = &PeerStats{Node: l.node, Class: l.class}
+		if byPeer[l] == nil {
+			byPeer[l] = &PeerStats{Node: l.node, Class: l.class}
 		}
-		byLane[l].Received, byLane[l].ReceivedBytes = r.messages.Load(), r.bytes.Load()
+		byPeer[l].Received, byPeer[l].ReceivedBytes = r.messages.Load(), r.bytes.Load()
 	}
 	t.mu.RUnlock()
 	// Each queue has its own lock, which is never taken while the transport's lock is held.
 	for l, s := range senders {
-		s.stats(byLane[l])
+		s.stats(byPeer[l])
 	}
-	all := make([]PeerStats, 0, len(byLane))
-	for _, s := range byLane {
+	all := make([]PeerStats, 0, len(byPeer))
+	for _, s := range byPeer {
 		all = append(all, *s)
 	}
 	slices.SortFunc(all, func(a, b PeerStats) int {

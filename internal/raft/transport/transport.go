@@ -33,15 +33,15 @@ type Transport struct {
 		stopping bool
 		conns    map[net.Conn]struct{} // all open connections, which Stop closes
 		inbound  int                   // accepted and not yet closed
-		senders  map[lane]*sender
+		senders  map[peerClass]*sender
 		// receivers has the inbound connection of each peer and class. Elements are never removed, because they have
 		// counters.
-		receivers map[lane]*receiver
+		receivers map[peerClass]*receiver
 	}
 }
 
-// lane identifies the connection of one class in one direction between this node and another.
-type lane struct {
+// peerClass identifies the connection of one class in one direction between this node and another.
+type peerClass struct {
 	node  katakv.NodeID
 	class wire.Class
 }
@@ -62,8 +62,8 @@ func New(cfg Config) *Transport {
 	identity := cfg.Identity
 	t.identity.Store(&identity)
 	t.mu.conns = map[net.Conn]struct{}{}
-	t.mu.senders = map[lane]*sender{}
-	t.mu.receivers = map[lane]*receiver{}
+	t.mu.senders = map[peerClass]*sender{}
+	t.mu.receivers = map[peerClass]*receiver{}
 	return t
 }
 
@@ -106,7 +106,7 @@ func (t *Transport) SetIdentity(next Identity) {
 // returns false if the message will not arrive: there is no connection, the queue is full, or m is too large. After
 // true the message will be written unless the connection breaks.
 func (t *Transport) Send(to katakv.NodeID, m wire.Message) bool {
-	s := t.sender(lane{to, m.Class()})
+	s := t.sender(peerClass{to, m.Class()})
 	if s == nil {
 		return false
 	}
@@ -121,7 +121,7 @@ func (t *Transport) Send(to katakv.NodeID, m wire.Message) bool {
 // sender returns the sender for a peer and class of messages, and starts it on first use. It returns nil if this node
 // may not connect yet or is in no cluster, if the peer is unknown or this node itself, or if the transport is not
 // running.
-func (t *Transport) sender(l lane) *sender {
+func (t *Transport) sender(l peerClass) *sender {
 	t.mu.RLock()
 	s := t.mu.senders[l]
 	t.mu.RUnlock()
@@ -180,7 +180,7 @@ func (t *Transport) sendersOf(node katakv.NodeID) []*sender {
 	defer t.mu.RUnlock()
 	var found []*sender
 	for class := range wire.ClassCount {
-		if s := t.mu.senders[lane{node, class}]; s != nil {
+		if s := t.mu.senders[peerClass{node, class}]; s != nil {
 			found = append(found, s)
 		}
 	}
@@ -191,8 +191,8 @@ func (t *Transport) sendersOf(node katakv.NodeID) []*sender {
 func (t *Transport) removeSender(s *sender) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.senders[s.lane] == s {
-		delete(t.mu.senders, s.lane)
+	if t.mu.senders[s.peerClass] == s {
+		delete(t.mu.senders, s.peerClass)
 	}
 }
 

@@ -57,7 +57,7 @@ type Counted struct {
 // ends gives bounds for the keys of all elements, so that scans can avoid the tombstones beyond them.
 type ends interface {
 	FirstKey() []byte
-	BehindLastKey() []byte
+	AfterLastKey() []byte
 }
 
 const (

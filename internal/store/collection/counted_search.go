@@ -182,7 +182,7 @@ func (c *Counted) cachedElements(at cover, reads int) packedGroup {
 		at.from = c.Ends.FirstKey()
 	}
 	if c.Ends != nil && at.to == nil {
-		at.to = c.Ends.BehindLastKey()
+		at.to = c.Ends.AfterLastKey()
 	}
 	return c.store.CachedGroup(Group{First: c.firstByte, From: at.from, To: at.to, Reads: reads, Pack: packElements})
 }

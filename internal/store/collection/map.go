@@ -124,7 +124,7 @@ func (m *Map) set(e element) (added bool) {
 		if bytes := len(m.head) - (end - at) + len(e.Name) + len(e.Value); bytes <= maxPackedBytes &&
 			(found || m.size < maxPacked) {
 			m.splice(at, end, m.appendElement(nil, e))
-			m.count(&e, !found)
+			m.recordWrite(&e, !found)
 			return !found || m.isExpired(old.expireAt)
 		}
 		m.unpack()
@@ -132,7 +132,7 @@ func (m *Map) set(e element) (added bool) {
 	old, found := m.subkey(e.Name)
 	if !found || !m.isSet {
 		m.setSubkey(&e, old.expireAt)
-		m.count(&e, !found)
+		m.recordWrite(&e, !found)
 	}
 	return !found || m.isExpired(old.expireAt)
 }
@@ -147,13 +147,13 @@ func (m *Map) Fill(names [][]byte) {
 		}
 		e := element{Element{Name: name}, 0}
 		m.setSubkey(&e, 0)
-		m.count(&e, true)
+		m.recordWrite(&e, true)
 	}
 }
 
-// count does the bookkeeping after an element was written: it updates the size, and the Redis encoding that OBJECT
+// recordWrite does the bookkeeping after an element was written: it updates the size, and the Redis encoding that OBJECT
 // ENCODING reports. added is false if a stored element was overwritten.
-func (m *Map) count(e *element, added bool) {
+func (m *Map) recordWrite(e *element, added bool) {
 	m.changed = true
 	if added {
 		m.size++

@@ -204,9 +204,9 @@ func (op *Operation) OneSlot() bool {
 	return true
 }
 
-// NeedsOneMoment reports whether a command such as MSET or MGET, which could be divided by its keys, has keys in
+// AtomicAcrossSlots reports whether a command such as MSET or MGET, which could be divided by its keys, has keys in
 // several slots and must be atomic across all of them.
-func (op *Operation) NeedsOneMoment() bool {
+func (op *Operation) AtomicAcrossSlots() bool {
 	return op.Spec.Join != JoinNone && !op.PerShard && !op.OneSlot()
 }
 

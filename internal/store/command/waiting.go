@@ -48,11 +48,11 @@ func (r *Reply) NoElements() bool { return r.Kind == ReplyNil || r.Kind == Reply
 // WrongType reports whether a key had another type of value than the operation needs.
 func (r *Reply) WrongType() bool { return r.Kind == ReplyError && r.Err.Code == katakv.CodeWrongType }
 
-// WaitingSpec completes the row of a blocking command such as BLPOP. Such a command pops elements from a
+// BlockingSpec completes the row of a blocking command such as BLPOP. Such a command pops elements from a
 // collection of the given type and has a timeout in seconds among its arguments ([Spec.TimeoutAt]). s.Options is
 // extended to check the timeout after the other options, and s.Wait is set, which describes to the shard's leader how
 // to block the client.
-func WaitingSpec(of Type, s *Spec) *Spec {
+func BlockingSpec(of Type, s *Spec) *Spec {
 	at := func(args [][]byte) int {
 		if s.TimeoutAt < 0 {
 			return len(args) + s.TimeoutAt

@@ -11,7 +11,7 @@ import (
 // forgetEarly deletes an expired request record before the periodic sweep reaches it, so that its request id can be
 // stored again. until is the record's expiry time, which is part of the key of its expiry index entry.
 func (x *execution) forgetEarly(s katakv.Slot, id []byte, until int64) error {
-	key := forgetKey(s, until, id)
+	key := expiryKey(s, until, id)
 	value, err := x.reader.Get(key)
 	if err != nil {
 		return fmt.Errorf("read when to forget request %q: %w", id, err)
@@ -76,16 +76,16 @@ func (x *execution) sweepFrom(steps *int) (done bool, err error) {
 	}
 	done = true
 	span := engine.Span{
-		Start: binary.BigEndian.AppendUint16([]byte{prefixForget}, uint16(s.SweepSlot)),
-		End:   binary.BigEndian.AppendUint16([]byte{prefixForget}, uint16(s.Slots.Last)+1),
+		Start: binary.BigEndian.AppendUint16([]byte{prefixExpiry}, uint16(s.SweepSlot)),
+		End:   binary.BigEndian.AppendUint16([]byte{prefixExpiry}, uint16(s.Slots.Last)+1),
 	}
 	scan := func(key, value []byte) bool {
-		if len(key) <= forgetKeyBytes || len(key) > forgetKeyBytes+maxRequestIDBytes {
+		if len(key) <= expiryKeyBytes || len(key) > expiryKeyBytes+maxRequestIDBytes {
 			err = fmt.Errorf("malformed request expiry key %x", key)
 			return false
 		}
 		at := katakv.Slot(binary.BigEndian.Uint16(key[1:]))
-		until, id := int64(binary.BigEndian.Uint64(key[slotKeyBytes:])), key[forgetKeyBytes:]
+		until, id := int64(binary.BigEndian.Uint64(key[slotKeyBytes:])), key[expiryKeyBytes:]
 		s.SweepSlot = at
 		if *steps == 0 {
 			done = false

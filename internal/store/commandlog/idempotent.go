@@ -23,10 +23,10 @@ import (
 // that both keys and the stored request take, which are part of Shard.Remembered.
 const (
 	prefixRequest      = 'd'
-	prefixForget       = 'e'
+	prefixExpiry       = 'e'
 	requestVersion     = 1
 	requestHeaderBytes = 33
-	forgetKeyBytes     = slotKeyBytes + 8 // without the id
+	expiryKeyBytes     = slotKeyBytes + 8 // without the id
 )
 
 // executeIdempotent applies an operation with a request id from a legacy log entry, unless an unexpired record of that
@@ -55,7 +55,7 @@ func (x *execution) executeIdempotent(op *operation) error {
 	if x.shard.Remembered >= maxRememberedBytes {
 		return nil // the client got an error
 	}
-	answer, err := x.executeRemembered(op)
+	answer, err := x.writeIfReplyFits(op)
 	if err != nil {
 		return err
 	}
@@ -63,9 +63,9 @@ func (x *execution) executeIdempotent(op *operation) error {
 	return nil
 }
 
-// executeRemembered executes a legacy operation whose reply will be stored with its request id. SET with GET is the
+// writeIfReplyFits executes a legacy operation whose reply will be stored with its request id. SET with GET is the
 // only one whose reply can be large: if the old value is too large to store, it is rejected before it writes.
-func (x *execution) executeRemembered(op *operation) (reply, error) {
+func (x *execution) writeIfReplyFits(op *operation) (reply, error) {
 	if op.kind == kindSet && op.flags&flagGet != 0 {
 		old, _, err := x.lookup(op.keys[0])
 		if err != nil {
@@ -91,7 +91,7 @@ func (x *execution) remember(op *operation, s katakv.Slot, key []byte, answer re
 	binary.BigEndian.PutUint64(data[25:], op.fingerprint())
 	data = append(data, answer...)
 
-	forget := forgetKey(s, until, op.id)
+	forget := expiryKey(s, until, op.id)
 	cost := len(key) + len(data) + len(forget)
 	x.batch.Set(key, data)
 	x.batch.Set(forget, binary.AppendUvarint(nil, uint64(cost)))
@@ -124,7 +124,7 @@ func requestKey(s katakv.Slot, id []byte) []byte {
 	return append([]byte{prefixRequest, byte(s >> 8), byte(s)}, id...)
 }
 
-// forgetKey returns the engine key of a request's entry in the expiry index.
-func forgetKey(s katakv.Slot, until int64, id []byte) []byte {
-	return append(binary.BigEndian.AppendUint64([]byte{prefixForget, byte(s >> 8), byte(s)}, uint64(until)), id...)
+// expiryKey returns the engine key of a request's entry in the expiry index.
+func expiryKey(s katakv.Slot, until int64, id []byte) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{prefixExpiry, byte(s >> 8), byte(s)}, uint64(until)), id...)
 }

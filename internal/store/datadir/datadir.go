@@ -209,12 +209,12 @@ func (d *Dir) RecordLogs() error {
 	return d.SetIdentity(id)
 }
 
-// Sized reports whether the node in a directory derives its default memory settings from the machine's memory. That is
+// AutoMemory reports whether the node in a directory derives its default memory settings from the machine's memory. That is
 // so for a new node, and for one that was created that way. Errors in the directory are left for [Open] to report.
-func Sized(path string) bool {
+func AutoMemory(path string) bool {
 	d := &Dir{path: path}
 	err := d.readIdentity()
-	return errors.Is(err, fs.ErrNotExist) || d.identity.Sized
+	return errors.Is(err, fs.ErrNotExist) || d.identity.AutoMemory
 }
 
 // Peek reads the identity and the cached cluster map of a data directory without locking it, for decisions before the

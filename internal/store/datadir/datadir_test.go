@@ -295,7 +295,7 @@ func writeFile(t *testing.T, path, text string) {
 
 // TestSized: a node keeps the size that it was created with, so one of an earlier release does not grow by an upgrade.
 func TestSized(t *testing.T) {
-	if !datadir.Sized(filepath.Join(t.TempDir(), "absent")) {
+	if !datadir.AutoMemory(filepath.Join(t.TempDir(), "absent")) {
 		t.Error("a new node does not follow the machine")
 	}
 	for _, sized := range []bool{false, true} {
@@ -304,11 +304,11 @@ func TestSized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		id := datadir.Identity{Cluster: 7, Node: 3, Cores: 1, Stage: datadir.Prepared, Sized: sized}
+		id := datadir.Identity{Cluster: 7, Node: 3, Cores: 1, Stage: datadir.Prepared, AutoMemory: sized}
 		if err := errors.Join(dir.Prepare(id), dir.SetIdentity(id), dir.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if got := datadir.Sized(path); got != sized {
+		if got := datadir.AutoMemory(path); got != sized {
 			t.Errorf("got %v of a node that was created with %v", got, sized)
 		}
 	}

@@ -25,5 +25,5 @@
 // # Concurrency
 //
 // A Dir has one owner, the node. Its methods must not run at the same time, with these exceptions: Fail,
-// [Dir.Outdate] and SetPeers may run concurrently with other methods, but two calls of SetPeers must not overlap.
+// [Dir.MarkOldCopy] and SetPeers may run concurrently with other methods, but two calls of SetPeers must not overlap.
 package datadir

@@ -6,7 +6,7 @@ package datadir
 //	| {\n  "checksum": "        |   "format": 2,\n  "cluster": ... ,\n  "node": ... \n}\n            |
 //	| 8 hexadecimal digits ",\n |                                                                  |
 //	+-------------------------+------------------------------------------------------------------+
-//	| checksumHeadBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
+//	| checksumLineBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
 //	+-------------------------+------------------------------------------------------------------+
 //
 // Every format after the first begins like this, so that damage can be told from a newer format.
@@ -28,7 +28,7 @@ const (
 	uncheckedFormat = 1
 
 	checksumFormat    = "{\n  \"checksum\": \"%08x\",\n"
-	checksumHeadBytes = len(checksumFormat) - len("%08x") + 8
+	checksumLineBytes = len(checksumFormat) - len("%08x") + 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -56,10 +56,10 @@ type Identity struct {
 	// Cores is the number of logs. Earlier releases had one for each core, and refuse another number of cores.
 	Cores int   `json:"cores"`
 	Stage Stage `json:"stage"`
-	// Sized means that the node's default memory settings are derived from the machine's memory. Earlier releases did
+	// AutoMemory means that the node's default memory settings are derived from the machine's memory. Earlier releases did
 	// not write it.
-	Sized bool          `json:"sized,omitempty"`
-	Boot  katakv.BootID `json:"boot"`
+	AutoMemory bool          `json:"sized,omitempty"`
+	Boot       katakv.BootID `json:"boot"`
 	// Single means that the node created its cluster with 'katakv serve --single'.
 	Single bool `json:"single,omitempty"`
 	// Logs is set when the node has created its logs. From then on none may be missing.
@@ -106,11 +106,11 @@ func (id *Identity) encode() ([]byte, error) {
 	}
 	// The checksum line has its own opening brace, so the file remains one valid JSON object.
 	rest := append(text[len("{\n"):], '\n')
-	return append(checksumHead(rest), rest...), nil
+	return append(checksumLine(rest), rest...), nil
 }
 
-// checksumHead returns the first line of a file, with the checksum of the rest.
-func checksumHead(rest []byte) []byte {
+// checksumLine returns the first line of a file, with the checksum of the rest.
+func checksumLine(rest []byte) []byte {
 	return fmt.Appendf(nil, checksumFormat, crc32.Checksum(rest, castagnoli))
 }
 
@@ -131,8 +131,8 @@ func decodeIdentity(data []byte) (Identity, error) {
 	var version struct {
 		Format int `json:"format"`
 	}
-	if len(data) < checksumHeadBytes ||
-		string(data[:checksumHeadBytes]) != string(checksumHead(data[checksumHeadBytes:])) {
+	if len(data) < checksumLineBytes ||
+		string(data[:checksumLineBytes]) != string(checksumLine(data[checksumLineBytes:])) {
 		// The first format had no checksum, so such a file is old rather than corrupt.
 		if json.Unmarshal(data, &version) == nil && version.Format == uncheckedFormat {
 			return Identity{}, formatError(uncheckedFormat)

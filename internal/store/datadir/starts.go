@@ -39,11 +39,11 @@ func LastStart(boot katakv.BootID, marks string) Start {
 	return Start{Boot: boot, Mark: marks[:min(markDigits, len(marks))]}
 }
 
-// KnownTo reports whether s, the last start of a peer that this node has seen, is in the history of the peer's data
+// InHistory reports whether s, the last start of a peer that this node has seen, is in the history of the peer's data
 // directory. If not, the directory is an old copy that has lost votes and writes. boot is the number of the directory's
 // last start, and marks are the random marks of its recent starts, the newest first. A start that cannot be checked is
 // accepted.
-func (s Start) KnownTo(boot katakv.BootID, marks string) bool {
+func (s Start) InHistory(boot katakv.BootID, marks string) bool {
 	switch {
 	case boot < s.Boot:
 		return false
@@ -85,8 +85,8 @@ func (d *Dir) Peers() (map[katakv.NodeID]Start, error) {
 		return nil, fmt.Errorf("read the starts of other nodes: %w", err)
 	}
 	var s peersFile
-	if len(data) < checksumHeadBytes ||
-		string(data[:checksumHeadBytes]) != string(checksumHead(data[checksumHeadBytes:])) {
+	if len(data) < checksumLineBytes ||
+		string(data[:checksumLineBytes]) != string(checksumLine(data[checksumLineBytes:])) {
 		return nil, fmt.Errorf("%s is damaged: its checksum does not match", d.file(peersName))
 	}
 	if err := json.Unmarshal(data, &s); err != nil {
@@ -106,18 +106,18 @@ func (d *Dir) SetPeers(cluster katakv.ClusterID, starts map[katakv.NodeID]Start)
 		return fmt.Errorf("encode %s: %w", peersName, err)
 	}
 	rest := append(text[len("{\n"):], '\n')
-	return d.replaceFile(peersName, append(checksumHead(rest), rest...))
+	return d.replaceFile(peersName, append(checksumLine(rest), rest...))
 }
 
 // oldCopyPrefix begins the reason in FAILED if the directory is an old copy.
 const oldCopyPrefix = "old copy: "
 
-// Outdate marks this directory as an old copy, because other nodes know a later state of it, so that the node cannot
+// MarkOldCopy marks this directory as an old copy, because other nodes know a later state of it, so that the node cannot
 // start from it again. It returns the error with which the node exits.
 //
 // tookPart says that other nodes may have received messages from the node since it started from the old copy. Those
 // nodes will reject the latest directory too, because its history lacks that start.
-func (d *Dir) Outdate(reason string, tookPart bool) error {
+func (d *Dir) MarkOldCopy(reason string, tookPart bool) error {
 	way := "restore the latest directory if it still exists; otherwise"
 	if tookPart {
 		way = "restore the latest directory if it still exists; if it is lost, or also rejected because this copy " +

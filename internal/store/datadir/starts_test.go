@@ -40,18 +40,18 @@ func TestOldCopyIsTold(t *testing.T) {
 	}
 	latest := startOften(t, path, 2) // starts 3 and 4
 	last := datadir.LastStart(latest.Boot, latest.Marks)
-	if !last.KnownTo(latest.Boot, latest.Marks) {
+	if !last.InHistory(latest.Boot, latest.Marks) {
 		t.Error("the directory does not know its own last start")
 	}
-	if first := datadir.LastStart(early.Boot, early.Marks); !first.KnownTo(latest.Boot, latest.Marks) {
+	if first := datadir.LastStart(early.Boot, early.Marks); !first.InHistory(latest.Boot, latest.Marks) {
 		t.Error("the directory does not know an earlier start")
 	}
 	for starts := 3; starts <= 6; starts++ {
-		if old := startOften(t, copied, 1); last.KnownTo(old.Boot, old.Marks) {
+		if old := startOften(t, copied, 1); last.InHistory(old.Boot, old.Marks) {
 			t.Errorf("the copy passes for the latest one with its start %d", starts)
 		}
 	}
-	if next := startOften(t, path, 1000); !last.KnownTo(next.Boot, next.Marks) {
+	if next := startOften(t, path, 1000); !last.InHistory(next.Boot, next.Marks) {
 		t.Error("after a thousand starts the directory is taken for an old copy")
 	}
 }
@@ -73,7 +73,7 @@ func TestStartsOfVersionsWithoutMarks(t *testing.T) {
 		{"a number that no node reaches", marked, 1<<64 - 1, "ffffffff", true},
 		{"marks cut short", marked, 5, "0123", true},
 	} {
-		if got := test.last.KnownTo(test.boot, test.marks); got != test.want {
+		if got := test.last.InHistory(test.boot, test.marks); got != test.want {
 			t.Errorf("%s: got %v", test.name, got)
 		}
 	}
@@ -132,7 +132,7 @@ func TestOutdatedDirectoryIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{path + " is an old copy", "(node n1 has seen more): ", "if it still exists; otherwise let the node rejoin", "--join"}
-	first := d.Outdate("node n1 has seen more", false)
+	first := d.MarkOldCopy("node n1 has seen more", false)
 	_ = d.Close()
 	_, again := datadir.Open(path)
 	for _, err := range []error{first, again} {

@@ -55,9 +55,9 @@ func (q *aioQueue) newRequest(opcode uint16) *request {
 	return &request{opcode: opcode, flags: flagEventFD, eventFD: uint32(q.eventFD)}
 }
 
-// aim sets the file, buffer and offset of the request. The kernel gets only the buffer's address, so the caller
+// setTarget sets the file, buffer and offset of the request. The kernel gets only the buffer's address, so the caller
 // must keep buffer alive until the request is completed.
-func (r *request) aim(fd int, buffer []byte, offset int64) {
+func (r *request) setTarget(fd int, buffer []byte, offset int64) {
 	r.fd, r.offset = uint32(fd), offset
 	r.buffer, r.bytes = uint64(uintptr(unsafe.Pointer(&buffer[0]))), uint64(len(buffer))
 }

@@ -108,7 +108,7 @@ func (q *writeQueue) reserve(bytes int) []byte {
 // it is durable. begun is false if the kernel rejected the request, which then changed nothing. The write includes
 // its sync, so any later failure is a [SyncError]: the contents of the file are unknown.
 func (q *writeQueue) write(fd int, data []byte, offset int64) (begun bool, err error) {
-	q.requests[0].aim(fd, data, offset)
+	q.requests[0].setTarget(fd, data, offset)
 	if q.submit(q.requests[:]) == 0 {
 		return false, nil
 	}

@@ -157,7 +157,7 @@ func (f *QueuedFile) TryReadAt(p []byte, offset int64) bool {
 	}
 	r := <-f.queue.free
 	defer func() { f.queue.free <- r }()
-	r.request.aim(f.fd, r.buffer[:(end+blockBytes-1)/blockBytes*blockBytes], offset-int64(before))
+	r.request.setTarget(f.fd, r.buffer[:(end+blockBytes-1)/blockBytes*blockBytes], offset-int64(before))
 	f.queue.submit(r.request)
 	if <-r.result < int64(end) {
 		return false

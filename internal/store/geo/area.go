@@ -89,10 +89,10 @@ func (a *Area) cells() []cell {
 	west, south, east, north := a.bounds()
 	cuts := a.cuts()
 	middle := cellOf(a.Center, cuts, MaxLatitude)
-	_, _, _, top := middle.beside(0, 1).bounds()
-	_, bottom, _, _ := middle.beside(0, -1).bounds()
-	_, _, right, _ := middle.beside(1, 0).bounds()
-	left, _, _, _ := middle.beside(-1, 0).bounds()
+	_, _, _, top := middle.neighbor(0, 1).bounds()
+	_, bottom, _, _ := middle.neighbor(0, -1).bounds()
+	_, _, right, _ := middle.neighbor(1, 0).bounds()
+	left, _, _, _ := middle.neighbor(-1, 0).bounds()
 	// The precision is only an estimate. If the 3 by 3 block does not cover the bounding box, use cells of twice the
 	// size.
 	if cuts > 1 && (top < north || bottom > south || right < east || left > west) {
@@ -109,7 +109,7 @@ func (a *Area) cells() []cell {
 		if cuts > 1 && beyond {
 			continue
 		}
-		next := middle.beside(columns, rows)
+		next := middle.neighbor(columns, rows)
 		if len(cells) == 1 || next != cells[len(cells)-1] { // on a map of few cells the same one may lie on both sides
 			cells = append(cells, next)
 		}

@@ -23,9 +23,9 @@ func (c cell) bounds() (west, south, east, north float64) {
 	return at(c.column, MaxLongitude), at(c.row, MaxLatitude), at(c.column+1, MaxLongitude), at(c.row+1, MaxLatitude)
 }
 
-// beside returns the cell that is the given number of columns to the east and rows to the north. It wraps around the
+// neighbor returns the cell that is the given number of columns to the east and rows to the north. It wraps around the
 // map.
-func (c cell) beside(columns, rows int) cell {
+func (c cell) neighbor(columns, rows int) cell {
 	last := uint32(1)<<c.cuts - 1
 	if columns != 0 {
 		c.column = (c.column + uint32(columns)) & last

@@ -52,7 +52,7 @@ func (a *Area) polygonCells() (cells []cell) {
 			continue
 		}
 		for i := range columns * rows {
-			if c := first.beside(i%columns, i/columns); !slices.Contains(cells, c) { // the map wraps around
+			if c := first.neighbor(i%columns, i/columns); !slices.Contains(cells, c) { // the map wraps around
 				cells = append(cells, c)
 			}
 		}

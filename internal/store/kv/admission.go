@@ -18,7 +18,7 @@ var errDatabaseFull = &katakv.Error{
 // is nearly full, the command would change a CDC stream, or the database is over its size limit. Otherwise it returns
 // nil.
 func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
-	e := t.writer
+	e := t.eval
 	if e == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 		}
 	}
 	if len(e.Feeds) > 0 {
-		if err := cdc.ChangesFeed(op, t.database, e.Feeds); err != nil {
+		if err := cdc.CheckFeedWrite(op, t.database, e.Feeds); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	e, l := t.writer, t.writer.limited
+	e, l := t.eval, t.eval.limited
 	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && e.sharedLimitFull())
 }
 
@@ -62,7 +62,7 @@ func (t *tx) databaseFull() bool {
 // while the commands of one entry are executed.
 func (l *limited) full(database uint8) bool {
 	return l.counts(database) && l.held.known && l.held.bytes[database] > l.limits[database].MaxBytes &&
-		(l.limits[database].Eviction == placement.NoEviction || l.hands[database].barren)
+		(l.limits[database].Eviction == placement.NoEviction || l.cursors[database].noVictims)
 }
 
 // FeedDatabase returns the internal number of the database with the streams that the cluster fills: the one that
@@ -107,7 +107,7 @@ const (
 // in a later entry. Otherwise the refusal is alone, which the client sees.
 func (t *tx) mustFit(alone *katakv.Error) {
 	t.mustFitReserve()
-	switch size, before := t.writer.pending.bytes, t.writer.before.bytes; {
+	switch size, before := t.eval.pending.bytes, t.eval.before.bytes; {
 	case size <= maxChangeBytes:
 	case size-before > maxChangeBytes:
 		t.refuse(alone)

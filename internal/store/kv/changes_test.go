@@ -200,7 +200,7 @@ func TestElementsThatHaveChanged(t *testing.T) {
 			var c cdc.KeyChange
 			c, rest, err = rest.Next()
 			at, want := modelKey{c.Database, string(c.Key)}, elements(c.Database, string(c.Key))
-			if !c.Partly {
+			if !c.HasElements {
 				copies[at] = want
 				continue
 			}
@@ -303,7 +303,7 @@ func FuzzKeyChanges(f *testing.F) {
 	for _, c := range []cdc.KeyChange{
 		{Effect: cdc.KeySet, Index: 300, Key: []byte("k"), Revision: 9, Type: command.TypeString, Value: []byte("v"), HasValue: true},
 		{
-			Effect: cdc.KeySet, Key: []byte("k"), Type: command.TypeHash, Partly: true,
+			Effect: cdc.KeySet, Key: []byte("k"), Type: command.TypeHash, HasElements: true,
 			Elements: []cdc.ElementChange{{Name: []byte("f"), Value: []byte("v"), ExpireAt: 7}, {Name: []byte("g"), Deleted: true}},
 		},
 		{Effect: cdc.KeySet, Key: []byte("k"), Type: command.TypeSet, Dump: []byte("d")},

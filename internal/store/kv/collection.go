@@ -142,7 +142,7 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.Creation.Index() == t.writer.pending.index: // a new collection has only pending subkeys
+	case t.eval != nil && r.Creation.Index() == t.eval.pending.index: // a new collection has only pending subkeys
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
 			value, found = t.view.readBeforePending(t.key, t.view.subkeyGetter())
@@ -177,27 +177,27 @@ func (c *elements) Set(size int, head []byte) {
 		if c.record = (layout.Record{}); absent && r.Written == 0 {
 			return
 		}
-		t.writer.deleteSubkeys(c.slot, &r)
-		t.writer.records.deleteExpiryMarker(t.database, c.key, expireAt)
-		t.writer.pending.deleteRecord(t.database, c.key)
+		t.eval.deleteSubkeys(c.slot, &r)
+		t.eval.records.deleteExpiryMarker(t.database, c.key, expireAt)
+		t.eval.pending.deleteRecord(t.database, c.key)
 		return
 	}
 	if r.Creation == 0 {
 		r.Creation = t.creation()
 	}
-	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.writer.revision(), expireAt, size, head
+	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.eval.revision(), expireAt, size, head
 	if !t.requireLevel(&r) {
 		return
 	}
-	t.writer.pending.setRecord(t.database, c.key, r)
+	t.eval.pending.setRecord(t.database, c.key, r)
 	// The expiry marker tells the expiry sweep whether it must also delete subkeys, so it has to be kept current.
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
-		t.writer.records.putExpiryMarker(t.database, c.key, &r)
+		t.eval.records.putExpiryMarker(t.database, c.key, &r)
 	}
 	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
-		t.writer.records.putFieldsMarker(t.database, c.key, &r)
+		t.eval.records.putFieldsMarker(t.database, c.key, &r)
 	}
-	t.writer.annotateEdits(t.database, c.key, &r, c.journal)
+	t.eval.annotateEdits(t.database, c.key, &r, c.journal)
 	c.record = r
 }
 
@@ -213,14 +213,14 @@ func (c *elements) SetSubkey(name, value []byte) {
 	}
 	// This write makes the collection large, but size accounting has no total for it yet. It must know that in case
 	// this entry also deletes the collection.
-	if l := t.writer.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
+	if l := t.eval.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
 		l.markSmall(r.ValueID(t.database, c.slot))
 	}
 	// Written saturates at ManySubkeys, from which on the subkeys are deleted as one range.
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
-	t.writer.records.addsExtraKeys(c.slot)
+	t.eval.records.addsExtraKeys(c.slot)
 	t.meter.step()
-	t.writer.pending.set(c.engineKey(name), value)
+	t.eval.pending.set(c.engineKey(name), value)
 }
 
 // DeleteSubkey implements [collection.Store].
@@ -230,7 +230,7 @@ func (c *elements) DeleteSubkey(name []byte) {
 	}
 	c.changing = true
 	c.tx.meter.step()
-	c.tx.writer.pending.delete(c.engineKey(name))
+	c.tx.eval.pending.delete(c.engineKey(name))
 }
 
 // DeleteSubkeys implements [collection.Store]. It deletes the subkeys with names in [from, to). A large collection gets
@@ -242,7 +242,7 @@ func (c *elements) DeleteSubkeys(from, to []byte) {
 	}
 	if r.Written == layout.ManySubkeys {
 		c.changing = true
-		c.tx.writer.pending.deleteRange(c.engineKey(from), c.engineKey(to))
+		c.tx.eval.pending.deleteRange(c.engineKey(from), c.engineKey(to))
 		return
 	}
 	// The names are collected first, because a scan's visitor must not write to the collection.
@@ -259,21 +259,21 @@ func (c *elements) DeleteSubkeys(from, to []byte) {
 // ClearSubkeys implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
 func (c *elements) ClearSubkeys() {
 	if r := c.load(); c.tx.refusal == nil {
-		c.tx.writer.deleteSubkeys(c.slot, r)
+		c.tx.eval.deleteSubkeys(c.slot, r)
 		c.changing, r.Creation, r.Written = true, 0, 0
 	}
 }
 
 // engineKey returns the engine key of a subkey. It is valid until the pending entry is cleared.
 func (c *elements) engineKey(name []byte) []byte {
-	return c.tx.writer.pending.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
+	return c.tx.eval.pending.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
 // creation returns a revision for a new collection or long string, which no other one has: the keys of its subkeys
 // contain it. If the entry has none left, the command is refused.
 func (t *tx) creation() katakv.Revision {
-	t.writer.records.mayCreate()
-	creation, _ := t.writer.nextRevision()
+	t.eval.records.mayCreate()
+	creation, _ := t.eval.nextRevision()
 	return creation
 }
 
@@ -336,10 +336,10 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 
 // cache returns the evaluator's cache for the types whose writes scan short subkeys, and nil otherwise.
 func (c *elements) cache() *subkeycache.Cache {
-	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
+	if c.tx.eval == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
 		return nil
 	}
-	return c.tx.writer.pending.cache
+	return c.tx.eval.pending.cache
 }
 
 // scanView is the [subkeycache.Source] that serves misses of the subkey cache. It scans a range of the collection's

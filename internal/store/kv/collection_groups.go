@@ -23,7 +23,7 @@ const groupReadsAt, groupSubkeysAt = 8, 9
 func (c *elements) CachedGroup(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.view.reader.(engine.Keeper)
-	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {
+	if !ok || t.eval != nil || r.Written == 0 || t.refusal != nil {
 		return nil
 	}
 	t.key = append(append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)

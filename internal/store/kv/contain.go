@@ -19,11 +19,11 @@ var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.
 // are rolled back. If they cannot be rolled back, the panic continues.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
-	if t.writer != nil {
-		changes = t.writer.pending.changes
+	if t.eval != nil {
+		changes = t.eval.pending.changes
 	}
 	defer func() {
-		if returned || t.writer != nil && !t.writer.mayAbandon(op, changes) {
+		if returned || t.eval != nil && !t.eval.mayAbandon(op, changes) {
 			return
 		}
 		if cause := recover(); cause != nil {
@@ -57,8 +57,8 @@ func (t *tx) refuseDamaged(key []byte, err error) {
 	t.refuse(katakv.Errorf(katakv.CodeDamagedValue,
 		"%v holds damaged data under key %.100q (%v), and nothing was changed: run katakv audit to compare "+
 			"the replicas, or DEL to delete the key on all of them", t.shard.shard, key, err))
-	if t.writer != nil {
-		t.writer.auditDamage()
+	if t.eval != nil {
+		t.eval.auditDamage()
 	}
 }
 

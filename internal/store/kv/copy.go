@@ -88,11 +88,11 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	t.clear(to, t.lookupEvenDamaged(to))
 	t.last = found{}
 	s, hasSubkeys := slot.In(t.database, to), r.MayHaveSubkeys()
-	r.Creation, r.Revision, r.Written = t.creation(), t.writer.revision(), 0
+	r.Creation, r.Revision, r.Written = t.creation(), t.eval.revision(), 0
 	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
 	case !hasSubkeys || t.copySubkeys(source, s, &r, bounded):
-		t.writer.records.put(t.database, to, r)
+		t.eval.records.put(t.database, to, r)
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
 	default:
@@ -110,13 +110,13 @@ func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record,
 		return true
 	}
 	span, size := source.Span(), 0
-	t.writer.records.addsExtraKeys(s)
+	t.eval.records.addsExtraKeys(s)
 	t.fail(t.view.merge(span, false, source.Creation.Index(), func(key, value []byte) bool {
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
-		copied := t.writer.pending.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
-		t.writer.pending.set(copied, bytes.Clone(value))
+		copied := t.eval.pending.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
+		t.eval.pending.set(copied, bytes.Clone(value))
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 		return t.meter.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
@@ -129,8 +129,8 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return
 	}
-	d, s := &t.writer.pending, slot.In(t.database, key)
-	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
+	d, s := &t.eval.pending, slot.In(t.database, key)
+	t.eval.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
 	// The next two deletions remove nothing, because no such subkeys exist. They are marks in the Raft entry, by which
@@ -138,7 +138,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if r.IsCollection() && r.MayHaveSubkeys() {
 		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
+	if r.Kind != layout.KindString && (t.eval.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
 		d.delete(d.subkeyKey(t.database, s, layout.RenameMarkCreation, name))
 	}
@@ -151,9 +151,9 @@ func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 		return 0
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
-	t.last, r.Revision = found{}, t.writer.revision()
-	t.writer.annotateEdits(t.database, key, &r, nil)
-	t.writer.records.put(t.database, key, r)
+	t.last, r.Revision = found{}, t.eval.revision()
+	t.eval.annotateEdits(t.database, key, &r, nil)
+	t.eval.records.put(t.database, key, r)
 	return r.Revision
 }
 
@@ -168,7 +168,7 @@ func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, 
 	t.detach(staged, &f.record)
 	// The staged copy was read from the shard, so it lacks the sandbox's own changes to the source. Repeat them on the
 	// copy.
-	d, prefix, s := &t.writer.pending, source.Span().Start, slot.In(t.database, to)
+	d, prefix, s := &t.eval.pending, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
 			change.Key = d.subkeyKey(t.database, s, f.record.Creation, name)

@@ -102,7 +102,7 @@ type pendingEntry struct {
 	operations          int
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
-	clocked             bool // a reply depends on the entry's time, so the entry must be made even without effects
+	logsTime            bool // a reply depends on the entry's time, so the entry must be made even without effects
 	// expiring are the expiry markers among the writes. expired are the records that the entry deletes because they
 	// have expired.
 	expiring []expiring
@@ -117,11 +117,11 @@ type pendingEntry struct {
 // script calls or what the payload of a RESTORE contains.
 func (t *tx) requireLevel(r *layout.Record) (ok bool) {
 	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
-	if level > t.writer.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))
+	if level > t.eval.FeatureLevel {
+		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.FeatureLevel))
 		return false
 	}
-	t.writer.pending.level = max(t.writer.pending.level, byte(level))
+	t.eval.pending.level = max(t.eval.pending.level, byte(level))
 	return true
 }
 
@@ -138,7 +138,7 @@ type state struct {
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	e := &Evaluator{shard: m, MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel}
 	e.tx = tx{
-		writer: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
+		eval: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
 		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
 	e.tx.bind(m, &m.recent, &e.pending)
@@ -172,7 +172,7 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	// The entry continues from the last proposed one, not from the applied state. It holds absolute values of counters
 	// such as Remembered, so starting from an older state would undo the entries in between.
 	before := e.latest()
-	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.clocked =
+	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.logsTime =
 		index, before, before, 0, 0, 0, false, false, false
 	d.expiring, d.awaited, d.growth, d.locks = nil, e.Awaited, nil, before.locks
 	d.state.Clock, d.state.Time = max(before.Clock, stamp.Clock), max(before.Time, stamp.Time)
@@ -282,7 +282,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	}
 	// Without effects an entry may still be needed. If a reply has treated a key as expired, the time must reach the
 	// log, or a new leader with a slower clock would show the key again.
-	if empty && !d.audit && !d.clocked && len(d.events) == 0 {
+	if empty && !d.audit && !d.logsTime && len(d.events) == 0 {
 		e.expiries.settle()
 		return nil, nil
 	}

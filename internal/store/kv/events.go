@@ -19,8 +19,8 @@ const expiredRest = 100
 
 // Event implements [command.Tx].
 func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
-	if t.writer != nil && t.writer.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
-		w := &t.writer.pending.writes
+	if t.eval != nil && t.eval.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
+		w := &t.eval.pending.writes
 		w.events = append(w.events, keyevent.Event{
 			Class: class, Name: name, Database: t.database, Key: bytes.Clone(key),
 		})
@@ -42,12 +42,12 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 	if r.ExpireAt == layout.Unfinished {
 		return
 	}
-	t.writer.expiredKeys++
-	if !t.writer.publishesExpired() {
+	t.eval.expiredKeys++
+	if !t.eval.publishesExpired() {
 		return
 	}
-	for i := range t.writer.overlay.layers {
-		for _, event := range t.writer.overlay.layers[i].events {
+	for i := range t.eval.overlay.layers {
+		for _, event := range t.eval.overlay.layers[i].events {
 			if event.Class == keyevent.Expired && event.Database == t.database && bytes.Equal(event.Key, key) {
 				return
 			}
@@ -60,12 +60,12 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 // Events are published with a Raft entry. So a strong read that runs outside the evaluator sets needsLater instead, and
 // the leader executes it again with an entry. Weaker reads, for which clock.latest is zero, emit nothing.
 func (t *tx) addMissEvents(op *command.Operation) {
-	if !t.shard.PublishesMisses || t.refusal != nil || t.writer == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
+	if !t.shard.PublishesMisses || t.refusal != nil || t.eval == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
 		return
 	}
 	for i := range op.NumKeys() {
 		if key := op.Key(i); !t.Find(key).Found() {
-			t.clock.needsLater = t.clock.needsLater || t.writer == nil
+			t.clock.needsLater = t.clock.needsLater || t.eval == nil
 			t.Event(keyevent.Miss, "keymiss", key)
 		}
 	}
@@ -77,7 +77,7 @@ func (t *tx) addNewEvent(key []byte) {
 	if s := t.sandbox; s != nil && !s.host.HasRead(t.database, key) && !s.Written(t.database, key) {
 		return // a blind write must not fetch the key: see lacksNewEvent
 	}
-	if t.writer.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
+	if t.eval.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
 		t.Event(keyevent.New, "new", key)
 	}
 }

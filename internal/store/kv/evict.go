@@ -32,18 +32,18 @@ const (
 	evictionSteps, evictionStepsPerWrite, evictionBytesPerStep = 1024, 16, 256
 	// maxEvictionSteps limits for how long an entry with large values delays others: some ten milliseconds.
 	maxEvictionSteps = 1 << 15
-	// barrenRest is how long sampling pauses, in milliseconds, after it has found no evictable key.
-	barrenRest = 1000
+	// noVictimsPause is how long sampling pauses, in milliseconds, after it has found no evictable key.
+	noVictimsPause = 1000
 )
 
-// hand is the cursor at which sampling for eviction continues in a database.
-type hand struct {
+// evictionCursor is the cursor at which sampling for eviction continues in a database.
+type evictionCursor struct {
 	// at is the next engine key; nil: the first one.
 	at []byte
 	// found is set if the current cycle over the database has found evictable keys. The second flag is set after a
 	// whole cycle without any. Sampling then pauses until the time in the next field.
-	found, barren bool
-	rest          int64
+	found, noVictims bool
+	retryAt          int64
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.
 	credit float64
 }
@@ -79,7 +79,7 @@ func (e *Evaluator) mustEvict(database int, size, now int64) bool {
 	l := e.limited
 	limit := &l.limits[database]
 	return limit.MaxBytes > 0 && size > l.bound(database) && limit.Eviction != placement.NoEviction &&
-		l.held.known && !l.hands[database].rests(now)
+		l.held.known && !l.cursors[database].paused(now)
 }
 
 // bound returns the size above which keys of a database are evicted.
@@ -108,7 +108,7 @@ func (e *Evaluator) Shed(percent int) bool {
 func (e *Evaluator) Shedding() bool {
 	if l := e.limited; l != nil {
 		for database, size := range l.shedTo {
-			if size > 0 && l.held.bytes[database] > size && !l.hands[database].barren {
+			if size > 0 && l.held.bytes[database] > size && !l.cursors[database].noVictims {
 				return true
 			}
 		}
@@ -142,7 +142,7 @@ func (e *Evaluator) evict() {
 		goal := l.bound(database) - l.bound(database)/evictionSlack
 		for steps > 0 && l.size(database) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
 			group := e.nextGroup(nil, uint8(database), groupKeys, &steps)
-			if l.hands[database].rests(d.state.Time) {
+			if l.cursors[database].paused(d.state.Time) {
 				break
 			}
 			e.evictWorst(uint8(database), e.spareReserved(group), goal)
@@ -212,7 +212,7 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 // are left. For a volatile policy it scans the expiry markers, which exist only for keys with a TTL.
 func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, steps *int) []candidate {
 	l, slots := e.limited, *e.shard.meta.Slots
-	h, expiring := &l.hands[database], l.limits[database].Eviction.OnlyExpiring()
+	h, expiring := &l.cursors[database], l.limits[database].Eviction.OnlyExpiring()
 	prefix := byte(layout.PrefixRecord)
 	if expiring {
 		prefix = layout.PrefixExpiry
@@ -239,10 +239,10 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 	h.found = h.found || len(group) > before
 	if ended {
 		// If a whole cycle has found no candidate, sampling pauses. Otherwise every entry would scan in vain.
-		h.barren, h.rest = !h.found, e.pending.state.Time+barrenRest
+		h.noVictims, h.retryAt = !h.found, e.pending.state.Time+noVictimsPause
 		h.at, h.found = nil, false
 	} else if h.found {
-		h.barren = false
+		h.noVictims = false
 	}
 	return group
 }

@@ -173,7 +173,7 @@ func (e *Evaluator) expire() {
 			e.expireIn(x.nextPlace, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
-			e.pending.clocked = true
+			e.pending.logsTime = true
 		}
 		x.nextPlace = (x.nextPlace + 1) % len(x.places)
 	}
@@ -192,7 +192,7 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	// Client requests have priority. The sweep also waits a little longer before it gets a Raft entry of its own,
 	// because it can probably share one with them.
 	if x.busy {
-		x.rest = max(x.rest, now+restWhileBusy(now-x.next))
+		x.rest = max(x.rest, now+pauseWhileBusy(now-x.next))
 		x.alone = max(x.rest, min(x.rest+expirePatience, now+expireInterval))
 	}
 	if subscribed {
@@ -202,9 +202,9 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	x.busy = false
 }
 
-// restWhileBusy returns the shortest pause between two batches of the expiry sweep while there are requests, if the
+// pauseWhileBusy returns the shortest pause between two batches of the expiry sweep while there are requests, if the
 // oldest key has been due for lag milliseconds. The pause shrinks linearly as the sweep falls behind.
-func restWhileBusy(lag int64) int64 {
+func pauseWhileBusy(lag int64) int64 {
 	behind := min(max(lag-expireLag, 0), expireMaxLag-expireLag)
 	return expireInterval - behind*(expireInterval-expireRest)/(expireMaxLag-expireLag)
 }
@@ -389,14 +389,14 @@ func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) 
 		t.Delete(key)
 		return true
 	}
-	before := e.pending.mark()
+	before := e.pending.beginSavepoint()
 	hash := &elements{tx: t, key: key, kind: layout.KindHash, slot: slot.In(database, key), changes: -1}
 	m := collection.OpenMap(hash)
 	purged := m.Purge(*left+1, maxPurgedBytes)
 	*left -= purged
 	m.Save()
-	e.pending.decide(before, t.refusal == nil)
-	e.pending.settle()
+	e.pending.endSavepoint(before, t.refusal == nil)
+	e.pending.releaseSavepoints()
 	if t.refusal != nil { // the hash is damaged: do not try again
 		return true
 	}
@@ -413,7 +413,7 @@ func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) 
 		}
 		return true
 	}
-	t.writer.records.putFieldsMarker(t.database, key, &f.record)
+	t.eval.records.putFieldsMarker(t.database, key, &f.record)
 	next := layout.NextFieldExpiry(&f.record)
 	return next == 0 || next > e.pending.state.Time
 }

@@ -38,7 +38,7 @@ func (c *expiryClock) reached(at int64) bool {
 	if over && c.pending != nil && at > c.pending.before.Time {
 		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if
 		// the entry has no effects.
-		c.pending.clocked = true
+		c.pending.logsTime = true
 	}
 	// By the leader's clock the key may have expired already, so only the leader can answer.
 	c.needsLater = c.needsLater || !over && at <= c.latest

@@ -16,8 +16,8 @@ type counter struct {
 	// deleted as one range.
 	subkeys map[layout.ValueID]int64
 	large   map[layout.ValueID]bool
-	// [counter.few] holds collections that are deleted as a range although they were not large before the entry.
-	few map[layout.ValueID]bool
+	// [counter.small] holds collections that are deleted as a range although they were not large before the entry.
+	small map[layout.ValueID]bool
 }
 
 // maxSummedSubkeys limits how many subkeys are read to count what the deletion of some subkeys frees. After a larger
@@ -30,10 +30,10 @@ func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, coun
 // markSmall must be called before a collection that was not large before the entry is deleted as a range. Size
 // accounting keeps totals only for large values, so it must read this one's subkeys to learn what the deletion frees.
 func (l *limited) markSmall(of layout.ValueID) {
-	if l.counter.few == nil {
-		l.counter.few = map[layout.ValueID]bool{}
+	if l.counter.small == nil {
+		l.counter.small = map[layout.ValueID]bool{}
 	}
-	l.counter.few[of] = true
+	l.counter.small[of] = true
 }
 
 // countGrowth computes how the pending entry changes the bytes and key counts of databases with a size limit. It is
@@ -164,7 +164,7 @@ func (e *Evaluator) countRange(w *layout.Write) {
 	}
 	l.growth.bytes[of.Database] -= l.counter.subkeys[of] // what this entry has written to the value
 	delete(l.counter.subkeys, of)
-	if l.counter.few[of] {
+	if l.counter.small[of] {
 		l.growth.bytes[of.Database] -= e.subkeyBytesBefore(of, nil, nil)
 		return
 	}

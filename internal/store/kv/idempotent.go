@@ -104,7 +104,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	if t.refusal == errLargeReply { // its writes are rolled back, and use up no revisions either
 		d.position = position
 	}
-	if t.failure != nil || !decided(&reply, op.Idempotent) {
+	if t.failure != nil || !isFinal(&reply, op.Idempotent) {
 		return reply
 	}
 	if op.AnySlot && reply.LacksSlots() && !op.Idempotent.FromNode() { // a workspace executes it under the same id
@@ -135,9 +135,9 @@ func slotReply(id layout.RequestID, fingerprint uint64, reply *command.Reply) la
 // maxEncodedReplyBytes limits a remembered reply: its values, and as much again for numbers, errors and lengths.
 const maxEncodedReplyBytes = 2 * katakv.MaxRememberedReplyBytes
 
-// fitsRequest reports whether a reply is small enough to be remembered. What the command has read for it does not
+// fitsStoredReply reports whether a reply is small enough to be remembered. What the command has read for it does not
 // count. Only a large reply is encoded to find out.
-func fitsRequest(reply *command.Reply) bool {
+func fitsStoredReply(reply *command.Reply) bool {
 	return valueBytes(reply) <= katakv.MaxRememberedReplyBytes &&
 		(reply.Bytes() <= maxEncodedReplyBytes || len(command.AppendReply(nil, reply)) <= maxEncodedReplyBytes)
 }
@@ -146,7 +146,7 @@ func fitsRequest(reply *command.Reply) bool {
 func tooManyReplies(replies []command.Reply) bool {
 	size := 0
 	for i := range replies {
-		size += bytesBeside(&replies[i])
+		size += overheadBytes(&replies[i])
 	}
 	return size > katakv.MaxRememberedReplyBytes
 }
@@ -166,9 +166,9 @@ func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply)
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
 func (e *Evaluator) Recalled() bool { return e.recalled }
 
-// decided reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
+// isFinal reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.
-func decided(reply *command.Reply, idempotent *command.Idempotent) bool {
+func isFinal(reply *command.Reply, idempotent *command.Idempotent) bool {
 	if reply.Kind != command.ReplyError {
 		return true
 	}
@@ -217,7 +217,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if !t.mayWrite(key) {
 		return
 	}
-	e := t.writer
+	e := t.eval
 	d, id := &e.pending, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	seq := t.sequenceOf(id.ID)
 	known, found := t.view.recall(&seq, id)
@@ -229,7 +229,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 			t.refuse(errKnownRequest)
 		case found && d.state.Clock < known.Until && !known.Reply.LacksSlots(): // else the shard has tried it alone
 			t.refuse(errKnownRequest)
-		case !fitsRequest(&r.Reply):
+		case !fitsStoredReply(&r.Reply):
 			t.refuse(errLargeReply)
 		case d.state.Remembered >= e.requests.budget.forClient(&seq):
 			t.refuse(errFull)

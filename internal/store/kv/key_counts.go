@@ -113,7 +113,7 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) 
 			return false
 		}
 		counted = keyCountRecord(name, valueOf(&r))
-		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, layout.SlotOf(key), &r)
+		counted.Key, counted.Absent = key, command.IsStaging(name) || t.isExpired(name, layout.SlotOf(key), &r)
 		// A hash disappears without a write when its last field expires, so its count holds only until the next field
 		// does.
 		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {

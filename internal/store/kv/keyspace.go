@@ -133,7 +133,7 @@ func (k *walker) stored(key, data []byte) bool {
 		return false
 	}
 	s := layout.SlotOf(key)
-	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
+	return k.take(key, &r, !k.tx.isExpired(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
 }
 
 // continues counts one record of the given size against the limits of a brief walk, and reports whether the walk
@@ -177,7 +177,7 @@ var flushed = []byte{layout.PrefixSubkey, layout.PrefixRecord, layout.PrefixExpi
 // if all is set, by range deletions of records, subkeys and expiry markers. It returns the slot after the last flushed
 // one, or 0 if the command was refused.
 func (t *tx) Flush(w command.Walk, all bool) (next int) {
-	invariant.Check(t.writer != nil, "a command that reads deletes slots %d to %d", w.First, w.Last)
+	invariant.Check(t.eval != nil, "a command that reads deletes slots %d to %d", w.First, w.Last)
 	if t.refusal != nil || !t.ownsSlot(w.First) {
 		return 0
 	}
@@ -208,7 +208,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		}
 	}
 	t.last = found{}
-	t.writer.pending.clearRanges(spans)
+	t.eval.pending.clearRanges(spans)
 	return int(slots.Last) + 1
 }
 

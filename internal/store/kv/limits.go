@@ -42,7 +42,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.overlay.showExpired()
 		e.limited = l
 	}
-	l.limits, l.hands, l.shedTo = limits, [layout.Databases]hand{}, [layout.Databases]int64{}
+	l.limits, l.cursors, l.shedTo = limits, [layout.Databases]evictionCursor{}, [layout.Databases]int64{}
 	if e.shard.accessStats == nil {
 		e.shard.accessStats = &AccessStats{Table: lrustats.New(0, e.shard.meta.Time)}
 	}
@@ -110,7 +110,7 @@ type limited struct {
 	measuring *Measure
 	// untracked is the last proposed entry whose growth is not known. The first count must come after it.
 	untracked katakv.Index
-	hands     [layout.Databases]hand
+	cursors   [layout.Databases]evictionCursor
 	// shedTo is the size to which a database is being evicted for disk space; zero: it is not.
 	shedTo [layout.Databases]int64
 }

@@ -98,7 +98,7 @@ func (t *tx) awaitsTransactions(slots slot.Range) bool {
 		t.refuse(errOnlyCopies)
 		return true
 	}
-	if t.writer == nil {
+	if t.eval == nil {
 		return false
 	}
 	if l := t.locks.held().InSlots(slots); l != nil {

@@ -72,8 +72,8 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 		return
 	}
 	t.last.key = nil
-	next := layout.LongRecord(t.writer.revision(), old.Creation, size)
+	next := layout.LongRecord(t.eval.revision(), old.Creation, size)
 	next.ExpireAt = old.ExpireAt
-	t.writer.pending.setRecord(t.database, key, next)
-	t.writer.records.writeChunks(t.database, s, old.Creation, first, changed)
+	t.eval.pending.setRecord(t.database, key, next)
+	t.eval.records.writeChunks(t.database, s, old.Creation, first, changed)
 }

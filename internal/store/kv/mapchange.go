@@ -32,7 +32,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	case refusal != nil:
 		return command.ErrorReply(refusal)
 	case next != nil:
-		t.writer.pending.set(key, next)
+		t.eval.pending.set(key, next)
 	}
 	return command.IntReply(int64(epoch))
 }

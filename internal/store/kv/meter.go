@@ -102,14 +102,14 @@ func (c *elements) CanReturn(values, bytes int) bool {
 func (c *elements) Skim(read func()) {
 	m := &c.tx.meter
 	before := m.skimming
-	m.skimming = c.tx.writer == nil || c.Budget() != nil
+	m.skimming = c.tx.eval == nil || c.Budget() != nil
 	read()
 	m.skimming = before
 }
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.writer; e == nil || e.FeatureLevel < feature.RangeDeletions {
+	if e := c.tx.eval; e == nil || e.FeatureLevel < feature.RangeDeletions {
 		return nil
 	}
 	return &c.tx.meter.budget

@@ -29,7 +29,7 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	}
 	replies := make([]command.Reply, 0, len(commands))
 	for i := range commands {
-		reply, ok := t.next(t.mayExecute(&commands[i]), &commands[i])
+		reply, ok := t.runNested(t.mayExecute(&commands[i]), &commands[i])
 		if !ok || t.op.Writes() && t.abortedBy(&reply) {
 			return nil
 		}
@@ -38,24 +38,24 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	if t.limitsReply && tooManyReplies(replies) {
 		t.refuse(errLargeReply)
 	}
-	t.opened = false // [tx.next] has counted all replies
+	t.opened = false // [tx.runNested] has counted all replies
 	return replies
 }
 
 // abortedBy reports whether the reply to one of its commands aborts a transaction, and if so refuses the transaction. A
 // participant that is being applied is committed already.
 func (t *tx) abortedBy(reply *command.Reply) bool {
-	if !reply.HitsLimitation() || t.writer.pending.trial != nil {
+	if !reply.HitsLimitation() || t.eval.pending.trial != nil {
 		return false
 	}
 	t.refuse(command.Aborted(reply.Err))
 	return true
 }
 
-// next executes one command of a transaction or script, and counts its reply and writes against the limits. If refusal
+// runNested executes one command of a transaction or script, and counts its reply and writes against the limits. If refusal
 // is not nil, that error is the reply and the command does not run. It returns false if the whole transaction is
 // refused.
-func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
+func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
 	if reply.Err == nil {
@@ -70,9 +70,9 @@ func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, 
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	} else {
-		t.meter.addToReply(bytesBeside(&reply))
+		t.meter.addToReply(overheadBytes(&reply))
 	}
-	if t.writer != nil {
+	if t.eval != nil {
 		t.mustFit(errLargeTransaction)
 	}
 	return reply, t.refusal == nil
@@ -84,8 +84,8 @@ func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, 
 func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool)) command.Reply {
 	t.allowRollback()
 	var before savepoint
-	if t.writer != nil {
-		before = t.writer.pending.mark()
+	if t.eval != nil {
+		before = t.eval.pending.beginSavepoint()
 	}
 	outer := t.meter.replySize
 	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch}
@@ -93,8 +93,8 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	t.meter.replySize = outer
 	t.meter.addToReply(valueBytes(&reply))
 	t.last, t.opened = found{}, false
-	if t.writer != nil {
-		t.writer.pending.decide(before, counts)
+	if t.eval != nil {
+		t.eval.pending.endSavepoint(before, counts)
 	}
 	return reply
 }
@@ -154,7 +154,7 @@ func (t *tx) runForScript(op *command.Operation) (command.Reply, bool) {
 func (t *tx) ScriptRules() []byte { return t.op.ScriptRules }
 
 // bytesOf returns the size of a reply with its values.
-func bytesOf(r *command.Reply) int { return bytesBeside(r) + valueBytes(r) }
+func bytesOf(r *command.Reply) int { return overheadBytes(r) + valueBytes(r) }
 
 func valueBytes(r *command.Reply) int {
 	n := len(r.Bulk)
@@ -164,14 +164,14 @@ func valueBytes(r *command.Reply) int {
 	return n
 }
 
-// bytesBeside returns the size of a reply without its values: a fixed overhead for each element, and error messages.
-func bytesBeside(r *command.Reply) int {
+// overheadBytes returns the size of a reply without its values: a fixed overhead for each element, and error messages.
+func overheadBytes(r *command.Reply) int {
 	n := replyBytes
 	if r.Kind == command.ReplyError {
 		n += len(r.Err.Message)
 	}
 	for i := range r.Array {
-		n += bytesBeside(&r.Array[i])
+		n += overheadBytes(&r.Array[i])
 	}
 	return n
 }
@@ -179,20 +179,20 @@ func bytesBeside(r *command.Reply) int {
 // CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
-	case t.FeatureLevel() < feature.ScriptShardChannels || t.writer.Subscribers == nil:
+	case t.FeatureLevel() < feature.ScriptShardChannels || t.eval.Subscribers == nil:
 		return 0
 	case t.locks.inParticipant:
 		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
 		// they get zero, so assume a subscriber.
 		return 1
 	}
-	return t.writer.Subscribers.CountSubscribers(channel, sharded, budget)
+	return t.eval.Subscribers.CountSubscribers(channel, sharded, budget)
 }
 
 // FeatureLevel implements [command.Tx].
 func (t *tx) FeatureLevel() katakv.FeatureLevel {
-	if t.writer == nil {
+	if t.eval == nil {
 		return 0
 	}
-	return t.writer.FeatureLevel
+	return t.eval.FeatureLevel
 }

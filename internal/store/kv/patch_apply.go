@@ -32,7 +32,7 @@ func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 		if !old.present && startsWithSet(p.Events) {
 			t.Event(keyevent.New, "new", p.Key)
 		}
-		t.writer.records.deleteFieldsMarker(t.database, p.Key, &old.record)
+		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		t.Delete(p.Key)
 	default:
 		revision = t.patchValue(p)
@@ -68,7 +68,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		}
 		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
-		t.writer.records.deleteFieldsMarker(t.database, p.Key, &old.record)
+		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		if t.clear(p.Key, &old); r.Kind != layout.KindString {
 			r.Creation = t.creation()
 		}
@@ -77,20 +77,20 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	if c.applyChanges(p.Subkeys); r.IsCollection() {
 		r.Written = c.record.Written
 	}
-	if r.Revision = t.writer.revision(); r.Kind == layout.KindLong {
+	if r.Revision = t.eval.revision(); r.Kind == layout.KindLong {
 		r.Payload = layout.LongRecord(r.Revision, r.Creation, r.Size).Payload
 	}
 	t.last = found{}
-	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
+	t.eval.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
 	// The expiry markers are rewritten only if something that they encode has changed.
 	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
-		t.writer.pending.setRecord(t.database, p.Key, r)
+		t.eval.pending.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}
-	t.writer.records.deleteExpiryMarker(t.database, p.Key, was.ExpireAt)
-	t.writer.records.deleteFieldsMarker(t.database, p.Key, &was)
-	t.writer.records.put(t.database, p.Key, r)
+	t.eval.records.deleteExpiryMarker(t.database, p.Key, was.ExpireAt)
+	t.eval.records.deleteFieldsMarker(t.database, p.Key, &was)
+	t.eval.records.put(t.database, p.Key, r)
 	return r.Revision
 }
 
@@ -147,11 +147,11 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 			return 0
 		}
 		records[i] = f.record
-		t.writer.records.deleteFieldsMarker(t.database, r.From, &records[i])
+		t.eval.records.deleteFieldsMarker(t.database, r.From, &records[i])
 		t.detach(r.From, &records[i])
 	}
 	for i, r := range renames {
-		t.writer.records.deleteFieldsMarker(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
+		t.eval.records.deleteFieldsMarker(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
 		if revision := t.attach(r.To, records[i]); i == 0 {
 			first = revision
 		}
@@ -177,20 +177,20 @@ func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 		return
 	}
 	t.last = found{}
-	r.Revision, r.ExpireAt = t.writer.revision(), layout.Unfinished
+	r.Revision, r.ExpireAt = t.eval.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
-		t.writer.pending.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
+		t.eval.pending.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
-	t.writer.records.addsExtraKeys(s)
+	t.eval.records.addsExtraKeys(s)
 	if !t.requireLevel(&r) {
 		return
 	}
 	if p.Last {
 		r.ExpireAt = expireAt
-		t.writer.annotateEdits(t.database, key, &r, nil)
-		t.writer.records.put(t.database, key, r)
+		t.eval.annotateEdits(t.database, key, &r, nil)
+		t.eval.records.put(t.database, key, r)
 		return
 	}
-	t.writer.pending.setRecord(t.database, key, r)
+	t.eval.pending.setRecord(t.database, key, r)
 }

@@ -28,7 +28,7 @@ const (
 // the participant, and replies with a [txn.ParticipantAnswer]. If a key is locked, it decides whether the participant
 // waits or reports a conflict to the coordinator.
 func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
-	e := t.writer
+	e := t.eval
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
@@ -65,7 +65,7 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 // those keys, so that executing them again at commit gives the same result. A retry of a request that was executed
 // before gets the stored answer.
 func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
-	e := t.writer
+	e := t.eval
 	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
 	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
 	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
@@ -76,7 +76,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if p.Idempotent != nil {
-		if answer, recalled := t.writer.participant.recallReplies(p); recalled || t.refusal != nil {
+		if answer, recalled := t.eval.participant.recallReplies(p); recalled || t.refusal != nil {
 			return answer
 		}
 	}
@@ -99,18 +99,18 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	}
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.acquiring = logged.Lock
-	mark, changes := e.pending.mark(), t.changes
+	mark, changes := e.pending.beginSavepoint(), t.changes
 	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	replies, unchanged := t.executeParticipant(p)
 	all := command.Reply{Kind: command.ReplyArray, Array: replies}
-	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
+	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsStoredReply(&all)) {
 		t.refuse(errLargeReply)
 	}
 	changed := e.pending.bytes - mark.bytes
 	logged.Changes = t.changes - changes + e.pending.changes - mark.changes + len(e.pending.events) - len(mark.events)
-	e.pending.decide(mark, false)
+	e.pending.endSavepoint(mark, false)
 	t.last, t.locks.acquiring = found{}, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
@@ -121,13 +121,13 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if !unchanged {
 		if p.Idempotent != nil {
 			// A late attempt could find the key unchanged again, after the client was told otherwise.
-			t.writer.participant.rememberReplies(p, nil)
+			t.eval.participant.rememberReplies(p, nil)
 		}
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
 	}
 	// A participant that only reads is logged too. Locks in the leader's memory would be lost with the leader, and the
 	// keys could change before the other participants are prepared.
-	t.writer.participant.logPrepared(t.op, p, &logged, changed)
+	t.eval.participant.logPrepared(t.op, p, &logged, changed)
 	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: replies}
 }
 
@@ -139,7 +139,7 @@ func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, un
 	defer func() { t.locks.inParticipant = false }()
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
-		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Recreated(t) {
+		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Invalidated(t) {
 			return nil, false
 		}
 	}
@@ -147,13 +147,13 @@ func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, un
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		t.database = c.DB
-		reply, ok := t.next(nil, c) // prepare has asked whether it may be executed
+		reply, ok := t.runNested(nil, c) // prepare has asked whether it may be executed
 		if !ok || t.abortedBy(&reply) {
 			return nil, true
 		}
 		replies = append(replies, reply)
 	}
-	t.opened = false // [tx.next] has counted all replies
+	t.opened = false // [tx.runNested] has counted all replies
 	return replies, true
 }
 
@@ -174,7 +174,7 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 // replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
 // unchanged since, so it writes what the client was told, also on another leader.
 func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
-	e := t.writer
+	e := t.eval
 	d := &e.pending
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
 	// commands. The present time is restored below, so the entry's stamp does not go back.
@@ -199,7 +199,7 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 		return command.Reply{}
 	}
 	t.allowRollback()
-	state := t.writer.participant.step(id, s, step)
+	state := t.eval.participant.step(id, s, step)
 	return state.Reply()
 }
 
@@ -219,7 +219,7 @@ func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)
 	}
-	if at <= now || at > now+maxScheduleWait || t.writer.FeatureLevel < feature.ScheduledParticipants {
+	if at <= now || at > now+maxScheduleWait || t.eval.FeatureLevel < feature.ScheduledParticipants {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)

@@ -102,7 +102,7 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 	}
 	// The holder's own commit passes, and so does a participant of higher priority. The check reads all arguments of
 	// the operation, so its result is cached.
-	if txn.Passes(op, r.Reservation) {
+	if txn.BypassesReservation(op, r.Reservation) {
 		g.passed = r.Reservation
 		return false
 	}
@@ -115,7 +115,7 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 // precedence, the command waits. If the table is full, the key is not reserved, which only risks a retry of the
 // executor.
 func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
-	all, now := &t.writer.reservations, t.writer.pending.state.Clock
+	all, now := &t.eval.reservations, t.eval.pending.state.Clock
 	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
 	if wanted.Priority >= txn.LongReservation {
 		r.until = now + longReservationLife
@@ -137,7 +137,7 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 // Unreserve implements [command.Tx]. It releases the advisory lock on a key if holder still has it, and counts the
 // release so that blocked writes are retried.
 func (t *tx) Unreserve(key []byte, holder txn.ID) {
-	e, id := t.writer, UsedKey{t.database, string(key)}
+	e, id := t.eval, UsedKey{t.database, string(key)}
 	if !t.ownsSlot(slot.In(t.database, key)) || e.pending.trial != nil { // the participant's trial has released the key
 		return
 	}

@@ -149,11 +149,11 @@ var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
 // what else it needs. Such a run is refused at its end, and repeated with the data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
-		return t.next(t.mayExecute(op), op)
+		return t.runNested(t.mayExecute(op), op)
 	}
-	before := t.writer.pending.mark()
-	reply, ok := t.next(t.mayExecute(op), op)
-	t.writer.pending.decide(before, ok || !op.Writes()) // later commands must not see half a write
+	before := t.eval.pending.beginSavepoint()
+	reply, ok := t.runNested(t.mayExecute(op), op)
+	t.eval.pending.endSavepoint(before, ok || !op.Writes()) // later commands must not see half a write
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
 		t.refusal, t.failure = nil, nil // the host refuses the run at its end
 		return guess, true
@@ -191,7 +191,7 @@ func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInf
 	if t.sandbox == nil {
 		return
 	}
-	d := &t.writer.pending
+	d := &t.eval.pending
 	for i := range d.list {
 		engineKey := d.list[i].Key
 		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {

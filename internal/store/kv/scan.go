@@ -40,7 +40,7 @@ func (t *tx) Page(scan internode.Scan) command.Reply {
 	if !t.ownsSlot(scan.Slot) {
 		return command.Reply{}
 	}
-	if t.writer != nil {
+	if t.eval != nil {
 		return command.ErrorReply(errScanBesideWrites)
 	}
 	last := t.shard.meta.Slots.Last
@@ -159,7 +159,7 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
 func (t *tx) Changes(q cdc.Query) command.Reply {
 	meta := &t.shard.meta
 	switch {
-	case t.writer != nil:
+	case t.eval != nil:
 		return command.ErrorReply(errScanBesideWrites)
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))

@@ -35,17 +35,17 @@ func (e *Evaluator) Usage() quota.Usage {
 	if l == nil || l.shared().MaxBytes == 0 || !l.held.known {
 		return quota.Usage{}
 	}
-	return e.usage(l.heldSize, func(h *hand) bool { return h.barren })
+	return e.usage(l.heldSize, func(h *evictionCursor) bool { return h.noVictims })
 }
 
 // usage builds the shard's report for the shared size limit, with the bytes of each database that is not empty. size
 // returns those bytes. pinned says from a database's eviction cursor whether it has no evictable keys.
-func (e *Evaluator) usage(size func(int) int64, pinned func(*hand) bool) quota.Usage {
+func (e *Evaluator) usage(size func(int) int64, pinned func(*evictionCursor) bool) quota.Usage {
 	var databases []quota.Database
 	for database := range layout.Databases {
 		if bytes := size(database); bytes > 0 {
 			databases = append(databases,
-				quota.Database{Number: uint8(database), Bytes: bytes, Pinned: pinned(&e.limited.hands[database])})
+				quota.Database{Number: uint8(database), Bytes: bytes, Pinned: pinned(&e.limited.cursors[database])})
 		}
 	}
 	return quota.Usage{Slots: *e.shard.meta.Slots, Databases: databases}
@@ -90,7 +90,7 @@ func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
 	if over <= 0 || limit.Eviction == placement.NoEviction {
 		return 0
 	}
-	own := e.usage(size, func(h *hand) bool { return h.rests(now) })
+	own := e.usage(size, func(h *evictionCursor) bool { return h.paused(now) })
 	return quota.Excess(own, e.elsewhere.usages, over+limit.MaxBytes/evictionSlack)
 }
 
@@ -106,8 +106,8 @@ func (l *limited) holdsLargeValues() bool {
 	return l.heldSize(placement.AllDatabases) > keys*readBytesPerStep
 }
 
-// rests reports whether sampling is paused, because a recent cycle over the database has found nothing to evict.
-func (h *hand) rests(now int64) bool { return h.barren && h.rest > now }
+// paused reports whether sampling is paused, because a recent cycle over the database has found nothing to evict.
+func (h *evictionCursor) paused(now int64) bool { return h.noVictims && h.retryAt > now }
 
 // evictShared adds evictions to the pending entry if the cluster exceeds the size limit that all databases share. It
 // evicts this shard's part of the excess, from samples in which the keys of all databases compete. It subtracts its
@@ -119,7 +119,7 @@ func (e *Evaluator) evictShared(steps *int) {
 	}
 	if e.overSharedLimit(l.size) <= 0 {
 		for database, grown := range &l.growth.bytes {
-			l.hands[database].barren = l.hands[database].barren && grown <= 0 // the new keys may be evictable
+			l.cursors[database].noVictims = l.cursors[database].noVictims && grown <= 0 // the new keys may be evictable
 		}
 		return
 	}
@@ -143,7 +143,7 @@ func (e *Evaluator) evictShared(steps *int) {
 func (e *Evaluator) evictableDatabases() (databases []uint8) {
 	l := e.limited
 	for database := range layout.Databases {
-		if l.size(database) > 0 && !l.hands[database].rests(e.pending.state.Time) {
+		if l.size(database) > 0 && !l.cursors[database].paused(e.pending.state.Time) {
 			databases = append(databases, uint8(database))
 		}
 	}
@@ -166,13 +166,13 @@ func (e *Evaluator) nextMixedGroup(databases []uint8, steps *int) []candidate {
 	for _, database := range databases {
 		// credit carries fractions of a key over to the next sample. Rounding up would scan a database of a few keys
 		// for every sample, with all the tombstones between them.
-		h := &l.hands[database]
+		h := &l.cursors[database]
 		h.credit += float64(l.held.keys[database]) * min(groupKeys/float64(max(total, 1)), 1)
 		count, before, left := int(h.credit), len(group), evictionSteps
 		if h.credit -= float64(count); count > 0 {
 			group = e.nextGroup(group, database, count, &left)
 		}
-		if missing := before + count - len(group); missing > 0 && !h.barren {
+		if missing := before + count - len(group); missing > 0 && !h.noVictims {
 			group = e.nextGroup(group, database, missing, &left)
 		}
 		*steps -= max(evictionSteps-left, 1)

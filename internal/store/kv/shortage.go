@@ -52,7 +52,7 @@ type footprint struct {
 // that is ruled out whatever its effects are. For any other write it starts a savepoint and measures the effects, so
 // that mustFitReserve can roll the command back if it adds data.
 func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
-	e := t.writer
+	e := t.eval
 	if !op.DeclaresWrites() || txn.IsReservation(op) {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 // shard does not have. A command may grow the data only if it creates no key, Redis would accept it when out of memory,
 // and the shortage is not limited to deletions. Even a deletion is refused if logging it takes too much space.
 func (t *tx) mustFitReserve() {
-	e := t.writer
+	e := t.eval
 	switch f := &e.pending.footprint; {
 	case !f.measured:
 	case f.growth > 0 && (f.adds || e.Shortage.OnlyDeletions):

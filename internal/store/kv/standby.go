@@ -62,7 +62,7 @@ func (e *Evaluator) hideExpired() {
 	look := expireSteps
 	e.findExpiries(&look)
 	for i := range x.places {
-		e.pending.clocked = e.pending.clocked || x.places[i].first != 0 && x.places[i].first <= now
+		e.pending.logsTime = e.pending.logsTime || x.places[i].first != 0 && x.places[i].first <= now
 	}
 	if x.unseen == e.shard.meta.Slots.Len() {
 		x.rest, x.alone = now+expireInterval, now+expireInterval
@@ -77,7 +77,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
-	e, s := t.writer, t.view.standby(t.shard.shard)
+	e, s := t.eval, t.view.standby(t.shard.shard)
 	// Batch 0 only queries the position. An old batch, or one that was made for other slots, changes nothing either.
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
@@ -186,7 +186,7 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase && database != slot.Indexes || database == slot.Scripts ||
-		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {
+		cdc.FeedStreamOf(t.eval.Feeds, database, key) != nil {
 		return
 	}
 	t.database, t.last = database, found{}

@@ -20,7 +20,7 @@ import (
 // write.
 type tx struct {
 	shard   *ShardState
-	writer  *Evaluator // nil if commands may only read
+	eval    *Evaluator // nil if commands may only read
 	sandbox *Sandbox   // nil in a shard
 
 	verdict
@@ -116,7 +116,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	// A savepoint has a cost, so it is made only if the command may be refused after a write: one of several keys may
 	// be damaged, the entry may overflow, or a key may be locked or reserved. Other commands on strings change little
 	// more than the largest value, which always fits into a small entry.
-	if e := t.writer; e != nil &&
+	if e := t.eval; e != nil &&
 		(op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
 	}
@@ -130,10 +130,10 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	}
-	if t.limitsReply && (!fitsRequest(&reply) || t.opened && bytesOf(&reply) > katakv.MaxRememberedReplyBytes) {
+	if t.limitsReply && (!fitsStoredReply(&reply) || t.opened && bytesOf(&reply) > katakv.MaxRememberedReplyBytes) {
 		t.refuse(errLargeReply)
 	}
-	if t.writer != nil && t.writer.undoable {
+	if t.eval != nil && t.eval.undoable {
 		t.endSavepoint()
 	}
 	t.meter.used += t.meter.own
@@ -149,23 +149,23 @@ func (t *tx) run(op *command.Operation) command.Reply {
 
 // allowRollback prepares to roll back what the current command writes from now on, in case it is refused.
 func (t *tx) allowRollback() {
-	if e := t.writer; e != nil && !e.undoable {
-		e.undoable, e.before, e.memoryBefore = true, e.pending.mark(), e.pending.state.Memory
+	if e := t.eval; e != nil && !e.undoable {
+		e.undoable, e.before, e.memoryBefore = true, e.pending.beginSavepoint(), e.pending.state.Memory
 	}
 }
 
 // endSavepoint ends the current command's savepoint: its writes are kept, or rolled back if it was refused.
 func (t *tx) endSavepoint() {
-	e := t.writer
+	e := t.eval
 	t.mustFit(errLargeChange)
 	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
 	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {
 		t.last = found{}
-		e.pending.decide(e.before, false)
+		e.pending.endSavepoint(e.before, false)
 		e.pending.state.Memory = e.memoryBefore
 	}
-	e.pending.settle()
+	e.pending.releaseSavepoints()
 	e.undoable, e.before = false, savepoint{}
 }
 
@@ -206,11 +206,11 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
 	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
 	// layer would lose updates, as of two INCRs in one entry.
-	if t.writer != nil {
-		if at, ok := t.writer.pending.find(t.key); ok {
-			w := &t.writer.pending.list[at]
+	if t.eval != nil {
+		if at, ok := t.eval.pending.find(t.key); ok {
+			w := &t.eval.pending.list[at]
 			if t.last.borrowed = true; w.Record != nil {
-				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.gone(key, s, w.Record)
+				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.isExpired(key, s, w.Record)
 			}
 			return
 		}
@@ -232,7 +232,7 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	}
 	t.last.record, t.last.stored = r, true
 	// A sandbox's host must learn that the result depends on the key having expired.
-	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.sandbox != nil {
+	if t.last.present = !t.isExpired(key, s, &r); !t.last.present && t.sandbox != nil {
 		t.sandbox.host.KeyExpired(t.database, key)
 	}
 }
@@ -248,8 +248,8 @@ func (t *tx) Now() int64 {
 // Present implements [command.Tx].
 func (t *tx) Present() int64 { return max(t.Now(), t.clock.loadTime) }
 
-// gone reports whether a stored record counts as absent, because it or all fields of its hash have expired.
-func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
+// isExpired reports whether a stored record counts as absent, because it or all fields of its hash have expired.
+func (t *tx) isExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
 	return t.clock.expired(r) || t.allFieldsExpired(key, s, r)
 }
 
@@ -324,7 +324,7 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 
 // mayWrite must be called before each write of a key. It reports whether the current command may write it.
 func (t *tx) mayWrite(key []byte) bool {
-	if t.writer == nil {
+	if t.eval == nil {
 		invariant.Check(false, "a command that reads writes %q", key)
 	}
 	t.changes++
@@ -334,7 +334,7 @@ func (t *tx) mayWrite(key []byte) bool {
 	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
 	// Without converting them first, it would delete the wrong marker, and the old one would outlive its record.
 	if t.shard.meta.Step.Pending {
-		t.writer.rebaseKey(t.database, key)
+		t.eval.rebaseKey(t.database, key)
 	}
 	return true
 }
@@ -345,8 +345,8 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
 	}
-	e, s := t.writer, slot.In(t.database, key)
-	if len(value) > layout.ChunkBytes && !t.writer.records.mayCreate() {
+	e, s := t.eval, slot.In(t.database, key)
+	if len(value) > layout.ChunkBytes && !t.eval.records.mayCreate() {
 		return 0
 	}
 	creation, revision := e.nextRevision()
@@ -364,10 +364,10 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	r := layout.StringRecord(revision, value)
 	if len(value) > layout.ChunkBytes {
 		r = layout.LongRecord(revision, creation, len(value))
-		t.writer.records.writeChunks(t.database, s, creation, 0, value)
+		t.eval.records.writeChunks(t.database, s, creation, 0, value)
 	}
 	r.ExpireAt = expireAt
-	t.writer.records.put(t.database, key, r)
+	t.eval.records.put(t.database, key, r)
 	return revision
 }
 
@@ -384,9 +384,9 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	r := t.lookup(key).record
 	t.last = found{}
-	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
-	r.Revision, r.ExpireAt = t.writer.revision(), expireAt
-	t.writer.records.put(t.database, key, r)
+	t.eval.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
+	r.Revision, r.ExpireAt = t.eval.revision(), expireAt
+	t.eval.records.put(t.database, key, r)
 }
 
 // Delete implements [command.Tx]. It deletes a key with its subkeys and its expiry marker, even if the record is
@@ -400,7 +400,7 @@ func (t *tx) Delete(key []byte) {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, t.deleted, t.deletes = found{}, key, true
-	t.writer.pending.deleteRecord(t.database, key)
+	t.eval.pending.deleteRecord(t.database, key)
 }
 
 // clear deletes what belongs to the old record of a key, such as subkeys and the expiry marker. The caller then deletes
@@ -410,24 +410,24 @@ func (t *tx) clear(key []byte, old *found) {
 		return
 	}
 	if old.damage != nil {
-		t.writer.auditDamage()
-		t.writer.records.clearDamaged(t.database, key)
+		t.eval.auditDamage()
+		t.eval.records.clearDamaged(t.database, key)
 		return
 	}
 	if old.stored {
 		if !old.present {
 			t.addExpiredEvent(key, &old.record)
 		}
-		t.writer.deleteSubkeys(slot.In(t.database, key), &old.record)
-		t.writer.records.deleteExpiryMarker(t.database, key, old.record.ExpireAt)
+		t.eval.deleteSubkeys(slot.In(t.database, key), &old.record)
+		t.eval.records.deleteExpiryMarker(t.database, key, old.record.ExpireAt)
 	}
 }
 
 // BeginAudit implements [command.Tx].
-func (t *tx) BeginAudit() { t.writer.pending.audit = true }
+func (t *tx) BeginAudit() { t.eval.pending.audit = true }
 
 // MaxValueBytes implements [command.Tx].
-func (t *tx) MaxValueBytes() int { return t.writer.MaxValueBytes }
+func (t *tx) MaxValueBytes() int { return t.eval.MaxValueBytes }
 
 // Commands between nodes find these interfaces by type assertions.
 var _ interface {

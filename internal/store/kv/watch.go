@@ -77,7 +77,7 @@ func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
 func (t *tx) AbsentSince(key []byte) katakv.Index {
 	// The record of an expired key is deleted first. Otherwise its later deletion would count as a change.
 	expired := t.lookup(key).stored
-	if t.writer == nil {
+	if t.eval == nil {
 		// A read cannot delete the record, so it is referred to the leader's evaluator.
 		t.clock.needsLater = t.clock.needsLater || expired
 		return t.dating.recent.applied
@@ -85,7 +85,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 	if expired {
 		t.Delete(key)
 	}
-	d := &t.writer.pending
+	d := &t.eval.pending
 	if d.hasRecord(t.database, key) {
 		return d.index
 	}
@@ -97,11 +97,11 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 // entries.
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	record := layout.AppendRecordKey(nil, t.database, key)
-	if t.writer == nil {
+	if t.eval == nil {
 		return t.dating.recent.writes.mayHaveWritten(record, index)
 	}
-	_, pending := t.writer.pending.find(record)
-	return pending || t.writer.overlay.writesAfter(record, index) ||
+	_, pending := t.eval.pending.find(record)
+	return pending || t.eval.overlay.writesAfter(record, index) ||
 		t.shard.recent.writes.mayHaveWritten(record, index)
 }
 

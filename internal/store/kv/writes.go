@@ -95,7 +95,7 @@ func (w *writes) clear() {
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
 	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedSubkeys = 0, logical.Annotations{}, nil, 0, 0
-	w.settle()
+	w.releaseSavepoints()
 }
 
 func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
@@ -143,8 +143,8 @@ func within(spans []engine.Span, key []byte) bool {
 	return false
 }
 
-// settle ends all savepoints and keeps the writes.
-func (w *writes) settle() {
+// releaseSavepoints ends all savepoints and keeps the writes.
+func (w *writes) releaseSavepoints() {
 	clear(w.replaced)
 	w.kept, w.replaced = 0, w.replaced[:0]
 }
@@ -165,18 +165,18 @@ type savepoint struct {
 	replacements int
 }
 
-// mark begins a savepoint. [writes.decide] must follow.
-func (w *writes) mark() savepoint {
+// beginSavepoint begins a savepoint. [writes.endSavepoint] must follow.
+func (w *writes) beginSavepoint() savepoint {
 	before := savepoint{*w, len(w.replaced)}
 	w.kept = len(w.list)
 	return before
 }
 
-// decide ends a savepoint: the writes since then are kept if the flag is true, and rolled back otherwise. Savepoints
+// endSavepoint ends a savepoint: the writes since then are kept if the flag is true, and rolled back otherwise. Savepoints
 // nest, as for a script in a transaction, and must end in reverse order.
-func (w *writes) decide(before savepoint, counts bool) {
+func (w *writes) endSavepoint(before savepoint, keep bool) {
 	switch {
-	case !counts:
+	case !keep:
 		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
 		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
 		undone := w.undoneBy(&before)

@@ -122,7 +122,7 @@ func (t *Table) Use(hash uint32, now int64, random uint64) {
 	for i := range set {
 		cell := set[i].Load()
 		if cell>>tagShift == tag && cell != 0 {
-			used := cellOf(tag, counted(frequencyAt(cell, tick), random), tick)
+			used := cellOf(tag, incremented(frequencyAt(cell, tick), random), tick)
 			if used != cell { // a needless store would invalidate the cache line on other CPUs
 				set[i].Store(used)
 			}
@@ -157,7 +157,7 @@ func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 		}
 	}
 	began := t.began.Load()
-	return Use{Idle: millis(began, tick), Frequency: fallen(firstFrequency, began, tick)}, false
+	return Use{Idle: millis(began, tick), Frequency: decayed(firstFrequency, began, tick)}, false
 }
 
 // LeastIdle returns a lower bound of a key's idle time in milliseconds, for OBJECT IDLETIME in a table that is too

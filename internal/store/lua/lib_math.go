@@ -109,13 +109,13 @@ func (s *sharedState) random() float64 {
 	return float64((s.seed>>17)%randomMaximum) / randomMaximum
 }
 
-// shortArgument returns the n-th argument, converted like a C int: only the lowest 32 bits count.
-func (s *State) shortArgument(arguments []Value, n int, function string) int32 {
+// int32Argument returns the n-th argument, converted like a C int: only the lowest 32 bits count.
+func (s *State) int32Argument(arguments []Value, n int, function string) int32 {
 	return int32(cast.Int64(s.NumberArgument(arguments, n, function)))
 }
 
 func mathRandomSeed(s *State, arguments []Value) []Value {
-	s.seed, s.seeded = uint64(uint32(s.shortArgument(arguments, 1, "randomseed")))<<16|randomLow, true
+	s.seed, s.seeded = uint64(uint32(s.int32Argument(arguments, 1, "randomseed")))<<16|randomLow, true
 	return nil
 }
 
@@ -129,9 +129,9 @@ func mathRandom(s *State, arguments []Value) []Value {
 	case 0:
 		return s.Return(Number(r))
 	case 1:
-		to = s.shortArgument(arguments, 1, "random")
+		to = s.int32Argument(arguments, 1, "random")
 	case 2:
-		from, to = s.shortArgument(arguments, 1, "random"), s.shortArgument(arguments, 2, "random")
+		from, to = s.int32Argument(arguments, 1, "random"), s.int32Argument(arguments, 2, "random")
 	default:
 		s.Errorf("wrong number of arguments")
 	}

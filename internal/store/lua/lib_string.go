@@ -48,7 +48,7 @@ func stringReverse(s *State, arguments []Value) []Value {
 // stringRepeat implements Lua's string.rep(text, n). It checks the script's memory limit before it builds the string,
 // and first by a division, so that the product of n and the length cannot overflow.
 func stringRepeat(s *State, arguments []Value) []Value {
-	text, n := s.TextArgument(arguments, 1, "rep"), int(s.shortArgument(arguments, 2, "rep"))
+	text, n := s.TextArgument(arguments, 1, "rep"), int(s.int32Argument(arguments, 2, "rep"))
 	if n <= 0 || text == "" {
 		return s.Return(String(""))
 	}
@@ -108,7 +108,7 @@ func stringByte(s *State, arguments []Value) []Value {
 func stringChar(s *State, arguments []Value) []Value {
 	text := make([]byte, len(arguments))
 	for i := range arguments {
-		n := s.shortArgument(arguments, i+1, "char")
+		n := s.int32Argument(arguments, i+1, "char")
 		if n < 0 || n > 255 {
 			s.ArgumentError(i+1, "char", "invalid value")
 		}

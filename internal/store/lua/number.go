@@ -21,7 +21,7 @@ func LeadingNumber(text string) (n float64, length int) {
 	if length > 0 {
 		n = math.Inf(1)
 	} else if length = len(word(digits, "nan")); length > 0 {
-		n, length = math.NaN(), length+len(payload(digits[length:]))
+		n, length = math.NaN(), length+len(nanPayload(digits[length:]))
 	} else if n, length = parseUnsigned(digits); length == 0 {
 		return 0, 0
 	}
@@ -51,9 +51,9 @@ func word(text, word string) string {
 	return ""
 }
 
-// payload returns the NaN payload at the beginning of text, with its parentheses, or an empty string. C's strtod
+// nanPayload returns the NaN payload at the beginning of text, with its parentheses, or an empty string. C's strtod
 // accepts letters, digits and underscores there, as in "nan(123)", so Lua's numbers do too.
-func payload(text string) string {
+func nanPayload(text string) string {
 	end := strings.IndexByte(text, ')')
 	if end < 0 || text[0] != '(' {
 		return ""

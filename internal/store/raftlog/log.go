@@ -170,7 +170,7 @@ func (l *Log) Append(batches []*Batch) error {
 	if err := l.removeUnneeded(); err != nil {
 		return l.fail("remove segments", err)
 	}
-	if err := l.zeroAhead(); err != nil {
+	if err := l.prepareSpare(); err != nil {
 		return l.fail("zero a spare segment", err)
 	}
 	// A busy log gets few calls of Tidy, but must not grow without bound. So each rollover checks its size.

@@ -48,9 +48,9 @@ func (l *Log) adoptSpares(names []string) error {
 	return nil
 }
 
-// zeroAhead prepares a zeroed spare file for the next segment, if the log has no spare. Append calls it each time,
+// prepareSpare prepares a zeroed spare file for the next segment, if the log has no spare. Append calls it each time,
 // and it zeroes only a part, because zeroing a whole segment at the rollover would stall that append.
-func (l *Log) zeroAhead() error {
+func (l *Log) prepareSpare() error {
 	s, a, size := &l.newSpare, l.active(), l.opts.SegmentBytes
 	// due is how many bytes should be zeroed by now. It grows from none to all while appends fill the active segment
 	// from a quarter to three quarters. Nothing is written until a whole step is due.

@@ -152,14 +152,14 @@ func (r *Reader) next() (*Record, error) {
 		d.tooLong, d.unpacked = false, 0
 		switch kind := d.byte(); {
 		case d.failed:
-			return nil, r.damage("a record")
+			return nil, r.decodeError("a record")
 		case kind == recordEnd:
 			return nil, r.end()
 		case kind == recordFunctions:
 			code := d.text()
 			record.Library = string(code)
 			record.Skipped = d.unsupported("library of functions" + libraryName(code)).Message
-			return record, r.damage("a library of functions")
+			return record, r.decodeError("a library of functions")
 		case kind == recordModule:
 			name, version := d.moduleID()
 			if name == searchModule || name == valkeySearchModule {
@@ -170,9 +170,9 @@ func (r *Reader) next() (*Record, error) {
 				continue // documents do not depend on it
 			}
 			record.Skipped = d.unsupported(fmt.Sprintf("module's data: %s %d", name, version)).Message
-			return record, r.damage("the data of a module")
+			return record, r.decodeError("the data of a module")
 		case kind >= recordKeep:
-			if err := r.about(kind, record); err != nil {
+			if err := r.readMetadata(kind, record); err != nil {
 				return nil, err
 			}
 		default:
@@ -181,10 +181,10 @@ func (r *Reader) next() (*Record, error) {
 	}
 }
 
-// about reads a metadata record of an RDB file, which describes the file, the database or the next key. It keeps
+// readMetadata reads a metadata record of an RDB file, which describes the file, the database or the next key. It keeps
 // the database number, the next key's expiry (in record), hash templates and the file's properties. It skips the
 // others, such as size hints and LRU data. An unknown kind is an error, because its length is unknown.
-func (r *Reader) about(kind byte, record *Record) error {
+func (r *Reader) readMetadata(kind byte, record *Record) error {
 	d := &r.d
 	switch {
 	case kind < recordSlot && r.version >= valkeyVersion:
@@ -222,7 +222,7 @@ func (r *Reader) about(kind byte, record *Record) error {
 	default:
 		return r.unknown(kind)
 	}
-	return r.damage("a record")
+	return r.decodeError("a record")
 }
 
 func (r *Reader) unknown(kind byte) error {
@@ -234,7 +234,7 @@ func (r *Reader) unknown(kind byte) error {
 func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	d := &r.d
 	record.Database, record.Key = r.database, d.textUpTo(math.MaxInt32)
-	if err := r.damage("a key"); err != nil {
+	if err := r.decodeError("a key"); err != nil {
 		return nil, err
 	}
 	return r.value(form, record)
@@ -249,7 +249,7 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	if form == formArray && r.version < valkeyVersion {
 		d.skipArray()
 		record.Skipped = d.unsupported(unreadForms[form]).Message
-		return record, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
+		return record, r.decodeError(fmt.Sprintf("the value of key %.100q", record.Key))
 	}
 	value, err := d.value(form, r.version)
 	switch {
@@ -260,7 +260,7 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 				d.unsupported("stream with "+value.Lost).Message, record.Key, record.Database)
 		}
 	case d.failed:
-		return nil, r.damage(fmt.Sprintf("the value of key %.100q", record.Key))
+		return nil, r.decodeError(fmt.Sprintf("the value of key %.100q", record.Key))
 	case d.tooLong, form == formModule:
 		record.Skipped = err.Message
 	case value.Type != String && len(value.Elements) == 0:
@@ -271,9 +271,9 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	return record, nil
 }
 
-// damage returns nil unless the decoder has failed. Its error then distinguishes a truncated file, a read error
+// decodeError returns nil unless the decoder has failed. Its error then distinguishes a truncated file, a read error
 // and malformed data. what names the part of the RDB file that was being read.
-func (r *Reader) damage(what string) error {
+func (r *Reader) decodeError(what string) error {
 	s := r.d.source
 	switch {
 	case !r.d.failed:
@@ -292,9 +292,9 @@ func (r *Reader) end() error {
 	d := &r.d
 	if r.version >= firstSummed {
 		// Computed first, because the checksum does not cover its own bytes.
-		want := d.sum()
+		want := d.updateChecksum()
 		got := d.number(8, binary.LittleEndian)
-		if err := r.damage("its checksum"); err != nil {
+		if err := r.decodeError("its checksum"); err != nil {
 			return err
 		}
 		if got != 0 && got != want && (r.chunks == nil || !r.chunks.IgnoreChecksum) {

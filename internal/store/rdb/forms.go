@@ -136,7 +136,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 		// Elements that come from a packed string, such as a listpack, have not been checked against maxBytes yet.
 		d.tooLong = d.tooLong || slices.ContainsFunc(v.Elements, d.isLong)
 		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() ||
-			len(v.Elements)%elementsTogether[v.Type] != 0
+			len(v.Elements)%elementsPerItem[v.Type] != 0
 	}
 	switch {
 	// The limits come first: exceeding one can also make the value look malformed.

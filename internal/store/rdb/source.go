@@ -29,7 +29,7 @@ func (d *decoder) fill(n uint64) bool {
 	for s.err == nil && uint64(len(d.data)) < n {
 		// The consumed bytes enter the checksum before their block is dropped. The unread ones move to a new block,
 		// because decoded values still point into the old one.
-		d.sum()
+		d.updateChecksum()
 		s.before += int64(len(s.block) - len(d.data))
 		block := slices.Grow(append([]byte(nil), d.data...), max(blockBytes, len(d.data)))
 		missing := int(min(n-uint64(len(block)), uint64(cap(block)-len(block))))
@@ -41,9 +41,9 @@ func (d *decoder) fill(n uint64) bool {
 	return uint64(len(d.data)) >= n
 }
 
-// sum adds the bytes that were consumed since its last call to the file's running checksum, and returns
+// updateChecksum adds the bytes that were consumed since its last call to the file's running checksum, and returns
 // that.
-func (d *decoder) sum() uint64 {
+func (d *decoder) updateChecksum() uint64 {
 	s := d.source
 	taken := len(s.block) - len(d.data)
 	s.checksum = ^crc64.Update(^s.checksum, crcTable, s.block[s.summed:taken])

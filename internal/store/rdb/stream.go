@@ -143,7 +143,7 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 	for range d.count() {
 		group, without := d.group(version)
 		if version < 2 {
-			group.Read = s.read(group.LastID, entries)
+			group.Read = s.inferEntriesRead(group.LastID, entries)
 		}
 		if d.failed = d.failed || names[string(group.Name)]; d.failed {
 			break
@@ -171,7 +171,7 @@ func (d *decoder) streamNode(s *Stream) {
 	counted, known := d.elements, len(s.Entries)
 	id, elements := master.rawID(), packed((*packedDecoder).listpack)(d)
 	d.tooLong = d.tooLong || slices.ContainsFunc(elements, d.isLong)
-	if !d.tooLong && (master.failed || len(master.data) > 0 || !s.takeEntries(id, elements)) {
+	if !d.tooLong && (master.failed || len(master.data) > 0 || !s.parseEntries(id, elements)) {
 		d.failed = true
 	}
 	if d.failed {
@@ -183,10 +183,10 @@ func (d *decoder) streamNode(s *Stream) {
 	}
 }
 
-// takeEntries parses the elements of one listpack of a Redis stream, and appends the entries that are not marked as
+// parseEntries parses the elements of one listpack of a Redis stream, and appends the entries that are not marked as
 // deleted to s. id is the master id, to which the entries' ids are relative. It reports false if the elements are
 // malformed or the ids do not ascend.
-func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
+func (s *Stream) parseEntries(id ID, elements [][]byte) bool {
 	ok := true
 	next := func() (element []byte) {
 		if len(elements) == 0 {
@@ -295,10 +295,10 @@ func (d *decoder) takePending(pending map[ID]Pending) (taken []Pending) {
 	return taken
 }
 
-// read infers a consumer group's entries-read counter from id, its last delivered id. entries is the length
+// inferEntriesRead infers a consumer group's entries-read counter from id, its last delivered id. entries is the length
 // of the stream. The format before Redis 7.0 does not store the counter, and Redis then infers it like this, assuming
 // that nothing was ever deleted. For an id in the middle of the stream, the result is [UnknownRead].
-func (s *Stream) read(id ID, entries uint64) int64 {
+func (s *Stream) inferEntriesRead(id ID, entries uint64) int64 {
 	switch {
 	case len(s.Entries) == 0 || id.Compare(s.Entries[0].ID) < 0:
 		return 0

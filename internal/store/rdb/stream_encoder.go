@@ -54,7 +54,7 @@ func (s *Stream) form() byte {
 	need(formStream2, s.Added != uint64(len(s.Entries)) || s.MaxDeletedID != ID{})
 	need(formStream4, s.Idempotency != nil)
 	for _, g := range s.Groups {
-		need(formStream2, g.Read != s.read(g.LastID, uint64(len(s.Entries))))
+		need(formStream2, g.Read != s.inferEntriesRead(g.LastID, uint64(len(s.Entries))))
 		need(formStream3, slices.ContainsFunc(g.Consumers, func(c Consumer) bool { return c.ActiveAt != c.SeenAt }))
 		need(formStream5, len(g.Released) > 0)
 	}

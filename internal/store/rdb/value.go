@@ -14,8 +14,8 @@ const (
 	ModuleType
 )
 
-// elementsTogether is how many elements of a value form one element of the collection, such as a field and its value.
-var elementsTogether = [...]int{List: 1, Set: 1, Hash: 2, SortedSet: 2}
+// elementsPerItem is how many elements of a value form one element of the collection, such as a field and its value.
+var elementsPerItem = [...]int{List: 1, Set: 1, Hash: 2, SortedSet: 2}
 
 // Value is a decoded value.
 type Value struct {
@@ -80,7 +80,7 @@ func (v *Value) Expire(now int64) bool {
 
 // HasDistinctNames reports whether a set, hash or sorted set has no member or field twice.
 func (v *Value) HasDistinctNames() bool {
-	together := elementsTogether[v.Type]
+	together := elementsPerItem[v.Type]
 	seen := make(map[string]bool, len(v.Elements)/together)
 	for i := 0; i < len(v.Elements); i += together {
 		seen[string(v.Elements[i])] = true

@@ -37,7 +37,7 @@ func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 		if err != nil {
 			return err
 		}
-		payload = NewStream(v.Stream.Older()).Payload()
+		payload = NewStream(v.Stream.ForRedis70()).Payload()
 	}
 	var head []byte
 	if database != w.database {
@@ -61,9 +61,9 @@ func (w *Writer) AddFunctions(payload []byte) error {
 	return w.write(records)
 }
 
-// Older returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which
+// ForRedis70 returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which
 // consumers last got an entry, and with the consumers of [Group.Owners].
-func (s *Stream) Older() *Stream {
+func (s *Stream) ForRedis70() *Stream {
 	older := *s
 	older.Groups, older.Idempotency = nil, nil
 	for _, g := range s.Groups {

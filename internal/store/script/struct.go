@@ -191,7 +191,7 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 		at += l.padding(at, option, size)
 		// c0 is a length-prefixed string: the previous value is its length, and is not returned.
 		if option == 'c' && size == 0 {
-			size = previous(s, values)
+			size = previousLength(s, values)
 			values = values[:len(values)-1]
 		}
 		if size > len(data)-at {
@@ -214,16 +214,16 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 			values = append(values, lua.Number(math.Float64frombits(l.read(data[at:at+size]))))
 		default:
 			// An integer. Options in lower case are signed.
-			values = append(values, lua.Number(whole(l.read(data[at:at+size]), size, option >= 'a')))
+			values = append(values, lua.Number(integerToNumber(l.read(data[at:at+size]), size, option >= 'a')))
 		}
 		at += size
 	}
 }
 
-// previous returns the last value that struct.unpack has decoded, as the length of the string that follows
+// previousLength returns the last value that struct.unpack has decoded, as the length of the string that follows
 // (option "c0"). It raises a Lua error if that value is no number. A number that is out of range gives a length that no
 // data has, so that the caller reports the data as too short.
-func previous(s *lua.State, values []lua.Value) int {
+func previousLength(s *lua.State, values []lua.Value) int {
 	if len(values) > 0 {
 		if n, ok := values[len(values)-1].AsNumber(); ok && n >= 0 && n <= math.MaxInt32 {
 			return int(n)
@@ -235,8 +235,8 @@ func previous(s *lua.State, values []lua.Value) int {
 	return 0
 }
 
-// whole converts an integer of size bytes to a number, and extends its sign if it is signed.
-func whole(x uint64, size int, signed bool) float64 {
+// integerToNumber converts an integer of size bytes to a number, and extends its sign if it is signed.
+func integerToNumber(x uint64, size int, signed bool) float64 {
 	if !signed {
 		return float64(x)
 	}

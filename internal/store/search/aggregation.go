@@ -80,7 +80,7 @@ func parseAggregation(r *Request) (task, error) {
 	return &aggregation{Request: r, plan: plan}, err
 }
 
-func (*aggregation) ask(*encoder) {}
+func (*aggregation) encodeRound(*encoder) {}
 
 // documents returns a function that adapts a match of the query to the input of an aggregation. The key's value is read
 // from the shard's view only if a step needs it. To avoid allocations, every call returns the same Document, which is

@@ -67,9 +67,9 @@ func (r *Request) queries() []*query.Query {
 	return []*query.Query{r.query}
 }
 
-func (h *hybrid) ask(e *encoder) {
+func (h *hybrid) encodeRound(e *encoder) {
 	for _, s := range h.subqueries() {
-		s.ask(e)
+		s.encodeRound(e)
 	}
 }
 

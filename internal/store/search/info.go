@@ -28,7 +28,7 @@ func (in *Info) counters() []*int {
 	return []*int{&in.documents, &in.failures, &in.segments, &in.bytes, &in.pendingMerges}
 }
 
-func (*Info) ask(*encoder) {}
+func (*Info) encodeRound(*encoder) {}
 
 // answer returns one shard's share of FT.INFO: the sums of its index segments' documents, bytes and indexing failures,
 // one failed key as an example, and whether merges are pending. The client's node adds up the answers.

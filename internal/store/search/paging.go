@@ -57,9 +57,9 @@ func (s *search) reorders() bool {
 	return knn != nil && (by.Distance != knn.As || by.Descending)
 }
 
-// ranks returns the range [from, to) of the merged hits of all shards that the requested page (LIMIT) needs, if
+// pageRange returns the range [from, to) of the merged hits of all shards that the requested page (LIMIT) needs, if
 // there are total matches. If KNN results are sorted again by something other than distance, it needs all of them.
-func (s *search) ranks(total int) (from, to int) {
+func (s *search) pageRange(total int) (from, to int) {
 	switch {
 	case s.count == 0 || s.offset >= total:
 		return 0, 0
@@ -88,7 +88,7 @@ func (s *search) limitHits(n int) {
 // it also loads the document. Keys are spread by hash, so a shard rarely holds much more than its even share of the top
 // hits. A wrong guess only costs another round.
 func (s *search) guessWindow() {
-	from, to := s.ranks(s.capped(math.MaxInt))
+	from, to := s.pageRange(s.capped(math.MaxInt))
 	to = min(to, s.memory.maxHits())
 	mean := float64(to) / float64(s.shards)
 	share := min(to, int(mean+3*math.Sqrt(mean))+2) // three standard deviations above the mean
@@ -106,9 +106,9 @@ func (s *search) guessWindow() {
 	}
 }
 
-// ask appends the parameters of the next round of FT.SEARCH to the message for all shards: how many hits each
+// encodeRound appends the parameters of the next round of FT.SEARCH to the message for all shards: how many hits each
 // shard lists, for which of them it loads the document, and its memory limits. decodeWindow reads them.
-func (s *search) ask(e *encoder) {
+func (s *search) encodeRound(e *encoder) {
 	w := &s.window
 	for _, n := range []int{w.depth, w.from, w.to, w.shardBytes, w.documentBytes} {
 		e.count(n)
@@ -235,7 +235,7 @@ func sortDocuments(documents []*document, order func(a, b *match.Hit) int) {
 // longer lists of hits, or the loading of the hits around the page.
 func (s *search) receive(answers [][]byte) (done bool, err error) {
 	ranked, overflow, err := s.merge(answers)
-	from, to := s.ranks(s.total)
+	from, to := s.pageRange(s.total)
 	switch {
 	case err != nil:
 		return false, err
@@ -262,14 +262,14 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	case overflow != nil && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
 		return false, overflow
 	}
-	s.surround(ranked, from, to)
+	s.loadAround(ranked, from, to)
 	return false, nil
 }
 
-// surround makes the next round of FT.SEARCH load the documents of the page, ranked[from:to], and of a margin around
+// loadAround makes the next round of FT.SEARCH load the documents of the page, ranked[from:to], and of a margin around
 // it. Shards do not know the merged ranks, so the window is bounded by the hits at its two ends. Concurrent writes can
 // shift the page between rounds. The margin therefore grows with each call, so that the search ends.
-func (s *search) surround(ranked []*document, from, to int) {
+func (s *search) loadAround(ranked []*document, from, to int) {
 	w := &s.window
 	s.margin = min(8*s.margin+1, s.memory.maxHits())
 	w.from, w.to, w.first, w.last = 0, s.memory.maxHits(), nil, nil

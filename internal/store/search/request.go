@@ -60,8 +60,8 @@ type CursorOptions struct {
 
 // task is the part of a request that differs between commands.
 type task interface {
-	// ask appends the parameters of the next round to the message for all shards. It runs on the client's node.
-	ask(*encoder)
+	// encodeRound appends the parameters of the next round to the message for all shards. It runs on the client's node.
+	encodeRound(*encoder)
 	// answer reads those parameters on one shard, and returns that shard's encoded result.
 	answer(*decoder, View) ([]byte, error)
 	// receive merges the results of all shards on the client's node. Unless it is done, another round follows.
@@ -142,7 +142,7 @@ func (r *Request) Next() (message []byte, more bool) {
 	if e.flag(r.match.Statistics != nil) {
 		e.bytes(r.match.Statistics.Append(nil))
 	}
-	r.task.ask(&e)
+	r.task.encodeRound(&e)
 	return e, true
 }
 

@@ -52,12 +52,12 @@ type batch struct {
 
 func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.CapacityBytes) }
 
-// ask appends the parameters of a cursor's next round to the message for all shards. If no listed keys are
+// encodeRound appends the parameters of a cursor's next round to the message for all shards. If no listed keys are
 // left, the shards are to list the keys after the last position. Otherwise they are to compute the rows of the next
 // keys. Every shard gets all those keys, and skips the ones that it does not own.
 //
 //	flag(lists) count(bytes for each shard) (flag [bytes(position to list after)] | list(keys))
-func (b *batch) ask(e *encoder) {
+func (b *batch) encodeRound(e *encoder) {
 	s := b.Scan
 	if e.flag(s.NeedsList()) {
 		e.count(min(b.memory.Bytes/2, s.CapacityBytes) / b.shards) // the other half is for merging

@@ -31,7 +31,7 @@ func parseTagValues(r *Request) (task, error) {
 	return &tagValues{Request: r, field: field}, nil
 }
 
-func (*tagValues) ask(*encoder) {}
+func (*tagValues) encodeRound(*encoder) {}
 
 // answer returns one shard's share of FT.TAGVALS: the encoded list of the field's distinct tags.
 func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {

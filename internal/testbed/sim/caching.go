@@ -201,7 +201,7 @@ func (n *Node) followCaches() {
 		if !n.written.Wanted() {
 			return
 		}
-		reports, ends := n.written.Repeat(n.router.Leading(), n.now())
+		reports, ends := n.written.Heartbeats(n.router.Leading(), n.now())
 		if ends {
 			n.tellCore(func(c *core.Core) { c.ReportWritten(false) })
 		}
@@ -224,7 +224,7 @@ func (n *Node) reportTo(node katakv.NodeID) {
 
 // reportsMade sends the reports of a pass.
 func (n *Node) reportsMade(reports []wire.Written) {
-	n.written.Made(reports)
+	n.written.Record(reports)
 	n.sendReports(reports)
 }
 

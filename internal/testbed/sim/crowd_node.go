@@ -71,7 +71,7 @@ func newCrowdNode(c *Crowd, id katakv.NodeID) (*crowdNode, error) {
 	r.SetMap(id, c.first)
 	n.topology = r.Topology()
 	n.machine = machine.New(n, r, machine.Locks{})
-	n.machine.TakePart(liveness.Config{Boot: 1, Firm: true})
+	n.machine.StartProbing(liveness.Config{Boot: 1, Firm: true})
 	// Timers of different nodes are not in step.
 	offset := time.Duration(id) * 7 % 100 * time.Millisecond
 	n.pulseAt, n.ticksAt = offset/2, offset
@@ -226,7 +226,7 @@ func (n *crowdNode) AdoptMap(m *placement.Map) {
 	}
 	if m.Epoch > n.topology.Map.Epoch {
 		n.machine.SetMap(m)
-		n.machine.Follow(n.id, m)
+		n.machine.ApplyMap(n.id, m)
 	}
 }
 

@@ -112,7 +112,7 @@ func (h host) AdoptMap(m *placement.Map) {
 		n.cluster.witness.mapAdopted(n)
 		n.adoptLater(func() {
 			if m.Epoch > n.router.Topology().Map.Epoch {
-				n.machine.Follow(n.id, m)
+				n.machine.ApplyMap(n.id, m)
 				n.controlSoon()
 			}
 		})

@@ -191,7 +191,7 @@ func (n *Node) recover() error {
 	n.readLeases = newReadLeases(n)
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitClocks: true,
-		Leases: leases, QuietUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
+		Leases: leases, OldGrantsUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.longestGrant = max(n.longestGrant, liveness.LongestFirm(leases))
@@ -204,7 +204,7 @@ func (n *Node) recover() error {
 	n.router.SetMap(n.id, n.savedMap)
 	n.events, n.grants, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
 	n.executor = executor.New(executor.Config{Host: host{n}, Boot: katakv.BootID(n.life), Timeout: c.opts.Timeout})
-	n.machine.TakePart(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
+	n.machine.StartProbing(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
 	return c.witness.started(n, recovered.Replicas, metas)
 }
 

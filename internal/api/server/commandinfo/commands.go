@@ -41,7 +41,7 @@ func commandList(r *control.Request) {
 	}
 	var names []string
 	for _, s := range command.All() {
-		for _, s := range append([]*command.Spec{s}, offered(s)...) {
+		for _, s := range append([]*command.Spec{s}, supportedSubcommands(s)...) {
 			if keep(s) {
 				names = append(names, s.FullName())
 			}
@@ -171,7 +171,7 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 	writeSimpleSet(w, s.Categories())
 	w.StringSet(s.Tips()...)
 	writeKeySpecs(w, keySpecs(s))
-	subcommands := offered(s)
+	subcommands := supportedSubcommands(s)
 	w.SetHeader(len(subcommands))
 	for _, sub := range subcommands {
 		writeSpec(w, sub)
@@ -181,7 +181,7 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 // writeDocs writes one command's entry in the map that COMMAND DOCS returns: the name, then a map with its
 // documentation. That map has four fixed fields, followed by the arguments and subcommands if there are any.
 func writeDocs(w *resp.Writer, s *command.Spec) {
-	subcommands, arguments := offered(s), arguments(s.Syntax)
+	subcommands, arguments := supportedSubcommands(s), arguments(s.Syntax)
 	fields := 4
 	if len(arguments) > 0 {
 		fields++
@@ -248,8 +248,8 @@ func arguments(syntax string) []string {
 	return words
 }
 
-// offered returns the subcommands that are supported.
-func offered(s *command.Spec) []*command.Spec {
+// supportedSubcommands returns the subcommands that are supported.
+func supportedSubcommands(s *command.Spec) []*command.Spec {
 	return slices.DeleteFunc(slices.Clone(s.Subcommands), func(sub *command.Spec) bool { return sub.Refusal != "" })
 }
 
@@ -284,7 +284,7 @@ func commandGetKeysAndFlags(r *control.Request) {
 func Help(r *control.Request) {
 	container, _ := command.Lookup(r.Args[0])
 	lines := []string{container.Name + " <subcommand> [<arg> ...]. Subcommands are:"}
-	for _, sub := range offered(container) {
+	for _, sub := range supportedSubcommands(container) {
 		lines = append(lines, sub.Name+" "+sub.Syntax, "    "+sub.Summary+".")
 	}
 	r.W.ArrayHeader(len(lines))

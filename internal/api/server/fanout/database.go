@@ -97,11 +97,11 @@ func (d Database) slotsOf(pattern []byte) slot.Range {
 // shardRanges divides a range of slots into one range for each shard. If both onlyLed and LocalOnly are set, it omits
 // the shards that other nodes lead: a cluster client sends a command such as DBSIZE to every master, and combines the
 // replies itself.
-func (d Database) shardRanges(slots slot.Range, led bool) (ranges []slot.Range) {
+func (d Database) shardRanges(slots slot.Range, onlyLed bool) (ranges []slot.Range) {
 	for first := int(slots.First); first <= int(slots.Last); {
 		shard, leader := d.Topology.ShardAt(katakv.Slot(first))
 		fragment := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
-		if !led || !d.LocalOnly || leader == d.Topology.Self {
+		if !onlyLed || !d.LocalOnly || leader == d.Topology.Self {
 			ranges = append(ranges, fragment)
 		}
 		first = int(fragment.Last) + 1

@@ -16,10 +16,10 @@ import (
 
 // Loaded scripts are stored in a database of their own. Nodes look there for scripts that they do not know.
 
-// forwardScripts runs the operations of a SCRIPT or FUNCTION subcommand on the internal database that stores scripts
+// forwardInternal runs the operations of a SCRIPT or FUNCTION subcommand on the internal database that stores scripts
 // or functions, instead of the client's database. All operations must name the same database. If the feature level is
 // too low or an operation fails, it writes the error reply and returns false.
-func (d Database) forwardScripts(r *control.Request, operations ...command.Operation) ([]router.Call, bool) {
+func (d Database) forwardInternal(r *control.Request, operations ...command.Operation) ([]router.Call, bool) {
 	if !r.CheckLevel() {
 		return nil, false
 	}
@@ -42,7 +42,7 @@ func (d Database) scriptLoad(r *control.Request) {
 		return
 	}
 	hash := script.Hash(source)
-	if _, ok := d.forwardScripts(r, scripting.StoredScripts("set", []byte(hash), source)); ok {
+	if _, ok := d.forwardInternal(r, scripting.StoredScripts("set", []byte(hash), source)); ok {
 		r.W.BulkString(hash)
 	}
 }
@@ -57,7 +57,7 @@ func (d Database) scriptExists(r *control.Request) {
 		}
 		operations = append(operations, scripting.StoredScripts("exists", hash))
 	}
-	calls, ok := d.forwardScripts(r, operations...)
+	calls, ok := d.forwardInternal(r, operations...)
 	if !ok {
 		return
 	}
@@ -74,7 +74,7 @@ func (d Database) scriptShow(r *control.Request) {
 	if len(hash) > katakv.MaxKeyBytes {
 		hash = nil
 	}
-	calls, ok := d.forwardScripts(r, scripting.StoredScripts("get", bytes.ToLower(hash)))
+	calls, ok := d.forwardInternal(r, scripting.StoredScripts("get", bytes.ToLower(hash)))
 	switch {
 	case !ok:
 	case calls[0].Reply.Kind == command.ReplyBulk:
@@ -92,7 +92,7 @@ func (d Database) scriptFlush(r *control.Request) {
 		r.Fail("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	if _, ok := d.forwardScripts(r, scripting.StoredScripts("flushdb")); ok {
+	if _, ok := d.forwardInternal(r, scripting.StoredScripts("flushdb")); ok {
 		r.OK()
 	}
 }
@@ -129,7 +129,7 @@ func (d Database) function(r *control.Request) {
 		return
 	}
 	op.DB = slot.Functions
-	calls, ok := d.forwardScripts(r, op)
+	calls, ok := d.forwardInternal(r, op)
 	if !ok {
 		return
 	}

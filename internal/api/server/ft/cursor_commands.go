@@ -113,19 +113,19 @@ func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
 			return command.Reply{}, syntax.Invalidf("Bad arguments for FT.CURSOR READ: expected COUNT and a number")
 		}
 	}
-	return x.pageReply(x.askCursor(ix, read))
+	return x.pageReply(x.sendCursorRead(ix, read))
 }
 
 // deleteCursor is FT.CURSOR DEL index cursor.
 func (x execution) deleteCursor(ix *schema.Index) (command.Reply, error) {
-	_, err := x.askCursor(ix, cursorRead{Delete: true})
+	_, err := x.sendCursorRead(ix, cursorRead{Delete: true})
 	return command.OKReply(), err
 }
 
-// askCursor executes FT.CURSOR READ or DEL on the node that holds the cursor. That node's id is in the high bits
-// of the cursor id, because a client may reconnect to another node between pages. askCursor fills in the cursor id
+// sendCursorRead executes FT.CURSOR READ or DEL on the node that holds the cursor. That node's id is in the high bits
+// of the cursor id, because a client may reconnect to another node between pages. sendCursorRead fills in the cursor id
 // and the owner of read. A cursor of another user, or of a node that has left the cluster, is reported as not found.
-func (x execution) askCursor(ix *schema.Index, read cursorRead) (page cursorPage, _ error) {
+func (x execution) sendCursorRead(ix *schema.Index, read cursorRead) (page cursorPage, _ error) {
 	id, ok := syntax.ParseInt(x.Args[3])
 	if !ok {
 		return page, syntax.Invalidf("Bad cursor ID")

@@ -143,7 +143,7 @@ func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
 	}
 	cs.open[id], cs.bytes = c, cs.bytes+c.bytes
 	c.expiry = clock.AfterFunc(c.MaxIdle, func() {
-		cs.settle(id, c, false)
+		cs.updateOrDelete(id, c, false)
 	})
 	return id, nil
 }
@@ -166,7 +166,7 @@ func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage
 	case r.Probe:
 		return cursorPage{Found: len(c.lock) > 0}
 	case r.Delete:
-		cs.settle(r.ID, c, false)
+		cs.updateOrDelete(r.ID, c, false)
 		return cursorPage{Found: true}
 	}
 	c.lock <- struct{}{}
@@ -179,13 +179,13 @@ func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage
 	if !c.exhausted() {
 		page.Next = r.ID
 	}
-	cs.settle(r.ID, c, page.Next != 0)
+	cs.updateOrDelete(r.ID, c, page.Next != 0)
 	return page
 }
 
-// settle updates the node's cursor table after a read, a deletion or an idle timeout. With keep, it recounts
+// updateOrDelete updates the node's cursor table after a read, a deletion or an idle timeout. With keep, it recounts
 // the cursor's memory and restarts its idle timer. Otherwise it deletes the cursor.
-func (cs *cursors) settle(id uint64, c *cursor, keep bool) {
+func (cs *cursors) updateOrDelete(id uint64, c *cursor, keep bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	// The idle timer or FT.CURSOR DEL may have deleted the cursor already. Its bytes must be subtracted only once.

@@ -80,9 +80,9 @@ func NewInfo(config InfoConfig) *Info {
 	return s
 }
 
-// beyondDefault are the sections that INFO shows only if it is asked for them by name, or for all or everything,
+// nonDefaultSections are the sections that INFO shows only if it is asked for them by name, or for all or everything,
 // as in Redis.
-var beyondDefault = []string{"commandstats", "latencystats"}
+var nonDefaultSections = []string{"commandstats", "latencystats"}
 
 // Report answers INFO [section ...]. As in Redis, "all" and "everything" select every section. Without arguments, or
 // with "default", the per-command statistics are omitted.
@@ -97,7 +97,7 @@ func (s *Info) Report(r *control.Request) {
 	shown := func(name string) bool {
 		name = strings.ToLower(name)
 		return wanted[name] || wanted["all"] || wanted["everything"] ||
-			wanted["default"] && !slices.Contains(beyondDefault, name)
+			wanted["default"] && !slices.Contains(nonDefaultSections, name)
 	}
 	var parts []string
 	// Counting keys is expensive, so only a request that names the section Keyspace starts a fresh count.
@@ -155,7 +155,7 @@ func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string
 		{"Persistence", s.persistenceInfo},
 		{"Stats", s.statsInfo},
 		{"Replication", func() []InfoField { return s.replicationInfo(offset) }},
-		{"CPU", processorInfo},
+		{"CPU", cpuInfo},
 		{"Modules", s.modulesInfo},
 		{"Commandstats", s.commandStats},
 		{"Errorstats", s.errorStats},

@@ -167,9 +167,9 @@ func (s *Info) errorStats() (fields []InfoField) {
 	return fields
 }
 
-// processorInfo returns the section CPU of INFO: the system and user CPU time of the node's process and of its child
+// cpuInfo returns the section CPU of INFO: the system and user CPU time of the node's process and of its child
 // processes, in seconds.
-func processorInfo() (fields []InfoField) {
+func cpuInfo() (fields []InfoField) {
 	for _, of := range []struct {
 		who    int
 		suffix string

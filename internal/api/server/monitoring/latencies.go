@@ -11,26 +11,26 @@ const (
 	latencySteps    = 8
 	latencyStepBits = 3
 
-	// latencyClasses is the number of buckets. They reach up to 2^27 microseconds, over two minutes: no request takes
+	// latencyBuckets is the number of buckets. They reach up to 2^27 microseconds, over two minutes: no request takes
 	// longer.
-	latencyClasses = (27 - latencyStepBits + 1) * latencySteps
+	latencyBuckets = (27 - latencyStepBits + 1) * latencySteps
 )
 
 // latencies is a log-linear histogram of durations. Below latencySteps microseconds there is a bucket for each
 // microsecond. Above that there are latencySteps buckets for each power of two.
 type latencies struct {
-	counts [latencyClasses]atomic.Uint64
+	counts [latencyBuckets]atomic.Uint64
 	sum    atomic.Int64 // nanoseconds
 }
 
 func (l *latencies) add(times int, took time.Duration) {
-	l.counts[latencyClass(took)].Add(uint64(times))
+	l.counts[latencyBucket(took)].Add(uint64(times))
 	l.sum.Add(int64(took) * int64(times))
 }
 
-// latencyClass returns the bucket of the log-linear latency histogram that counts a duration. The last bucket also
+// latencyBucket returns the bucket of the log-linear latency histogram that counts a duration. The last bucket also
 // counts all longer durations.
-func latencyClass(took time.Duration) int {
+func latencyBucket(took time.Duration) int {
 	us := uint64(max(took, 0) / time.Microsecond)
 	if us < latencySteps {
 		return int(us)
@@ -38,11 +38,11 @@ func latencyClass(took time.Duration) int {
 	// The position of the highest set bit selects the power of two, and the next latencyStepBits bits select the bucket
 	// within it.
 	shift := bits.Len64(us) - latencyStepBits - 1
-	return min((shift+1)*latencySteps+int(us>>shift)-latencySteps, latencyClasses-1)
+	return min((shift+1)*latencySteps+int(us>>shift)-latencySteps, latencyBuckets-1)
 }
 
-// latencyLimit returns the exclusive upper bound of a histogram bucket, in microseconds.
-func latencyLimit(class int) uint64 {
+// bucketLimit returns the exclusive upper bound of a histogram bucket, in microseconds.
+func bucketLimit(class int) uint64 {
 	if class < latencySteps {
 		return uint64(class) + 1
 	}
@@ -66,25 +66,25 @@ func (l *latencies) percentile(percent float64) uint64 {
 	for i := range l.counts {
 		if n := l.counts[i].Load(); n > 0 {
 			if seen += n; float64(seen) >= wanted {
-				return latencyLimit(i)
+				return bucketLimit(i)
 			}
 		}
 	}
 	return 0
 }
 
-// doubling is a row of LATENCY HISTOGRAM: count durations were less than limit microseconds.
-type doubling struct{ limit, count uint64 }
+// histogramRow is a row of LATENCY HISTOGRAM: count durations were less than limit microseconds.
+type histogramRow struct{ limit, count uint64 }
 
-// doublings returns the cumulative rows of LATENCY HISTOGRAM. As in Redis, the bounds are powers of two, so the
+// histogramRows returns the cumulative rows of LATENCY HISTOGRAM. As in Redis, the bounds are powers of two, so the
 // finer buckets between them are summed up. A row that adds nothing to the previous count is omitted.
-func (l *latencies) doublings() []doubling {
-	var rows []doubling
+func (l *latencies) histogramRows() []histogramRow {
+	var rows []histogramRow
 	seen, listed := uint64(0), uint64(0)
 	for i := range l.counts {
 		seen += l.counts[i].Load()
-		if limit := latencyLimit(i); limit&(limit-1) == 0 && seen > listed {
-			rows = append(rows, doubling{limit, seen})
+		if limit := bucketLimit(i); limit&(limit-1) == 0 && seen > listed {
+			rows = append(rows, histogramRow{limit, seen})
 			listed = seen
 		}
 	}

@@ -149,7 +149,7 @@ func (m *Recorder) latencyHistogram(r *control.Request) {
 	r.W.MapHeader(len(specs))
 	for _, s := range specs {
 		l := stats.commands[s].latencies.Load()
-		rows := l.doublings()
+		rows := l.histogramRows()
 		r.W.BulkString(s.FullName())
 		r.W.MapHeader(2)
 		r.W.IntField("calls", int64(l.total()))

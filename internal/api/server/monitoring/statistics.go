@@ -22,7 +22,7 @@ type statistics struct {
 	received, sent    atomic.Int64 // bytes
 	reads, writes     atomic.Int64 // calls that moved those bytes
 	hits, misses      atomic.Int64
-	unexpectedErrors  atomic.Int64 // see [Figures.Errors]
+	unexpectedErrors  atomic.Int64 // see [Metrics.Errors]
 	// Commands, keys and channels that users were refused, and wrong passwords.
 	deniedAuth, deniedCommand, deniedKey, deniedChannel atomic.Int64
 
@@ -200,16 +200,16 @@ func countHits(reply *command.Reply) (hits, misses int) {
 }
 
 const (
-	// paceSeconds is the size of the ring of per-second counts: the last full second, the current one, and two spare
+	// rateSeconds is the size of the ring of per-second counts: the last full second, the current one, and two spare
 	// ones for goroutines that are late.
-	paceSeconds = 4
-	paceBits    = 32
+	rateSeconds = 4
+	rateBits    = 32
 )
 
 // commandRate counts commands per second.
 type commandRate struct {
 	// seconds has the number of a second in the upper half, and its count in the lower half.
-	seconds [paceSeconds]atomic.Uint64
+	seconds [rateSeconds]atomic.Uint64
 }
 
 // add counts commands in the current second, for instantaneous_ops_per_sec in INFO. It takes no lock. Each element of
@@ -217,12 +217,12 @@ type commandRate struct {
 // an earlier second and restart its count.
 func (p *commandRate) add(now time.Time, commands int) {
 	second := uint64(now.Unix())
-	at := &p.seconds[second%paceSeconds]
+	at := &p.seconds[second%rateSeconds]
 	for {
 		was := at.Load()
 		next := was + uint64(commands)
-		if was>>paceBits != second {
-			next = second<<paceBits + uint64(commands)
+		if was>>rateBits != second {
+			next = second<<rateBits + uint64(commands)
 		}
 		if at.CompareAndSwap(was, next) {
 			return
@@ -233,8 +233,8 @@ func (p *commandRate) add(now time.Time, commands int) {
 // lastSecond returns how many commands were counted in the last full second.
 func (p *commandRate) lastSecond(now time.Time) int64 {
 	second := uint64(now.Unix()) - 1
-	if was := p.seconds[second%paceSeconds].Load(); was>>paceBits == second {
-		return int64(was & (1<<paceBits - 1))
+	if was := p.seconds[second%rateSeconds].Load(); was>>rateBits == second {
+		return int64(was & (1<<rateBits - 1))
 	}
 	return 0
 }

@@ -7,16 +7,16 @@ import (
 
 func TestLatencyClasses(t *testing.T) {
 	for us := uint64(0); us < 1<<20; us = us*17/16 + 1 {
-		class := latencyClass(time.Duration(us) * time.Microsecond)
-		limit, least := latencyLimit(class), uint64(0)
+		class := latencyBucket(time.Duration(us) * time.Microsecond)
+		limit, least := bucketLimit(class), uint64(0)
 		if class > 0 {
-			least = latencyLimit(class - 1)
+			least = bucketLimit(class - 1)
 		}
 		if us < least || us >= limit || limit-least > us/latencySteps+1 {
 			t.Errorf("%d µs are in class %d, from %d to %d", us, class, least, limit)
 		}
 	}
-	if got := latencyClass(time.Hour); got != latencyClasses-1 {
+	if got := latencyBucket(time.Hour); got != latencyBuckets-1 {
 		t.Errorf("an hour is in class %d", got)
 	}
 	var l latencies
@@ -25,7 +25,7 @@ func TestLatencyClasses(t *testing.T) {
 	if p50, p99 := l.percentile(50), l.percentile(99); p50 != 11 || p99 != 1024 {
 		t.Errorf("got %d and %d µs, want 11 and 1024", p50, p99)
 	}
-	if got := l.doublings(); len(got) != 2 || got[0] != (doubling{16, 90}) || got[1] != (doubling{1024, 100}) {
+	if got := l.histogramRows(); len(got) != 2 || got[0] != (histogramRow{16, 90}) || got[1] != (histogramRow{1024, 100}) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -242,9 +242,9 @@ func (s *subscriber) closeLocked() {
 func (s *subscriber) finish(timeout time.Duration) {
 	// A sync.Cond cannot wait with a timeout. So a callback closes the connection when the timeout passes, which
 	// discards the queue and ends the wait below.
-	patience, settled := context.WithTimeout(context.Background(), timeout)
-	defer settled()
-	defer context.AfterFunc(patience, func() {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.closeLocked()

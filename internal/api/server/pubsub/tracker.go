@@ -47,7 +47,7 @@ func (t *tracker) Invalidate(keys []string) {
 	}
 	if !connected {
 		t.broken.Store(true)
-		t.own.pushBroken(t.redirect)
+		t.own.pushRedirectBroken(t.redirect)
 	}
 }
 
@@ -80,9 +80,9 @@ func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	return s.pushLocked(w.Bytes())
 }
 
-// pushBroken notifies a client with CLIENT TRACKING that its REDIRECT target has disconnected, so that it is
+// pushRedirectBroken notifies a client with CLIENT TRACKING that its REDIRECT target has disconnected, so that it is
 // missing invalidations. Only RESP3 has such a push message, so a RESP2 client gets nothing.
-func (s *subscriber) pushBroken(redirect uint64) {
+func (s *subscriber) pushRedirectBroken(redirect uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.protocol < resp.Protocol3 {

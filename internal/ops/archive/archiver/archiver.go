@@ -118,10 +118,10 @@ func (a *Archiver) now() time.Duration { return clock.Monotonic() - a.began }
 // waits for a free worker need not wait for the next tick.
 func (a *Archiver) Run(ctx context.Context) {
 	defer a.workers.Wait()
-	ticks := clock.NewTicker(lookInterval)
+	ticks := clock.NewTicker(pollInterval)
 	defer ticks.Stop()
 	for {
-		a.look(a.cfg.Source.Led())
+		a.updateShards(a.cfg.Source.Led())
 		for again := true; again; {
 			a.dispatch(ctx)
 			select {
@@ -135,9 +135,9 @@ func (a *Archiver) Run(ctx context.Context) {
 	}
 }
 
-// look replaces the archiver's set of shards by those that the node leads now, with their applied indexes. It keeps the
+// updateShards replaces the archiver's set of shards by those that the node leads now, with their applied indexes. It keeps the
 // state of known shards, and forgets the others, since their new leaders archive them.
-func (a *Archiver) look(led []Shard) {
+func (a *Archiver) updateShards(led []Shard) {
 	now := clock.Wall()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -151,7 +151,7 @@ func (a *Archiver) look(led []Shard) {
 		}
 		s.applied = l.Applied
 		// The archive has everything of an idle shard, so its lag must not grow although nothing is written.
-		if s.loaded && s.next > s.applied && s.connected() {
+		if s.loaded && s.next > s.applied && s.restorable() {
 			s.complete = now
 		}
 		a.mu.shards[l.ID] = s

@@ -24,7 +24,7 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	a.mu.Unlock()
 	c, err := a.copyShard(ctx, s)
 	if errors.Is(err, errNoTimeline) {
-		_ = clock.Sleep(ctx, lookInterval)
+		_ = clock.Sleep(ctx, pollInterval)
 		return
 	}
 	a.mu.Lock()

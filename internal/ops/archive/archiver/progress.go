@@ -17,8 +17,8 @@ type Progress struct {
 	Complete time.Time
 	// Problem is what keeps the archive from catching up; empty: no problem is known.
 	Problem string
-	// Passes is set if the problem ends by itself shortly, provided that the store answers.
-	Passes bool
+	// Transient is set if the problem ends by itself shortly, provided that the store answers.
+	Transient bool
 	// Losses counts how often objects were found to have disappeared from the store.
 	Losses int64
 }
@@ -37,11 +37,11 @@ func (a *Archiver) Progress() Progress {
 		switch {
 		case !s.loaded:
 			unknown++
-		case !s.connected():
+		case !s.restorable():
 			uncopied++
 		}
 		err := cmp.Or(s.writeProblem, s.checkProblem)
-		if err == nil && !s.connected() { // a failed copy matters only if no older one is usable
+		if err == nil && !s.restorable() { // a failed copy matters only if no older one is usable
 			err = s.copyProblem
 		}
 		if err != nil && (p.Problem == "" || s.complete.Before(failed)) {
@@ -58,7 +58,7 @@ func (a *Archiver) Progress() Progress {
 	case lost:
 		p.Problem = problemLost
 	case unknown > 0 || a.mu.shards == nil:
-		p.Problem, p.Passes = "it is listing the archive's contents", true
+		p.Problem, p.Transient = "it is listing the archive's contents", true
 	case uncopied > 0:
 		p.Problem = fmt.Sprintf("%d of its %d shards must still be copied", uncopied, len(a.mu.shards))
 	}

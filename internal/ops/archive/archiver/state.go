@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// lookInterval is how often the archiver polls for new entries, and the pause after a first failure.
-	lookInterval = time.Second
+	// pollInterval is how often the archiver polls for new entries, and the pause after a first failure.
+	pollInterval = time.Second
 
 	// maxSmallObjects is how many small change objects are written before they are merged into one.
 	maxSmallObjects = 60
@@ -68,7 +68,7 @@ func (s *state) wantsWrite(applied katakv.Index, now time.Duration) bool {
 
 // wantsCheck reports whether it is time to check that the store still has the copy and the objects.
 func (s *state) wantsCheck(now time.Duration) bool {
-	return s.loaded && s.connected() && now >= s.probe
+	return s.loaded && s.restorable() && now >= s.probe
 }
 
 // from returns the first index of the next change object. It is before next if that object merges the small ones.
@@ -79,11 +79,11 @@ func (s *state) from() katakv.Index {
 	return s.next
 }
 
-// found initializes a shard's state from a listing of the store: the newest base copy c, and the change objects that
+// recordListing initializes a shard's state from a listing of the store: the newest base copy c, and the change objects that
 // continue it from the log index since up to next-1. c is zero if there is no copy. kept is the first index that the
 // shard's local change log still has. A merge reads that log again, so only objects from kept on can be merged. If kept
 // is after next, the archive has a gap.
-func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
+func (s *state) recordListing(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
 	*s = state{loaded: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
 	for _, p := range objects {
 		s.written += p.Size
@@ -91,9 +91,9 @@ func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kep
 			s.addSmall(p)
 		}
 	}
-	s.settle()
+	s.skipLargeMerge()
 	if kept > next {
-		s.lost(kept)
+		s.recordTrim(kept)
 	}
 }
 
@@ -107,7 +107,7 @@ func (s *state) wrote(p archive.ChangeObject) (replaced []archive.ChangeObject) 
 	s.written += p.Size
 	s.next = p.Last + 1
 	s.addSmall(p)
-	s.settle()
+	s.skipLargeMerge()
 	return nil
 }
 
@@ -144,9 +144,9 @@ func (s *state) addSmall(p archive.ChangeObject) {
 	}
 }
 
-// settle cancels the pending merge of a shard's small change objects once they have finalBytes together. They stay as
+// skipLargeMerge cancels the pending merge of a shard's small change objects once they have finalBytes together. They stay as
 // they are, so that the shard need not keep their changes in its local change log for the merge.
-func (s *state) settle() {
+func (s *state) skipLargeMerge() {
 	size := int64(0)
 	for _, p := range s.small {
 		size += p.Size
@@ -156,19 +156,19 @@ func (s *state) settle() {
 	}
 }
 
-// lost records that the shard's local change log was trimmed: it now begins at kept, after the index that the archiver
+// recordTrim records that the shard's local change log was trimmed: it now begins at kept, after the index that the archiver
 // wanted to read. The pending merge is canceled, since it would read the trimmed changes. If unarchived changes were
 // trimmed too, archiving resumes at kept, after a gap.
-func (s *state) lost(kept katakv.Index) {
+func (s *state) recordTrim(kept katakv.Index) {
 	s.small, s.final = nil, kept
 	if kept > s.next { // changes are missing in the archive
 		s.next, s.since = kept, kept
 	}
 }
 
-// connected reports whether the shard can be restored from the archive: there is a base copy, and the change objects
+// restorable reports whether the shard can be restored from the archive: there is a base copy, and the change objects
 // continue it without a gap.
-func (s *state) connected() bool { return s.copied.index != 0 && s.copied.index+1 >= s.since }
+func (s *state) restorable() bool { return s.copied.index != 0 && s.copied.index+1 >= s.since }
 
 // wantsCopy reports whether a shard needs a new base copy (a snapshot) in the archive now. It does if no copy is
 // usable. It also does if the changes since the last copy have outgrown that copy, or span maxCopyAge, which bounds
@@ -178,7 +178,7 @@ func (s *state) wantsCopy(now time.Time) bool {
 	switch {
 	case !s.loaded:
 		return false
-	case !s.connected():
+	case !s.restorable():
 		return true
 	case c.timeline == 0 && s.timeline != 0: // objects without a timeline may be from before a rollback
 		return true
@@ -194,6 +194,6 @@ func (s *state) ended(next, now time.Duration, err error) {
 		s.failures, s.resume = 0, next
 		return
 	}
-	s.resume = now + backoff.Exponential{First: lookInterval, Max: maxPause}.Delay(s.failures)
+	s.resume = now + backoff.Exponential{First: pollInterval, Max: maxPause}.Delay(s.failures)
 	s.failures++
 }

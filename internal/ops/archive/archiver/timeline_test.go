@@ -87,7 +87,7 @@ func TestLostObjects(t *testing.T) {
 				}
 			}
 			time.Sleep(10 * time.Second)
-			if p := w.Progress(); !strings.Contains(p.Problem, "disappeared") || p.Passes {
+			if p := w.Progress(); !strings.Contains(p.Problem, "disappeared") || p.Transient {
 				t.Errorf("%s: soon after the loss: %+v", substring, p)
 			}
 			l.check(a)

@@ -34,7 +34,7 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	a.mu.Lock()
 	failures := s.failures
 	// Polls come a little early or late. Half a poll interval of slack keeps the one that is due from being missed.
-	s.ended(looked+a.cfg.Every-lookInterval/2, a.now(), err)
+	s.ended(looked+a.cfg.Every-pollInterval/2, a.now(), err)
 	s.writing, s.writeProblem = false, err
 	a.mu.Unlock()
 	switch {
@@ -73,8 +73,8 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	})
 	if errors.Is(err, history.ErrTrimmed) && next != 0 {
 		a.mu.Lock()
-		s.lost(next)
-		connected := s.connected()
+		s.recordTrim(next)
+		connected := s.restorable()
 		a.mu.Unlock()
 		if !connected {
 			a.logGap(s.id, next)
@@ -95,7 +95,7 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	final := s.final
 	replaced := s.wrote(p)
 	trimmed := s.final
-	if more = s.next <= meta.Applied; !more && s.connected() {
+	if more = s.next <= meta.Applied; !more && s.restorable() {
 		s.complete = taken
 	}
 	a.mu.Unlock()
@@ -168,7 +168,7 @@ func (a *Archiver) loadState(ctx context.Context, s *shard) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.found(newest, objects, since, next, kept)
+	s.recordListing(newest, objects, since, next, kept)
 	s.timeline, s.checked = timeline, began
 	// The first check is an audit: the former leader may still have been deleting objects during the listing.
 	s.probe, s.audit = a.now()+ProbeInterval, 0

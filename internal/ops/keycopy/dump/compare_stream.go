@@ -13,17 +13,17 @@ import (
 
 // streamDifference describes how the target's stream (here) differs from the source's, or returns "".
 func streamDifference(source, here *rdb.Stream) string {
-	if bytes.Equal(rdb.NewStream(essence(source)).Payload(), rdb.NewStream(essence(here)).Payload()) {
+	if bytes.Equal(rdb.NewStream(comparedPart(source)).Payload(), rdb.NewStream(comparedPart(here)).Payload()) {
 		return ""
 	}
 	return fmt.Sprintf("is a stream with %d entries and %d groups at the source, and another one with %d and %d "+
 		"at the target", len(source.Entries), len(source.Groups), len(here.Entries), len(here.Groups))
 }
 
-// essence reduces a stream to the part that source and target must agree on, with groups and consumers sorted by
+// comparedPart reduces a stream to the part that source and target must agree on, with groups and consumers sorted by
 // name. It omits what is not replicated, or what older versions lack: counters, the times when consumers were seen,
 // consumers without pending entries, and idempotency ids, which each side expires by itself.
-func essence(s *rdb.Stream) *rdb.Stream {
+func comparedPart(s *rdb.Stream) *rdb.Stream {
 	reduced := &rdb.Stream{Entries: s.Entries, LastID: s.LastID}
 	for _, g := range s.Groups {
 		group := rdb.Group{Name: g.Name, LastID: g.LastID, Read: rdb.UnknownRead}

@@ -18,8 +18,8 @@ type streamCollector struct {
 	stream  rdb.Stream
 	deleted map[rdb.ID]bool
 	asked   int // entries in the page that is being read
-	// described is the COUNT of XINFO, which must cover the pending entries of each consumer; 0 until the last page.
-	described int
+	// infoCount is the COUNT of XINFO, which must cover the pending entries of each consumer; 0 until the last page.
+	infoCount int
 	// needsDump is set if the stream has idempotency ids, which no other command returns.
 	needsDump bool
 	finishing int // steps since the last page
@@ -34,10 +34,10 @@ func (s *streamCollector) Next(n int) [][]any {
 	}
 	s.asked = n
 	page := []any{"XRANGE", s.key, from, "+", "COUNT", n}
-	if s.described == 0 {
+	if s.infoCount == 0 {
 		return [][]any{page}
 	}
-	return [][]any{{"XINFO", "STREAM", s.key, "FULL", "COUNT", s.described}, page}
+	return [][]any{{"XINFO", "STREAM", s.key, "FULL", "COUNT", s.infoCount}, page}
 }
 
 // Apply records the ids that a replicated XDEL has deleted, and accepts all other commands: later pages return new
@@ -77,12 +77,12 @@ func (s *streamCollector) Take(replies []client.Value) (complete bool, err error
 	if s.finishing++; s.finishing > maxFinishingSteps {
 		return false, ErrChanged
 	}
-	if s.described == 0 {
-		s.described = 1
+	if s.infoCount == 0 {
+		s.infoCount = 1
 		return false, nil
 	}
-	if most := s.takeGroups(remote.Field(replies[0], "groups").Elems); most > s.described {
-		s.described = most + most/8 + FirstPageElements // more may be pending by then
+	if most := s.takeGroups(remote.Field(replies[0], "groups").Elems); most > s.infoCount {
+		s.infoCount = most + most/8 + FirstPageElements // more may be pending by then
 		return false, nil
 	}
 	return true, s.finish(replies[0])

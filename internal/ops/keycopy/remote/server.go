@@ -20,8 +20,8 @@ import (
 const (
 	// LastDatabase is the highest number of a cluster's databases.
 	LastDatabase = 15
-	// silence is how long a stream of changes may be idle. A Redis master sends a PING every ten seconds.
-	silence = time.Minute
+	// idleTimeout is how long a stream of changes may be idle. A Redis master sends a PING every ten seconds.
+	idleTimeout = time.Minute
 	// defaultRedisPort is used where a URL names none.
 	defaultRedisPort = "6379"
 	// sourceTimeout ends waits for the source. A DUMP of the largest values takes seconds.
@@ -191,7 +191,7 @@ type IdleTimeoutConn struct{ net.Conn }
 
 // Read implements [net.Conn].
 func (c IdleTimeoutConn) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(clock.Wall().Add(silence)); err != nil {
+	if err := c.SetReadDeadline(clock.Wall().Add(idleTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)

@@ -84,8 +84,8 @@ func (s *keyCopyState) origin(m *placement.Map) (o standby.Origin) {
 	return o
 }
 
-// askFollowed executes a command on the standby's internal database, which holds the replication state.
-func (r *Replicator) askFollowed(ctx context.Context, name string, args ...[]byte) (command.Reply, error) {
+// runOnStateDB executes a command on the standby's internal database, which holds the replication state.
+func (r *Replicator) runOnStateDB(ctx context.Context, name string, args ...[]byte) (command.Reply, error) {
 	op := command.New(name, args...)
 	op.DB = slot.Followed
 	reply := r.Cluster(ctx).Ask([]command.Operation{op})[0]
@@ -96,7 +96,7 @@ func (r *Replicator) askFollowed(ctx context.Context, name string, args ...[]byt
 }
 
 func (r *Replicator) readKeyCopy(ctx context.Context, link standby.Link) (s keyCopyState, err error) {
-	reply, err := r.askFollowed(ctx, "get", keyCopyKey)
+	reply, err := r.runOnStateDB(ctx, "get", keyCopyKey)
 	if err == nil && reply.Kind == command.ReplyBulk {
 		err = json.Unmarshal(reply.Bulk, &s)
 	}
@@ -107,7 +107,7 @@ func (r *Replicator) readKeyCopy(ctx context.Context, link standby.Link) (s keyC
 // then copied twice.
 func (r *Replicator) storeKeyCopy(ctx context.Context, s *keyCopyState) {
 	if data, err := json.Marshal(s); err == nil {
-		_, _ = r.askFollowed(ctx, "set", keyCopyKey, data)
+		_, _ = r.runOnStateDB(ctx, "set", keyCopyKey, data)
 	}
 }
 

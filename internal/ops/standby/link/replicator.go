@@ -121,8 +121,8 @@ func (r *Replicator) link() standby.Link {
 	return standby.Link{}
 }
 
-// duty returns the link over which this node is to replicate, or the zero value.
-func (r *Replicator) duty() standby.Link {
+// linkToReplicate returns the link over which this node is to replicate, or the zero value.
+func (r *Replicator) linkToReplicate() standby.Link {
 	if !r.config.Node.LeadsMeta() {
 		return standby.Link{}
 	}
@@ -138,11 +138,11 @@ func (r *Replicator) Run(ctx context.Context, gate *doze.Gate) {
 	for ctx.Err() == nil {
 		replicating, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
-		duty := r.duty()
+		duty := r.linkToReplicate()
 		if duty.Follow != "" {
 			running.Go(func() { r.replicate(replicating, duty) })
 		}
-		for r.duty() == duty && ctx.Err() == nil {
+		for r.linkToReplicate() == duty && ctx.Err() == nil {
 			r.refreshStatus(ctx)
 			select {
 			case <-ctx.Done():

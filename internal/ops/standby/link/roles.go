@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// rolePatience is how long a step of a change of roles is retried after its first failure: several elections.
-	rolePatience   = 15 * time.Second
+	// roleTimeout is how long a step of a change of roles is retried after its first failure: several elections.
+	roleTimeout    = 15 * time.Second
 	roleRetryPause = 50 * time.Millisecond
 )
 
@@ -129,7 +129,7 @@ func (r *Replicator) promoteAtCut(ctx context.Context, link standby.Link, from *
 	return err
 }
 
-var closeForWrites = placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: true}}
+var makeReadOnly = placement.Change{SetReadOnly: &placement.SetReadOnly{ReadOnly: true}}
 
 // Freeze is the first step of a switchover. It makes a primary read-only and disables expiry, so that no key changes,
 // and returns the log positions that the standby must reach before its promotion. The setting read-only=false undoes
@@ -141,7 +141,7 @@ func (r *Replicator) Freeze(ctx context.Context) (frozen standby.Frozen, err err
 	case role.Follow != "":
 		return frozen, invalid("this cluster is itself a standby of %s", role.Follow)
 	}
-	if err := r.administer(ctx, closeForWrites); err != nil {
+	if err := r.administer(ctx, makeReadOnly); err != nil {
 		return frozen, err
 	}
 	err = retry(ctx, func() (err error) {
@@ -172,7 +172,7 @@ func (r *Replicator) Demote(ctx context.Context, d standby.Demotion) (done stand
 	// The nodes must reject clients' writes before replication starts. A write that followed the first replicated
 	// change would make the two clusters differ.
 	if err == nil {
-		err = r.administer(ctx, closeForWrites)
+		err = r.administer(ctx, makeReadOnly)
 	}
 	if err != nil {
 		return done, err
@@ -235,18 +235,18 @@ func (r *Replicator) prepareWrites(ctx context.Context) error {
 // administer changes the cluster map as an operator does, and waits until the change is in force, with retries.
 func (r *Replicator) administer(ctx context.Context, c placement.Change) error {
 	return retry(ctx, func() error {
-		ctx, cancel := context.WithTimeout(ctx, rolePatience)
+		ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 		defer cancel()
 		return r.config.Node.Administer(ctx, c)
 	})
 }
 
 // retry repeats an idempotent step of a role change, so that the step survives leader elections. It stops on success,
-// on an error with CodeInvalid, or rolePatience after the first failure. Giving up is reported as CodeUnknown, because
+// on an error with CodeInvalid, or roleTimeout after the first failure. Giving up is reported as CodeUnknown, because
 // a failed attempt may still have taken effect.
 func retry(ctx context.Context, step func() error) error {
 	err := step()
-	for deadline := clock.Monotonic() + rolePatience; err != nil; err = step() {
+	for deadline := clock.Monotonic() + roleTimeout; err != nil; err = step() {
 		if errors.Is(err, &katakv.Error{Code: katakv.CodeInvalid}) {
 			return err
 		}

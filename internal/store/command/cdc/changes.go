@@ -68,9 +68,9 @@ type KeyChange struct {
 
 	// Dump is the key's DUMP payload after the change, if the query asks for it and the log entry has the whole value.
 	Dump []byte
-	// Partly says that Elements are all that has changed of a large hash, set or sorted set, besides its expiry.
-	Partly   bool
-	Elements []ElementChange
+	// HasElements says that Elements are all that has changed of a large hash, set or sorted set, besides its expiry.
+	HasElements bool
+	Elements    []ElementChange
 	// HasEdits says that Edits are all that has changed of a list or stream, besides its expiry. The query must ask for
 	// Elements and Dumps.
 	HasEdits bool
@@ -299,7 +299,7 @@ func (l KeyChanges) Append(c *KeyChange) KeyChanges {
 			return command.AppendBytes(append(l, hasValue), c.Value)
 		case c.HasEdits:
 			return command.AppendBytes(append(l, hasEdits), c.Edits)
-		case c.Partly:
+		case c.HasElements:
 			return l.appendElements(c.Elements)
 		}
 		return append(l, 0)
@@ -400,7 +400,7 @@ func (c *KeyChange) takeSet(d *codec.Decoder) {
 	case hasEdits:
 		c.Edits, c.HasEdits = text(), true
 	case hasElements:
-		c.Partly = true
+		c.HasElements = true
 		for n := d.Uvarint(uint64(len(d.Data))); n > 0 && !d.Failed; n-- {
 			e := ElementChange{Name: text(), Deleted: d.Uvarint(1) == 1}
 			if !e.Deleted {

@@ -16,7 +16,7 @@ type Scan struct {
 	// Slot is where the page begins. The shard that has this slot answers.
 	Slot katakv.Slot
 	// Start is the first key wanted in Slot. Later slots are read from their first key. In databases other than 0,
-	// Start must be a result of [Behind].
+	// Start must be a result of [StartAfter].
 	Start  []byte
 	Prefix []byte
 	// Expiry asks for the expiry of each record.

@@ -21,9 +21,9 @@ const (
 
 var pageOrder = crc32.MakeTable(crc32.Castagnoli)
 
-// Behind returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible key.
+// StartAfter returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible key.
 // Other databases are in hash order, so there it is the key itself, after a marker byte.
-func Behind(database uint8, key []byte) []byte {
+func StartAfter(database uint8, key []byte) []byte {
 	if database == 0 {
 		return append(bytes.Clone(key), 0)
 	}
@@ -56,7 +56,7 @@ func databasePage(tx command.Tx, s Scan) command.Reply {
 	if next == 0 {
 		page.Next, page.Start = int(home), s.Start
 		if p.last != nil {
-			page.Start = Behind(tx.Database(), p.last)
+			page.Start = StartAfter(tx.Database(), p.last)
 		}
 	}
 	for i := range page.Records {

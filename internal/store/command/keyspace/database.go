@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// home returns the slot of the command's database, or an error for database 0, which has no single slot.
-func home(tx command.Tx) (katakv.Slot, *katakv.Error) {
+// databaseSlot returns the slot of the command's database, or an error for database 0, which has no single slot.
+func databaseSlot(tx command.Tx) (katakv.Slot, *katakv.Error) {
 	if tx.Database() == 0 {
 		return 0, errSpread
 	}
@@ -69,7 +69,7 @@ func databaseSize(tx command.Tx, _ [][]byte) command.Reply {
 		n, err := l.size()
 		return command.ReplyUnless(err, command.IntReply(n))
 	}
-	at, err := home(tx)
+	at, err := databaseSlot(tx)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
@@ -168,7 +168,7 @@ func flushDatabase(tx command.Tx, _ [][]byte) command.Reply {
 	if l, ok := newListing(tx, nil); ok {
 		return command.ReplyUnless(l.flush(), command.OKReply())
 	}
-	at, err := home(tx)
+	at, err := databaseSlot(tx)
 	if err != nil {
 		return command.ErrorReply(err)
 	}

@@ -47,9 +47,9 @@ func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
 	return o, nil
 }
 
-// hold reports whether the conditions of EXPIRE allow the expiry time to change from old to next. An old of 0 means no
+// allow reports whether the conditions of EXPIRE allow the expiry time to change from old to next. An old of 0 means no
 // expiry, which GT and LT treat as later than any time.
-func (o expireOptions) hold(old, next int64) bool {
+func (o expireOptions) allow(old, next int64) bool {
 	switch {
 	case o.nx && old != 0, o.xx && old == 0:
 		return false
@@ -118,7 +118,7 @@ func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
 		if !tx.Exists(args[1]) {
 			return command.IntReply(0)
 		}
-	} else if v := tx.Find(args[1]); !v.Found() || !o.hold(v.ExpireAt, at) {
+	} else if v := tx.Find(args[1]); !v.Found() || !o.allow(v.ExpireAt, at) {
 		return command.IntReply(0)
 	}
 	if over {

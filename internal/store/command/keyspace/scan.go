@@ -206,7 +206,7 @@ func randomKey(tx command.Tx, _ [][]byte) command.Reply {
 		}
 		return command.BulkReply(key)
 	}
-	at, err := home(tx)
+	at, err := databaseSlot(tx)
 	if err != nil {
 		return command.ErrorReply(err)
 	}

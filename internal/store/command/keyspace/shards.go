@@ -89,10 +89,10 @@ func (l listing) askAll(operationFor func(rest slot.Range) command.Operation) (a
 	return all, nil
 }
 
-// correct lets a cross-shard script see its own writes in a list of keys from the shards, which do not have those
+// withOwnWrites lets a cross-shard script see its own writes in a list of keys from the shards, which do not have those
 // writes yet. It returns the listed keys that the workspace has not written, then the written keys that exist and are
 // wanted.
-func (l listing) correct(listed KeyList, wanted func(key []byte, v command.KeyInfo) bool) (keys [][]byte) {
+func (l listing) withOwnWrites(listed KeyList, wanted func(key []byte, v command.KeyInfo) bool) (keys [][]byte) {
 	var created [][]byte
 	written := make(map[string]bool)
 	l.tx.WrittenKeys(func(key []byte, _ bool, now command.KeyInfo) {
@@ -120,7 +120,7 @@ func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.correct(page.Keys, func(key []byte, _ command.KeyInfo) bool { return syntax.Matches(pattern, key) }), nil
+	return l.withOwnWrites(page.Keys, func(key []byte, _ command.KeyInfo) bool { return syntax.Matches(pattern, key) }), nil
 }
 
 // size returns the number of keys on all shards, plus those that the workspace has created, minus those that it has
@@ -150,7 +150,7 @@ func (l listing) scan(o ScanOptions) (keys [][]byte, next uint64, err *katakv.Er
 		}
 		listed, o.Count, o.Cursor = append(listed, page.Keys...), o.Count-int(page.Count), page.Next
 	}
-	keys = l.correct(listed, func(key []byte, v command.KeyInfo) bool {
+	keys = l.withOwnWrites(listed, func(key []byte, v command.KeyInfo) bool {
 		at := ScanCursor(int(slot.In(l.tx.Database(), key)), crc32.Checksum(key, castagnoli))
 		return from <= at && at < o.Cursor && o.selects(key, v)
 	})

@@ -92,14 +92,14 @@ const allowOOMMark = 200
 //	node  number  repeats  primary  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
-const prepareHead = 2 // position of the header
+const prepareHeader = 2 // position of the header
 
 // Operation encodes the participant as a prepare, the request of the first phase of two-phase commit. The coordinator
 // sends it to the leader of p.Slot, and decodes the reply with [DecodeParticipantAnswer]. The flags AllKeys and
 // AllowOOM have no arguments of their own: each is encoded as an offset on the database number.
 func (p *Participant) Operation() command.Operation {
 	args := make([][]byte, 0, p.arguments())
-	args = append(args, []byte(prepareSpec.Name), syntax.Number(p.Slot), p.appendHead(nil),
+	args = append(args, []byte(prepareSpec.Name), syntax.Number(p.Slot), p.appendHeader(nil),
 		syntax.Number(uint64(len(p.Watched))))
 	for _, w := range p.Watched {
 		database := uint64(w.DB)
@@ -123,16 +123,16 @@ func (p *Participant) Operation() command.Operation {
 func (p *Participant) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
 
 func (p *Participant) arguments() int {
-	n := prepareHead + 2 + 3*len(p.Watched)
+	n := prepareHeader + 2 + 3*len(p.Watched)
 	for i := range p.Commands {
 		n += 2 + len(p.Commands[i].Args)
 	}
 	return n
 }
 
-// appendHead appends the binary header of a prepare: transaction id, priority, primary participant, request id, and the
-// slots of all participants. [Participant.takeHead] decodes it.
-func (p *Participant) appendHead(dst []byte) []byte {
+// appendHeader appends the binary header of a prepare: transaction id, priority, primary participant, request id, and the
+// slots of all participants. [Participant.decodeHeader] decodes it.
+func (p *Participant) appendHeader(dst []byte) []byte {
 	idempotent := command.Idempotent{}
 	if p.Idempotent != nil {
 		idempotent = *p.Idempotent
@@ -154,9 +154,9 @@ func (p *Participant) appendHead(dst []byte) []byte {
 	return dst
 }
 
-// takeHead decodes the binary header of a prepare into p, and reports whether it is valid. The result depends on
+// decodeHeader decodes the binary header of a prepare into p, and reports whether it is valid. The result depends on
 // p.Slot: only the primary participant lists the slots of all participants, and that list must include its own.
-func (p *Participant) takeHead(data []byte) bool {
+func (p *Participant) decodeHeader(data []byte) bool {
 	// The five numbers are: node, transaction number, priority, primary slot, and retention in milliseconds.
 	var n [5]uint64
 	for i := range n {
@@ -198,8 +198,8 @@ func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	s, _ := syntax.ParseInt(args[1])
 	p := &Participant{Slot: katakv.Slot(s)}
 	// Each watched key takes three arguments: database, key and state.
-	watched, rest, ok := syntax.TakeNumber(args[prepareHead+1:])
-	if !ok || watched > len(rest)/3 || !p.takeHead(args[prepareHead]) {
+	watched, rest, ok := syntax.TakeNumber(args[prepareHeader+1:])
+	if !ok || watched > len(rest)/3 || !p.decodeHeader(args[prepareHeader]) {
 		return nil, errMalformedPrepare
 	}
 	p.Watched = slices.Grow(p.Watched, watched)
@@ -273,7 +273,7 @@ func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err 
 	}
 	c = command.Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM}
 	// A flush has no keys, so the checks below would reject it.
-	if _, _, flushes := keyspace.Flushes(&c); flushes && c.CheckOptions() == nil {
+	if _, _, flushes := keyspace.FlushRangeOf(&c); flushes && c.CheckOptions() == nil {
 		return c, rest[n:], nil
 	}
 	if !spec.AllowedInTransaction() || c.NumKeys() == 0 || c.Check() != nil ||

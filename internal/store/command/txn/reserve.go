@@ -58,17 +58,17 @@ func IsReservation(op *command.Operation) bool {
 	return op.Spec.Name == reserveName || op.Spec.Name == unreserveName
 }
 
-// Passes reports whether the write op may use a key although a cross-shard executor holds the advisory lock r on it.
+// BypassesReservation reports whether the write op may use a key although a cross-shard executor holds the advisory lock r on it.
 // Two kinds of transaction may: the holder's own commit, which contains an [Unreserve] for r, and a [Participant] that
 // has been retried more often than the reservation's priority. So may a [Reserve], whose precedence the shard checks
 // itself.
-func Passes(op *command.Operation, r Reservation) bool {
+func BypassesReservation(op *command.Operation, r Reservation) bool {
 	if !op.Spec.HasCommands {
 		return op.Spec.Name == reserveName // the shard has compared the two reservations
 	}
 	if op.Spec == prepareSpec {
 		var p Participant // the lowest byte of Repeats counts the attempts that it has lost
-		if p.takeHead(op.Args[prepareHead]); uint64(uint8(p.Repeats)) > r.Priority {
+		if p.decodeHeader(op.Args[prepareHeader]); uint64(uint8(p.Repeats)) > r.Priority {
 			return true
 		}
 	}

@@ -113,7 +113,7 @@ func execute(tx command.Tx, args [][]byte) command.Reply {
 		if !w.OnlyTime && tx.Find(w.Key).Revision != w.Revision {
 			return command.Reply{}
 		}
-		if w.Recreated(tx) {
+		if w.Invalidated(tx) {
 			return command.Reply{}
 		}
 	}
@@ -184,13 +184,13 @@ func transactionCommands(args [][]byte) [][]byte {
 	return rest[2*watched:]
 }
 
-// Identity returns the arguments that must be equal when a client retries with the same request id. They are hashed to
+// IdentityArgs returns the arguments that must be equal when a client retries with the same request id. They are hashed to
 // detect an id that is reused for a different command.
 //
 // Arguments that may differ between attempts are left out. These are the watched keys of a transaction, whose revisions
 // the first attempt may have changed, and the function libraries and index definitions that the node attaches to
 // scripts.
-func Identity(op *command.Operation) [][]byte {
+func IdentityArgs(op *command.Operation) [][]byte {
 	args := op.Args[op.Spec.NameArgs():]
 	if op.Spec.IsTransaction {
 		args = transactionCommands(op.Args)

@@ -33,9 +33,9 @@ type Watched struct {
 	OnlyTime bool
 }
 
-// Recreated reports whether a watched key must count as changed although its revision still matches. That is so if the
+// Invalidated reports whether a watched key must count as changed although its revision still matches. That is so if the
 // key was absent and may have been created and deleted since, or if the shard's time is outside From and Until.
-func (w *Watched) Recreated(tx command.Tx) bool {
+func (w *Watched) Invalidated(tx command.Tx) bool {
 	return w.AbsentSince != 0 && tx.WrittenAfter(w.Key, w.AbsentSince) ||
 		w.From != 0 && !tx.TimeReached(w.From) || w.Until != 0 && tx.TimeReached(w.Until)
 }
@@ -158,7 +158,7 @@ func watchKeys(tx command.Tx, args [][]byte) command.Reply {
 	for i := range states {
 		key := args[1+2*i]
 		// The element stays nil: a renewed state would hide that the key may have changed since the earlier one.
-		if earlier, _ := parseState(key, args[2+2*i]); earlier.Recreated(tx) {
+		if earlier, _ := parseState(key, args[2+2*i]); earlier.Invalidated(tx) {
 			continue
 		}
 		now := Watched{Revision: tx.Find(key).Revision}

@@ -46,11 +46,11 @@ func eachField(fields [][]byte, number func(field []byte) int64) command.Reply {
 
 // The status codes that commands on field TTLs return for each field, as in Redis.
 const (
-	fieldAbsent  = -2
-	fieldForever = -1
-	fieldRefused = 0
-	fieldDone    = 1
-	fieldDeleted = 2
+	fieldAbsent          = -2
+	fieldNoTTL           = -1
+	fieldConditionFailed = 0
+	fieldDone            = 1
+	fieldDeleted         = 2
 )
 
 // fieldExpiry parses the time argument of a command such as HEXPIRE, and returns when the hash fields expire, in
@@ -128,7 +128,7 @@ func hashExpire(tx command.Tx, args [][]byte, unit int64, absolute bool) command
 		case !found:
 			return fieldAbsent
 		case !mayExpire(condition, before, at):
-			return fieldRefused
+			return fieldConditionFailed
 		}
 		changed = true
 		if at <= tx.Now() {
@@ -189,7 +189,7 @@ func hashPersist(tx command.Tx, args [][]byte) command.Reply {
 		case !found:
 			return fieldAbsent
 		case at == 0:
-			return fieldForever
+			return fieldNoTTL
 		}
 		h.Expire(field, 0)
 		persisted = true
@@ -203,27 +203,27 @@ func hashPersist(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = commands.Add(
-	hashExpirySpec("httl", "how many seconds fields of a hash have to live", 1000, false),
-	hashExpirySpec("hpttl", "how many milliseconds fields of a hash have to live", 1, false),
-	hashExpirySpec("hexpiretime", "when fields of a hash expire, in seconds since 1970", 1000, true),
-	hashExpirySpec("hpexpiretime", "when fields of a hash expire, in milliseconds since 1970", 1, true),
+	hashTTLSpec("httl", "how many seconds fields of a hash have to live", 1000, false),
+	hashTTLSpec("hpttl", "how many milliseconds fields of a hash have to live", 1, false),
+	hashTTLSpec("hexpiretime", "when fields of a hash expire, in seconds since 1970", 1000, true),
+	hashTTLSpec("hpexpiretime", "when fields of a hash expire, in milliseconds since 1970", 1, true),
 )
 
-// hashExpirySpec returns the row of HTTL or one of its variants. unit is the unit of the reply in milliseconds, and
+// hashTTLSpec returns the row of HTTL or one of its variants. unit is the unit of the reply in milliseconds, and
 // absolute says that it counts from 1970 rather than from now.
-func hashExpirySpec(name, what string, unit int64, absolute bool) *command.Spec {
+func hashTTLSpec(name, what string, unit int64, absolute bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
 		Flags: command.SpecReadOnly | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields",
-		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return hashExpiry(tx, args, unit, absolute) },
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return hashTTL(tx, args, unit, absolute) },
 		Summary: "Returns " + what + "; -1: never, -2: there is no such field",
 	}
 }
 
-// hashExpiry implements HTTL, HPTTL, HEXPIRETIME and HPEXPIRETIME. For each field it returns the remaining time or, if
+// hashTTL implements HTTL, HPTTL, HEXPIRETIME and HPEXPIRETIME. For each field it returns the remaining time or, if
 // absolute is set, the expiry time, rounded up to units of unit milliseconds. An absent field yields -2, and a field
 // without a TTL -1.
-func hashExpiry(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
+func hashTTL(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
 	h, fields, err := openFields(tx, args)
 	if err != nil {
 		return command.ErrorReply(err)
@@ -234,7 +234,7 @@ func hashExpiry(tx command.Tx, args [][]byte, unit int64, absolute bool) command
 		case !found:
 			return fieldAbsent
 		case at == 0:
-			return fieldForever
+			return fieldNoTTL
 		case !absolute:
 			at = max(at-tx.Present(), 0)
 		}

@@ -124,17 +124,17 @@ var _ = commands.Add(multiPopSpec(&command.Spec{
 	Summary: "Removes elements from the first non-empty list, and returns them with the key",
 }))
 
-var _ = commands.Add(command.WaitingSpec(command.TypeList, multiPopSpec(&command.Spec{
+var _ = commands.Add(command.BlockingSpec(command.TypeList, multiPopSpec(&command.Spec{
 	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
 	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0",
 	Complexity: "O(N+M) for N keys and M elements that are removed",
 	Summary:    "Like LMPOP, but blocks until the timeout for an element",
 })))
 
-// waitingMoveSpec completes the row of BLMOVE or BRPOPLPUSH as a blocking command; see [command.WaitingSpec]. The
+// waitingMoveSpec completes the row of BLMOVE or BRPOPLPUSH as a blocking command; see [command.BlockingSpec]. The
 // client waits only for the first key, the source: an element in the destination must not wake it.
 func waitingMoveSpec(s *command.Spec) *command.Spec {
-	wait := command.WaitingSpec(command.TypeList, s).Wait
+	wait := command.BlockingSpec(command.TypeList, s).Wait
 	s.Wait = func(args [][]byte) *command.Wait {
 		w := wait(args)
 		w.Keys = 1
@@ -155,7 +155,7 @@ var _ = commands.Add(
 // waitingPopSpec returns the row of BLPOP or BRPOP. Its function never blocks: if all lists are empty it returns nil,
 // and the shard's leader makes the client wait.
 func waitingPopSpec(name, which string, from End) *command.Spec {
-	return command.WaitingSpec(command.TypeList, &command.Spec{
+	return command.BlockingSpec(command.TypeList, &command.Spec{
 		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1,
 		LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
 		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +

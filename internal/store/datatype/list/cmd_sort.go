@@ -268,16 +268,16 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 	if string(pattern) == "#" {
 		return element
 	}
-	before, behind, ok := bytes.Cut(pattern, []byte("*"))
+	before, after, ok := bytes.Cut(pattern, []byte("*"))
 	if !ok {
 		return nil
 	}
-	behind, field, inHash := bytes.Cut(behind, []byte("->"))
+	after, field, inHash := bytes.Cut(after, []byte("->"))
 	// An arrow without a field is part of the key's name.
 	if inHash && len(field) == 0 {
-		behind, inHash = pattern[len(before)+1:], false
+		after, inHash = pattern[len(before)+1:], false
 	}
-	key := slices.Concat(before, element, behind)
+	key := slices.Concat(before, element, after)
 	if len(key) > katakv.MaxKeyBytes { // no such key exists, and another node would reject a request for it
 		return nil
 	}

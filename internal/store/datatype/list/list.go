@@ -228,7 +228,7 @@ func (l *List) Ascend(index int, visit func(element []byte) bool) {
 		return
 	}
 	if l.tree != nil {
-		l.tree.Ascend(l.keyAt(index), l.BehindLastKey(), func(_, element []byte) bool { return visit(element) })
+		l.tree.Ascend(l.keyAt(index), l.AfterLastKey(), func(_, element []byte) bool { return visit(element) })
 		return
 	}
 	for _, element := range l.packed[index:] {

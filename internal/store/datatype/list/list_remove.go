@@ -19,9 +19,9 @@ func (l *List) popFromTree(at End, n int) [][]byte {
 		return nil
 	}
 	if popped.Cost() <= l.store.Budget().Available() {
-		l.removeEnd(at, popped, next)
+		l.deleteEachAtEnd(at, popped, next)
 	} else {
-		l.cutEnd(at, n, next)
+		l.deleteRangeAtEnd(at, n, next)
 	}
 	return popped.Values()
 }
@@ -59,7 +59,7 @@ func (l *List) trimEnd(at End, n int) {
 	if limit := l.store.Budget().Available(); n*collection.SubkeyCost <= limit {
 		if removed, next, ok := l.readEnd(at, n,
 			func(b *collection.Batch, _ []byte) bool { return b.Cost() <= limit }); ok {
-			l.removeEnd(at, removed, next)
+			l.deleteEachAtEnd(at, removed, next)
 			return
 		}
 	}
@@ -68,7 +68,7 @@ func (l *List) trimEnd(at End, n int) {
 	if at == Right {
 		next = l.size - 1 - n
 	}
-	l.cutEnd(at, n, positionOf(l.skimKeyAt(next)))
+	l.deleteRangeAtEnd(at, n, positionOf(l.skimKeyAt(next)))
 }
 
 // skimKeyAt is keyAt for a list whose elements may be so large that a few of them exceed the read limit.
@@ -106,18 +106,18 @@ func (l *List) readEnd(
 	return &read.Batch, read.next, !read.tooLarge && read.Len() == n
 }
 
-// removeEnd deletes the subkeys of the elements that [List.readEnd] has returned, one by one. next is the position of
+// deleteEachAtEnd deletes the subkeys of the elements that [List.readEnd] has returned, one by one. next is the position of
 // the new end.
-func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
+func (l *List) deleteEachAtEnd(at End, removed *collection.Batch, next position) {
 	l.store.Budget().Spend(removed.Cost())
 	l.tree.RemoveAll(removed.Len(), at == Right, removed.At)
 	l.size -= removed.Len()
 	l.setEnd(at, next)
 }
 
-// cutEnd removes n elements at an end of a list with one range deletion, for removals that are too large to delete
+// deleteRangeAtEnd removes n elements at an end of a list with one range deletion, for removals that are too large to delete
 // subkey by subkey. next is the position of the element that becomes the new end.
-func (l *List) cutEnd(at End, n int, next position) {
+func (l *List) deleteRangeAtEnd(at End, n int, next position) {
 	switch {
 	case n == l.size:
 		l.replaceAll(nil)
@@ -125,7 +125,7 @@ func (l *List) cutEnd(at End, n int, next position) {
 	case at == Left:
 		l.tree.RemoveRange(l.FirstKey(), next.key())
 	default:
-		l.tree.RemoveRange(collection.Successor(next.key()), l.BehindLastKey())
+		l.tree.RemoveRange(collection.Successor(next.key()), l.AfterLastKey())
 	}
 	l.size -= n
 	l.setEnd(at, next)

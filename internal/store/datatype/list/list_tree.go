@@ -99,18 +99,18 @@ func (l *List) findEnds() {
 // FirstKey is the lower bound of the keys, for [collection.Counted].
 func (l *List) FirstKey() []byte { return l.first.key() }
 
-// BehindLastKey is the exclusive upper bound of the keys.
-func (l *List) BehindLastKey() []byte { return collection.Successor(l.last.key()) }
+// AfterLastKey is the exclusive upper bound of the keys.
+func (l *List) AfterLastKey() []byte { return collection.Successor(l.last.key()) }
 
 // visitFrom visits the elements of a list with subkeys from an end on until take returns false. It scans only between
 // the positions first and last: tombstones of recently popped elements may lie beyond, and the engine skips those
 // slowly.
 func (l *List) visitFrom(from End, take func(key, element []byte) bool) {
-	first, behindLast := l.FirstKey(), l.BehindLastKey()
+	first, afterLast := l.FirstKey(), l.AfterLastKey()
 	if from == Left {
-		l.tree.Ascend(first, behindLast, take)
+		l.tree.Ascend(first, afterLast, take)
 	} else {
-		l.tree.Descend(first, behindLast, take)
+		l.tree.Descend(first, afterLast, take)
 	}
 }
 

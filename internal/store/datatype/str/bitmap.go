@@ -257,7 +257,7 @@ func bitPos(tx command.Tx, args [][]byte) command.Reply {
 		other = 0
 	}
 	eachChunk(tx, args[1], first, last, other, func(at int, chunk []byte) bool {
-		if i := bitInBytes(chunk, other); i >= 0 {
+		if i := firstOtherBit(chunk, other); i >= 0 {
 			position = int64(at)*8 + int64(i)
 		}
 		return position < 0
@@ -268,9 +268,9 @@ func bitPos(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(position)
 }
 
-// bitInBytes returns the position of the first bit in data that differs from the bits of other, or -1, for BITPOS.
+// firstOtherBit returns the position of the first bit in data that differs from the bits of other, or -1, for BITPOS.
 // other must be 0x00 or 0xff. It skips eight bytes at a time while they all equal other.
-func bitInBytes(data []byte, other byte) int {
+func firstOtherBit(data []byte, other byte) int {
 	at, same := 0, uint64(other)*0x0101010101010101
 	for at+8 <= len(data) && binary.LittleEndian.Uint64(data[at:]) == same {
 		at += 8

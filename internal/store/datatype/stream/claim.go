@@ -71,9 +71,9 @@ func (g *Group) enableClaims() {
 	if !g.pending.inSubkeys {
 		return
 	}
-	l := g.listed()
+	l := g.groupList()
 	var names [][]byte // collected first: the store must not be written during a scan
-	g.stream.store.Ascend(l.prefix, after(l.prefix), func(name, value []byte) bool {
+	g.stream.store.Ascend(l.prefix, prefixEnd(l.prefix), func(name, value []byte) bool {
 		_, entries := l.read(name, value)
 		if len(entries) > 0 {
 			names = append(names, l.indexName(entries))
@@ -113,9 +113,9 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 	}
 	queue.add(g.pending.packed, upTo)
 	if g.pending.inSubkeys && g.claims.enabled {
-		l := g.listed()
+		l := g.groupList()
 		l.save()
-		g.stream.store.Names(l.index, after(l.index), func(name []byte) bool {
+		g.stream.store.Names(l.index, prefixEnd(l.index), func(name []byte) bool {
 			first, ok := parseIndexName(name[len(l.index):])
 			if ok && first.at > upTo {
 				return false

@@ -173,8 +173,8 @@ func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	return c.reply
 }
 
-// claimFromOptions are the arguments of XAUTOCLAIM after the consumer.
-type claimFromOptions struct {
+// autoClaimOptions are the arguments of XAUTOCLAIM after the consumer.
+type autoClaimOptions struct {
 	minIdle int64
 	from    ID
 	count   int64
@@ -189,9 +189,9 @@ const (
 	maxClaims       = math.MaxInt64 / 16
 )
 
-// parseClaimFrom parses the arguments of XAUTOCLAIM. COUNT has an upper limit so that its product with
+// parseAutoClaim parses the arguments of XAUTOCLAIM. COUNT has an upper limit so that its product with
 // attemptsForEach cannot overflow.
-func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
+func parseAutoClaim(args [][]byte) (o autoClaimOptions, err *katakv.Error) {
 	var ok bool
 	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
 		return o, syntax.Invalidf("Invalid min-idle-time argument for XAUTOCLAIM")
@@ -219,7 +219,7 @@ func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xautoclaim", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]", Arity: -6,
 	Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0",
-	Complexity: "O(1) if COUNT is small", Exec: onGroup(claimFrom), Options: syntax.Check(parseClaimFrom),
+	Complexity: "O(1) if COUNT is small", Exec: onGroup(autoClaim), Options: syntax.Check(parseAutoClaim),
 	Summary: "Like XCLAIM for the pending entries from an id on, and returns a cursor, the entries, and the ids of " +
 		"those that were deleted",
 })
@@ -227,12 +227,12 @@ var _ = commands.Add(&command.Spec{
 // maxClaimedAtOnce is more entries than a command may look up. Trying would take seconds.
 const maxClaimedAtOnce = 1 << 20
 
-// claimFrom executes XAUTOCLAIM: it scans the group's pending entries from a cursor, and transfers up to COUNT idle
+// autoClaim executes XAUTOCLAIM: it scans the group's pending entries from a cursor, and transfers up to COUNT idle
 // ones to a consumer. Pending ids whose entries were deleted are dropped, and count toward COUNT. As in Redis, the
 // scan examines at most attemptsForEach times COUNT entries. The reply has the next cursor, the claimed entries and
 // the dropped ids.
-func claimFrom(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
-	o, _ := parseClaimFrom(args)
+func autoClaim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
+	o, _ := parseAutoClaim(args)
 	c := newClaimer(tx, args, s, g, o.justID)
 	var next ID // where the next call is to begin
 	var claimed []Pending

@@ -12,7 +12,7 @@ type streamAddOptions struct {
 	trims    bool
 	trimming Trimming
 
-	keepAbsent    bool // NOMKSTREAM: do not create a stream
+	noCreate      bool // NOMKSTREAM: do not create a stream
 	anyID, anySeq bool // the id or its second number is to be chosen
 	id            ID
 	fields        [][]byte
@@ -23,8 +23,8 @@ type streamAddOptions struct {
 	producerAt, idAt int
 }
 
-// maxTrimmedRoughly is how many entries an approximate trimming removes if there is no LIMIT.
-const maxTrimmedRoughly = 10000
+// defaultTrimLimit is how many entries an approximate trimming removes if there is no LIMIT.
+const defaultTrimLimit = 10000
 
 var (
 	errTwoTrimmings = syntax.Invalidf("syntax error, MAXLEN and MINID options at the same time are not compatible")
@@ -74,7 +74,7 @@ func (o *streamAddOptions) parse(args [][]byte, adds bool) (at int, err *katakv.
 		case !referenced && isReferences(arg):
 			o.trimming.References, referenced = references(arg)
 		case adds && syntax.EqualFold(arg, "nomkstream"):
-			o.keepAbsent = true
+			o.noCreate = true
 		case adds && (more && syntax.EqualFold(arg, "idmpauto") || at+2 < len(args) && syntax.EqualFold(arg, "idmp")):
 			at, err = o.parseProducer(args, at)
 		case adds:
@@ -147,7 +147,7 @@ func (o *streamAddOptions) check(limited, adds bool) *katakv.Error {
 	case limited && !o.trimming.Approximate:
 		return errLimitExactly
 	case !limited && o.trimming.Approximate:
-		o.trimming.Limit = maxTrimmedRoughly
+		o.trimming.Limit = defaultTrimLimit
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func deleteEach(tx command.Tx, args [][]byte, group []byte, rest [][]byte) comma
 			continue
 		}
 		changed = changed || g != nil
-		if !s.Release(id, refs) {
+		if !s.PrepareDelete(id, refs) {
 			reply.Array[i].Int = entryStillNeeded
 			continue
 		}

@@ -75,7 +75,7 @@ var _ = commands.Add(&command.Spec{
 // changes, and the reply is the original entry's id.
 func streamAdd(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamAdd(args)
-	if !s.Exists() && o.keepAbsent {
+	if !s.Exists() && o.noCreate {
 		return command.Reply{}
 	}
 	iid := o.idempotencyID()

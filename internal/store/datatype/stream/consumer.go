@@ -160,7 +160,7 @@ func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	all := slices.Clone(g.consumers.opened)
 	if g.consumers.inSubkeys {
 		prefix := g.subkeyPrefix(consumersPrefix)
-		g.stream.store.Ascend(prefix, after(prefix), func(_, value []byte) bool {
+		g.stream.store.Ascend(prefix, prefixEnd(prefix), func(_, value []byte) bool {
 			c := g.stream.readConsumer(bytes.Clone(value))
 			if _, opened := g.consumers.find(c.number); !opened {
 				all = append(all, c)
@@ -176,9 +176,9 @@ func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	}
 }
 
-// after returns the exclusive upper bound for a scan of all subkey names with a prefix: the prefix plus one, with
+// prefixEnd returns the exclusive upper bound for a scan of all subkey names with a prefix: the prefix plus one, with
 // carry. The first byte of a prefix is a letter, so the carry always ends.
-func after(prefix []byte) []byte {
+func prefixEnd(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for i := len(end) - 1; ; i-- {
 		if end[i]++; end[i] != 0 {

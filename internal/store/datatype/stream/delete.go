@@ -50,13 +50,13 @@ func (s *Stream) remove(id ID) bool {
 	s.size--
 	s.journal.deleted(id)
 	if id == s.first {
-		s.first = s.after(id)
+		s.first = s.firstIDFrom(id)
 	}
 	return true
 }
 
-// after returns the id of the first entry at or after id; 0-0 if there is none.
-func (s *Stream) after(id ID) (next ID) {
+// firstIDFrom returns the id of the first entry at or after id; 0-0 if there is none.
+func (s *Stream) firstIDFrom(id ID) (next ID) {
 	s.Ascend(id, MaxID, func(e Entry) bool {
 		next = e.ID
 		return false

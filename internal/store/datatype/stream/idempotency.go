@@ -225,7 +225,7 @@ func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 		return nil
 	}
 	prefix := d.subkeyPrefix(producerPrefix)
-	d.stream.store.Ascend(append(prefix, from...), after(prefix), func(_, value []byte) bool {
+	d.stream.store.Ascend(append(prefix, from...), prefixEnd(prefix), func(_, value []byte) bool {
 		producers = append(producers, d.readProducer(bytes.Clone(value)))
 		return len(producers) < most
 	})

@@ -81,9 +81,9 @@ func (p *pending) append(dst []byte) []byte {
 	return appendOwned(binary.AppendUvarint(dst, uint64(p.count)), p.packed)
 }
 
-// listed returns the group's list of all pending entries, for a group that keeps them in subkeys. The list is
+// groupList returns the group's list of all pending entries, for a group that keeps them in subkeys. The list is
 // created on first use, and maintains the claim index (by delivery time) if the group has one.
-func (g *Group) listed() *pendingList {
+func (g *Group) groupList() *pendingList {
 	if g.pending.all == nil {
 		g.pending.all = &pendingList{stream: g.stream, prefix: g.subkeyPrefix(pendingPrefix)}
 		if g.claims.enabled {
@@ -93,9 +93,9 @@ func (g *Group) listed() *pendingList {
 	return g.pending.all
 }
 
-// listedOf returns the list of pending entries of the consumer with the number owner, for a group that keeps them
+// consumerList returns the list of pending entries of the consumer with the number owner, for a group that keeps them
 // in subkeys. Only one consumer's list is cached, so the previous one is saved before it is replaced.
-func (g *Group) listedOf(owner uint64) *pendingList {
+func (g *Group) consumerList(owner uint64) *pendingList {
 	p := &g.pending
 	if p.of == nil || p.owner != owner {
 		if p.of != nil {
@@ -133,7 +133,7 @@ func (g *Group) Pending(id ID) (p Pending, found bool) {
 // subkeys, and otherwise among the few entries that are packed in the group's record.
 func (g *Group) owned(id ID) (o owned, found bool) {
 	if g.pending.inSubkeys {
-		return g.listed().get(id)
+		return g.groupList().get(id)
 	}
 	at, found := findOwned(g.pending.packed, id)
 	if !found {
@@ -174,12 +174,12 @@ func (g *Group) setOwned(next owned) {
 	if !found || old.owner != next.owner {
 		*g.countOf(next.owner)++
 		if found {
-			g.release(&old)
+			g.removeFromOwner(&old)
 		}
 	}
 	if g.pending.inSubkeys {
-		g.listed().set(next)
-		g.listedOf(next.owner).set(next)
+		g.groupList().set(next)
+		g.consumerList(next.owner).set(next)
 		return
 	}
 	at, _ := findOwned(g.pending.packed, next.id)
@@ -200,23 +200,23 @@ func (g *Group) unpackPending() {
 	packed := g.pending.packed
 	g.pending.packed, g.pending.inSubkeys = nil, true
 	for _, o := range packed {
-		g.listed().set(o)
+		g.groupList().set(o)
 	}
 	slices.SortStableFunc(packed, func(a, b owned) int { return cmp.Compare(a.owner, b.owner) })
 	for _, o := range packed {
-		g.listedOf(o.owner).set(o)
+		g.consumerList(o.owner).set(o)
 	}
 }
 
-// release removes a pending entry from its consumer's count and list, when it is acknowledged or changes its
+// removeFromOwner removes a pending entry from its consumer's count and list, when it is acknowledged or changes its
 // owner. The group's own count and list are left to the caller.
-func (g *Group) release(o *owned) {
+func (g *Group) removeFromOwner(o *owned) {
 	count := g.countOf(o.owner)
 	if *count--; *count < 0 {
 		g.stream.damaged("corrupt consumer: pending count too low")
 	}
 	if g.pending.inSubkeys {
-		g.listedOf(o.owner).delete(o.id)
+		g.consumerList(o.owner).delete(o.id)
 	}
 }
 
@@ -229,10 +229,10 @@ func (g *Group) DeletePending(id ID) bool {
 		return false
 	}
 	g.stream.journal.acknowledged(g, id)
-	g.release(&o)
+	g.removeFromOwner(&o)
 	g.pending.count--
 	if g.pending.inSubkeys {
-		g.listed().delete(id)
+		g.groupList().delete(id)
 		g.packPending()
 		return true
 	}
@@ -257,14 +257,14 @@ func (g *Group) deletePendingOf(c *Consumer) {
 		g.pending.packed = slices.DeleteFunc(g.pending.packed, func(o owned) bool { return o.owner == c.number })
 		return
 	}
-	own := g.listedOf(c.number)
+	own := g.consumerList(c.number)
 	var ids []ID
 	own.ascend(ID{}, func(o *owned) bool {
 		ids = append(ids, o.id)
 		return true
 	})
 	for _, id := range ids {
-		g.listed().delete(id)
+		g.groupList().delete(id)
 	}
 	g.stream.store.DeleteSubkeys(own.prefix, appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), c.number+1))
 	g.pending.of = nil // drop the cached list of the consumer, which must not be written again
@@ -278,9 +278,9 @@ func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 	each := func(o *owned) bool { return visit(g.resolve(o)) }
 	switch {
 	case g.pending.inSubkeys && of != nil:
-		g.listedOf(of.number).ascend(from, each)
+		g.consumerList(of.number).ascend(from, each)
 	case g.pending.inSubkeys:
-		g.listed().ascend(from, each)
+		g.groupList().ascend(from, each)
 	default:
 		at, _ := findOwned(g.pending.packed, from)
 		for i := range g.pending.packed[at:] {
@@ -294,7 +294,7 @@ func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 // LastPending returns the highest id of a pending entry; 0-0 if there is none.
 func (g *Group) LastPending() (last ID) {
 	if g.pending.inSubkeys {
-		return g.listed().highest()
+		return g.groupList().highest()
 	}
 	if n := len(g.pending.packed); n > 0 {
 		last = g.pending.packed[n-1].id

@@ -126,7 +126,7 @@ func (l *pendingList) openSubkey(id ID) {
 // lower bound of their ids, so that is the id just before the next subkey's name, or MaxID if none follows.
 func (l *pendingList) last() ID {
 	last := MaxID
-	l.stream.store.Ascend(append(l.subkeyName(l.upTo), 0), after(l.prefix), func(name, _ []byte) bool {
+	l.stream.store.Ascend(append(l.subkeyName(l.upTo), 0), prefixEnd(l.prefix), func(name, _ []byte) bool {
 		if next, ok := ReadID(name[len(l.prefix):]); ok {
 			last, _ = next.Prev()
 		}
@@ -198,7 +198,7 @@ func (l *pendingList) delete(id ID) {
 func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
 	l.openSubkey(from)
 	l.save()
-	l.stream.store.Ascend(l.subkeyName(l.from), after(l.prefix), func(name, value []byte) bool {
+	l.stream.store.Ascend(l.subkeyName(l.from), prefixEnd(l.prefix), func(name, value []byte) bool {
 		_, entries := l.read(name, value)
 		for i := range entries {
 			if !entries[i].id.Less(from) && !visit(&entries[i]) {
@@ -213,7 +213,7 @@ func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
 // cached changes are saved first.
 func (l *pendingList) highest() (id ID) {
 	l.save()
-	l.stream.store.Descend(l.prefix, after(l.prefix), func(name, value []byte) bool {
+	l.stream.store.Descend(l.prefix, prefixEnd(l.prefix), func(name, value []byte) bool {
 		if _, entries := l.read(name, value); len(entries) > 0 {
 			id = entries[len(entries)-1].id
 		}

@@ -35,10 +35,10 @@ func (s *Stream) Referenced(id ID) bool {
 	return false
 }
 
-// Release applies the option KEEPREF, DELREF or ACKED to an entry that is about to be deleted, and reports
+// PrepareDelete applies the option KEEPREF, DELREF or ACKED to an entry that is about to be deleted, and reports
 // whether the deletion may proceed. ACKED allows it only if every consumer group has received and acknowledged the
 // entry. DELREF removes the entry from the pending lists of all groups. KEEPREF does nothing.
-func (s *Stream) Release(id ID, r References) bool {
+func (s *Stream) PrepareDelete(id ID, r References) bool {
 	switch r {
 	case Acknowledged:
 		return !s.Referenced(id)
@@ -83,7 +83,7 @@ func (s *Stream) trimOneByOne(t Trimming) int {
 		return true
 	})
 	for _, id := range ids {
-		s.Release(id, t.References)
+		s.PrepareDelete(id, t.References)
 	}
 	// The entries before the first skipped one are a prefix of the stream, which is cheap to remove in one step.
 	if first > 0 {

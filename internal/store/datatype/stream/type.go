@@ -49,9 +49,9 @@ var commands = command.Family{
 	ReturnValues: "xautoclaim xclaim xreadgroup",
 }
 
-// StartBehind returns the cursor of the page that follows an entry when a stream is paged from newest to oldest: the
+// NextPageStart returns the cursor of the page that follows an entry when a stream is paged from newest to oldest: the
 // next lower id. It returns "" if there is no lower id.
-func StartBehind(id []byte) string {
+func NextPageStart(id []byte) string {
 	at, _ := ParseID(id, 0)
 	if next, ok := at.Prev(); ok {
 		return next.String()

@@ -106,36 +106,36 @@ func scoreAtEnd(s *SortedSet, highest bool) (score float64) {
 // search finds the position of a lexicographic bound (BYLEX) in a set whose scores are not all equal: just before the
 // bound's member, or just after it if after is set. It does a binary search over the ranks, which is correct only
 // if the members ascend with their scores. For other sets Redis does not define the result.
-func (b *rangeBound) search(s *SortedSet, behind bool) Bound {
+func (b *rangeBound) search(s *SortedSet, after bool) Bound {
 	if b.end != 0 {
-		return b.position(0, behind)
+		return b.position(0, after)
 	}
 	rank := sort.Search(s.Len(), func(rank int) bool {
 		e, _ := s.At(rank)
 		order := bytes.Compare(e.Member, b.member)
-		return order > 0 || order == 0 && !behind
+		return order > 0 || order == 0 && !after
 	})
 	if e, found := s.At(rank); found {
 		return BeforeMember(e.Score, e.Member)
 	}
-	return BehindScore(math.Inf(1))
+	return AfterScore(math.Inf(1))
 }
 
 // position converts the min or max of a range into a position between elements: just before the elements that equal
 // the bound, or just after them if after is set. The bounds "-" and "+" give the two ends of the set. Elements are
 // ordered by score first, so the caller must also supply a score for a bound that is a member.
-func (b *rangeBound) position(score float64, behind bool) Bound {
+func (b *rangeBound) position(score float64, after bool) Bound {
 	switch {
 	case b.end < 0:
 		return BeforeScore(math.Inf(-1))
 	case b.end > 0:
-		return BehindScore(math.Inf(1))
-	case b.named && behind:
-		return BehindMember(score, b.member)
+		return AfterScore(math.Inf(1))
+	case b.named && after:
+		return AfterMember(score, b.member)
 	case b.named:
 		return BeforeMember(score, b.member)
-	case behind:
-		return BehindScore(score)
+	case after:
+		return AfterScore(score)
 	}
 	return BeforeScore(score)
 }

@@ -207,7 +207,7 @@ func (c *combination) unite() []Scored {
 		return nil
 	}
 	elements, places := make([]Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
-	var members clones
+	var members textArena
 	for i := range c.inputs {
 		c.inputs[i].each(func(member []byte, score float64) {
 			if at, ok := places[string(member)]; ok {

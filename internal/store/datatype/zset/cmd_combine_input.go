@@ -121,7 +121,7 @@ func (in *input) all() []Scored {
 		return nil
 	}
 	elements := make([]Scored, 0, in.size())
-	var members clones
+	var members textArena
 	in.each(func(member []byte, score float64) {
 		elements = append(elements, Scored{Member: members.clone(member), Score: score})
 	})
@@ -144,8 +144,8 @@ func (in *input) each(visit func(member []byte, score float64)) {
 	})
 }
 
-// clones copies many short texts into a few buffers.
-type clones []byte
+// textArena copies many short texts into a few buffers.
+type textArena []byte
 
 // maxClonesBytes bounds a buffer, which stays in memory as long as any of its texts.
 const maxClonesBytes = 64 << 10
@@ -153,7 +153,7 @@ const maxClonesBytes = 64 << 10
 // clone copies text into the current buffer, which saves an allocation for each member. A full buffer is replaced,
 // not grown, since earlier copies still point into it. The copy's capacity is capped, so that an append to it cannot
 // overwrite the next one.
-func (c *clones) clone(text []byte) []byte {
+func (c *textArena) clone(text []byte) []byte {
 	if cap(*c)-len(*c) < len(text) {
 		*c = make([]byte, 0, max(len(text), min(2*cap(*c), maxClonesBytes)))
 	}

@@ -137,7 +137,7 @@ func multiPopSpec(s *command.Spec) *command.Spec {
 	return datatype.MultiPopSpec("min", "max", popSeveral, s)
 }
 
-var _ = commands.Add(command.WaitingSpec(command.TypeSortedSet, multiPopSpec(&command.Spec{
+var _ = commands.Add(command.BlockingSpec(command.TypeSortedSet, multiPopSpec(&command.Spec{
 	Name: "bzmpop", Syntax: "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -5, CountAt: 2,
 	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
 	Summary: "Like ZMPOP, but blocks until the timeout for a member",
@@ -151,7 +151,7 @@ var _ = commands.Add(
 // waitingSortedPopSpec returns the command table row of the blocking command BZPOPMIN or BZPOPMAX. end is "min" or
 // "max", and which is the word for the summary. The command runs as a ZMPOP of one element.
 func waitingSortedPopSpec(name, which, end string) *command.Spec {
-	return command.WaitingSpec(command.TypeSortedSet, &command.Spec{
+	return command.BlockingSpec(command.TypeSortedSet, &command.Spec{
 		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: feature.Collections,
 		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
 		Complexity: "O(K+log(N)) for K keys and N members",

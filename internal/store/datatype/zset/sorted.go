@@ -273,13 +273,13 @@ func (s *SortedSet) search(key []byte) int {
 }
 
 func sortKeyOf(member []byte, score float64) sortKey {
-	p, _ := cutSortKey(make([]byte, 0, scoreBytes+len(member)), member, score)
+	p, _ := appendSortKey(make([]byte, 0, scoreBytes+len(member)), member, score)
 	return p
 }
 
-// cutSortKey appends the sort key of an element to buffer, and returns the key and the extended buffer. Many keys
+// appendSortKey appends the sort key of an element to buffer, and returns the key and the extended buffer. Many keys
 // can so share one allocation.
-func cutSortKey(buffer, member []byte, score float64) (p sortKey, longer []byte) {
+func appendSortKey(buffer, member []byte, score float64) (p sortKey, longer []byte) {
 	from := len(buffer)
 	buffer = append(appendScore(buffer, score), member...)
 	return sortKey{buffer[from:len(buffer):len(buffer)], score == 0 && math.Signbit(score)}, buffer

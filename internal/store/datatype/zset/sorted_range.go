@@ -11,9 +11,9 @@ type Bound []byte
 // BeforeScore returns the position before all elements with a score.
 func BeforeScore(score float64) Bound { return appendScore(nil, score) }
 
-// BehindScore returns the position after all elements with a score. Element keys begin with the encoded score, so
+// AfterScore returns the position after all elements with a score. Element keys begin with the encoded score, so
 // that position is the encoded score plus one, as a big-endian number.
-func BehindScore(score float64) Bound {
+func AfterScore(score float64) Bound {
 	b := appendScore(nil, score)
 	for i := scoreBytes - 1; ; i-- { // ends, as no score has only bytes of 0xff
 		if b[i]++; b[i] != 0 {
@@ -25,8 +25,8 @@ func BehindScore(score float64) Bound {
 // BeforeMember returns the position before the element with a score and a member, whether it exists or not.
 func BeforeMember(score float64, member []byte) Bound { return sortKeyOf(member, score).key }
 
-// BehindMember returns the position after that element.
-func BehindMember(score float64, member []byte) Bound { return append(sortKeyOf(member, score).key, 0) }
+// AfterMember returns the position after that element.
+func AfterMember(score float64, member []byte) Bound { return append(sortKeyOf(member, score).key, 0) }
 
 // Range selects the elements between two positions. The zero value of From and To selects all.
 type Range struct {

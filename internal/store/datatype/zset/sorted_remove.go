@@ -40,7 +40,7 @@ func (s *SortedSet) Pop(highest bool, n int) []Scored {
 	switch n = popped.Len(); {
 	case !s.store.CanRead(0):
 		return nil
-	case popped.Cost() <= s.affordable():
+	case popped.Cost() <= s.maxBatchCost():
 		s.removeAll(&popped, highest)
 	case highest:
 		s.removeRanks(s.size-n, n)
@@ -50,15 +50,15 @@ func (s *SortedSet) Pop(highest bool, n int) []Scored {
 	return scoredOf(&popped)
 }
 
-// affordable returns the cost of the largest batch that may be written. Each element has two subkeys.
-func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
+// maxBatchCost returns the cost of the largest batch that may be written. Each element has two subkeys.
+func (s *SortedSet) maxBatchCost() int { return s.store.Budget().Available() / 2 }
 
 // removeRanks removes n consecutive elements, starting at rank first, from a set that is stored in subkeys. It bounds
 // the writes of one command. If the budget for removals allows, it rebuilds the set from the remaining elements or
 // deletes the removed ones, whichever are fewer. Otherwise it deletes a range of the score-ordered tree only, and
 // leaves stale entries in the member index, which later writes sweep.
 func (s *SortedSet) removeRanks(first, n int) {
-	left, limit := s.size-n, s.affordable()
+	left, limit := s.size-n, s.maxBatchCost()
 	if left <= 0 {
 		s.replaceAll(nil)
 		return

@@ -71,7 +71,7 @@ func (s *SortedSet) Fill(elements []Scored) {
 	}
 	buffer := make([]byte, 0, size)
 	for i, e := range elements {
-		keys[i], buffer = cutSortKey(buffer, e.Member, e.Score)
+		keys[i], buffer = appendSortKey(buffer, e.Member, e.Score)
 	}
 	s.size, s.changed, s.skiplist = len(elements), true, true
 	s.fillSubkeys(keys)

@@ -110,7 +110,7 @@ func compareSortedSets(t *testing.T, random *rand.Rand, s *zset.SortedSet, membe
 			t.Fatalf("rank: got %d, want %d", got, from)
 		}
 	} else {
-		r.From = zset.BehindScore(math.Inf(1))
+		r.From = zset.AfterScore(math.Inf(1))
 	}
 	if to < len(want) {
 		r.To = zset.BeforeMember(want[to].score, []byte(want[to].member))
@@ -154,12 +154,12 @@ func compareSortedSets(t *testing.T, random *rand.Rand, s *zset.SortedSet, membe
 func TestBoundsLieAroundScores(t *testing.T) {
 	scores := []float64{math.Inf(-1), -2, -1, math.Copysign(0, -1), 1, 1.5, math.Inf(1)}
 	for i, score := range scores {
-		before, behind := zset.BeforeScore(score), zset.BehindScore(score)
+		before, behind := zset.BeforeScore(score), zset.AfterScore(score)
 		member := zset.BeforeMember(score, []byte{255, 255})
 		if bytes.Compare(before, member) >= 0 || bytes.Compare(member, behind) >= 0 {
 			t.Errorf("%v: %x, %x, %x", score, before, member, behind)
 		}
-		if i > 0 && bytes.Compare(zset.BehindScore(scores[i-1]), before) > 0 {
+		if i > 0 && bytes.Compare(zset.AfterScore(scores[i-1]), before) > 0 {
 			t.Errorf("%v does not lie behind %v", score, scores[i-1])
 		}
 	}

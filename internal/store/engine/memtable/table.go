@@ -40,21 +40,21 @@ type cell struct {
 	// deletedFirst says that the table's first change of the key was a deletion. The key then probably exists in an
 	// older table or the underlying engine, and a deletion must be written.
 	deletedFirst bool
-	head         [headBytes]byte // the start of the key, to compare most keys without reading data
+	keyPrefix    [headBytes]byte // the start of the key, to compare most keys without reading data
 }
 
 func newCell(data []byte, keyBytes int, views uint32, deleted, deletedFirst bool) *cell {
 	c := &cell{data: data, keyBytes: uint32(keyBytes), views: views, deleted: deleted, deletedFirst: deletedFirst}
-	copy(c.head[:], c.key())
+	copy(c.keyPrefix[:], c.key())
 	return c
 }
 
 // hasKey reports whether the cell is that of key.
 func (c *cell) hasKey(key []byte) bool {
 	if len(key) <= headBytes {
-		return int(c.keyBytes) == len(key) && string(c.head[:len(key)]) == string(key)
+		return int(c.keyBytes) == len(key) && string(c.keyPrefix[:len(key)]) == string(key)
 	}
-	return string(c.head[:]) == string(key[:headBytes]) && bytes.Equal(c.key(), key)
+	return string(c.keyPrefix[:]) == string(key[:headBytes]) && bytes.Equal(c.key(), key)
 }
 
 func (c *cell) key() []byte   { return c.data[:c.keyBytes:c.keyBytes] }
@@ -186,7 +186,7 @@ func (t *table) prefetch(changes []change) (hashes [prefetch.Group]uint32) {
 		hashes[i], partitions[i] = hashOf(key), t.partition(engine.Partition(key))
 		prefetch.At(partitions[i])
 	}
-	for _, step := range []func(*cellIndex, uint32){(*cellIndex).prefetchPlace, (*cellIndex).prefetchCell} {
+	for _, step := range []func(*cellIndex, uint32){(*cellIndex).prefetchBucket, (*cellIndex).prefetchCell} {
 		for i, p := range partitions[:len(changes)] {
 			if p != nil && p.TryRLock() {
 				step(&p.cells, hashes[i])

@@ -20,8 +20,8 @@ import (
 type cpuShare float64
 
 const (
-	// quietShare applies while clients only read from memory, and gain nothing from compactions.
-	quietShare cpuShare = 0.04
+	// memoryReadShare applies while clients only read from memory, and gain nothing from compactions.
+	memoryReadShare cpuShare = 0.04
 
 	// busyShare applies to any other load. fileReadShare is added while many reads pass through level 0.
 	busyShare, fileReadShare cpuShare = 0.1, 0.1
@@ -59,11 +59,11 @@ func compactionShare(r rates, processors, layers int) cpuShare {
 	all := cpuShare(processors)
 	share := mostShare * all
 	switch r.activity() {
-	case quiet:
-		share = quietShare * all
+	case readingMemory:
+		share = memoryReadShare * all
 	case busy:
 		needed := busyShare + furtherShare*(all-1) + cpuShare(r.committed/bytesPerProcessor)
-		if r.fileReads > quietFileReads {
+		if r.fileReads > busyFileReads {
 			needed += fileReadShare
 		}
 		share = min(share, needed)

@@ -60,7 +60,7 @@ func TestCompactionsShareOneBudget(t *testing.T) {
 		}
 		running.Wait()
 		got := cpuShare(charged.Load()) / cpuShare(time.Since(began))
-		want := min(quietShare*cpuShare(runtime.GOMAXPROCS(0)), compactions)
+		want := min(memoryReadShare*cpuShare(runtime.GOMAXPROCS(0)), compactions)
 		if got < 0.8*want || got > 1.2*want {
 			t.Errorf("compactions used %.3f processors, want %.3f", got, want)
 		}

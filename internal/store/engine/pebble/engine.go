@@ -213,7 +213,7 @@ func (e *Engine) sweepValues() {
 	}
 	e.writer.background.Go(func() {
 		for e.values.Sweep() {
-			e.writer.pace.rest()
+			e.writer.pace.pause()
 		}
 	})
 }
@@ -227,14 +227,14 @@ func (e *Engine) NewSnapshot() engine.Snapshot {
 
 // Flush implements engine.Engine.
 func (e *Engine) Flush() error {
-	defer e.writer.pace.hurry()()
-	return e.FlushAtLeisure()
+	defer e.writer.pace.unthrottle()()
+	return e.FlushThrottled()
 }
 
-// FlushAtLeisure makes all earlier commits durable, as Flush does, but leaves background writes throttled in favor of
+// FlushThrottled makes all earlier commits durable, as Flush does, but leaves background writes throttled in favor of
 // client requests. It is for periodic flushes, which are not urgent. It first writes the engine's own memtables to
 // Pebble, and then has Pebble flush its memtables to disk.
-func (e *Engine) FlushAtLeisure() error {
+func (e *Engine) FlushThrottled() error {
 	if err := e.writeAll(); err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (e *Engine) Metrics() engine.Metrics {
 func (e *Engine) Close() error {
 	// Turn throttling off, so that the background work that Close waits for ends as soon as possible.
 	e.writer.budget.unlimited.Store(true)
-	defer e.writer.pace.hurry()()
+	defer e.writer.pace.unthrottle()()
 	e.writer.background.Wait()
 	e.helpers.stop()
 	e.tables.Close()

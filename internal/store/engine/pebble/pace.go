@@ -16,30 +16,30 @@ const (
 	// millisecond of work.
 	throttleKeys = 256
 
-	// throttleRest is the usual length of a pause. Yielding is not enough: while some goroutine can run, Go's
+	// throttleSleep is the usual length of a pause. Yielding is not enough: while some goroutine can run, Go's
 	// scheduler polls the network only every ten milliseconds, and a write would wait for that on each node that it
 	// passes.
-	throttleRest = time.Millisecond
+	throttleSleep = time.Millisecond
 
-	// quietRest replaces throttleRest while clients mostly read from memory. Writing tables then takes about a
+	// memoryReadSleep replaces throttleSleep while clients mostly read from memory. Writing tables then takes about a
 	// twentieth of a CPU from those clients.
-	quietRest = 8 * time.Millisecond
+	memoryReadSleep = 8 * time.Millisecond
 
 	// measurePeriod is for how long commits and reads are counted to choose the pace.
 	measurePeriod = 100 * time.Millisecond
 
-	// quietBytes is the number of committed bytes per second above which the engine counts as busy. Even with pauses
-	// of quietRest, flushes keep up with ten times this rate.
-	quietBytes = 512 << 10
+	// busyBytes is the number of committed bytes per second above which the engine counts as busy. Even with pauses
+	// of memoryReadSleep, flushes keep up with ten times this rate.
+	busyBytes = 512 << 10
 
-	// quietFileReads is the number of reads of Pebble per second above which the engine counts as busy. At a higher
+	// busyFileReads is the number of reads of Pebble per second above which the engine counts as busy. At a higher
 	// rate, reads lose more time to a deep level 0 than to the compactions that remove it.
-	quietFileReads = 1000
+	busyFileReads = 1000
 
 	// idleReads is how many reads a period with few commits must have for background work to slow down in their
-	// favor. With fewer, the engine is idle: only one pause in idleTurns sleeps, so that the work ends before
+	// favor. With fewer, the engine is idle: only one pause in idleSleepEvery sleeps, so that the work ends before
 	// readers arrive.
-	idleReads, idleTurns = 50, 8
+	idleReads, idleSleepEvery = 50, 8
 
 	// idleCommits is how many commits per second an idle engine may have. The byte rate alone would mislead: writers
 	// that are slowed down by background work commit few bytes.
@@ -50,33 +50,33 @@ const (
 // requests. Throttling is off while a caller waits for a flush, and while a busy engine has a flush backlog.
 // Compactions into lower levels have a [budget] instead.
 type pace struct {
-	waiters atomic.Int32 // callers that have turned throttling off with [pace.hurry]
-	behind  atomic.Bool  // flushes do not keep up with commits; set by choosePace
-	usage   usage
-	periods periods[rates]
-	turns   atomic.Uint32 // calls of [pace.rest] while the engine is idle
-	// resting serializes the sleeps of quietRest, so that several background goroutines together use no more CPU
+	waiters    atomic.Int32 // callers that have turned throttling off with [pace.unthrottle]
+	backlog    atomic.Bool  // flushes do not keep up with commits; set by updatePacing
+	usage      usage
+	periods    periods[rates]
+	idlePauses atomic.Uint32 // calls of [pace.pause] while the engine is idle
+	// sleepMu serializes the sleeps of memoryReadSleep, so that several background goroutines together use no more CPU
 	// time than one.
-	resting sync.Mutex
+	sleepMu sync.Mutex
 }
 
 // activity is the kind of load that clients have recently put on an engine.
 type activity uint8
 
 const (
-	busy  activity = iota // many commits, or many reads of Pebble
-	quiet                 // few of those, and many reads from memory
-	idle                  // few of all
+	busy          activity = iota // many commits, or many reads of Pebble
+	readingMemory                 // few of those, and many reads from memory
+	idle                          // few of all
 )
 
 // activity classifies the load of a period, which decides how much flushes and compactions are throttled. Many small
 // commits count as busy too, because writers that background work has slowed down commit few bytes.
 func (r rates) activity() activity {
 	switch {
-	case r.committed > quietBytes || r.fileReads > quietFileReads:
+	case r.committed > busyBytes || r.fileReads > busyFileReads:
 		return busy
 	case r.manyReads:
-		return quiet
+		return readingMemory
 	case r.commits > idleCommits:
 		return busy
 	}
@@ -94,29 +94,29 @@ func (p *pace) rates() rates {
 // activity returns the kind of load in the last completed measurePeriod.
 func (p *pace) activity() activity { return p.rates().activity() }
 
-// hurry turns throttling off until done is called. It is for callers that block on background work, such as Flush.
-func (p *pace) hurry() (done func()) {
+// unthrottle turns throttling off until done is called. It is for callers that block on background work, such as Flush.
+func (p *pace) unthrottle() (done func()) {
 	p.waiters.Add(1)
 	return func() { p.waiters.Add(-1) }
 }
 
-// rest throttles background work, such as a memtable flush, so that client requests get CPU time. The background
+// pause throttles background work, such as a memtable flush, so that client requests get CPU time. The background
 // goroutine calls it after each small slice of work. Depending on the recent load, it only yields the CPU, sleeps
 // briefly, or sleeps long. A sleep, unlike a yield, lets Go's scheduler poll the network for new requests.
-func (p *pace) rest() {
+func (p *pace) pause() {
 	switch now := p.activity(); {
-	case p.waiters.Load() > 0, now == busy && p.behind.Load(), now == idle && p.turns.Add(1)%idleTurns != 0:
+	case p.waiters.Load() > 0, now == busy && p.backlog.Load(), now == idle && p.idlePauses.Add(1)%idleSleepEvery != 0:
 		// Sleeping would delay a caller that waits for a flush, or let a flush backlog grow until commits stall. An
 		// idle engine has no requests to protect, so it sleeps only occasionally, to notice new ones.
 		runtime.Gosched()
-	case now == quiet:
+	case now == readingMemory:
 		// Clients mostly read from memory: they gain nothing from the work, and there is little to flush. The lock is
 		// held during the sleep, so that several background goroutines together use no more CPU time than one.
-		p.resting.Lock()
-		defer p.resting.Unlock()
-		<-clock.After(quietRest)
+		p.sleepMu.Lock()
+		defer p.sleepMu.Unlock()
+		<-clock.After(memoryReadSleep)
 	default:
-		<-clock.After(throttleRest)
+		<-clock.After(throttleSleep)
 	}
 }
 
@@ -130,7 +130,7 @@ func (t *throttle) countKey() {
 	if t.keys++; t.keys%throttleKeys != 0 {
 		return
 	}
-	t.pace.rest()
+	t.pace.pause()
 }
 
 // throttledPolicy is a Bloom filter policy that produces the same filters as the wrapped one, and throttles the
@@ -151,7 +151,7 @@ func (p throttledPolicy) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
 func unthrottled(policy pebble.FilterPolicy) pebble.FilterPolicy {
 	if p, ok := policy.(throttledPolicy); ok {
 		p.pace = &pace{}
-		p.pace.hurry()
+		p.pace.unthrottle()
 		return p
 	}
 	return policy

@@ -35,7 +35,7 @@ func TestPace(t *testing.T) {
 		p := &pace{}
 		took := func(keys int) time.Duration {
 			p.activity()
-			p.usage.committed.Add(quietBytes + 1)
+			p.usage.committed.Add(busyBytes + 1)
 			time.Sleep(measurePeriod)
 			began, turns := time.Now(), throttle{pace: p}
 			for range keys {
@@ -43,26 +43,26 @@ func TestPace(t *testing.T) {
 			}
 			return time.Since(began)
 		}
-		if got := took(3*throttleKeys + 1); got != 3*throttleRest {
-			t.Errorf("rested for %v while nobody waited, want %v", got, 3*throttleRest)
+		if got := took(3*throttleKeys + 1); got != 3*throttleSleep {
+			t.Errorf("rested for %v while nobody waited, want %v", got, 3*throttleSleep)
 		}
-		done := p.hurry()
+		done := p.unthrottle()
 		if got := took(3 * throttleKeys); got != 0 {
 			t.Errorf("rested for %v while somebody waited", got)
 		}
 		done()
-		p.behind.Store(true)
+		p.backlog.Store(true)
 		if got := took(3 * throttleKeys); got != 0 {
 			t.Errorf("rested for %v while too much piled up", got)
 		}
-		p.behind.Store(false)
+		p.backlog.Store(false)
 		for _, test := range []struct {
 			reads, fileReads int64
 			want             time.Duration
 		}{
-			{idleReads - 1, 0, throttleRest},
-			{idleReads, 0, idleTurns * quietRest},
-			{idleReads, quietFileReads, idleTurns * throttleRest},
+			{idleReads - 1, 0, throttleSleep},
+			{idleReads, 0, idleSleepEvery * memoryReadSleep},
+			{idleReads, busyFileReads, idleSleepEvery * throttleSleep},
 		} {
 			time.Sleep(measurePeriod)
 			p.activity()
@@ -72,7 +72,7 @@ func TestPace(t *testing.T) {
 			}
 			time.Sleep(measurePeriod)
 			began, turns := time.Now(), throttle{pace: p}
-			for range idleTurns * throttleKeys {
+			for range idleSleepEvery * throttleKeys {
 				turns.countKey()
 			}
 			if got := time.Since(began); got != test.want {

@@ -26,10 +26,10 @@ type pageCache struct {
 	renewAt      atomic.Int64 // a time.Duration
 }
 
-// worthAsking reports whether the next read of a table should go through the kernel's page cache instead of using
+// shouldUse reports whether the next read of a table should go through the kernel's page cache instead of using
 // direct I/O. It should while there is credit, which cache hits earn and misses use up. Tables that fit into memory
 // are always read through the cache, so that it fills quickly after a reboot.
-func (c *pageCache) worthAsking(now time.Duration) bool {
+func (c *pageCache) shouldUse(now time.Duration) bool {
 	if c.credit.Load() > 0 || c.machineBytes == 0 || c.tableBytes.Load() <= c.machineBytes {
 		return true
 	}

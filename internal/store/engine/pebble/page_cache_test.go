@@ -28,7 +28,7 @@ func TestWhichReadsAskThePageCache(t *testing.T) {
 		}
 		rng, asked := rand.New(rand.NewPCG(1, 2)), 0
 		for i := range reads {
-			if !c.worthAsking(time.Duration(i) * interval) {
+			if !c.shouldUse(time.Duration(i) * interval) {
 				continue
 			}
 			if asked++; rng.Float64() < test.hitRate {

@@ -79,7 +79,7 @@ type yieldingTable struct {
 // cached pages. If these fail, a plain read returns the bytes or the error.
 func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
 	mayYield := t.reads.urgent.Load() == 0
-	if mayYield && t.tryPastPageCache(p, offset) || t.tryPageCache(p, offset, mayYield) {
+	if mayYield && t.tryDirectRead(p, offset) || t.tryPageCache(p, offset, mayYield) {
 		return len(p), nil
 	}
 	return t.File.ReadAt(p, offset)
@@ -93,12 +93,12 @@ func (t *yieldingTable) Prefetch(offset, length int64) error {
 	return t.File.Prefetch(offset, length)
 }
 
-// tryPastPageCache fills p with an asynchronous direct read (O_DIRECT), which saves CPU time while the kernel's page
+// tryDirectRead fills p with an asynchronous direct read (O_DIRECT), which saves CPU time while the kernel's page
 // cache seldom hits. It returns false if the caller must read in another way: because the page cache is likely to
 // have the bytes, as in a range that a scan has prefetched, or because the direct read is unsupported or has failed.
-func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
+func (t *yieldingTable) tryDirectRead(p []byte, offset int64) bool {
 	prefetched := offset >= t.prefetchedFrom.Load() && offset < t.prefetchedTo.Load()
-	if prefetched || t.reads.pageCache.worthAsking(clock.Monotonic()) {
+	if prefetched || t.reads.pageCache.shouldUse(clock.Monotonic()) {
 		return false
 	}
 	t.opening.Do(func() { t.queued = t.reads.queue.Open(uintptr(t.fd)) })

@@ -27,8 +27,8 @@ const (
 	// longGapManual replaces [memtable.LongGap] with ManualCompaction.
 	longGapManual = 3
 
-	// leisureMemTables is a limit of Pebble's memtables. Above it, writes to Pebble and flushes run without pauses.
-	leisureMemTables = 4
+	// backlogMemTables is a limit of Pebble's memtables. Above it, writes to Pebble and flushes run without pauses.
+	backlogMemTables = 4
 
 	// manualShare makes memtables small with ManualCompaction: a 64th of Pebble's memtable, which holds everything that
 	// is written between two flushes.
@@ -53,8 +53,8 @@ type tableWriter struct {
 	// cancelManual ends the wait for the last compaction that Reclaim has asked for.
 	cancelManual atomic.Pointer[context.CancelCauseFunc]
 
-	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
-	slots      chan struct{}
+	// sealTokens has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
+	sealTokens chan struct{}
 	writeMu    sync.Mutex // held while memtables are written to Pebble
 	background sync.WaitGroup
 }
@@ -65,7 +65,7 @@ type tableWriter struct {
 func newTableWriter(o *Options) *tableWriter {
 	w := &tableWriter{
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
-		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
+		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 	}
 	w.bulk.usage, w.budget.pace = &w.pace.usage, &w.pace
 	if w.onFlush = o.OnFlush; w.onFlush == nil {
@@ -73,7 +73,7 @@ func newTableWriter(o *Options) *tableWriter {
 	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
-		w.pace.hurry()
+		w.pace.unthrottle()
 		w.budget.unlimited.Store(true)
 	}
 	return w
@@ -98,14 +98,14 @@ func (e *Engine) sealIfFull() error {
 		return nil
 	}
 	select {
-	case w.slots <- struct{}{}:
+	case w.sealTokens <- struct{}{}:
 	default:
 		if !full {
 			return nil
 		}
 		e.counters.writeStalls.Add(1)
 		w.log.Warn("write stall: waiting for the state engine's disk")
-		w.slots <- struct{}{}
+		w.sealTokens <- struct{}{}
 	}
 	// The minimum size keeps this call from sealing a fresh memtable if a concurrent commit has sealed the full one.
 	return e.seal(min(fill.Committed, w.tableBytes))
@@ -120,7 +120,7 @@ func (e *Engine) sealBeforeDeleting(b *memtable.Batch) error {
 		return nil
 	}
 	select {
-	case w.slots <- struct{}{}:
+	case w.sealTokens <- struct{}{}:
 		return e.seal(0)
 	default:
 		return nil
@@ -135,14 +135,14 @@ func (e *Engine) sealBeforeDeleting(b *memtable.Batch) error {
 func (e *Engine) seal(minBytes int64) error {
 	w := e.writer
 	if !e.memtables.Seal(minBytes) { // a concurrent commit has sealed it
-		<-w.slots
+		<-w.sealTokens
 		return nil
 	}
 	if w.manual {
 		return e.writeSealed(maxSealed)
 	}
 	w.background.Go(func() {
-		e.choosePace()
+		e.updatePacing()
 		if err := e.writeSealed(1); err != nil {
 			w.fatal(err)
 		}
@@ -150,10 +150,10 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// choosePace updates two throttling decisions from Pebble's current metrics, before and after a memtable is written.
+// updatePacing updates two throttling decisions from Pebble's current metrics, before and after a memtable is written.
 // One is whether level 0 may grow further, so that a bulk load may postpone compactions. The other is whether flushes
 // have a backlog, in which case a busy engine stops throttling them so that commits do not stall.
-func (e *Engine) choosePace() {
+func (e *Engine) updatePacing() {
 	w, m := e.writer, e.db.Metrics()
 	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
 	s := sizes{
@@ -164,16 +164,16 @@ func (e *Engine) choosePace() {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
 	w.bulk.updateMayGrow(s)
-	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables)
+	w.pace.backlog.Store(len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables)
 }
 
 // writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing
 // takes a token, which limits the number of sealed memtables. If the memtable is empty, the token is returned at
 // once.
 func (e *Engine) writeAll() error {
-	e.writer.slots <- struct{}{}
+	e.writer.sealTokens <- struct{}{}
 	if !e.memtables.Seal(0) {
-		<-e.writer.slots
+		<-e.writer.sealTokens
 	}
 	return e.writeSealed(maxSealed)
 }
@@ -189,9 +189,9 @@ func (e *Engine) writeSealed(limit int) error {
 		if !written || err != nil {
 			return err
 		}
-		<-e.writer.slots
+		<-e.writer.sealTokens
 		if !e.writer.manual {
-			e.choosePace()
+			e.updatePacing()
 		}
 	}
 	return nil

@@ -27,8 +27,8 @@ type historyBlock struct {
 	// bytes are never modified: the record is only appended to.
 	record []byte
 	first  katakv.Index
-	// known is false until the newest block has been loaded from the engine.
-	known bool
+	// loaded is false until the newest block has been loaded from the engine.
+	loaded bool
 	// changed is set while the open batch lacks the newest entries.
 	changed bool
 }
@@ -56,7 +56,7 @@ func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
 		b.first = katakv.Index(binary.BigEndian.Uint64(key[9:]))
 		return false
 	})
-	b.known = err == nil
+	b.loaded = err == nil
 	return err
 }
 

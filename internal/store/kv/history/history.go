@@ -71,7 +71,7 @@ func Read(
 	if from > meta.Applied {
 		return from, nil
 	}
-	if first, err := holds(meta.History, shard, from); err != nil {
+	if first, err := checkRetained(meta.History, shard, from); err != nil {
 		return first, err
 	}
 	next, size := meta.Applied+1, 0
@@ -93,15 +93,15 @@ func Read(
 	if err != nil {
 		return 0, fmt.Errorf("read history of %v: %w", shard, err)
 	}
-	if first, err := holds(meta.History, shard, from); err != nil {
+	if first, err := checkRetained(meta.History, shard, from); err != nil {
 		return first, err
 	}
 	return next, nil
 }
 
-// holds checks that a shard's change log still has all changes from the index from on. If it does not, the error wraps
+// checkRetained checks that a shard's change log still has all changes from the index from on. If it does not, the error wraps
 // ErrTrimmed, and first is the oldest index that is left, or zero if the change log is disabled.
-func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
+func checkRetained(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
 		return 0, fmt.Errorf("the change history of %v is disabled: %w", shard, ErrTrimmed)

@@ -42,7 +42,7 @@ func (w *Writer) Append(m *Log, index katakv.Index, data []byte) error {
 	}
 	b := &m.block
 	// After a restart the stored block is continued, so that all replicas have identical blocks.
-	if !b.known {
+	if !b.loaded {
 		if err := b.load(w.engine, m.Shard); err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 	case from == 0 && epoch < h.Since:
 	case from == 0:
 		w.batch.DeleteRange(layout.HistorySpan(m.Shard))
-		*h, m.block = layout.History{}, historyBlock{known: true}
+		*h, m.block = layout.History{}, historyBlock{loaded: true}
 	case !h.On():
 		*h = layout.History{From: index + 1, Since: epoch}
 	case from > h.From:
@@ -117,7 +117,7 @@ func (w *Writer) trimHistory(m *Log, from, applied katakv.Index) error {
 	end := m.Meta.History.Total // the size of all payloads before the first remaining block
 	// If everything is deleted, so is the block in memory. Otherwise the block that contains from must stay whole.
 	if from > applied {
-		m.block = historyBlock{known: true}
+		m.block = historyBlock{loaded: true}
 	} else if err := blockOf(w.engine, m.Shard, from, func(key []byte, before uint64) {
 		old.End, end = key, before
 	}); err != nil {

@@ -157,7 +157,7 @@ func Fingerprint(op *command.Operation) uint64 {
 	}
 	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))
 	var buf [binary.MaxVarintLen64]byte
-	for _, arg := range txn.Identity(op) {
+	for _, arg := range txn.IdentityArgs(op) {
 		// The length keeps the arguments "ab", "c" distinct from "a", "bc".
 		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(buf[:0], uint64(len(arg))))
 		sum = crc64.Update(sum, CRCTable, arg)

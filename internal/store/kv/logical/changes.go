@@ -310,5 +310,5 @@ func (p subkeysWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 			})
 		}
 	}
-	c.Partly, c.Elements = true, changed
+	c.HasElements, c.Elements = true, changed
 }

@@ -113,7 +113,7 @@ func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 	case !present:
 		if at, found := p.search(name); found {
 			p.remove(at)
-			m.absorb(p.of, i)
+			m.mergeEmpty(p.of, i)
 		}
 	case len(name)+len(value) > maxSubkeyBytes:
 		// The subkey is too large to cache. A page must hold all subkeys of its range, so the whole page is dropped.

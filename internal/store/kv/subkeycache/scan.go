@@ -110,7 +110,7 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 	m.add(i, p)
 	// An empty page must not adjoin another one. The order is descending, because a merge shifts the later indexes.
 	for at := i + 1; at >= i-1; at-- {
-		m.absorb(p.of, at)
+		m.mergeEmpty(p.of, at)
 	}
 	m.evict()
 	return nil

@@ -110,10 +110,10 @@ func (k *cachedKey) cover(span engine.Span) {
 	k.covered = slices.Replace(k.covered, first, end, span)
 }
 
-// divide splits the span of a scan over a key's subkeys in two. known is the part at the start of the scan for which
+// splitScan splits the span of a scan over a key's subkeys in two. known is the part at the start of the scan for which
 // the workspace has cached all subkeys. rest is the remainder, which a local replica or a fetch must supply. A
 // descending scan (down) starts at span.End. Either part may be empty.
-func (k *cachedKey) divide(span engine.Span, down bool) (known, rest engine.Span) {
+func (k *cachedKey) splitScan(span engine.Span, down bool) (known, rest engine.Span) {
 	if down {
 		border := span.End
 		i := sort.Search(len(k.covered), func(i int) bool { return bytes.Compare(k.covered[i].End, border) >= 0 })
@@ -336,7 +336,7 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 	if k == nil || !k.record.MayHaveSubkeys() {
 		return nil
 	}
-	known, rest := k.divide(span, down)
+	known, rest := k.splitScan(span, down)
 	// The cost of the scan so far sizes the next fetch, so the fetches of a long scan grow geometrically.
 	read := 0
 	counted := func(key, value []byte) bool {
@@ -354,14 +354,14 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 		err = k.merge(rest, down, visit).Run(replica, rest)
 	default:
 		w.miss(k.id, k).addWalk(of.Span(), rest, down, read)
-		w.stop()
+		w.abortRun()
 	}
 	return err
 }
 
-// stop aborts the running command or script because data is missing. Its writes are rolled back, and Execute reports it
+// abortRun aborts the running command or script because data is missing. Its writes are rolled back, and Execute reports it
 // as incomplete.
-func (w *Workspace) stop() {
+func (w *Workspace) abortRun() {
 	w.run.incomplete = true
 	w.sandbox.Tx().Refuse(errIncomplete)
 }

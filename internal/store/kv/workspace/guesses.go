@@ -108,7 +108,7 @@ func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, 
 }
 
 // miss records that the running command lacks a record or subkeys, and returns the need to which it adds them.
-func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyNeed {
+func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyFetch {
 	w.run.incomplete, w.run.missed = true, true
 	return w.needs.of(id, state)
 }
@@ -138,7 +138,7 @@ func (w *Workspace) needSiblings(op *command.Operation) {
 			return
 		}
 		all := k.value().Span()
-		if _, rest := k.divide(all, false); k.subkeyBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
+		if _, rest := k.splitScan(all, false); k.subkeyBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
 			w.needs.of(id, k).addWalk(all, rest, false, known)
 		}
 	}

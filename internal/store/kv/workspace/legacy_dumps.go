@@ -24,14 +24,14 @@ func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error 
 		return refusal
 	}
 	if !exists {
-		w.keep(&cachedKey{id: id})
+		w.cacheKey(&cachedKey{id: id})
 		return nil
 	}
 	// Each value needs a creation revision of its own, because that is the prefix of its subkeys.
-	w.foreign--
+	w.remoteIndex--
 	restore := keyspace.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
-	patches, records, refusal := w.sandbox.LegacyRestore(w.foreign, &restore)
+	patches, records, refusal := w.sandbox.LegacyRestore(w.remoteIndex, &restore)
 	if refusal != nil {
 		return refusal
 	}
@@ -42,7 +42,7 @@ func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error 
 	r.Revision, r.ExpireAt = described.Revision, described.ExpireAt
 	k := w.stateAfter(&patches[0], r)
 	k.revision, k.pending = r.Revision, false
-	w.keep(k)
+	w.cacheKey(k)
 	return nil
 }
 

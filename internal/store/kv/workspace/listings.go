@@ -66,6 +66,6 @@ func (w host) Ask(op command.Operation) (reply command.Reply, ok bool, err error
 	if err == nil {
 		w.needs.questions = append(w.needs.questions, own)
 	}
-	w.stop()
+	w.abortRun()
 	return reply, false, err
 }

@@ -44,8 +44,8 @@ var (
 
 // needs is what a workspace must request from the shards before it can repeat an incomplete run.
 type needs struct {
-	keys  []*keyNeed
-	byKey map[kv.UsedKey]*keyNeed
+	keys  []*keyFetch
+	byKey map[kv.UsedKey]*keyFetch
 	// questions are the reads of [host.Ask] without a reply. answers has the replies by encoded operation.
 	questions []command.Operation
 	answers   map[string]listed
@@ -62,8 +62,8 @@ type listed struct {
 	reply    command.Reply
 }
 
-// keyNeed is what is missing of a key: its record if state is nil, and otherwise subkeys of that state.
-type keyNeed struct {
+// keyFetch is what is missing of a key: its record if state is nil, and otherwise subkeys of that state.
+type keyFetch struct {
 	id        kv.UsedKey
 	state     *cachedKey
 	names     [][]byte
@@ -73,25 +73,25 @@ type keyNeed struct {
 
 // of returns the entry in which the next fetch of a key is collected, and adds it if necessary. state is the cached
 // version whose subkeys are missing, or nil if the key's record is missing.
-func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyNeed {
+func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyFetch {
 	need := n.byKey[id]
 	if need == nil {
 		if n.byKey == nil {
-			n.byKey = make(map[kv.UsedKey]*keyNeed)
+			n.byKey = make(map[kv.UsedKey]*keyFetch)
 		}
-		need = &keyNeed{}
+		need = &keyFetch{}
 		n.byKey[id], n.keys = need, append(n.keys, need)
 	}
 	// A fetch reads one revision, so subkeys that were wanted of another version are forgotten.
 	if need.id != id || state != nil && need.state != state {
-		*need = keyNeed{id: id, state: state}
+		*need = keyFetch{id: id, state: state}
 	}
 	return need
 }
 
 // addSubkey adds a missing subkey to the next fetch of a key. Names beyond the limits of one fetch are dropped: the
 // repeated run misses them again.
-func (n *keyNeed) addSubkey(name []byte) {
+func (n *keyFetch) addSubkey(name []byte) {
 	if len(n.names) < maxMissingSubkeys && n.nameBytes < maxMissingNameBytes {
 		n.names, n.nameBytes = append(n.names, bytes.Clone(name)), n.nameBytes+len(name)
 	}
@@ -100,7 +100,7 @@ func (n *keyNeed) addSubkey(name []byte) {
 // addWalk adds the unread rest of an interrupted scan to the next fetch of a key. all is the span of all the value's
 // subkeys, whose prefix is cut off to get names. read is the cost of the subkeys that the scan has visited. The fetch
 // may return walkGrowth times as much, so a long scan takes few rounds and a short one fetches little.
-func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
+func (n *keyFetch) addWalk(all, rest engine.Span, down bool, read int) {
 	r := kv.FetchRange{
 		Flags: kv.FetchNeeded, Budget: min(walkGrowth*read, kv.MaxFetchBytes),
 		From: bytes.Clone(rest.Start[len(all.Start):]),
@@ -116,7 +116,7 @@ func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 
 // ranges returns the ranges of subkeys to fetch from a key's leader. The missing subkeys and interrupted scans come
 // first, because a full reply omits the last ranges. Read-ahead on both sides of each missing subkey follows.
-func (n *keyNeed) ranges() []kv.FetchRange {
+func (n *keyFetch) ranges() []kv.FetchRange {
 	// The record itself is missing. A few subkeys from both ends come with it, since that is where queues are read.
 	if n.state == nil {
 		return []kv.FetchRange{
@@ -169,7 +169,7 @@ func (w *Workspace) needDeclared(m *Member) {
 func (w *Workspace) Expect(id kv.UsedKey, revision katakv.Revision, local Source) (available bool) {
 	if revision == 0 {
 		// MaxRevision makes the absence override any record in a lagging local replica.
-		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
+		w.cacheKey(&cachedKey{id: id, revision: katakv.MaxRevision})
 		return true
 	}
 	if kept, _ := w.Revision(id); kept == revision {
@@ -243,7 +243,7 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 		}
 	}
 	n.sent = nil
-	n.keys = slices.DeleteFunc(n.keys, func(need *keyNeed) bool { return n.byKey[need.id] == nil })
+	n.keys = slices.DeleteFunc(n.keys, func(need *keyFetch) bool { return n.byKey[need.id] == nil })
 	n.questions = slices.DeleteFunc(n.questions, func(op command.Operation) bool {
 		_, answered := n.answers[string(command.AppendOperation(nil, &op))]
 		return answered
@@ -256,7 +256,7 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 
 // fetchRequest returns the operation that reads the missing record or subkeys of a key from its leader, and the
 // function that caches the reply. Below feature level 11 the key is read whole, as a DUMP payload.
-func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
+func (w *Workspace) fetchRequest(need *keyFetch) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
 	if w.limits.FeatureLevel < feature.KeyPatches {
 		return kata.DumpRecord(id.DB, []byte(id.Key)),
@@ -285,7 +285,7 @@ func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
 	if at := k.record.ExpireAt; at == 0 || at > w.group.time+expiresSoon || w.group.byKey[k.id] != nil {
 		return ErrStale
 	}
-	w.keep(&cachedKey{id: k.id, revision: katakv.MaxRevision})
+	w.cacheKey(&cachedKey{id: k.id, revision: katakv.MaxRevision})
 	return nil
 }
 
@@ -295,7 +295,7 @@ func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *com
 	switch {
 	case reply.Kind == command.ReplyNil:
 		// MaxRevision makes the absence override any record in a lagging local replica.
-		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
+		w.cacheKey(&cachedKey{id: id, revision: katakv.MaxRevision})
 		return nil
 	case len(reply.Array) == 0 || len(reply.Array[0].Bulk) == 0:
 		return errFetchReply
@@ -304,15 +304,15 @@ func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *com
 	if err != nil {
 		return errFetchReply
 	}
-	if w.keep(k); !k.record.MayHaveSubkeys() {
+	if w.cacheKey(k); !k.record.MayHaveSubkeys() {
 		return nil
 	}
 	return k.takeSubkeys(ranges, reply.Array[1:])
 }
 
-// keep caches the state of a key that a leader has returned. If the open group has already read the key, the old state
+// cacheKey caches the state of a key that a leader has returned. If the open group has already read the key, the old state
 // stays, because all its commands must see one version.
-func (w *Workspace) keep(k *cachedKey) {
+func (w *Workspace) cacheKey(k *cachedKey) {
 	if w.group.byKey[k.id] == nil {
 		w.cache.keys[k.id] = k
 	}

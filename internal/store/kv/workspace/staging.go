@@ -111,7 +111,7 @@ func (w host) Stage(of layout.ValueID, database uint8, to []byte, allowOOM bool)
 	w.needs.copies = append(slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.key == key }),
 		&stagedCopy{source: source, key: key, allowOOM: allowOOM, expireAt: w.run.now + stagingLife})
 	w.staged = append(w.staged, w.needs.copies[len(w.needs.copies)-1])
-	w.stop()
+	w.abortRun()
 }
 
 // addRequests adds the next requests of a large collection's copy to a staging key: the write of the oldest fetched
@@ -186,12 +186,12 @@ func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Err
 		return nil
 	}
 	// The creation revision that the shard has assigned is not known here, so the record gets a unique stand-in.
-	w.foreign--
+	w.remoteIndex--
 	r := *c.source.record
-	r.Revision, r.Creation = c.revision, katakv.NewRevision(w.foreign, 0)
+	r.Revision, r.Creation = c.revision, katakv.NewRevision(w.remoteIndex, 0)
 	r.ExpireAt, r.Written = c.expireAt, layout.ManySubkeys
 	k := &cachedKey{id: c.key, revision: c.revision, base: c.revision}
 	k.setRecord(r)
-	w.keep(k)
+	w.cacheKey(k)
 	return nil
 }

@@ -36,10 +36,10 @@ type Workspace struct {
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
 	staged []*stagedCopy
-	// index is that of the open group's pending entry. [Workspace.foreign] is the last stand-in index given to a value
+	// index is that of the open group's pending entry. [Workspace.remoteIndex] is the last stand-in index given to a value
 	// that a shard has created, and whose real creation revision is not known.
-	index, foreign katakv.Index
-	finished       uint64 // members
+	index, remoteIndex katakv.Index
+	finished           uint64 // members
 }
 
 // Source returns a snapshot of a local replica that holds a slot, however stale, or nil if there is none.
@@ -78,13 +78,13 @@ type group struct {
 // keyRead is a key whose state before the group matters.
 type keyRead struct {
 	key *cachedKey
-	// hidden is set if the stored record had expired, and so has counted as absent.
-	hidden      bool
+	// expired is set if the stored record had expired, and so has counted as absent.
+	expired     bool
 	from, until int64
 	absentSince katakv.Index
 }
 
-func (r *keyRead) present() bool { return r.key.record != nil && !r.hidden }
+func (r *keyRead) present() bool { return r.key.record != nil && !r.expired }
 
 // memberRun is the state of one call of Execute.
 type memberRun struct {
@@ -110,7 +110,7 @@ var errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data
 
 // New returns an empty workspace. seed makes the random choices of commands differ from those on others.
 func New(seed uint64, limits kv.SandboxLimits) *Workspace {
-	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, foreign: firstWorkspaceIndex}
+	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, remoteIndex: firstWorkspaceIndex}
 	w.sandbox = kv.NewSandbox(host{w}, limits)
 	w.Reset()
 	return w
@@ -169,7 +169,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 			w.needs.filtersListings, w.run.incomplete = true, true
 		}
 		if w.run.incomplete {
-			w.stop()
+			w.abortRun()
 		}
 	})
 	if refusal != nil {
@@ -244,7 +244,7 @@ func (w host) HasRead(database uint8, key []byte) bool {
 // KeyExpired implements [kv.SandboxHost].
 func (w host) KeyExpired(database uint8, key []byte) {
 	if r := w.group.byKey[keyOf(database, key)]; r != nil {
-		r.hidden = true
+		r.expired = true
 	}
 }
 

@@ -107,15 +107,15 @@ func (s *HybridSteps) Plan(ix *schema.Index, o Options, goOn func() bool) (*Hybr
 // the combined score. Without a LOAD, the reply has the key and that score. It always has the scores that
 // YIELD_SCORE_AS has named.
 func (s *HybridSteps) begin(p *planner) {
-	key, showDefaults := new(slot), len(s.loads.list) == 0
+	key, showDefaults := new(binding), len(s.loads.list) == 0
 	// The key and the scores get the first columns, in the order in which [HybridPlan.Run] encodes them.
 	p.place(key)
-	var scores [scoreCount]*slot
+	var scores [scoreCount]*binding
 	for i := range scores {
-		scores[i] = new(slot)
+		scores[i] = new(binding)
 		p.place(scores[i])
 	}
-	p.provided = map[string]*slot{keyProperty: key, scoreProperty: scores[CombinedScore]}
+	p.provided = map[string]*binding{keyProperty: key, scoreProperty: scores[CombinedScore]}
 	for _, name := range []string{keyProperty, scoreProperty} {
 		builtIn := property{name: name, used: p.provided[name], implicit: true}
 		if showDefaults && (name == keyProperty || s.Aliases[CombinedScore] == "") {
@@ -134,7 +134,7 @@ func (s *HybridSteps) begin(p *planner) {
 		p.provided[name] = scores[i]
 		p.define(name, scores[i])
 	}
-	p.keep(window{keys: []sortKey{{column: scores[CombinedScore].column, descending: true}}, count: maxRows})
+	p.keepTop(window{keys: []sortKey{{column: scores[CombinedScore].column, descending: true}}, count: maxRows})
 }
 
 // Loads reports whether the steps need the content of documents.

@@ -75,7 +75,7 @@ func (m *moments) sumOver(divisor float64) float64 {
 	case m.nonFinite != 0:
 		return m.nonFinite
 	}
-	return m.sum.over(divisor)
+	return m.sum.dividedBy(divisor)
 }
 
 // deviation returns the result of STDDEV, the sample standard deviation: the root of (nΣx² - (Σx)²) / (n(n-1)). The
@@ -91,7 +91,7 @@ func (m *moments) deviation() float64 {
 	// exact has no subtraction, so this computes (Σx)² + (-n)Σx², the negated numerator.
 	negated := new(exact).product(&m.sum, &m.sum)
 	negated.add(new(exact).product(new(exact).set(-n), m.squares))
-	return math.Sqrt(-negated.over(n * (n - 1)))
+	return math.Sqrt(-negated.dividedBy(n * (n - 1)))
 }
 
 // exact is the number units / 2^scale.
@@ -124,21 +124,21 @@ func (x *exact) product(a, b *exact) *exact {
 // add adds y to x without rounding. It first brings both to the same scale, which may change y's representation but not
 // its value.
 func (x *exact) add(y *exact) {
-	x.refine(y.scale)
-	y.refine(x.scale)
+	x.raiseScale(y.scale)
+	y.raiseScale(x.scale)
 	x.units.Add(&x.units, &y.units)
 }
 
-// refine raises the scale without changing the number.
-func (x *exact) refine(scale uint) {
+// raiseScale raises the scale without changing the number.
+func (x *exact) raiseScale(scale uint) {
 	if scale > x.scale {
 		x.units.Lsh(&x.units, scale-x.scale)
 		x.scale = scale
 	}
 }
 
-// over returns the rounded quotient by a positive divisor.
-func (x *exact) over(divisor float64) float64 {
+// dividedBy returns the rounded quotient by a positive divisor.
+func (x *exact) dividedBy(divisor float64) float64 {
 	quotient := big.NewFloat(0).Quo(new(big.Float).SetInt(&x.units), big.NewFloat(divisor))
 	n, _ := quotient.SetMantExp(quotient, -int(x.scale)).Float64()
 	return n

@@ -74,17 +74,17 @@ type output struct {
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
 	p.level12 = s.Level12
-	distances := make([]*slot, len(o.Distances))
+	distances := make([]*binding, len(o.Distances))
 	for i, name := range o.Distances {
-		distances[i] = &slot{source: distanceSource(i)}
+		distances[i] = &binding{source: distanceSource(i)}
 		p.define(name, distances[i])
 	}
 	if o.AddScores {
-		p.define("__score", &slot{source: scoreSource})
+		p.define("__score", &binding{source: scoreSource})
 	}
 	// Each shard finds its own K nearest documents, so the K nearest of all must be selected before any step.
 	if n := o.Nearest; n != nil {
-		p.keep(window{keys: []sortKey{{column: p.place(distances[n.Distance])}}, count: n.K})
+		p.keepTop(window{keys: []sortKey{{column: p.place(distances[n.Distance])}}, count: n.K})
 	}
 	for _, step := range s.list {
 		if step(p); p.err != nil {
@@ -93,7 +93,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	}
 	// The first stage needs a collector to carry rows from the shards, even if no step sorts or groups.
 	if len(p.plan.stages) == 0 {
-		p.keep(window{count: maxRows})
+		p.keepTop(window{count: maxRows})
 	}
 	if s.window == nil {
 		p.plan.counted = len(p.plan.stages)
@@ -109,7 +109,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 		}
 	}
 	if p.allFields && !p.grouped {
-		p.plan.pairs = p.place(&slot{source: pairsSource})
+		p.plan.pairs = p.place(&binding{source: pairsSource})
 	}
 	return &p.plan, p.err
 }
@@ -129,19 +129,19 @@ type planner struct {
 	err        error
 
 	// provided has the key and the scores of FT.HYBRID, which LOAD does not read from the document.
-	provided map[string]*slot
+	provided map[string]*binding
 }
 
 // property is a name in scope. Later steps read used, and the reply has shown, if any.
 type property struct {
 	name        string
-	used, shown *slot
+	used, shown *binding
 	implicit    bool // a LOAD may replace it
 	multiValued bool // shown has all matches of a JSON path, and used the first
 }
 
-// slot is a value that a row may have. It gets a column on first use, so that unused fields are never loaded.
-type slot struct {
+// binding is a value that a row may have. It gets a column on first use, so that unused fields are never loaded.
+type binding struct {
 	source source
 	column int
 }
@@ -179,22 +179,22 @@ func (p *planner) canLoad() bool {
 // apply plans an APPLY step of FT.AGGREGATE: it compiles the expression text, and declares its result as the property
 // name.
 func (p *planner) apply(text, name string) {
-	result := new(slot)
+	result := new(binding)
 	p.stage.computations = append(p.stage.computations, computation{p.compile(text), p.place(result)})
 	applied := property{name: name, used: result, shown: result}
 	// APPLY "@field" only copies a property. The copy must appear in the reply as the original does, such as with all
 	// matches of a JSON path, where expressions see only the first.
 	if copied, isName := strings.CutPrefix(strings.TrimSpace(text), "@"); isName {
-		if source := p.shownApart(copied); source != nil {
+		if source := p.withReplyColumn(copied); source != nil {
 			applied.shown, applied.multiValued = source.shown, source.multiValued
 		}
 	}
 	p.declare(applied)
 }
 
-// shownApart returns the named property if the reply shows another value for it than the steps compute with, such
+// withReplyColumn returns the named property if the reply shows another value for it than the steps compute with, such
 // as the stored text of a number. Otherwise it returns nil, and always for the plan of feature level 12.
-func (p *planner) shownApart(name string) *property {
+func (p *planner) withReplyColumn(name string) *property {
 	i, ok := p.positions[name]
 	if !ok || p.level12 || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
 		return nil
@@ -217,10 +217,10 @@ func (p *planner) resolve(name string) (int, error) {
 	return column, p.err
 }
 
-// arrange plans the SORTBY and LIMIT of FT.AGGREGATE. It resolves the sort keys to columns, and ends the current
+// sortAndLimit plans the SORTBY and LIMIT of FT.AGGREGATE. It resolves the sort keys to columns, and ends the current
 // stage with a collector of the top rows. The rows that reach this collector are the reply's total, unless a later step
 // overrides that.
-func (p *planner) arrange(w window) {
+func (p *planner) sortAndLimit(w window) {
 	// The keys belong to the parsed steps, which planning must not change.
 	w.keys = slices.Clone(w.keys)
 	for i := range w.keys {
@@ -230,11 +230,11 @@ func (p *planner) arrange(w window) {
 		p.plan.sortKey = w.keys[0].column
 	}
 	p.plan.counted = len(p.plan.stages)
-	p.keep(w)
+	p.keepTop(w)
 }
 
-// keep ends the current stage with a collector that sorts the rows and keeps those in w.
-func (p *planner) keep(w window) {
+// keepTop ends the current stage with a collector that sorts the rows and keeps those in w.
+func (p *planner) keepTop(w window) {
 	p.plan.streamed = &w
 	p.endStage(func(r *run) collector { return newSorter(r, w) })
 }
@@ -246,10 +246,10 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 	var keys []int
 	var next []property
 	for _, name := range names {
-		key := property{name: name, used: new(slot)}
+		key := property{name: name, used: new(binding)}
 		keys, key.shown = append(keys, p.column(name)), key.used
 		if i, ok := p.positions[name]; ok && p.properties[i].multiValued {
-			keys, key.shown, key.multiValued = append(keys, p.place(p.properties[i].shown)), new(slot), true
+			keys, key.shown, key.multiValued = append(keys, p.place(p.properties[i].shown)), new(binding), true
 		}
 		next = append(next, key)
 	}
@@ -278,12 +278,12 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 func (p *planner) reduce(clauses []reduction) (reductions []reduction, results []property) {
 	for _, r := range clauses {
 		r.columns = p.columns(r.properties)
-		result := property{name: r.name, used: new(slot)}
+		result := property{name: r.name, used: new(binding)}
 		reductions, result.shown = append(reductions, r), result.used
 		if r.picks != picksNothing {
-			if source := p.shownApart(r.properties[0]); source != nil && source.multiValued {
+			if source := p.withReplyColumn(r.properties[0]); source != nil && source.multiValued {
 				r.columns = slices.Concat([]int{p.place(source.shown)}, r.columns[1:])
-				reductions, result.shown, result.multiValued = append(reductions, r), new(slot), r.picks == picksOne
+				reductions, result.shown, result.multiValued = append(reductions, r), new(binding), r.picks == picksOne
 			}
 		}
 		results = append(results, result)
@@ -324,13 +324,13 @@ func (p *planner) column(name string) int {
 // aliasAmongAllFields returns the value that the reply of LOAD * also shows under a schema field's alias, once a step
 // has used that alias. It returns nil if name is no alias, since LOAD * shows the hash's own fields anyway. A hash
 // field with the name of the alias takes precedence.
-func (p *planner) aliasAmongAllFields(name string) *slot {
+func (p *planner) aliasAmongAllFields(name string) *binding {
 	number, known := p.ix.Field(name)
 	if !known || p.level12 || p.ix.Fields[number].Path == name {
 		return nil
 	}
 	aliased := textSource(p.ix.NewLoader(name, p.options.Dialect), false, nil)
-	return &slot{source: func(r *run) value {
+	return &binding{source: func(r *run) value {
 		if own, found := r.readContent().Field(name); found {
 			return expression.String(string(own))
 		}
@@ -345,7 +345,7 @@ func (p *planner) columns(names []string) (columns []int) {
 	return columns
 }
 
-func (p *planner) define(name string, s *slot) { p.declare(property{name: name, used: s, shown: s}) }
+func (p *planner) define(name string, s *binding) { p.declare(property{name: name, used: s, shown: s}) }
 
 // declare makes a property available to the later steps of an aggregation. One with the same name is replaced, and
 // keeps its position in the reply. More than MaxProperties are an error.
@@ -361,7 +361,7 @@ func (p *planner) declare(added property) {
 }
 
 // place returns the column of a value in the current rows, and adds a column at the value's first use.
-func (p *planner) place(s *slot) int {
+func (p *planner) place(s *binding) int {
 	if s.column == none {
 		s.column = len(p.stage.sources)
 		p.stage.sources = append(p.stage.sources, s.source)

@@ -57,7 +57,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 		return property{name: name, used: s, shown: s}
 	}
 	if path == keyProperty {
-		key := &slot{source: func(r *run) value { return r.get(rank) }}
+		key := &binding{source: func(r *run) value { return r.get(rank) }}
 		return property{name: name, used: key, shown: key}
 	}
 	var field schema.Field
@@ -73,7 +73,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	if lower && asSortKey {
 		normalize = p.ix.TextRules.AppendSortKey
 	}
-	used := &slot{source: textSource(loader, numeric, normalize)}
+	used := &binding{source: textSource(loader, numeric, normalize)}
 	if p.ix.On == schema.JSON {
 		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.level12)
 	}
@@ -86,17 +86,17 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	// formatting would round. The plan of feature level 12 has no column for that text.
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
-		loaded.shown, loaded.multiValued = &slot{source: stored}, !p.level12
+		loaded.shown, loaded.multiValued = &binding{source: stored}, !p.level12
 	case p.level12:
 	case p.ix.On == schema.JSON || numeric:
-		loaded.shown = &slot{source: exactSource(used, stored)}
+		loaded.shown = &binding{source: exactSource(used, stored)}
 	}
 	return loaded
 }
 
 // exactSource returns the source of a property's value in the reply. That is the value that steps use, except for a
 // number that would lose digits when it is formatted: the reply then has the text that is stored in the document.
-func exactSource(used *slot, stored source) source {
+func exactSource(used *binding, stored source) source {
 	return func(r *run) (v value) {
 		// If a step uses the property, it has a column, which may be loaded already.
 		if used.column != none {

@@ -122,7 +122,7 @@ func (s *Steps) openWindow() {
 	if s.window == nil {
 		opened := &window{count: defaultSortedRows}
 		s.window = opened
-		s.add(func(p *planner) { p.arrange(*opened) })
+		s.add(func(p *planner) { p.sortAndLimit(*opened) })
 	}
 }
 

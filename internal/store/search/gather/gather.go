@@ -65,7 +65,7 @@ type Gather struct {
 	bytes                int // of the answers in done
 	retries              int
 	building             bool   // a shard of the last step is building the index
-	obstacle             []byte // why a shard of the last step was unavailable
+	retryReason          []byte // why a shard of the last step was unavailable
 }
 
 // fragment is one shard's share of a request: a range of slots. It is sent to the shard that owns the first of them.
@@ -114,8 +114,8 @@ func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operat
 	switch {
 	case g.building && elapsed >= min(g.BuildWait, g.Timeout):
 		return nil, g.progress()
-	case elapsed >= g.Timeout && g.obstacle != nil:
-		return nil, katakv.Errorf(katakv.CodeTryAgain, "%s", g.obstacle)
+	case elapsed >= g.Timeout && g.retryReason != nil:
+		return nil, katakv.Errorf(katakv.CodeTryAgain, "%s", g.retryReason)
 	case elapsed >= g.Timeout:
 		return nil, search.ErrTimeout
 	}
@@ -170,9 +170,9 @@ func (g *Gather) progress() *Building {
 // Once every slot has an answer, it passes the answers to the request. An error ends the request. It is a
 // [katakv.Error], such as [definitions.ErrChanged], or an error of [Request.Receive].
 func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err error) {
-	g.building, g.obstacle = false, nil
+	g.building, g.retryReason = false, nil
 	for i, p := range g.asked {
-		wait, err := g.take(p, &replies[i])
+		wait, err := g.handleReply(p, &replies[i])
 		if err != nil {
 			return 0, err
 		}
@@ -188,9 +188,9 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 	return 0, g.endRound()
 }
 
-// take handles one shard's reply for a slot range. It stores a usable answer in g.done, and returns the slots that
+// handleReply handles one shard's reply for a slot range. It stores a usable answer in g.done, and returns the slots that
 // still lack one to g.missing, to be sent again. It reports whether that retry needs a backoff.
-func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
+func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err error) {
 	// This is the reply to a barrier, so the search itself is sent next.
 	if isBehind(p) {
 		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // CodeNotLeader means a split
@@ -209,7 +209,7 @@ func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
 	case o.kind == clockBehind:
 		p.behind = []int64{o.a, o.b}
 	case o.kind == unavailable && len(o.answer) > 0:
-		g.obstacle = o.answer
+		g.retryReason = o.answer
 	case o.kind == building:
 		p.unbuilt, g.building = 1-float64(o.a)/progressUnits, true
 	// An answer that extends beyond the requested slots is discarded, because another shard answers for those too. It

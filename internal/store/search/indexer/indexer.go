@@ -275,7 +275,7 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	best := state{rebuild: true}
 	// Segments are immutable, so parent and child can share them; each deletes the other's documents in
-	// [update.narrow]. Among several ancestors, the most recent state leaves the fewest dirty keys to index.
+	// [update.dropLostSlots]. Among several ancestors, the most recent state leaves the fewest dirty keys to index.
 	for _, r := range others {
 		s := r.partitions[d.ID].currentLocked()
 		if !m.Empty() && s.horizon > best.horizon && s.slots != *m.Slots &&

@@ -76,7 +76,7 @@ func withChecksum(data []byte) []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.Checksum(data, layout.Castagnoli))
 }
 
-func checked(data []byte) (body []byte, ok bool) {
+func stripChecksum(data []byte) (body []byte, ok bool) {
 	end := len(data) - crc32.Size
 	if end <= 0 || crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return nil, false
@@ -119,7 +119,7 @@ func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data)))
 // decodeManifest verifies the manifest at startup, and restores from it the index definitions and the state of each
 // index in each replica. After an error, the caller must discard what was restored so far.
 func (x *Indexer) decodeManifest(data []byte) error {
-	data, ok := checked(data)
+	data, ok := stripChecksum(data)
 	if !ok || data[0] != manifestVersion {
 		return errManifest
 	}

@@ -105,8 +105,8 @@ func (x *Indexer) planMergeLocked(p *partition, lane Lane, now time.Duration) (t
 	}, now
 }
 
-// pending reports whether a partition has merges ahead of it, even without further writes.
-func (x *Indexer) pending(p *partition) bool {
+// mergesPending reports whether a partition has merges ahead of it, even without further writes.
+func (x *Indexer) mergesPending(p *partition) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return p.lanes[ShortMerge].running || p.lanes[LongMerge].running ||

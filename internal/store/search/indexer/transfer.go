@@ -153,7 +153,7 @@ func (x *Indexer) readHeader(stream *download) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	body, ok := checked(header)
+	body, ok := stripChecksum(header)
 	d := &manifestDecoder{codec.Decoder{Data: body}}
 	shard, index := katakv.ShardID(d.Uint64()), d.Uint64()
 	s := x.decodeState(d, func(uint64) *file { return nil })

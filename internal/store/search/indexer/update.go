@@ -114,7 +114,7 @@ func (u *update) begin() (err error) {
 		}
 	}
 	if u.opened = u.state.segments; u.state.slots != *u.meta.Slots {
-		err = u.narrow()
+		err = u.dropLostSlots()
 	}
 	return errors.Join(err, u.index.invalid)
 }
@@ -147,9 +147,9 @@ func (u *update) restart(rebuild bool) {
 	}
 }
 
-// narrow adapts an index's state after a shard split: it deletes the documents of the slots that now belong to the
+// dropLostSlots adapts an index's state after a shard split: it deletes the documents of the slots that now belong to the
 // other shard, and adjusts the cursor of a running backfill.
-func (u *update) narrow() error {
+func (u *update) dropLostSlots() error {
 	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
 	// child would have to rebuild the index.
 	u.x.ReplicasChanged()
@@ -229,7 +229,7 @@ func (u *update) step() error {
 	u.rememberLarge()
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
 	s.catchingUp = s.catchingUp && !u.complete
-	u.x.advanced(u.p, s, done, u.complete)
+	u.x.publishStep(u.p, s, done, u.complete)
 	return nil
 }
 
@@ -421,7 +421,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 		accepted, fingerprint = true, 0
 	}
 	// Nothing is added for an unchanged or rejected document, unless the expiry of a field may reverse the rejection.
-	if kept = u.keep(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
+	if kept = u.keepEntry(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
 		u.work += size / readShare
 		return kept
 	}
@@ -444,10 +444,10 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	return false
 }
 
-// keep reports whether a key's existing index entry can stay after a write, because the fingerprint of its indexed
+// keepEntry reports whether a key's existing index entry can stay after a write, because the fingerprint of its indexed
 // values is unchanged. The entry may expire earlier than the key, but not later. If it expires at another time than the
 // key, keep sets the segment's recheck flag, so that the key is read again at that time.
-func (u *update) keep(old location, fingerprint uint64, expireAt int64) bool {
+func (u *update) keepEntry(old location, fingerprint uint64, expireAt int64) bool {
 	if !old.found || fingerprint == 0 {
 		return false
 	}

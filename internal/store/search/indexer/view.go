@@ -22,7 +22,7 @@ type View struct {
 }
 
 // Pending reports whether merges, which also build vector graphs, are due or running. It does not affect results.
-func (v *View) Pending() bool { return v.update.x.pending(v.update.p) }
+func (v *View) Pending() bool { return v.update.x.mergesPending(v.update.p) }
 
 // Content returns the value of a document of the view. The caller owns it.
 func (v *View) Content(key []byte) (schema.Content, error) { return v.update.contentOf(key) }

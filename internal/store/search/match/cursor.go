@@ -20,9 +20,9 @@ type cursor struct {
 	failed   segment.Postings
 }
 
-// open compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If the
+// newCursor compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If the
 // command has INKEYS, the matches are restricted to those keys. Scores still come from the query alone.
-func (s *search) open(live segment.Live) cursor {
+func (s *search) newCursor(live segment.Live) cursor {
 	compiler := compiler{search: s, live: live}
 	root := compiler.compile(s.query.Root)
 	if root == nil {

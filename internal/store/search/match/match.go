@@ -73,7 +73,7 @@ func Each(segments []segment.Live, q *query.Query, o Options, goOn func() bool, 
 		return s.err
 	}
 	for _, live := range segments {
-		c := s.open(live)
+		c := s.newCursor(live)
 		for doc := c.seek(0); doc != segment.None; doc = c.seek(doc + 1) {
 			if row := c.row(doc, c.score(doc)); s.spend(visitSteps) {
 				s.fail(visit(row))
@@ -168,7 +168,7 @@ func (s *search) rank(segments []segment.Live) (total int, rows []*Row) {
 			total += live.Documents()
 			continue
 		}
-		c := s.open(live)
+		c := s.newCursor(live)
 		for doc := c.seek(0); doc != segment.None; doc = c.seek(doc + 1) {
 			if total++; best.limit == 0 {
 				continue

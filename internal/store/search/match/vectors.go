@@ -75,14 +75,14 @@ func (c *vectorRange) seek(target uint32) uint32 {
 	if !c.scanned {
 		c.measure(nil)
 	}
-	return c.from(target).doc
+	return c.firstFrom(target).doc
 }
 
 // distance returns the distance between the query's vector and a document's nearest vector, or NaN if that exceeds the
 // radius. At first it measures only the requested document. Once such probes have cost as much as a scan of the
 // segment's vectors, it scans them all, and answers later calls from that result.
 func (c *vectorRange) distance(doc uint32) float64 {
-	if !c.scanned && c.from(doc).doc != doc {
+	if !c.scanned && c.firstFrom(doc).doc != doc {
 		var rows *roaring.Bitmap
 		if c.probes++; c.probes*rowsPerProbe < c.vectors.Len() {
 			rows = roaring.New()
@@ -90,7 +90,7 @@ func (c *vectorRange) distance(doc uint32) float64 {
 		}
 		c.measure(rows)
 	}
-	if next := c.from(doc); next.doc == doc {
+	if next := c.firstFrom(doc); next.doc == doc {
 		return next.distance
 	}
 	return math.NaN()
@@ -105,9 +105,9 @@ func (c *vectorRange) measure(rows *roaring.Bitmap) {
 	}
 }
 
-// from returns the first document at or after target among those found within the radius so far. Its doc is
+// firstFrom returns the first document at or after target among those found within the radius so far. Its doc is
 // segment.None if there is none.
-func (c *vectorRange) from(target uint32) neighbor {
+func (c *vectorRange) firstFrom(target uint32) neighbor {
 	i, _ := slices.BinarySearchFunc(c.found, target, func(n neighbor, doc uint32) int {
 		return cmp.Compare(n.doc, doc)
 	})
@@ -131,7 +131,7 @@ func (s *search) nearest(segments []segment.Live) []*Row {
 		if vectors.Len() == 0 || best.limit == 0 {
 			continue
 		}
-		c, allowed := s.open(live), (*roaring.Bitmap)(nil)
+		c, allowed := s.newCursor(live), (*roaring.Bitmap)(nil)
 		if unfiltered && s.options.InKeys == nil {
 			allowed = liveRows(live, vectors)
 		} else {
@@ -144,7 +144,7 @@ func (s *search) nearest(segments []segment.Live) []*Row {
 			}
 		}
 		if s.scored {
-			c = s.open(live) // scoring visits the neighbors again, and clauses cannot move back
+			c = s.newCursor(live) // scoring visits the neighbors again, and clauses cannot move back
 		}
 		for _, n := range s.nearestIn(vectors, allowed) {
 			if s.scored && !c.root.has(n.doc) || !s.spend(1) {

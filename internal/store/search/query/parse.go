@@ -77,7 +77,7 @@ func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	}
 	// The name of the KNN distance is registered after those of ranges: it must be the last of q.Distances.
 	if q.KNN != nil {
-		p.yield(q.KNN.As)
+		p.nameDistance(q.KNN.As)
 	}
 	if p.err != nil {
 		return nil, p.err

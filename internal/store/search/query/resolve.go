@@ -100,7 +100,7 @@ func (p *parser) apply(n Node, list []attribute, phonetic bool) Node {
 	for _, a := range list {
 		switch {
 		case a.name == "weight":
-			weight = p.magnitude(a)
+			weight = p.nonNegative(a)
 		case a.name == "slop":
 			slop = p.integer(a, -1)
 		case a.name == "inorder":
@@ -109,9 +109,9 @@ func (p *parser) apply(n Node, list []attribute, phonetic bool) Node {
 			phonetic = p.boolean(a)
 		case a.name == "yield_distance_as" && vectors != nil && vectors.As == "":
 			vectors.As = a.value
-			p.yield(a.value)
+			p.nameDistance(a.value)
 		case a.name == "epsilon" && vectors != nil: // Range queries are exact.
-			p.magnitude(a)
+			p.nonNegative(a)
 		default:
 			p.invalid("Invalid attribute %s", printable(a.name))
 		}
@@ -135,8 +135,8 @@ func (p *parser) check(a attribute, valid bool) {
 	}
 }
 
-// magnitude returns a finite number that is not negative.
-func (p *parser) magnitude(a attribute) float64 {
+// nonNegative returns a finite number that is not negative.
+func (p *parser) nonNegative(a attribute) float64 {
 	f, ok := syntax.ParseDouble([]byte(a.value))
 	p.check(a, ok && f >= 0 && f <= math.MaxFloat64)
 	return f

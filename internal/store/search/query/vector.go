@@ -40,7 +40,7 @@ func (p *parser) knn() *KNN {
 			p.check(a, k.Exact || strings.EqualFold(a.value, "BATCHES"))
 		case "batch_size", "shard_k_ratio", "epsilon", "weight":
 			// The first three tune shortcuts that only Redis takes, and the weight does not affect distances.
-			p.magnitude(a)
+			p.nonNegative(a)
 		default:
 			p.invalid("Error parsing vector similarity parameters: Invalid option %s", printable(a.name))
 		}
@@ -83,9 +83,9 @@ func (p *parser) storedVector(blob []byte, spec vector.Spec) []byte {
 	return blob
 }
 
-// yield registers the name under which results carry a vector distance, from KNN's AS or from YIELD_DISTANCE_AS. The
+// nameDistance registers the name under which results carry a vector distance, from KNN's AS or from YIELD_DISTANCE_AS. The
 // name is used like a field in results, so it must differ from all fields and other distances.
-func (p *parser) yield(name string) {
+func (p *parser) nameDistance(name string) {
 	switch _, exists := p.index.Field(name); {
 	case p.err != nil || name == "":
 	case exists:

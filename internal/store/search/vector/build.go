@@ -177,7 +177,7 @@ func (b *builder) addDuplicate(node, row uint32) {
 func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	clear(list)
 	for _, c := range candidates {
-		if int(list.count()) < most && !b.covers(list, c) {
+		if int(list.count()) < most && !b.hasCloserLink(list, c) {
 			list.add(c.Row)
 		}
 	}
@@ -189,9 +189,9 @@ func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	}
 }
 
-// covers reports whether a node in list is closer to candidate c than the list's owner is. A direct link to c would
+// hasCloserLink reports whether a node in list is closer to candidate c than the list's owner is. A direct link to c would
 // then be redundant, because searches can reach c through that node.
-func (b *builder) covers(list links, c Neighbor) bool {
+func (b *builder) hasCloserLink(list links, c Neighbor) bool {
 	for chosen := range list.all() {
 		if b.between(c.Row, chosen) < c.Distance {
 			return true

@@ -211,7 +211,7 @@ func (s *search) walk(ef int) bool {
 	}
 	nodes := w.find(ef)
 	// If the estimated inner products are too coarse to order the candidates, the walk is repeated with exact ones.
-	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {
+	if len(nodes) == ef && s.spec.Metric == IP && s.tooCoarse(nodes) {
 		w.distance = s.exact
 		nodes = w.find(ef)
 	}
@@ -239,8 +239,8 @@ func (s *search) walk(ef int) bool {
 	return true
 }
 
-// blurred reports whether estimated inner products differ by little more than their typical error.
-func (s *search) blurred(nodes []Neighbor) bool {
+// tooCoarse reports whether estimated inner products differ by little more than their typical error.
+func (s *search) tooCoarse(nodes []Neighbor) bool {
 	middle, last := nodes[len(nodes)/4], nodes[len(nodes)-1]
 	return last.Distance-middle.Distance < 4*s.dotError(s.verifiedCode(last.Row))/math.Sqrt(float64(s.spec.Dim))
 }

@@ -33,8 +33,8 @@ func placeOf(info *pebble.SSTableInfo, t *table) place {
 	return p
 }
 
-// firstBehind returns the index of the first table in a layer whose key range ends after a key.
-func firstBehind(layer []place, key []byte) int {
+// firstEndingAfter returns the index of the first table in a layer whose key range ends after a key.
+func firstEndingAfter(layer []place, key []byte) int {
 	return sort.Search(len(layer), func(i int) bool { return string(key) < layer[i].end })
 }
 
@@ -44,7 +44,7 @@ func firstBehind(layer []place, key []byte) int {
 func (l *layers) add(p place) {
 	if n := len(l.newestFirst); n > 0 {
 		last := l.newestFirst[n-1]
-		if i := firstBehind(last, []byte(p.start)); i == len(last) || p.end <= last[i].start {
+		if i := firstEndingAfter(last, []byte(p.start)); i == len(last) || p.end <= last[i].start {
 			l.newestFirst[n-1] = slices.Insert(last, i, p)
 			return
 		}
@@ -95,7 +95,7 @@ func (l *layers) lacks(key []byte) bool {
 func (l *layers) covering(key []byte) iter.Seq[*table] {
 	return func(yield func(*table) bool) {
 		for _, layer := range l.newestFirst {
-			i := firstBehind(layer, key)
+			i := firstEndingAfter(layer, key)
 			if i < len(layer) && string(key) >= layer[i].start && !yield(layer[i].table) {
 				return
 			}

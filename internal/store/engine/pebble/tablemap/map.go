@@ -39,7 +39,7 @@ type Map struct {
 
 	usable  atomic.Pointer[layers] // nil unless the mapped tables hold all of Pebble's records
 	lookups atomic.Int32           // since tables were last opened; it stops at worthLookups
-	whole   atomic.Bool            // no further table can be opened
+	allOpen atomic.Bool            // no further table can be opened
 	bytes   atomic.Int64
 
 	wake, stop chan struct{}
@@ -108,7 +108,7 @@ func (m *Map) Lacks(key []byte) bool {
 // beginLookup counts a lookup and returns the tables to search, or nil if the caller must read from Pebble. Once there
 // were enough lookups to pay for opening more tables, it wakes the background goroutine.
 func (m *Map) beginLookup() *layers {
-	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.whole.Load() {
+	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.allOpen.Load() {
 		m.TablesChanged()
 	}
 	return m.usable.Load()
@@ -167,7 +167,7 @@ func (m *Map) Bytes() int64 { return m.bytes.Load() }
 // opens new tables only if there were enough lookups. It publishes the result for lookups only if the tables hold all
 // of Pebble's records.
 func (m *Map) refresh() {
-	m.whole.Store(false)
+	m.allOpen.Store(false)
 	wanted := m.lookups.Load() >= worthLookups
 	if !wanted && len(m.open) == 0 && m.usable.Load() == nil {
 		return
@@ -184,7 +184,7 @@ func (m *Map) refresh() {
 	if wanted {
 		mayOpen = tablesAtOnce
 	}
-	next, open, whole := m.mapTables(slices.Concat(levels...), mayOpen)
+	next, open, allOpen := m.mapTables(slices.Concat(levels...), mayOpen)
 
 	m.mu.Lock()
 	// A write that began after the check above may be missing from the listed tables.
@@ -193,7 +193,7 @@ func (m *Map) refresh() {
 	}
 	m.mu.Unlock()
 	m.replace(next, open)
-	m.whole.Store(whole)
+	m.allOpen.Store(allOpen)
 	if wanted {
 		m.lookups.Store(0)
 	}
@@ -205,8 +205,8 @@ func (m *Map) refresh() {
 // low.
 func (m *Map) mapTables(
 	tables []pebble.SSTableInfo, mayOpen int,
-) (next *layers, open map[pebble.TableNum]*table, whole bool) {
-	next, open, whole = &layers{}, map[pebble.TableNum]*table{}, true
+) (next *layers, open map[pebble.TableNum]*table, allOpen bool) {
+	next, open, allOpen = &layers{}, map[pebble.TableNum]*table{}, true
 	bytes := int64(0)
 	for i := range tables {
 		info := &tables[i]
@@ -217,7 +217,7 @@ func (m *Map) mapTables(
 		case tried:
 			open[info.FileNum] = t
 		case mayOpen == 0:
-			whole = false
+			allOpen = false
 		default:
 			t, _ = m.openFile(info) // it may be deleted already; any other error is left to Pebble
 			open[info.FileNum] = t
@@ -226,7 +226,7 @@ func (m *Map) mapTables(
 		bytes += t.bytes()
 		next.add(placeOf(info, t))
 	}
-	return next, open, whole
+	return next, open, allOpen
 }
 
 func (m *Map) openFile(info *pebble.SSTableInfo) (*table, error) {

@@ -139,7 +139,7 @@ func (m *mapped) compare() (answered int) {
 
 // openAll opens as many tables as the limits allow.
 func (m *mapped) openAll() {
-	for m.whole.Store(false); !m.whole.Load(); m.refresh() {
+	for m.allOpen.Store(false); !m.allOpen.Load(); m.refresh() {
 		m.lookups.Store(worthLookups)
 	}
 }
@@ -220,8 +220,8 @@ func TestTablesThatCannotBeOpened(t *testing.T) {
 		m.lookups.Store(worthLookups)
 		m.refresh()
 	}
-	if _, state := m.Get(keyOf(0), bytes.Clone); !m.whole.Load() || state != memtable.Unknown {
-		t.Errorf("all tables were tried: %v; the state of their key is %d", m.whole.Load(), state)
+	if _, state := m.Get(keyOf(0), bytes.Clone); !m.allOpen.Load() || state != memtable.Unknown {
+		t.Errorf("all tables were tried: %v; the state of their key is %d", m.allOpen.Load(), state)
 	}
 }
 

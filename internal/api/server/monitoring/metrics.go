@@ -6,8 +6,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Figures are the counters of a port since it was opened, or since CONFIG RESETSTAT.
-type Figures struct {
+// Metrics are the counters of a port since it was opened, or since CONFIG RESETSTAT.
+type Metrics struct {
 	// Connections are those open now. Accepted and Refused count all so far.
 	Connections       int
 	Accepted, Refused int64
@@ -18,11 +18,11 @@ type Figures struct {
 	// Errors counts error replies other than MOVED and NOSCRIPT, which clients handle by themselves.
 	Errors int64
 	// Commands has an entry for each command that clients have sent.
-	Commands []CommandFigures
+	Commands []CommandMetrics
 }
 
-// CommandFigures are the counters of one command, such as "get" or "config|set".
-type CommandFigures struct {
+// CommandMetrics are the counters of one command, such as "get" or "config|set".
+type CommandMetrics struct {
 	Name string
 	// Calls counts executed commands, Failed those of them that returned an error, and Rejected the ones that were not
 	// executed.
@@ -46,17 +46,17 @@ const (
 	mostWaitMicros  = 1 << 23
 )
 
-// Figures returns a copy of the port's counters, for the Prometheus metrics among others. connections is the number of
+// Metrics returns a copy of the port's counters, for the Prometheus metrics among others. connections is the number of
 // open connections, which the Recorder does not track. It reads only atomics, so it never blocks.
-func (m *Recorder) Figures(connections int) Figures {
+func (m *Recorder) Metrics(connections int) Metrics {
 	stats := m.stats.Load()
-	f := Figures{
+	f := Metrics{
 		Connections: connections, Accepted: stats.accepted.Load(), Refused: stats.refused.Load(),
 		ReceivedBytes: stats.received.Load(), SentBytes: stats.sent.Load(),
 		Hits: stats.hits.Load(), Misses: stats.misses.Load(), Errors: stats.unexpectedErrors.Load(),
 	}
 	stats.eachCommand(func(spec *command.Spec, of *commandStatistics) {
-		row := CommandFigures{
+		row := CommandMetrics{
 			Name: spec.FullName(), Calls: of.calls.Load(), Failed: of.failed.Load(), Rejected: of.rejected.Load(),
 		}
 		if l := of.latencies.Load(); l != nil {
@@ -73,7 +73,7 @@ func (l *latencies) waits() Waits {
 	w := Waits{Sum: time.Duration(l.sum.Load()), Within: make(map[time.Duration]uint64)}
 	for i := range l.counts {
 		w.Count += l.counts[i].Load()
-		if limit := latencyLimit(i); limit&(limit-1) == 0 && limit >= leastWaitMicros && limit <= mostWaitMicros {
+		if limit := bucketLimit(i); limit&(limit-1) == 0 && limit >= leastWaitMicros && limit <= mostWaitMicros {
 			w.Within[time.Duration(limit)*time.Microsecond] = w.Count
 		}
 	}
