@@ -202,8 +202,8 @@ func (n *Node) launch(m *backend) {
 	})
 }
 
-// startBackend makes the node an active member of its cluster. It starts failure detection, the log writers, the core loops
-// and all background services. A fatal error in one of them stops the node.
+// startBackend makes the node an active member of its cluster. It starts failure detection, the log writers, the core
+// loops and all background services. A fatal error in one of them stops the node.
 func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()

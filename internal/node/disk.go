@@ -101,9 +101,9 @@ func (n *Node) measureCompactable() int64 {
 	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
 }
 
-// updateDiskStatus decides from the last measurement whether the disk is nearly full, publishes and logs that status, and
-// reports whether it has changed. The previous status is an input, for hysteresis. If almost no space is free, it stops
-// the node before a write can fail.
+// updateDiskStatus decides from the last measurement whether the disk is nearly full, publishes and logs that status,
+// and reports whether it has changed. The previous status is an input, for hysteresis. If almost no space is free, it
+// stops the node before a write can fail.
 func (n *Node) updateDiskStatus() (changed bool) {
 	d := &n.disk
 	marks, free, before := d.marks(), d.freeBytes.Load(), d.status()

@@ -56,9 +56,9 @@ func smallestZoneCap(sizes []int, replicas int) int {
 	}
 }
 
-// lowerLimits caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could then no
-// longer hold all replicas (places) within the limit per zone, it changes nothing: full replication matters more. It
-// reports whether it applied any limit.
+// lowerLimits caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could
+// then no longer hold all replicas (places) within the limit per zone, it changes nothing: full replication matters
+// more. It reports whether it applied any limit.
 func (d *sharing) lowerLimits(limits map[int]int, places int) bool {
 	before, zones, capacity := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
 	for i, limit := range limits {

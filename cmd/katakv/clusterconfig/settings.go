@@ -244,8 +244,8 @@ var Settings = []Setting{
 	},
 }
 
-// cutDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The prefix
-// "all" yields placement.AllDatabases, the reserved number of the limit that all databases share.
+// cutDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The
+// prefix "all" yields placement.AllDatabases, the reserved number of the limit that all databases share.
 func cutDatabase(value string) (database uint8, rest string, err error) {
 	number, rest, some := strings.Cut(value, ":")
 	if !some {

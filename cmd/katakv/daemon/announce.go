@@ -40,9 +40,9 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 	return a
 }
 
-// encoderFor returns a function that encodes the discovery announcement of a port: which port it is, the addresses of the
-// node's client ports, and the identity of process and cluster. It is computed for each request, because the node may
-// join a cluster later.
+// encoderFor returns a function that encodes the discovery announcement of a port: which port it is, the addresses of
+// the node's client ports, and the identity of process and cluster. It is computed for each request, because the node
+// may join a cluster later.
 func (a *announcer) encoderFor(kind discovery.Port) func() string {
 	return func() string {
 		announcement := discovery.Announcement{Port: kind, Process: a.process, Addresses: a.addresses}

@@ -103,8 +103,9 @@ func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *
 	return &tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Require, Refusal: redisNeedsTLS, Log: logger}, nil
 }
 
-// keepReloading starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A node
-// can have two certificates, its own and that of Redis's tls-port. It reports the expiry of the one passed here first.
+// keepReloading starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A
+// node can have two certificates, its own and that of Redis's tls-port. It reports the expiry of the one passed here
+// first.
 func (d *openPorts) keepReloading(ctx context.Context, keeper *tlsconfig.Keeper) {
 	if d.certificateExpiry == nil {
 		d.certificateExpiry = keeper.Expiry

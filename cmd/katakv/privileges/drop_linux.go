@@ -48,8 +48,8 @@ func Drop(data string, files ...string) (string, error) {
 	return data, nil
 }
 
-// switchUser switches all threads of the process from root to user and group [ID], and drops all capabilities. The user id
-// changes last of the credentials, because the steps before it need root's capabilities.
+// switchUser switches all threads of the process from root to user and group [ID], and drops all capabilities. The user
+// id changes last of the credentials, because the steps before it need root's capabilities.
 func switchUser() error {
 	// Empty the bounding set, which limits the capabilities that an executed program could gain.
 	if has(unix.CAP_SETPCAP) {

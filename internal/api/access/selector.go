@@ -223,8 +223,8 @@ func compile(rules []byte) selector {
 	return s
 }
 
-// deniesOneCommand reports whether the rule forbids a single command. If this node does not know the command, nobody can run
-// it anyway.
+// deniesOneCommand reports whether the rule forbids a single command. If this node does not know the command, nobody
+// can run it anyway.
 func deniesOneCommand(rule []byte) bool {
 	return rule[0] == '-' && !bytes.HasPrefix(rule, []byte("-@"))
 }

@@ -213,7 +213,8 @@ func unreachableText(silent []katakv.NodeID) string {
 	return ": no answer from " + strings.Join(names, ", ")
 }
 
-// describeDataLoss describes, as a risk in a plan, which data a standby would lack if it stopped replicating its primary now.
+// describeDataLoss describes, as a risk in a plan, which data a standby would lack if it stopped replicating its
+// primary now.
 func describeDataLoss(survey usage.Survey) string {
 	if survey.FollowedUntil.IsZero() {
 		return "keys of the primary cluster are missing, because the base copy is incomplete"

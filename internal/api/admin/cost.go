@@ -101,8 +101,8 @@ func (e *estimator) sender(id katakv.ShardID) katakv.NodeID {
 	return leader
 }
 
-// faultTolerance returns the fault tolerance of a cluster with the map m: how many more nodes can fail, whichever they are,
-// while every shard keeps its quorum. Dead and unreachable nodes count as failed already.
+// faultTolerance returns the fault tolerance of a cluster with the map m: how many more nodes can fail, whichever they
+// are, while every shard keeps its quorum. Dead and unreachable nodes count as failed already.
 func (e *estimator) faultTolerance(m *placement.Map) int {
 	least := katakv.MaxReplicas
 	for i := range m.Shards {

@@ -25,10 +25,10 @@ func newHandler(g *authorizer) *handler {
 	}
 }
 
-// rootHandler returns the root handler of the HTTP port. Each request is measured, checked for cross-site origin, and
+// mux returns the root handler of the HTTP port. Each request is measured, checked for cross-site origin, and
 // authenticated, in that order. It then goes to kv if it belongs to the key-value API, and otherwise to the admin
 // routes or the console. Streams end when stopping closes.
-func (h *handler) rootHandler(kv http.Handler, stopping <-chan struct{}) http.Handler {
+func (h *handler) mux(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	mux, g := http.NewServeMux(), h.authorizer
 	for path, serve := range h.getRoutes(stopping) {
 		mux.HandleFunc(path, allowGet(serve))

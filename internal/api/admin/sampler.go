@@ -90,9 +90,9 @@ func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error
 	return last.rows, nil
 }
 
-// pollNodes fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It continues
-// if the client that triggered it disconnects, because other watchers may be waiting for the result. A node that fails,
-// or whose address another node now has, gets a Problem in its row.
+// pollNodes fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It
+// continues if the client that triggered it disconnects, because other watchers may be waiting for the result. A node
+// that fails, or whose address another node now has, gets a Problem in its row.
 func (s *sample) pollNodes(ctx context.Context, m *placement.Map) *sample {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
 	defer cancel()

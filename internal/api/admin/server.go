@@ -101,7 +101,7 @@ func New(config Config) *Server {
 		listener: newBoundedListener(config.Listener,
 			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
 		http: &http.Server{
-			Handler:           reportingPanics(answering(announcing(config.Announce, h.rootHandler(config.KV, stopping)))),
+			Handler:           reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))),
 			ReadHeaderTimeout: readHeaderTimeout,
 			ReadTimeout:       readTimeout,
 			WriteTimeout:      writeTimeout,

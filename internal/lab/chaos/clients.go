@@ -285,9 +285,9 @@ func (k *worker) exchange(ctx context.Context, count int) bool {
 	return good
 }
 
-// recordOutcome converts a finished call's reply or error into the outcome that the history checkers need, and counts it in
-// the tally. A failed read counts as not applied, since it changed nothing. An operation of unknown outcome gets no
-// return time, since it may still take effect at any later moment.
+// recordOutcome converts a finished call's reply or error into the outcome that the history checkers need, and counts
+// it in the tally. A failed read counts as not applied, since it changed nothing. An operation of unknown outcome gets
+// no return time, since it may still take effect at any later moment.
 func recordOutcome(c *call, t *tally) {
 	c.op.Outcome = client.OutcomeOf(c.err)
 	if c.err != nil {

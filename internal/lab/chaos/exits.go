@@ -35,9 +35,9 @@ func (st *environment) processEnded(e localcluster.Event) {
 	}
 }
 
-// exitExpected reports whether an injected fault accounts for a node's exit: either the fault allows any exit, or the node
-// stopped cleanly because its disk was filled. Such a shutdown can outlast the full disk, so the logged reason and exit
-// code 1 decide, not the time. A panic or a signal has another exit code.
+// exitExpected reports whether an injected fault accounts for a node's exit: either the fault allows any exit, or the
+// node stopped cleanly because its disk was filled. Such a shutdown can outlast the full disk, so the logged reason and
+// exit code 1 decide, not the time. A panic or a signal has another exit code.
 func (st *environment) exitExpected(e localcluster.Event) bool {
 	var mayStop bool
 	st.change(e.Node.ID, func(c *condition) { mayStop = c.mayStop })
@@ -45,8 +45,9 @@ func (st *environment) exitExpected(e localcluster.Event) bool {
 	return mayStop || failed && exit.ExitCode() == 1 && st.stopsForFullDisk(e.Node)
 }
 
-// awaitExitHandled waits until processEnded has classified the last exit of a stopped node as expected or as a violation. It
-// must precede every restart, which resets the node's record of faults: an expected exit could then look unexpected.
+// awaitExitHandled waits until processEnded has classified the last exit of a stopped node as expected or as a
+// violation. It must precede every restart, which resets the node's record of faults: an expected exit could then look
+// unexpected.
 func (st *environment) awaitExitHandled(n *localcluster.Node) {
 	for done := n.Done(); ; <-clock.After(time.Millisecond) {
 		var judged bool

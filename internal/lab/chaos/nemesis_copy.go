@@ -52,10 +52,10 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// awaitStartRecorded waits until witness has persisted a newer boot id of the node started than the one in copied, an old copy
-// of that node's data directory. From then on the witness can detect a start from that copy. It returns false after a
-// timeout, or if ctx ends. The started node's own directory is no evidence: on a busy machine the node may not have
-// recorded its new start yet.
+// awaitStartRecorded waits until witness has persisted a newer boot id of the node started than the one in copied, an
+// old copy of that node's data directory. From then on the witness can detect a start from that copy. It returns false
+// after a timeout, or if ctx ends. The started node's own directory is no evidence: on a busy machine the node may not
+// have recorded its new start yet.
 func (h *injector) awaitStartRecorded(ctx context.Context, copied string, started, witness *localcluster.Node) bool {
 	const timeout = 20 * time.Second
 	for deadline := clock.Monotonic() + timeout; clock.Monotonic() < deadline; {

@@ -46,9 +46,9 @@ func membersChange(ctx context.Context, h *injector) error {
 	return errors.Join(err, failed)
 }
 
-// bankFaults is the nemesis of the scenario "bank", which tests cross-shard transactions. Until ctx ends it runs three series
-// in parallel: node kills, network faults, and drains and shard splits. The numbers are the shortest and longest pause
-// between two faults, in seconds.
+// bankFaults is the nemesis of the scenario "bank", which tests cross-shard transactions. Until ctx ends it runs three
+// series in parallel: node kills, network faults, and drains and shard splits. The numbers are the shortest and longest
+// pause between two faults, in seconds.
 func bankFaults(ctx context.Context, h *injector) error {
 	series := []nemesis{
 		repeat(oneOf(killOne, killLeader), 0.5, 4),

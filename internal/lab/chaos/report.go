@@ -71,8 +71,8 @@ func WriteReport(dir string, results []*Result) error {
 	return nil
 }
 
-// saveEvidence saves the evidence of a failed chaos scenario in dir: the clients' history, a drawing of the operations that are
-// not linearizable if there are any, and each node's log. It saves as much as it can, and returns all errors.
+// saveEvidence saves the evidence of a failed chaos scenario in dir: the clients' history, a drawing of the operations
+// that are not linearizable if there are any, and each node's log. It saves as much as it can, and returns all errors.
 func (r *Result) saveEvidence(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -88,8 +88,8 @@ func (r *Result) saveEvidence(dir string) error {
 	return errors.Join(err, globErr)
 }
 
-// keptFiles returns the links that the HTML report shows for a failed scenario: the files that [Result.saveEvidence] has saved,
-// relative to the page. A scenario that passed has none.
+// keptFiles returns the links that the HTML report shows for a failed scenario: the files that [Result.saveEvidence]
+// has saved, relative to the page. A scenario that passed has none.
 func keptFiles(r *Result) []string {
 	if len(r.Violations) == 0 && r.Trouble == "" {
 		return nil

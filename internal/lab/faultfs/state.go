@@ -154,8 +154,8 @@ func (s *state) beforeAllocate(n *node, bytes int64) syscall.Errno {
 	return errno
 }
 
-// chargeSpaceLocked charges a write or allocation to the simulated disk's free space, and returns how many of its bytes fit.
-// It returns EROFS if the disk is read-only, and ENOSPC if no space is left. Without the fault Full, space is
+// chargeSpaceLocked charges a write or allocation to the simulated disk's free space, and returns how many of its bytes
+// fit. It returns EROFS if the disk is read-only, and ENOSPC if no space is left. Without the fault Full, space is
 // unlimited.
 func (s *state) chargeSpaceLocked(bytes int64) (int64, syscall.Errno) {
 	f := &s.mu.faults

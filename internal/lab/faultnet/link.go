@@ -152,8 +152,8 @@ func (l *link) send(frame []byte) {
 	}
 }
 
-// applyFaults applies the link's injected faults to a frame that arrives at now: it drops the frame, or queues it with a
-// delay, and perhaps twice. It returns true if the frame needs none of that, and the caller must write it at once.
+// applyFaults applies the link's injected faults to a frame that arrives at now: it drops the frame, or queues it with
+// a delay, and perhaps twice. It returns true if the frame needs none of that, and the caller must write it at once.
 func (l *link) applyFaults(frame []byte, now time.Time) (pass bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -50,8 +50,8 @@ func awaitStop(proc fs.FS, pid int) error {
 // Resume continues a paused process.
 func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
 
-// stillRunning reports whether a process exists and has not been stopped by SIGSTOP yet. One thread in state T (stopped) is
-// enough: the others then stop before they return to user mode.
+// stillRunning reports whether a process exists and has not been stopped by SIGSTOP yet. One thread in state T
+// (stopped) is enough: the others then stop before they return to user mode.
 func stillRunning(proc fs.FS, pid int) bool {
 	threads, _ := fs.Glob(proc, fmt.Sprintf("%d/task/*/status", pid)) // only a malformed pattern is an error
 	for _, thread := range threads {

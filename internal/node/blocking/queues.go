@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// minWaitersToSkip is how many clients must wait for each key before a new one skips its first attempt. Fewer clients cause
-// little load, and skipping delays an error such as WRONGTYPE until the next sweep.
+// minWaitersToSkip is how many clients must wait for each key before a new one skips its first attempt. Fewer clients
+// cause little load, and skipping delays an error such as WRONGTYPE until the next sweep.
 const minWaitersToSkip = 8
 
 // Streams are polled in addition to their watch, once in so many sweeps.
@@ -144,8 +144,8 @@ func newQueues(startWatch func(*watch) (stop func())) *queues {
 
 // join adds a newly blocked client to the queue of each of its keys, and creates missing queues. Unless the returned
 // client is asleep, it must make a non-blocking attempt. With maySkip it starts asleep if every queue has a running
-// watch and at least minWaitersToSkip clients, which spares the shards an attempt for each idle worker. A group's consumer must
-// also have reset its idle time recently.
+// watch and at least minWaitersToSkip clients, which spares the shards an attempt for each idle worker. A group's
+// consumer must also have reset its idle time recently.
 func (qs *queues) join(sources []source, consumer string, maySkip bool, wake func()) *client {
 	qs.arrivals++
 	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, consumer: consumer, wake: wake}

@@ -76,9 +76,9 @@ func (a *attempt) addStep(p participant, step txn.Step) {
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
 }
 
-// commitEarly is the fast path of a commit, for an attempt whose prepares were all logged in time. It answers the client,
-// and makes all participants apply their writes and unlock their keys in one round, in parallel with the primary's
-// decision.
+// commitEarly is the fast path of a commit, for an attempt whose prepares were all logged in time. It answers the
+// client, and makes all participants apply their writes and unlock their keys in one round, in parallel with the
+// primary's decision.
 func (c *Coordinator) commitEarly(a *attempt) {
 	// The primary has not decided yet, so a takeover may still count the prepares. A participant that had applied its
 	// writes and kept nothing would look as if it had never been prepared, and the takeover would abort an acknowledged
@@ -152,9 +152,9 @@ func (c *Coordinator) end(a *attempt) {
 	}
 }
 
-// stepsAnswered handles the shards' answers to the steps that follow the prepares in a two-phase commit, or to those of a
-// takeover for a lost coordinator. It schedules a retry of the steps that have failed, or moves the attempt to its next
-// phase.
+// stepsAnswered handles the shards' answers to the steps that follow the prepares in a two-phase commit, or to those of
+// a takeover for a lost coordinator. It schedules a retry of the steps that have failed, or moves the attempt to its
+// next phase.
 func (c *Coordinator) stepsAnswered(a *attempt, replies []command.Reply) {
 	var failed []slotStep
 	// After the loop, state is the last answer. The phases that use it have only one step, that of the primary.
@@ -228,8 +228,8 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	}
 }
 
-// sendToOthers sends a commit protocol step to all participants but the primary, and lets the transactions that are queued
-// for the attempt's keys proceed.
+// sendToOthers sends a commit protocol step to all participants but the primary, and lets the transactions that are
+// queued for the attempt's keys proceed.
 func (c *Coordinator) sendToOthers(a *attempt, step txn.Step) {
 	for _, p := range a.participants[1:] {
 		a.addStep(p, step)

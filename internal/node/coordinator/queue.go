@@ -77,16 +77,16 @@ func (c *Coordinator) keepsWaiting(t *Transaction) bool {
 	return true
 }
 
-// recordProgress records progress for the wait chain of a transaction: the transaction was executed, or competes with a live
-// one. The transactions queued after it then keep waiting.
+// recordProgress records progress for the wait chain of a transaction: the transaction was executed, or competes with a
+// live one. The transactions queued after it then keep waiting.
 func (c *Coordinator) recordProgress(t *Transaction) {
 	if t.place.advanced != nil {
 		*t.place.advanced = c.now
 	}
 }
 
-// registerKeys registers user as the newest transaction on each key of t, and queues user after the previous transaction on each
-// of those keys. t is user itself, or a transaction that was merged into user.
+// registerKeys registers user as the newest transaction on each key of t, and queues user after the previous
+// transaction on each of those keys. t is user itself, or a transaction that was merged into user.
 func (c *Coordinator) registerKeys(user, t *Transaction) {
 	counted := false
 	for database, key := range t.keys {

@@ -172,9 +172,9 @@ func (x *Executor) closeLocked(l *Lane) {
 	l.queue.closed, l.workspace, x.idle = true, nil, x.idle-1
 }
 
-// becomeIdle marks a lane as idle and returns true, unless requests are queued in it. Afterwards another goroutine may drive
-// the lane. An idle lane keeps its workspace as a cache for the next request on its keys. It is closed instead if it
-// cannot be reused, or if the limits on idle lanes are exceeded.
+// becomeIdle marks a lane as idle and returns true, unless requests are queued in it. Afterwards another goroutine may
+// drive the lane. An idle lane keeps its workspace as a cache for the next request on its keys. It is closed instead if
+// it cannot be reused, or if the limits on idle lanes are exceeded.
 func (x *Executor) becomeIdle(l *Lane) (idle bool) {
 	x.locked(func() {
 		q := &l.queue

@@ -111,8 +111,8 @@ func (m *Machine) Pulse() (next time.Duration) {
 	return next
 }
 
-// coresResponsive reports whether the node has cores and none of them hangs. A core hangs if an event has waited for it for
-// longer than limit, unless it has reported large work, such as a command on a huge collection.
+// coresResponsive reports whether the node has cores and none of them hangs. A core hangs if an event has waited for it
+// for longer than limit, unless it has reported large work, such as a command on a huge collection.
 func (m *Machine) coresResponsive(limit time.Duration) bool {
 	cores := m.host.Cores()
 	now := m.host.Boot()

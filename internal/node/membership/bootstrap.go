@@ -111,9 +111,9 @@ func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
 	return j.initDirectory(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 
-// initDirectory initializes the empty data directory as that of member self of the cluster with map m, in the stage Prepared.
-// fill writes the first contents of the new state engine. The identity is written last: until then the directory counts
-// as empty, also after a crash.
+// initDirectory initializes the empty data directory as that of member self of the cluster with map m, in the stage
+// Prepared. fill writes the first contents of the new state engine. The identity is written last: until then the
+// directory counts as empty, also after a crash.
 func (j *Joiner) initDirectory(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
 	id := datadir.Identity{
 		Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, AutoMemory: true, Single: j.single.Load(),

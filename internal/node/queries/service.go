@@ -103,8 +103,8 @@ func (s *Service) Maintain(gate *doze.Gate) {
 // Gossip returns what this node reports about its indexes.
 func (s *Service) Gossip() wire.Indexes { return *s.gossip.Load() }
 
-// ReceiveGossip compares the search index definitions in a peer's gossip with this node's. If they differ, Maintain reloads
-// them.
+// ReceiveGossip compares the search index definitions in a peer's gossip with this node's. If they differ, Maintain
+// reloads them.
 func (s *Service) ReceiveGossip(other wire.Indexes) {
 	if other.Stamp != s.catalog.Load().Stamp() {
 		s.suspect.Store(true)

@@ -38,9 +38,9 @@ type Call struct {
 	// Repeated is set if the operation was sent again after an attempt of unknown outcome. A write may then have taken
 	// effect at a lower index than Served says.
 	Repeated bool
-	// Torn is set if a read that [Topology.NeedsSnapshot] may not have seen a consistent snapshot of its shards. Its reply
-	// must not be used: send it again. In a [Batch.Dated] batch it is set for every read whose keys may have changed
-	// since the batch was sent.
+	// Torn is set if a read that [Topology.NeedsSnapshot] may not have seen a consistent snapshot of its shards. Its
+	// reply must not be used: send it again. In a [Batch.Dated] batch it is set for every read whose keys may have
+	// changed since the batch was sent.
 	Torn bool
 	// Tracked is set by the server if CLIENT TRACKING covers the keys that the operation reads.
 	Tracked bool

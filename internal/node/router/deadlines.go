@@ -170,9 +170,9 @@ const (
 	maxTransit = 10 * time.Second
 )
 
-// RecordPeerClock updates a lower bound on how far a peer's monotonic clock is ahead of this node's, from a probe. there is the
-// peer's time when it sent the probe, and here is this node's time at its arrival. With that bound, a forwarded write
-// carries its deadline by the receiver's clock, however long it travels.
+// RecordPeerClock updates a lower bound on how far a peer's monotonic clock is ahead of this node's, from a probe.
+// there is the peer's time when it sent the probe, and here is this node's time at its arrival. With that bound, a
+// forwarded write carries its deadline by the receiver's clock, however long it travels.
 func (r *Router) RecordPeerClock(node katakv.NodeID, there, here time.Duration) {
 	lead := there - here
 	// Transit time makes each sample too low, so the highest one counts. It decays to allow for clock drift. A drop by

@@ -15,12 +15,12 @@ const (
 	// client leave capacity for others. It also keeps several nodes that ask the same one equal: without it, a node
 	// with fewer requests there would also see fewer finished, and get an ever lower limit.
 	fewAtNode = 256
-	// sampleInterval is how often the router measures how much the nodes finish, and rateSamples over how many measurements
-	// it averages.
+	// sampleInterval is how often the router measures how much the nodes finish, and rateSamples over how many
+	// measurements it averages.
 	sampleInterval = 100 * time.Millisecond
 	rateSamples    = 5
-	// overloadSamples is how many measurements in a row must find too much under way before the nodes get limits, so that
-	// a short burst is not enough. Measurements of a node that has finished nothing do not count: it waits for its
+	// overloadSamples is how many measurements in a row must find too much under way before the nodes get limits, so
+	// that a short burst is not enough. Measurements of a node that has finished nothing do not count: it waits for its
 	// disk, or the shard changes its leader.
 	overloadSamples = 5
 	// recoverySamples is how many measurements in a row must find no held batch before the limits end.
@@ -88,8 +88,8 @@ func (s *loads) full(node katakv.NodeID) *load {
 }
 
 // update samples the load of all nodes each sampleInterval, and turns admission control on or off, with hysteresis.
-// Limits begin after overloadSamples samples in a row with an overloaded node, and end after recoverySamples samples in a row
-// without a held batch. It is called with every tick.
+// Limits begin after overloadSamples samples in a row with an overloaded node, and end after recoverySamples samples in
+// a row without a held batch. It is called with every tick.
 func (s *loads) update(now time.Duration) {
 	took := now - s.looked
 	if took < sampleInterval {

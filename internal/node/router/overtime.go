@@ -54,9 +54,9 @@ func (d *deadlines) grantOvertime(g *group) bool {
 // startOf returns the time from which a group's request timeout counts.
 func (d *deadlines) startOf(g *group) time.Duration { return g.deadline - g.overtime - d.timeout }
 
-// allowSendUntil reports whether a request that no leader has accepted may still be sent until sendBy. That requires graceTime
-// for its answer before its deadline, because a write that times out in flight has an unknown outcome. If necessary and
-// allowed, it extends the deadline with overtime.
+// allowSendUntil reports whether a request that no leader has accepted may still be sent until sendBy. That requires
+// graceTime for its answer before its deadline, because a write that times out in flight has an unknown outcome. If
+// necessary and allowed, it extends the deadline with overtime.
 func (d *deadlines) allowSendUntil(g *group, sendBy time.Duration) bool {
 	answerBy := sendBy + graceTime
 	switch age := answerBy - d.startOf(g); {

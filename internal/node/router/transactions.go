@@ -89,8 +89,8 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
-// TakeOver takes over the cross-shard transactions that local replicas have reported as unfinished for too long, because
-// their coordinator may be lost. now is as in Tick, boot as in SetBootTime.
+// TakeOver takes over the cross-shard transactions that local replicas have reported as unfinished for too long,
+// because their coordinator may be lost. now is as in Tick, boot as in SetBootTime.
 func (r *Router) TakeOver(now, boot time.Duration, transactions []replica.Unfinished) {
 	r.now, r.transactions.boot = now, boot
 	r.setCoordinatorTime()

@@ -11,9 +11,9 @@ import (
 // the keys are unchanged. If that is later than the version that the router knew, the call is [Call.Torn]. The replies
 // have brought the router up to date, so the next attempt only fails if a key changes again.
 
-// NeedsSnapshot reports whether an operation is a read, such as MGET, that must see a consistent snapshot of several slots.
-// In a cluster that accepts no writes, nothing needs that: either nothing changes, or it is a standby, which replicates
-// shard by shard.
+// NeedsSnapshot reports whether an operation is a read, such as MGET, that must see a consistent snapshot of several
+// slots. In a cluster that accepts no writes, nothing needs that: either nothing changes, or it is a standby, which
+// replicates shard by shard.
 func (t *Topology) NeedsSnapshot(op *command.Operation, read katakv.Consistency) bool {
 	return op.Spec.Join != command.JoinNone && t.hasViewsFor(op, read) // inlined, since all commands pass here
 }
@@ -68,8 +68,8 @@ type shardVersion struct {
 // shardVersions has what each shard has reported to dated reads.
 type shardVersions map[katakv.ShardID]shardVersion
 
-// addSnapshotRead adds a read that must be part of a consistent snapshot across shards. It remembers the version that the
-// router knows of the shard, for comparison with the reply, and asks the shard to report since when the keys are
+// addSnapshotRead adds a read that must be part of a consistent snapshot across shards. It remembers the version that
+// the router knows of the shard, for comparison with the reply, and asks the shard to report since when the keys are
 // unchanged (Dated). A single-key read of a shard that has long been unchanged skips that report: it is enough that the
 // shard answers at the index that the router knows.
 func (s *splitter) addSnapshotRead(call int, op command.Operation) {

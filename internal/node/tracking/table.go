@@ -280,8 +280,8 @@ func (t *Table) drop(at place) {
 	delete(t.tracked, at)
 }
 
-// invalidateKey handles a leader's report that a key was written at or before a log index. It sends an invalidation to the
-// clients that have cached the key, and stops tracking it for them, as [reading.after] decides for each.
+// invalidateKey handles a leader's report that a key was written at or before a log index. It sends an invalidation to
+// the clients that have cached the key, and stops tracking it for them, as [reading.after] decides for each.
 func (t *Table) invalidateKey(at place, index katakv.Index) {
 	n := t.tracked[at]
 	if n == nil {
@@ -336,8 +336,8 @@ func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
 }
 
-// notifyPrefixes sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message for
-// each matching prefix, without duplicate keys.
+// notifyPrefixes sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message
+// for each matching prefix, without duplicate keys.
 func (t *Table) notifyPrefixes(w *wire.Written) {
 	for c, prefixes := range t.prefixes {
 		for _, prefix := range prefixes {
@@ -354,9 +354,9 @@ func (t *Table) notifyPrefixes(w *wire.Written) {
 	}
 }
 
-// invalidateShard invalidates all cached keys of a shard, when it is unknown which of them were written. As Redis does for a
-// flush, it sends one message without keys, which empties the whole cache, to each client that has read a key of the
-// shard. All clients in broadcast mode get it too, since their prefixes may match any key.
+// invalidateShard invalidates all cached keys of a shard, when it is unknown which of them were written. As Redis does
+// for a flush, it sends one message without keys, which empties the whole cache, to each client that has read a key of
+// the shard. All clients in broadcast mode get it too, since their prefixes may match any key.
 func (t *Table) invalidateShard(shard katakv.ShardID) {
 	concerned := make(map[Client]struct{})
 	for _, at := range slices.Backward(t.places) {

@@ -54,8 +54,8 @@ func (l *listing) enter(ctx context.Context, folder string) error {
 	return l.list(ctx, folder)
 }
 
-// visitFile passes a file's name and size to the listing's callback, if it is a valid object name that has the prefix and
-// sorts after l.after. It ends the listing if the callback returns false.
+// visitFile passes a file's name and size to the listing's callback, if it is a valid object name that has the prefix
+// and sorts after l.after. It ends the listing if the callback returns false.
 func (l *listing) visitFile(ctx context.Context, name string) error {
 	if name <= l.after || !strings.HasPrefix(name, l.prefix) || checkName(name) != nil {
 		return nil

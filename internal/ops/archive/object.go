@@ -133,7 +133,8 @@ func sum(name string, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, content)
 }
 
-// additionalData returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and name.
+// additionalData returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and
+// name.
 func additionalData(object []byte, name string) []byte {
 	return append(slices.Clone(object[:headerBytes]), name...)
 }

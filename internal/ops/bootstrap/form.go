@@ -86,9 +86,9 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 	return Done, nil
 }
 
-// joinOrActivate returns what a node that is not active does once it has found an active cluster member. An empty node joins as
-// a new member. A node that has prepared for that cluster activates itself, since an active member proves that all
-// nodes have prepared. A node that has prepared for another cluster needs the operator.
+// joinOrActivate returns what a node that is not active does once it has found an active cluster member. An empty node
+// joins as a new member. A node that has prepared for that cluster activates itself, since an active member proves that
+// all nodes have prepared. A node that has prepared for another cluster needs the operator.
 func joinOrActivate(own *wire.NodeStatus, member candidate) (Action, error) {
 	switch {
 	case own.Empty:

@@ -123,8 +123,8 @@ func (s *Stream) resume(stored string, cluster katakv.ClusterID) (reason string)
 	return ""
 }
 
-// restartWithGap restarts a CDC stream at the present, when it is new or cannot continue at its position. It appends a gap entry
-// with the reason, which tells consumers that changes may be missing before it.
+// restartWithGap restarts a CDC stream at the present, when it is new or cannot continue at its position. It appends a
+// gap entry with the reason, which tells consumers that changes may be missing before it.
 func (s *Stream) restartWithGap(c Cluster, m *placement.Map, now time.Duration, reason string) error {
 	s.known = false // until the stream has the new position
 	next := Reader{Query: s.definition.Query}

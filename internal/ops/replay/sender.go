@@ -109,8 +109,8 @@ func (s *sender) isFull() bool {
 	return len(s.open.starts) >= batchCommands || len(s.open.data) >= batchBytes
 }
 
-// allowReorder marks a point at which later commands may overtake earlier ones, as between two keys of an RDB file. Only
-// here does the sender switch to the next connection, since commands stay in order only within one.
+// allowReorder marks a point at which later commands may overtake earlier ones, as between two keys of an RDB file.
+// Only here does the sender switch to the next connection, since commands stay in order only within one.
 func (s *sender) allowReorder() {
 	if s.isFull() {
 		s.flush()

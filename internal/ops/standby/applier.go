@@ -143,10 +143,10 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	return false, nil
 }
 
-// recordError records the error of a replication step in the stored state, and returns the results of [Applier.Step]. Data
-// that has diverged needs a base copy of all shards, and a trimmed change log one of the affected shards. A primary
-// with another identity stops replication until an operator decides. Any other error is only stored for status reports,
-// unless it is stored already.
+// recordError records the error of a replication step in the stored state, and returns the results of [Applier.Step].
+// Data that has diverged needs a base copy of all shards, and a trimmed change log one of the affected shards. A
+// primary with another identity stops replication until an operator decides. Any other error is only stored for status
+// reports, unless it is stored already.
 func (a *Applier) recordError(cause error) (more bool, err error) {
 	s := &a.state
 	failure, _ := errors.AsType[*Failure](cause)
@@ -158,7 +158,8 @@ func (a *Applier) recordError(cause error) (more bool, err error) {
 	case failure != nil && failure.Reason == ReasonIdentity:
 		s.Stopped, cause = failure.Text, fmt.Errorf("%w: %s", ErrStopped, failure.Text)
 	case failure != nil && failure.Reason == ReasonTrimmed:
-		s.Cursors, more = s.Cursors.markLost(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) }), true
+		s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) })
+		more = true
 	case s.Problem == cause.Error():
 		return false, cause
 	}

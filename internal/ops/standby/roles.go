@@ -100,9 +100,9 @@ func (s *State) Role(link Link) Role {
 	return r
 }
 
-// CaughtUpWith reports whether a standby has caught up with a frozen primary, so that a switchover loses nothing. It must have
-// applied each shard's log up to the freeze, and the primary's users and settings. If it reports data that it cannot
-// replicate (LeftOut), users and settings are not awaited.
+// CaughtUpWith reports whether a standby has caught up with a frozen primary, so that a switchover loses nothing. It
+// must have applied each shard's log up to the freeze, and the primary's users and settings. If it reports data that it
+// cannot replicate (LeftOut), users and settings are not awaited.
 func (r *Role) CaughtUpWith(f *Frozen) bool {
 	lacks := func(wanted Cursor) bool {
 		return !slices.ContainsFunc(r.Applied, func(c Cursor) bool {

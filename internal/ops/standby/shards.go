@@ -146,9 +146,9 @@ func (s *shards) round(request internode.StandbyApply, fragments []fragment) (le
 	return left, nil
 }
 
-// nextRequest returns the request that carries the next steps of a fragment, one shard's share of a replicated batch. It
-// ends the request at about requestBytes, but only between two log entries of the primary, so that even a stale read of
-// one slot sees whole transactions. Only an entry above maxRequestBytes is divided.
+// nextRequest returns the request that carries the next steps of a fragment, one shard's share of a replicated batch.
+// It ends the request at about requestBytes, but only between two log entries of the primary, so that even a stale read
+// of one slot sees whole transactions. Only an entry above maxRequestBytes is divided.
 func (h *fragment) nextRequest(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {

@@ -37,7 +37,8 @@ func (a *Applier) trackStreams() error {
 	}
 	for _, old := range s.Streams {
 		if !slices.ContainsFunc(own, old.equal) {
-			s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return c.Slots.Contains(slot.In(old.Database, old.Key)) })
+			at := slot.In(old.Database, old.Key)
+			s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return c.Slots.Contains(at) })
 		}
 	}
 	s.Streams = own

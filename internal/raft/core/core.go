@@ -63,8 +63,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// OldGrantsUntil is the monotonic time until which lease grants from earlier runs of the node may still be in force.
-	// Before it, the node's replicas neither vote nor campaign.
+	// OldGrantsUntil is the monotonic time until which lease grants from earlier runs of the node may still be in
+	// force. Before it, the node's replicas neither vote nor campaign.
 	OldGrantsUntil time.Duration
 	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
 	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
@@ -102,8 +102,8 @@ type member struct {
 	// skipTicks is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip such
 	// replicas, which are most of those on an idle node.
 	skipTicks bool
-	// servesReads is set while the map names this replica as a voter on this node that may lead. Only then does it answer
-	// reads that any replica may answer.
+	// servesReads is set while the map names this replica as a voter on this node that may lead. Only then does it
+	// answer reads that any replica may answer.
 	servesReads bool
 	// shortOfSpace is set while this replica leads a shard that is short of disk space.
 	shortOfSpace bool

@@ -55,8 +55,8 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	return nil
 }
 
-// hadState reports whether a replica that has no state in the engine once had one: its recovered Raft log has entries or a
-// snapshot mark. A vote alone does not count, since a replica may vote before it has any state.
+// hadState reports whether a replica that has no state in the engine once had one: its recovered Raft log has entries
+// or a snapshot mark. A vote alone does not count, since a replica may vote before it has any state.
 func (c *Core) hadState(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 	for i := range c.recovered {
 		if r := &c.recovered[i]; r.Shard == shard && r.Replica == replica {

@@ -1,6 +1,7 @@
 // Package liveness decides which other nodes are alive, from the answers to probes and from refused connections. It
 // deals with nodes, not shards: however many shards two nodes share, they exchange one probe in each interval. Nodes
-// that share none are asked only when there is a reason ([Watch.StartProbing]), so the cost does not grow with the cluster.
+// that share none are asked only when there is a reason ([Watch.StartProbing]), so the cost does not grow with the
+// cluster.
 //
 //	every ProbeInterval      Tick ── Probe{boot, sent} ──> partner
 //	                                 peer ── ProbeAnswer{boot, sent} ──> Answer: it is alive, in that boot

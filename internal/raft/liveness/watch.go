@@ -155,9 +155,9 @@ func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 	p.partner = partner
 }
 
-// StartProbing starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt them:
-// another node suspects them, or one of their partners has failed. Those that do not answer within the timeout are
-// suspected.
+// StartProbing starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt
+// them: another node suspects them, or one of their partners has failed. Those that do not answer within the timeout
+// are suspected.
 func (w *Watch) StartProbing(now time.Duration, nodes []katakv.NodeID) {
 	for _, id := range nodes {
 		if p := w.peer(id); p != nil {
@@ -231,8 +231,9 @@ func (w *Watch) interval() time.Duration {
 	return min(max(RestInterval, partners*restForPartner), longestRest)
 }
 
-// probeNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs of
-// nodes eventually compare clocks and detect a partition between them, at a cost that does not grow with the cluster.
+// probeNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs
+// of nodes eventually compare clocks and detect a partition between them, at a cost that does not grow with the
+// cluster.
 func (w *Watch) probeNextRoundRobin(now time.Duration) {
 	if now < w.nextFar {
 		return

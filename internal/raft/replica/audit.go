@@ -87,8 +87,8 @@ func (a *Auditor) closeView() {
 	}
 }
 
-// emitResults moves the audit's pending results to out: the engine snapshot whose checksum is to be computed outside the
-// core, and a leader's new verdict on the checksums.
+// emitResults moves the audit's pending results to out: the engine snapshot whose checksum is to be computed outside
+// the core, and a leader's new verdict on the checksums.
 func (a *Auditor) emitResults(out *Output) {
 	if a.view != nil {
 		out.Audits = append(out.Audits, Audit{Shard: a.raft.shard, Replica: a.raft.id, Index: a.index, View: a.view})

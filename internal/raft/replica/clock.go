@@ -121,10 +121,10 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 	return layout.Stamp{Clock: c.requests.stamp(now), Time: c.keys.stamp(now)}
 }
 
-// stampClock computes the stamps of a leader's entries. Stamps set the shard's clock, and move it towards the leader's wall
-// clock. However wrong the wall clock is, the shard's clock runs at half to twice the speed of the leader's monotonic
-// clock, from where the leader last saw it. So a shard with a wrong wall clock forgets requests after half the time at
-// the earliest, a later leader with a right one corrects the error, and the clock never stands still.
+// stampClock computes the stamps of a leader's entries. Stamps set the shard's clock, and move it towards the leader's
+// wall clock. However wrong the wall clock is, the shard's clock runs at half to twice the speed of the leader's
+// monotonic clock, from where the leader last saw it. So a shard with a wrong wall clock forgets requests after half
+// the time at the earliest, a later leader with a right one corrects the error, and the clock never stands still.
 //
 // Each stamp is measured from the last entry, whether that moved the clock or not. The request ids in an entry are
 // forgotten a fixed time after the shard's clock at which it was applied. So no stamp may be further ahead of an

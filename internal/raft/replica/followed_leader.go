@@ -213,10 +213,10 @@ func (e *Election) revoke() {
 	}
 }
 
-// HandleRevocation handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this replica
-// to vote in spite of its lease grant. revokes reports whether m was such a message. vacant reports whether the shard
-// now needs an election. A revocation from another replica than the followed leader, or of an earlier term, has no
-// effect.
+// HandleRevocation handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this
+// replica to vote in spite of its lease grant. revokes reports whether m was such a message. vacant reports whether the
+// shard now needs an election. A revocation from another replica than the followed leader, or of an earlier term, has
+// no effect.
 func (e *Election) HandleRevocation(m *raftpb.Message) (revokes, vacant bool) {
 	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(e.raft.id) {
 		return false, false

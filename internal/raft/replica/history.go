@@ -24,7 +24,8 @@ type History struct {
 	// trim is the index below which the history is to be deleted. There is nothing to delete once the history begins
 	// there.
 	trim katakv.Index
-	// trimmedBytes caches the total size of what was trimmed from the history. It is valid while the history begins at from.
+	// trimmedBytes caches the total size of what was trimmed from the history. It is valid while the history begins at
+	// from.
 	trimmedBytes uint64
 	from         katakv.Index
 	// proposed is the index of the last entry about the history that this leader proposed, in that term.

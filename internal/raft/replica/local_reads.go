@@ -214,9 +214,10 @@ func (r *readPath) answerStatus(op *command.Operation) (reply command.Reply, fin
 	return status.Reply(), status.Satisfies(op)
 }
 
-// longPollStatus implements the long poll with which the controller waits for a membership change of the shard. The status
-// is not yet the wanted one, so the request is parked, and each pass checks it again. It returns false once statusWait
-// has passed since the first call: the caller then replies with the current status, before the request can time out.
+// longPollStatus implements the long poll with which the controller waits for a membership change of the shard. The
+// status is not yet the wanted one, so the request is parked, and each pass checks it again. It returns false once
+// statusWait has passed since the first call: the caller then replies with the current status, before the request can
+// time out.
 func (r *readPath) longPollStatus(q read) bool {
 	now := r.cfg.now().Monotonic
 	if q.until == 0 {

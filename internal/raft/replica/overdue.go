@@ -39,10 +39,10 @@ func (w *writePath) refuseOverdue() {
 // addition to its retry.
 const longSilence = 750 * time.Millisecond
 
-// refuseWithoutQuorum fails writes while the leader cannot reach a majority, so that clients need not wait for a timeout.
-// Writes that are not proposed yet, and blocked clients, get CodeTryAgain as soon as the other members are silent: that
-// is always safe. Proposed writes may still commit, so they get CodeUnknown, and only once the other members' nodes are
-// suspected.
+// refuseWithoutQuorum fails writes while the leader cannot reach a majority, so that clients need not wait for a
+// timeout. Writes that are not proposed yet, and blocked clients, get CodeTryAgain as soon as the other members are
+// silent: that is always safe. Proposed writes may still commit, so they get CodeUnknown, and only once the other
+// members' nodes are suspected.
 func (w *writePath) refuseWithoutQuorum() {
 	if len(w.proposals.queue)+len(w.blocked.requests)+w.waits.left > 0 && !w.raft.hearsMajority(w.cfg.silent) {
 		w.unblock()

@@ -107,9 +107,9 @@ func (r *readPath) finishRound(context []byte, index katakv.Index) {
 	r.trace.roundEnded(r.pending.confirmed)
 }
 
-// beginRound begins a read index round (Raft's ReadIndex) for all queued reads and followers' index requests, unless a round
-// is under way. A round finds the commit index that must be applied before those reads are linearizable. A leader uses
-// its own commit index, once its leadership is confirmed: at once by its lease, or else by a quorum of heartbeat
+// beginRound begins a read index round (Raft's ReadIndex) for all queued reads and followers' index requests, unless a
+// round is under way. A round finds the commit index that must be applied before those reads are linearizable. A leader
+// uses its own commit index, once its leadership is confirmed: at once by its lease, or else by a quorum of heartbeat
 // responses. A follower requests the index from the leader.
 func (r *readPath) beginRound(out *Output) {
 	if !r.mayBeginRound() {
@@ -127,8 +127,8 @@ func (r *readPath) beginRound(out *Output) {
 	r.trace.roundBegun(r.pending.asking)
 }
 
-// mayBeginRound reports whether a round may begin: a leader must be able to confirm its leadership, a follower must know its
-// leader.
+// mayBeginRound reports whether a round may begin: a leader must be able to confirm its leadership, a follower must
+// know its leader.
 func (r *readPath) mayBeginRound() bool {
 	if r.raft.leads {
 		return r.raft.mayConfirm()

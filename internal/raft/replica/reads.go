@@ -62,10 +62,10 @@ type confirmedRead struct {
 	reads []read
 }
 
-// startRound starts a read index round for all queued reads and followers' index requests. It returns the round's context, a
-// unique number by which the response is matched. It returns false if nothing is queued, or a round is under way. Reads
-// that arrive later must wait for the next round, since this one's index may miss writes that were acknowledged before
-// them.
+// startRound starts a read index round for all queued reads and followers' index requests. It returns the round's
+// context, a unique number by which the response is matched. It returns false if nothing is queued, or a round is under
+// way. Reads that arrive later must wait for the next round, since this one's index may miss writes that were
+// acknowledged before them.
 func (r *reads) startRound(now time.Duration) ([]byte, bool) {
 	if !r.startable() {
 		return nil, false

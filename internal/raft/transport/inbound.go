@@ -145,7 +145,7 @@ func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, o
 func (t *Transport) receive(conn net.Conn, l peerClass) {
 	done := make(chan struct{})
 	defer close(done)
-	r, older := t.replaceReceiver(conn, l, done)
+	r, older := t.setReceiver(conn, l, done)
 	defer t.endReceiving(r, conn)
 	t.refusals.forget(fmt.Sprintf("node %v", l.node))
 	if older != nil {
@@ -192,10 +192,10 @@ func allowedOn(m wire.Message, class wire.Class) bool {
 	}
 }
 
-// replaceReceiver makes conn the inbound connection for a peer and class of messages, and closes the previous one.
+// setReceiver makes conn the inbound connection for a peer and class of messages, and closes the previous one.
 // older is nil if there was none. Otherwise it is closed once the previous connection's last message was handled, which
 // the caller awaits to keep messages in order.
-func (t *Transport) replaceReceiver(conn net.Conn, l peerClass, done chan struct{}) (r *receiver, older <-chan struct{}) {
+func (t *Transport) setReceiver(conn net.Conn, l peerClass, done chan struct{}) (r *receiver, older <-chan struct{}) {
 	t.mu.Lock()
 	r = t.mu.receivers[l]
 	if r == nil {

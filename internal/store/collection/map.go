@@ -151,8 +151,8 @@ func (m *Map) Fill(names [][]byte) {
 	}
 }
 
-// recordWrite does the bookkeeping after an element was written: it updates the size, and the Redis encoding that OBJECT
-// ENCODING reports. added is false if a stored element was overwritten.
+// recordWrite does the bookkeeping after an element was written: it updates the size, and the Redis encoding that
+// OBJECT ENCODING reports. added is false if a stored element was overwritten.
 func (m *Map) recordWrite(e *element, added bool) {
 	m.changed = true
 	if added {

@@ -209,8 +209,9 @@ func (d *Dir) RecordLogs() error {
 	return d.SetIdentity(id)
 }
 
-// AutoMemory reports whether the node in a directory derives its default memory settings from the machine's memory. That is
-// so for a new node, and for one that was created that way. Errors in the directory are left for [Open] to report.
+// AutoMemory reports whether the node in a directory derives its default memory settings from the machine's memory.
+// That is so for a new node, and for one that was created that way. Errors in the directory are left for [Open] to
+// report.
 func AutoMemory(path string) bool {
 	d := &Dir{path: path}
 	err := d.readIdentity()

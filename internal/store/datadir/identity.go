@@ -56,8 +56,8 @@ type Identity struct {
 	// Cores is the number of logs. Earlier releases had one for each core, and refuse another number of cores.
 	Cores int   `json:"cores"`
 	Stage Stage `json:"stage"`
-	// AutoMemory means that the node's default memory settings are derived from the machine's memory. Earlier releases did
-	// not write it.
+	// AutoMemory means that the node's default memory settings are derived from the machine's memory. Earlier releases
+	// did not write it.
 	AutoMemory bool          `json:"sized,omitempty"`
 	Boot       katakv.BootID `json:"boot"`
 	// Single means that the node created its cluster with 'katakv serve --single'.

@@ -112,8 +112,8 @@ func (d *Dir) SetPeers(cluster katakv.ClusterID, starts map[katakv.NodeID]Start)
 // oldCopyPrefix begins the reason in FAILED if the directory is an old copy.
 const oldCopyPrefix = "old copy: "
 
-// MarkOldCopy marks this directory as an old copy, because other nodes know a later state of it, so that the node cannot
-// start from it again. It returns the error with which the node exits.
+// MarkOldCopy marks this directory as an old copy, because other nodes know a later state of it, so that the node
+// cannot start from it again. It returns the error with which the node exits.
 //
 // tookPart says that other nodes may have received messages from the node since it started from the old copy. Those
 // nodes will reject the latest directory too, because its history lacks that start.

@@ -52,9 +52,9 @@ func (t *tx) abortedBy(reply *command.Reply) bool {
 	return true
 }
 
-// runNested executes one command of a transaction or script, and counts its reply and writes against the limits. If refusal
-// is not nil, that error is the reply and the command does not run. It returns false if the whole transaction is
-// refused.
+// runNested executes one command of a transaction or script, and counts its reply and writes against the limits. If
+// refusal is not nil, that error is the reply and the command does not run. It returns false if the whole transaction
+// is refused.
 func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}

@@ -10,9 +10,9 @@ const (
 	logFactor = 10
 )
 
-// incremented returns a key's LFU counter after one more access. As in Redis, the counter is logarithmic: it is incremented
-// only with a probability that falls as it rises above its initial value, so eight bits cover a million accesses.
-// random is a uniformly distributed number.
+// incremented returns a key's LFU counter after one more access. As in Redis, the counter is logarithmic: it is
+// incremented only with a probability that falls as it rises above its initial value, so eight bits cover a million
+// accesses. random is a uniformly distributed number.
 func incremented(frequency uint8, random uint64) uint8 {
 	if frequency == maxFrequency {
 		return frequency

@@ -135,8 +135,8 @@ func (a *Archiver) Run(ctx context.Context) {
 	}
 }
 
-// updateShards replaces the archiver's set of shards by those that the node leads now, with their applied indexes. It keeps the
-// state of known shards, and forgets the others, since their new leaders archive them.
+// updateShards replaces the archiver's set of shards by those that the node leads now, with their applied indexes. It
+// keeps the state of known shards, and forgets the others, since their new leaders archive them.
 func (a *Archiver) updateShards(led []Shard) {
 	now := clock.Wall()
 	a.mu.Lock()

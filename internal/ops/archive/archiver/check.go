@@ -56,9 +56,9 @@ func (a *Archiver) check(ctx context.Context, s *shard) {
 	a.mu.Lock()
 	audit, copied, next, whole := now >= s.audit, s.copied.index, s.next, s.checked
 	a.mu.Unlock()
-	err := a.probeOrAudit(ctx, s.id, copied, next, audit)
+	err := a.checkChain(ctx, s.id, copied, next, audit)
 	if errors.Is(err, archive.ErrLost) { // a former leader may have merged objects during the listing
-		err = a.probeOrAudit(ctx, s.id, copied, next, audit)
+		err = a.checkChain(ctx, s.id, copied, next, audit)
 	}
 	lost := errors.Is(err, archive.ErrLost)
 	if lost {
@@ -80,10 +80,10 @@ func (a *Archiver) check(ctx context.Context, s *shard) {
 	}
 }
 
-// probeOrAudit checks that the store has a shard's base copy at the log index copied, and the changes from there to next-1.
-// With audit it looks for every object, and otherwise only for the first ones. The error wraps [archive.ErrLost] if any
-// is missing.
-func (a *Archiver) probeOrAudit(ctx context.Context, shard katakv.ShardID, copied, next katakv.Index, audit bool) error {
+// checkChain checks that the store has a shard's base copy at the log index copied, and the changes from there to
+// next-1. With audit it looks for every object, and otherwise only for the first ones. The error wraps
+// [archive.ErrLost] if any is missing.
+func (a *Archiver) checkChain(ctx context.Context, shard katakv.ShardID, copied, next katakv.Index, audit bool) error {
 	view, err := a.view(shard)
 	if err != nil {
 		return err

@@ -79,10 +79,10 @@ func (s *state) from() katakv.Index {
 	return s.next
 }
 
-// recordListing initializes a shard's state from a listing of the store: the newest base copy c, and the change objects that
-// continue it from the log index since up to next-1. c is zero if there is no copy. kept is the first index that the
-// shard's local change log still has. A merge reads that log again, so only objects from kept on can be merged. If kept
-// is after next, the archive has a gap.
+// recordListing initializes a shard's state from a listing of the store: the newest base copy c, and the change objects
+// that continue it from the log index since up to next-1. c is zero if there is no copy. kept is the first index that
+// the shard's local change log still has. A merge reads that log again, so only objects from kept on can be merged. If
+// kept is after next, the archive has a gap.
 func (s *state) recordListing(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
 	*s = state{loaded: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
 	for _, p := range objects {
@@ -144,8 +144,8 @@ func (s *state) addSmall(p archive.ChangeObject) {
 	}
 }
 
-// skipLargeMerge cancels the pending merge of a shard's small change objects once they have finalBytes together. They stay as
-// they are, so that the shard need not keep their changes in its local change log for the merge.
+// skipLargeMerge cancels the pending merge of a shard's small change objects once they have finalBytes together. They
+// stay as they are, so that the shard need not keep their changes in its local change log for the merge.
 func (s *state) skipLargeMerge() {
 	size := int64(0)
 	for _, p := range s.small {
@@ -156,9 +156,9 @@ func (s *state) skipLargeMerge() {
 	}
 }
 
-// recordTrim records that the shard's local change log was trimmed: it now begins at kept, after the index that the archiver
-// wanted to read. The pending merge is canceled, since it would read the trimmed changes. If unarchived changes were
-// trimmed too, archiving resumes at kept, after a gap.
+// recordTrim records that the shard's local change log was trimmed: it now begins at kept, after the index that the
+// archiver wanted to read. The pending merge is canceled, since it would read the trimmed changes. If unarchived
+// changes were trimmed too, archiving resumes at kept, after a gap.
 func (s *state) recordTrim(kept katakv.Index) {
 	s.small, s.final = nil, kept
 	if kept > s.next { // changes are missing in the archive

@@ -21,8 +21,8 @@ const (
 
 var pageOrder = crc32.MakeTable(crc32.Castagnoli)
 
-// StartAfter returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible key.
-// Other databases are in hash order, so there it is the key itself, after a marker byte.
+// StartAfter returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible
+// key. Other databases are in hash order, so there it is the key itself, after a marker byte.
 func StartAfter(database uint8, key []byte) []byte {
 	if database == 0 {
 		return append(bytes.Clone(key), 0)

@@ -79,7 +79,8 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) command.Operation 
 		syntax.Number(uint64(most)))
 }
 
-// FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other operations.
+// FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other
+// operations.
 func FlushRangeOf(op *command.Operation) (r slot.Range, all, ok bool) {
 	if op.Spec.Name != "flushkeys" {
 		return r, false, false

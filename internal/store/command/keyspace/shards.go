@@ -120,7 +120,7 @@ func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.withOwnWrites(page.Keys, func(key []byte, _ command.KeyInfo) bool { return syntax.Matches(pattern, key) }), nil
+	return l.withOwnWrites(page.Keys, func(k []byte, _ command.KeyInfo) bool { return syntax.Matches(pattern, k) }), nil
 }
 
 // size returns the number of keys on all shards, plus those that the workspace has created, minus those that it has

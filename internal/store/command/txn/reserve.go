@@ -58,10 +58,10 @@ func IsReservation(op *command.Operation) bool {
 	return op.Spec.Name == reserveName || op.Spec.Name == unreserveName
 }
 
-// BypassesReservation reports whether the write op may use a key although a cross-shard executor holds the advisory lock r on it.
-// Two kinds of transaction may: the holder's own commit, which contains an [Unreserve] for r, and a [Participant] that
-// has been retried more often than the reservation's priority. So may a [Reserve], whose precedence the shard checks
-// itself.
+// BypassesReservation reports whether the write op may use a key although a cross-shard executor holds the advisory
+// lock r on it. Two kinds of transaction may: the holder's own commit, which contains an [Unreserve] for r, and a
+// [Participant] that has been retried more often than the reservation's priority. So may a [Reserve], whose precedence
+// the shard checks itself.
 func BypassesReservation(op *command.Operation, r Reservation) bool {
 	if !op.Spec.HasCommands {
 		return op.Spec.Name == reserveName // the shard has compared the two reservations

@@ -184,8 +184,8 @@ func transactionCommands(args [][]byte) [][]byte {
 	return rest[2*watched:]
 }
 
-// IdentityArgs returns the arguments that must be equal when a client retries with the same request id. They are hashed to
-// detect an id that is reused for a different command.
+// IdentityArgs returns the arguments that must be equal when a client retries with the same request id. They are hashed
+// to detect an id that is reused for a different command.
 //
 // Arguments that may differ between attempts are left out. These are the watched keys of a transaction, whose revisions
 // the first attempt may have changed, and the function libraries and index definitions that the node attaches to

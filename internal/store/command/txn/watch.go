@@ -33,8 +33,8 @@ type Watched struct {
 	OnlyTime bool
 }
 
-// Invalidated reports whether a watched key must count as changed although its revision still matches. That is so if the
-// key was absent and may have been created and deleted since, or if the shard's time is outside From and Until.
+// Invalidated reports whether a watched key must count as changed although its revision still matches. That is so if
+// the key was absent and may have been created and deleted since, or if the shard's time is outside From and Until.
 func (w *Watched) Invalidated(tx command.Tx) bool {
 	return w.AbsentSince != 0 && tx.WrittenAfter(w.Key, w.AbsentSince) ||
 		w.From != 0 && !tx.TimeReached(w.From) || w.Until != 0 && tx.TimeReached(w.Until)

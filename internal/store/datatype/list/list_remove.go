@@ -106,8 +106,8 @@ func (l *List) readEnd(
 	return &read.Batch, read.next, !read.tooLarge && read.Len() == n
 }
 
-// deleteEachAtEnd deletes the subkeys of the elements that [List.readEnd] has returned, one by one. next is the position of
-// the new end.
+// deleteEachAtEnd deletes the subkeys of the elements that [List.readEnd] has returned, one by one. next is the
+// position of the new end.
 func (l *List) deleteEachAtEnd(at End, removed *collection.Batch, next position) {
 	l.store.Budget().Spend(removed.Cost())
 	l.tree.RemoveAll(removed.Len(), at == Right, removed.At)
@@ -115,8 +115,8 @@ func (l *List) deleteEachAtEnd(at End, removed *collection.Batch, next position)
 	l.setEnd(at, next)
 }
 
-// deleteRangeAtEnd removes n elements at an end of a list with one range deletion, for removals that are too large to delete
-// subkey by subkey. next is the position of the element that becomes the new end.
+// deleteRangeAtEnd removes n elements at an end of a list with one range deletion, for removals that are too large to
+// delete subkey by subkey. next is the position of the element that becomes the new end.
 func (l *List) deleteRangeAtEnd(at End, n int, next position) {
 	switch {
 	case n == l.size:

@@ -99,8 +99,8 @@ func Read(
 	return next, nil
 }
 
-// checkRetained checks that a shard's change log still has all changes from the index from on. If it does not, the error wraps
-// ErrTrimmed, and first is the oldest index that is left, or zero if the change log is disabled.
+// checkRetained checks that a shard's change log still has all changes from the index from on. If it does not, the
+// error wraps ErrTrimmed, and first is the oldest index that is left, or zero if the change log is disabled.
 func checkRetained(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():

@@ -100,9 +100,9 @@ func (m *Pool) remove(p *page) {
 	m.bytes -= p.charged
 }
 
-// mergeEmpty merges a collection's i-th cached page into an adjoining page, if the i-th page is empty. The neighbour takes
-// over its range, so the cache still knows that the range has no subkeys. Without this, each scan of a queue would pass
-// all pages that earlier pops have emptied. An index out of range is ignored.
+// mergeEmpty merges a collection's i-th cached page into an adjoining page, if the i-th page is empty. The neighbour
+// takes over its range, so the cache still knows that the range has no subkeys. Without this, each scan of a queue
+// would pass all pages that earlier pops have emptied. An index out of range is ignored.
 func (m *Pool) mergeEmpty(of collectionID, i int) {
 	pages := m.pagesOf(of)
 	if i < 0 || i >= len(pages) || len(pages[i].cells) > 0 {

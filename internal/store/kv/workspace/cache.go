@@ -359,8 +359,8 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 	return err
 }
 
-// abortRun aborts the running command or script because data is missing. Its writes are rolled back, and Execute reports it
-// as incomplete.
+// abortRun aborts the running command or script because data is missing. Its writes are rolled back, and Execute
+// reports it as incomplete.
 func (w *Workspace) abortRun() {
 	w.run.incomplete = true
 	w.sandbox.Tx().Refuse(errIncomplete)

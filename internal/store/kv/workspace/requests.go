@@ -310,8 +310,8 @@ func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *com
 	return k.takeSubkeys(ranges, reply.Array[1:])
 }
 
-// cacheKey caches the state of a key that a leader has returned. If the open group has already read the key, the old state
-// stays, because all its commands must see one version.
+// cacheKey caches the state of a key that a leader has returned. If the open group has already read the key, the old
+// state stays, because all its commands must see one version.
 func (w *Workspace) cacheKey(k *cachedKey) {
 	if w.group.byKey[k.id] == nil {
 		w.cache.keys[k.id] = k

@@ -36,8 +36,8 @@ type Workspace struct {
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
 	staged []*stagedCopy
-	// index is that of the open group's pending entry. [Workspace.remoteIndex] is the last stand-in index given to a value
-	// that a shard has created, and whose real creation revision is not known.
+	// index is that of the open group's pending entry. [Workspace.remoteIndex] is the last stand-in index given to a
+	// value that a shard has created, and whose real creation revision is not known.
 	index, remoteIndex katakv.Index
 	finished           uint64 // members
 }

@@ -188,8 +188,8 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 	return 0, g.endRound()
 }
 
-// handleReply handles one shard's reply for a slot range. It stores a usable answer in g.done, and returns the slots that
-// still lack one to g.missing, to be sent again. It reports whether that retry needs a backoff.
+// handleReply handles one shard's reply for a slot range. It stores a usable answer in g.done, and returns the slots
+// that still lack one to g.missing, to be sent again. It reports whether that retry needs a backoff.
 func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err error) {
 	// This is the reply to a barrier, so the search itself is sent next.
 	if isBehind(p) {

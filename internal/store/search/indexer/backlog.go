@@ -125,9 +125,9 @@ func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 	return r != nil && x.overLimit(r) && !x.disk.failed
 }
 
-// publishStep publishes the state s that one indexing step has produced, and schedules a checkpoint for it. It subtracts
-// the finished work, done, from the partition's backlog, and resumes the shard's writes if that ends the backpressure.
-// complete means that s has caught up with the update's engine snapshot.
+// publishStep publishes the state s that one indexing step has produced, and schedules a checkpoint for it. It
+// subtracts the finished work, done, from the partition's backlog, and resumes the shard's writes if that ends the
+// backpressure. complete means that s has caught up with the update's engine snapshot.
 func (x *Indexer) publishStep(p *partition, s *state, done int, complete bool) {
 	x.mu.Lock()
 	if p.staleLocked() || sizeOf(s.segments) != sizeOf(p.state.segments) {

@@ -147,8 +147,8 @@ func (u *update) restart(rebuild bool) {
 	}
 }
 
-// dropLostSlots adapts an index's state after a shard split: it deletes the documents of the slots that now belong to the
-// other shard, and adjusts the cursor of a running backfill.
+// dropLostSlots adapts an index's state after a shard split: it deletes the documents of the slots that now belong to
+// the other shard, and adjusts the cursor of a running backfill.
 func (u *update) dropLostSlots() error {
 	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
 	// child would have to rebuild the index.

@@ -20,8 +20,8 @@ type cursor struct {
 	failed   segment.Postings
 }
 
-// newCursor compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If the
-// command has INKEYS, the matches are restricted to those keys. Scores still come from the query alone.
+// newCursor compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If
+// the command has INKEYS, the matches are restricted to those keys. Scores still come from the query alone.
 func (s *search) newCursor(live segment.Live) cursor {
 	compiler := compiler{search: s, live: live}
 	root := compiler.compile(s.query.Root)

@@ -83,8 +83,8 @@ func (p *parser) storedVector(blob []byte, spec vector.Spec) []byte {
 	return blob
 }
 
-// nameDistance registers the name under which results carry a vector distance, from KNN's AS or from YIELD_DISTANCE_AS. The
-// name is used like a field in results, so it must differ from all fields and other distances.
+// nameDistance registers the name under which results carry a vector distance, from KNN's AS or from YIELD_DISTANCE_AS.
+// The name is used like a field in results, so it must differ from all fields and other distances.
 func (p *parser) nameDistance(name string) {
 	switch _, exists := p.index.Field(name); {
 	case p.err != nil || name == "":

@@ -189,8 +189,8 @@ func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	}
 }
 
-// hasCloserLink reports whether a node in list is closer to candidate c than the list's owner is. A direct link to c would
-// then be redundant, because searches can reach c through that node.
+// hasCloserLink reports whether a node in list is closer to candidate c than the list's owner is. A direct link to c
+// would then be redundant, because searches can reach c through that node.
 func (b *builder) hasCloserLink(list links, c Neighbor) bool {
 	for chosen := range list.all() {
 		if b.between(c.Row, chosen) < c.Distance {
