@@ -81,11 +81,12 @@ func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
 	if err != nil {
 		return err
 	}
-	var progress io.Writer
+	// With --json, progress updates follow the plan on standard output. Otherwise jsonUpdates stays nil.
+	var jsonUpdates io.Writer
 	switch {
 	case f.asJSON:
-		progress = cmd.OutOrStdout()
-		err = writeJSON(progress, plan)
+		jsonUpdates = cmd.OutOrStdout()
+		err = writeJSON(jsonUpdates, plan)
 	case f.wait:
 		err = writePlan(cmd.OutOrStdout(), plan, "Begun")
 	default:
@@ -94,7 +95,8 @@ func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
 	if err != nil || !f.wait {
 		return err
 	}
-	if _, err = waitSettled(cmd, &f.node, progress, awaitedShards); err == nil && !f.asJSON {
+	// awaitedShards extends the wait beyond the last move, for as long as a shard accepts no writes.
+	if _, err = waitSettled(cmd, &f.node, jsonUpdates, awaitedShards); err == nil && !f.asJSON {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), "\nDone: rebalancing is complete.")
 	}
 	return err

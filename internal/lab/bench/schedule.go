@@ -20,7 +20,8 @@ type schedule struct {
 }
 
 // take gives a worker with a free connection the next n operations, which are due together. left is the number of
-// earlier operations that are dropped.
+// earlier operations that are dropped because no connection became free within maxConnectionWait of their due time.
+// Sending them late would measure the benchmark's own queue rather than the server.
 func (s *schedule) take(now time.Time, n int) (due time.Time, left int64) {
 	for {
 		next := s.next.Load()

@@ -183,7 +183,8 @@ func Ask[R, Q any](ctx context.Context, h *Hub, to katakv.NodeID, q Q, timeout t
 }
 
 // gather sends a query to all nodes in a scope concurrently, and executes it on this node too. It returns the
-// responses, and the nodes that have not responded within queryTimeout.
+// responses, and the nodes that are missing: the query could not be sent to them, their response was invalid, or none
+// arrived within queryTimeout or before ctx ended.
 func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*response, missing []katakv.NodeID) {
 	peers := h.peers(scope)
 	theirs := make([]*response, len(peers))

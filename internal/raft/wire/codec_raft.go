@@ -162,7 +162,8 @@ const (
 )
 
 // countRaftElements adds the number of entries and nested messages of an encoded Raft message to count, before memory
-// is allocated for them. It stops at the limit and at invalid data, which Unmarshal then refuses.
+// is allocated for them. It stops once count exceeds maxRaftElements, and the caller must then reject the message. It
+// does not count past invalid data or deeper than maxRaftDepth, since Unmarshal refuses both.
 func countRaftElements(data []byte, count, depth int) int {
 	for len(data) > 0 && count <= maxRaftElements {
 		field, wireType, n := protowire.ConsumeTag(data)

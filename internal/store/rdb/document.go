@@ -145,14 +145,15 @@ func (d *decoder) appendContainer(
 
 func appendQuoted(out, text []byte) []byte { return append(out, value.Quote(text)...) }
 
-// appendFloat appends f as a JSON number, with the digits that its stored precision p needs, as JSON.GET does. It fails
-// the decoder for NaN and infinities, which JSON lacks.
+// appendFloat appends f as a JSON number, with the digits that its stored precision p needs, as Redis's JSON.GET does.
+// It fails the decoder for NaN and infinities, which JSON lacks.
 func (d *decoder) appendFloat(out []byte, f float64, p value.Precision) []byte {
 	switch {
 	case math.IsNaN(f) || math.IsInf(f, 0):
 		d.failed = true
 		return out
-	case f != math.Trunc(f) || p == value.Float32: // whole 16-bit numbers keep all their digits
+	case f != math.Trunc(f) || p == value.Float32:
+		// Whole numbers in a 16-bit floating-point format skip this rounding: it would turn 65504 into 65500.
 		f = p.Shortest(f)
 	}
 	return value.AppendFloat(out, f)

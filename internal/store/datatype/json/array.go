@@ -109,7 +109,8 @@ var _ = commands.Add(&command.Spec{
 })
 
 // arrayIndex implements JSON.ARRINDEX: for each array that the path matches, it returns the first position of a value
-// from start up to stop (exclusive), or -1. A stop of zero means the end of the array.
+// from start up to stop (exclusive), or -1. A stop of zero means the end of the array. A start past the end is clamped
+// to the last element, which is therefore still searched.
 func arrayIndex(c call) command.Reply {
 	if len(c.args) > 6 {
 		return c.fail(syntax.ErrArguments(c.args[0]))

@@ -11,8 +11,9 @@ import (
 // are removed. That costs a lookup for each key, which other members are spared.
 
 // readAbsentListedKey reports whether a shard has listed a key for the running script, as for KEYS or SCAN, that the
-// open group has then read as absent. The key may have expired in between. Scripts rely on listed keys to exist, so the
-// caller then repeats the run with filtered listings.
+// open group (the commands that will commit together) has then read as absent. The key may have expired in between.
+// Scripts rely on listed keys to exist, so the caller then repeats the run with listings that
+// [Workspace.withoutAbsentKeys] has filtered.
 func (w *Workspace) readAbsentListedKey() bool {
 	for _, a := range w.needs.answers {
 		page, _ := keyspace.DecodeKeyPage(&a.reply) // an error lists no keys

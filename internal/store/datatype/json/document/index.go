@@ -160,8 +160,9 @@ func (x *index) remove(name []byte, position int, lastName []byte) {
 		x.unlink(lastName, x.members-1)
 		x.link(lastName, position)
 	}
-	// If the lower count implies one bucket less, undo the split that add made: bucketOf will look for the last
-	// bucket's slots in its parent. stage deletes the stored copy of the last bucket.
+	// In linear hashing the member count determines the number of buckets. If the lower count implies one bucket less,
+	// undo the split that add made: bucketOf will look for the last bucket's slots in its parent. stage deletes the
+	// stored copy of the last bucket.
 	if x.members%bucketMembers == 0 {
 		last := bucketsFor(x.members) - 1
 		x.changed[parentBucket(last)] = append(x.edit(parentBucket(last)), x.slots(last)...)
