@@ -4,7 +4,8 @@
  * that fails changes nothing; an attempt that keeps its reservations has no conflict.
  *
  * There are two keys in two shards. The commit protocol is that of transactions.pml, reduced to what that model proves:
- * a part locks its key, the transaction takes effect when its last part is logged, and the parts are applied later.
+ * a participant locks its key, the transaction takes effect when its last participant is logged, and the
+ * participants are applied later.
  *
  * Each rule of the protocol is left out by defining NO_...; see README.md for what then goes wrong.
  */
@@ -24,7 +25,7 @@
 /* The keys at their leaders. The value 0 means absent. An absent key has no revision. */
 byte value[2];
 byte written[2];          /* the index of the last write */
-byte locked[2];           /* the worker whose part is logged */
+byte locked[2];           /* the worker whose participant is logged */
 byte reserved[2];         /* the worker that has a reservation, which only the leader's memory holds */
 #define REVISION(k) (value[k] == 0 -> 0 : written[k])
 
@@ -35,11 +36,11 @@ bit lost[WORKERS];        /* a reservation has expired, was taken away, or was l
 
 /* For the assertions only. A state has both values, of two bits each. */
 #define STATE(a, b) ((a) + 4 * (b))
-#define PART(state, k) (((state) >> (2 * (k))) & 3)
+#define VALUE_OF(state, k) (((state) >> (2 * (k))) & 3)
 byte truth;               /* the result of all that has taken effect */
 int  states[WORKERS];     /* the set of those that truth has had since the call; empty outside of it */
 
-inline noteState() {
+inline recordState() {
 	for (i : 0 .. WORKERS - 1) {
 		states[i] = (states[i] == 0 -> 0 : states[i] | (1 << truth))
 	}
@@ -59,9 +60,9 @@ inline store(k, v) {
 #define COPY 2            /* reads a key that it does not write */
 #define FAIL 3            /* writes, and then raises an error */
 #define WRITTEN(script, s) \
-	(script == SWAP -> STATE(PART(s, 1), PART(s, 0)) : \
-	(script == COPY -> STATE(PART(s, 0), PART(s, 0)) : \
-	(script == FAIL -> STATE(3, PART(s, 1)) : s)))
+	(script == SWAP -> STATE(VALUE_OF(s, 1), VALUE_OF(s, 0)) : \
+	(script == COPY -> STATE(VALUE_OF(s, 0), VALUE_OF(s, 0)) : \
+	(script == FAIL -> STATE(3, VALUE_OF(s, 1)) : s)))
 #define RESULT(script, s) (script == FAIL -> s : WRITTEN(script, s))
 
 #define FREE(k) (locked[k] == NOBODY)
@@ -91,7 +92,7 @@ inline read(k) {
 	fi
 }
 
-#define CHANGES(k) (PART(workspace, k) != PART(found, k))
+#define CHANGES(k) (VALUE_OF(workspace, k) != VALUE_OF(found, k))
 #ifdef NO_READ_KEYS
 #define UNCHANGED(k) (!CHANGES(k) || revision[k] == REVISION(k))
 #else
@@ -102,7 +103,7 @@ inline read(k) {
 #endif
 #endif
 
-/* prepare logs a part. If the key is locked or reserved by another worker, it may also be refused. */
+/* prepare logs a participant. If the key is locked or reserved by another worker, it may also be refused. */
 inline prepare(k) {
 	if
 	:: WRITABLE(k, w) && UNCHANGED(k) -> locked[k] = w
@@ -114,7 +115,7 @@ inline finish(k) {
 	atomic {
 		if
 		:: locked[k] == w && !conflict ->
-			i = (CHANGES(k) -> PART(workspace, k) : value[k]); store(k, i); i = 0; locked[k] = NOBODY
+			i = (CHANGES(k) -> VALUE_OF(workspace, k) : value[k]); store(k, i); i = 0; locked[k] = NOBODY
 		:: locked[k] == w && conflict -> locked[k] = NOBODY
 		:: else
 		fi
@@ -127,7 +128,8 @@ inline finish(k) {
 #define READABLE(k) FREE(k)
 #endif
 
-/* validate asks a leader whether a key is as it was read. An absent key must also be unwritten since the first round. */
+/* validate asks a leader whether a key is as it was read. An absent key must also be unwritten since the first
+ * round. */
 inline validate(k, again) {
 	atomic { READABLE(k) ->
 		conflict = conflict || revision[k] != REVISION(k) || again && since[k] != written[k];
@@ -198,7 +200,7 @@ attempt:
 					serial = RESULT(script[i], serial)
 				}
 				assert(workspace == serial);
-				truth = serial; noteState(); serial = 0
+				truth = serial; recordState(); serial = 0
 			:: else
 			fi
 		}
@@ -241,10 +243,10 @@ proctype clients() {
 	byte n, i, old;
 end:	do
 	:: atomic { n < WRITES && WRITABLE(0, NOBODY) ->
-		store(0, 2); truth = STATE(2, PART(truth, 1)); noteState(); n++ }
+		store(0, 2); truth = STATE(2, VALUE_OF(truth, 1)); recordState(); n++ }
 	:: atomic { n < WRITES && WRITABLE(0, NOBODY) && WRITABLE(1, NOBODY) ->
 		old = value[0]; i = value[1]; store(0, i); store(1, old); old = 0;
-		truth = WRITTEN(SWAP, truth); noteState(); n++ }
+		truth = WRITTEN(SWAP, truth); recordState(); n++ }
 	od
 }
 

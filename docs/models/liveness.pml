@@ -1,5 +1,5 @@
 /*
- * Node-pair liveness, promises and leader leases (docs/decisions/0019-node-pair-liveness.md): one shard with three
+ * Node-pair liveness, lease grants and leader leases (docs/decisions/0019-node-pair-liveness.md): one shard with three
  * voters on three nodes, in discrete time. Checked: whoever would answer a strong read from its own state has
  * everything that any leader has committed, and no two nodes would answer at the same time.
  *
@@ -31,14 +31,14 @@
 #endif
 
 /*
- * A promise runs PROMISE ticks of the clock of who gave it. At every PROMISE-th tick any clock may stand still: clocks
- * differ in rate by at most one part in PROMISE. A lease is shorter than a promise by that allowance.
+ * A lease grant lasts GRANT ticks of the granting node's clock. At every GRANT-th tick any clock may stand still: clocks
+ * differ in rate by at most one part in GRANT. A lease is shorter than a grant by that allowance.
  */
-#define PROMISE 3
+#define GRANT 3
 #ifdef NO_DRIFT_ALLOWANCE
-#define LEASE PROMISE
+#define LEASE GRANT
 #else
-#define LEASE (PROMISE - 1)
+#define LEASE (GRANT - 1)
 #endif
 
 /* PAIR(a, b) is the place of what node a keeps about node b. NODE is a node in a set of nodes. */
@@ -57,15 +57,15 @@ byte last[N];
 /* Volatile. */
 bit  leads[N];
 bit  campaigns[N];
-bit  forced[N];          /* the campaign is a transfer: its vote requests bypass promises */
+bit  forced[N];          /* the campaign is a transfer: its vote requests bypass grants */
 byte votes[N];           /* the set of voters that a candidate has */
 byte applied[N];         /* the term of the last entry that a leader has applied */
 bit  gaveUp[N];          /* the leader has given up its lease for the rest of the term */
 byte followed[N];        /* the term of the last leader whose append the replica took, as the core remembers it */
 byte waits[N];           /* ticks until a restarted node votes */
 
-/* The side that promises: what is left of the promise to a node, in which session, whether to a process that ended. */
-byte promise[N * N];
+/* The granting side: what is left of the grant to a node, in which session, whether to a process that ended. */
+byte grant[N * N];
 byte session[N * N];
 bit  outlived[N * N];
 
@@ -120,20 +120,20 @@ bit changed[N];
 #define LEASE_QUORUM(a, s) MAJORITY(s)
 #endif
 
-/* HOLDS(a): node a's replica follows a leader to whose node a promise runs: the core keeps votes from it. */
+/* HOLDS(a): node a's replica follows a leader to whose node a grant runs: the core keeps votes from it. */
 #define LEADER(t) (elected[t] - 1)
 #if defined(NO_WITHHOLDING)
 #define HOLDS(a) false
 #elif defined(NO_CORE)
 /* Raft's own notion of a leader is gone with the first message of a later term. */
 #define HOLDS(a) (followed[a] != 0 && followed[a] == term[a] && LEADER(followed[a]) != a && \
-	promise[PAIR(a, LEADER(followed[a]))] > 0 && !revoked[followed[a]])
+	grant[PAIR(a, LEADER(followed[a]))] > 0 && !revoked[followed[a]])
 #else
 #define HOLDS(a) (followed[a] != 0 && LEADER(followed[a]) != a && \
-	promise[PAIR(a, LEADER(followed[a]))] > 0 && !revoked[followed[a]])
+	grant[PAIR(a, LEADER(followed[a]))] > 0 && !revoked[followed[a]])
 #endif
 
-/* COUNTS(x, p): the leader on x may count the promise of p. */
+/* COUNTS(x, p): the leader on x may count the grant of p. */
 #if defined(NO_APPEND_CONDITION)
 #define COUNTS(x, p) (age[PAIR(x, p)] < LEASE)
 #elif defined(NO_SESSION_MATCH)
@@ -142,8 +142,8 @@ bit changed[N];
 #define COUNTS(x, p) (age[PAIR(x, p)] < LEASE && ((acked[PAIR(x, p)] >> answered[PAIR(x, p)]) & 1) == 1)
 #endif
 
-#define PROMISED(x, p) ((x) == (p) || COUNTS(x, p) -> NODE(p) : 0)
-#define PROMISES(x)    (PROMISED(x, 0) | PROMISED(x, 1) | PROMISED(x, 2))
+#define GRANTED(x, p) ((x) == (p) || COUNTS(x, p) -> NODE(p) : 0)
+#define GRANTS(x)    (GRANTED(x, 0) | GRANTED(x, 1) | GRANTED(x, 2))
 
 #ifdef NO_OWN_ENTRY
 #define OWN_ENTRY(x) true
@@ -152,7 +152,7 @@ bit changed[N];
 #endif
 
 /* ANSWERS(x): node x would answer a strong read from its own state. */
-#define ANSWERS(x) (leads[x] && !gaveUp[x] && OWN_ENTRY(x) && LEASE_QUORUM(x, PROMISES(x)))
+#define ANSWERS(x) (leads[x] && !gaveUp[x] && OWN_ENTRY(x) && LEASE_QUORUM(x, GRANTS(x)))
 
 /* ---- time ---- */
 
@@ -161,8 +161,8 @@ bit changed[N];
 #define RUN_DOWN(v)      v = (v > 0 -> v - 1 : 0)
 
 inline advancePair(a, b) {
-	RUN_DOWN(promise[PAIR(a, b)]);
-	outlived[PAIR(a, b)] = (promise[PAIR(a, b)] > 0 -> outlived[PAIR(a, b)] : 0);
+	RUN_DOWN(grant[PAIR(a, b)]);
+	outlived[PAIR(a, b)] = (grant[PAIR(a, b)] > 0 -> outlived[PAIR(a, b)] : 0);
 	AGED(age[PAIR(a, b)], LEASE);
 	answered[PAIR(a, b)] = (age[PAIR(a, b)] < LEASE -> answered[PAIR(a, b)] : 0);
 	FLOWN(probe[PAIR(a, b)]);
@@ -190,7 +190,7 @@ inline advance(a, still) {
 inline reuse(x, p) {
 #ifndef NO_SESSION_MATCH
 	if
-	:: promise[PAIR(p, x)] == 0 && age[PAIR(x, p)] == LEASE && answer[PAIR(p, x)] == 0 ->
+	:: grant[PAIR(p, x)] == 0 && age[PAIR(x, p)] == LEASE && answer[PAIR(p, x)] == 0 ->
 		session[PAIR(p, x)] = 0;
 		acked[PAIR(x, p)] = 0
 	:: else
@@ -208,12 +208,12 @@ inline tick(still) {
 		advance(2, still);
 		reuse(0, 1); reuse(0, 2); reuse(1, 0); reuse(1, 2); reuse(2, 0); reuse(2, 1);
 #ifndef SAME_RATE
-		phase = (phase + 1) % PROMISE
+		phase = (phase + 1) % GRANT
 #endif
 	}
 }
 
-/* ---- probes and promises ---- */
+/* ---- probes and lease grants ---- */
 
 /*
  * Leases of the last term are not looked at, since nothing comes after it that they could contradict. So only who leads
@@ -227,7 +227,7 @@ inline send(x, p) {
 
 /* Node x takes an answer of p. That it comes late only makes a lease begin later: unless LATE_ANSWERS is defined, it is
  * taken as it is given. */
-inline note(x, p) {
+inline recordAnswer(x, p) {
 #ifdef NO_SEND_TIME
 	age[PAIR(x, p)] = 0;
 	answered[PAIR(x, p)] = answerSession[PAIR(p, x)];
@@ -244,46 +244,46 @@ inline note(x, p) {
 }
 
 /*
- * Node p takes a probe of x: the promise begins anew, in a new session unless one runs for the process that asks. That
- * a probe comes late only makes the promise end later: unless LATE_PROBES is defined, one is taken as it is sent.
+ * Node p takes a probe of x: the grant begins anew, in a new session unless one runs for the process that asks. That
+ * a probe comes late only makes the grant end later: unless LATE_PROBES is defined, one is taken as it is sent.
  */
 #ifdef LATE_PROBES
 #define TAKEN(x, p) (probe[PAIR(x, p)])
 #else
 #define TAKEN(x, p) (MATTERS(x) -> 1 : 0)
 #endif
-#define MAY_PROMISE(x, p) (TAKEN(x, p) > 0 && \
-	((promise[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]) || session[PAIR(p, x)] < SESSIONS))
+#define MAY_GRANT(x, p) (TAKEN(x, p) > 0 && \
+	((grant[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]) || session[PAIR(p, x)] < SESSIONS))
 inline give(x, p) {
 	d_step {
 		if
-		:: promise[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]
+		:: grant[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]
 		:: else -> session[PAIR(p, x)]++
 		fi;
-		promise[PAIR(p, x)] = PROMISE;
+		grant[PAIR(p, x)] = GRANT;
 		outlived[PAIR(p, x)] = 0;
 		answer[PAIR(p, x)] = TAKEN(x, p);
 		answerSession[PAIR(p, x)] = session[PAIR(p, x)];
 		probe[PAIR(x, p)] = 0;
 #ifndef LATE_ANSWERS
-		note(x, p)
+		recordAnswer(x, p)
 #endif
 	}
 }
 
 inline take(x, p) {
-	d_step { note(x, p) }
+	d_step { recordAnswer(x, p) }
 }
 
-/* Node p ends a promise before its time: a new boot id proves that the process it was given to has ended. */
+/* Node p ends a grant before its time: a new boot id proves that the process it was given to has ended. */
 #ifdef NO_PATIENCE
 /* A broken connection is taken for proof. */
-#define MAY_RELEASE(p, x) (promise[PAIR(p, x)] > 0)
+#define MAY_RELEASE(p, x) (grant[PAIR(p, x)] > 0)
 #else
-#define MAY_RELEASE(p, x) (promise[PAIR(p, x)] > 0 && outlived[PAIR(p, x)])
+#define MAY_RELEASE(p, x) (grant[PAIR(p, x)] > 0 && outlived[PAIR(p, x)])
 #endif
 inline release(p, x) {
-	d_step { promise[PAIR(p, x)] = 0; outlived[PAIR(p, x)] = 0 }
+	d_step { grant[PAIR(p, x)] = 0; outlived[PAIR(p, x)] = 0 }
 }
 
 /* ---- elections ---- */
@@ -359,17 +359,17 @@ inline win(c) {
 	}
 }
 
-/* Any message of a later term raises the term: it takes no promise to send one. */
+/* Any message of a later term raises the term: no lease grant forbids sending one. */
 inline hear(a, c) {
 	d_step { follow(a, term[c]); tidy(a) }
 }
 
 /* ---- the log ---- */
 
-/* Acknowledgements carry the session in which they were given, if a promise runs then. */
+/* Acknowledgements carry the session in which they were given, if a grant runs then. */
 inline acknowledge(a, t) {
 	if
-	:: leads[LEADER(t)] && term[LEADER(t)] == t && promise[PAIR(a, LEADER(t))] > 0 && !outlived[PAIR(a, LEADER(t))] ->
+	:: leads[LEADER(t)] && term[LEADER(t)] == t && grant[PAIR(a, LEADER(t))] > 0 && !outlived[PAIR(a, LEADER(t))] ->
 		acked[PAIR(LEADER(t), a)] = acked[PAIR(LEADER(t), a)] | (1 << session[PAIR(a, LEADER(t))])
 	:: else
 	fi
@@ -426,9 +426,9 @@ inline revoke(x) {
 }
 
 inline forget(a, b) {
-	promise[PAIR(a, b)] = 0; outlived[PAIR(a, b)] = 0;
+	grant[PAIR(a, b)] = 0; outlived[PAIR(a, b)] = 0;
 	clean(a, b);
-	outlived[PAIR(b, a)] = (promise[PAIR(b, a)] > 0)
+	outlived[PAIR(b, a)] = (grant[PAIR(b, a)] > 0)
 }
 
 /* Node a crashes and starts again at once. It kept what is durable. */
@@ -438,7 +438,7 @@ inline crash(a) {
 		applied[a] = 0;
 		followed[a] = 0;
 #ifndef NO_WAIT
-		waits[a] = PROMISE;
+		waits[a] = GRANT;
 #endif
 		forget(a, (a + 1) % N);
 		forget(a, (a + 2) % N);
@@ -462,7 +462,7 @@ inline crash(a) {
 
 #define STEPS_OF_PAIR(x, p) \
 	SEND(x, p) \
-	:: MAY_PROMISE(x, p) -> give(x, p) \
+	:: MAY_GRANT(x, p) -> give(x, p) \
 	TAKE(x, p) \
 	:: MAY_RELEASE(p, x) -> release(p, x) \
 	:: MAY_VOTE(p, x) -> cast(p, x) \
@@ -505,7 +505,7 @@ init {
 		age[PAIR(0, 1)] = LEASE; age[PAIR(0, 2)] = LEASE;
 		age[PAIR(1, 0)] = LEASE; age[PAIR(1, 2)] = LEASE;
 		age[PAIR(2, 0)] = LEASE; age[PAIR(2, 1)] = LEASE;
-		/* The first election, in which nobody has promised anything: node 0 has the vote of node 1. */
+		/* The first election, in which nobody has given a lease grant: node 0 has the vote of node 1. */
 		term[0] = 1; term[1] = 1;
 		vote[0] = 1; vote[1] = 1;
 		leads[0] = 1;

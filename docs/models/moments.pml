@@ -80,7 +80,7 @@ end:	do
 	od
 }
 
-/* The first round: the leader notes the end of its log, and answers when all of that is committed. */
+/* The first round: the leader records the end of its log, and answers when all of that is committed. */
 proctype mark(byte s) {
 	index[s] = last[s];
 end:

@@ -1,10 +1,10 @@
 /*
- * Transactions over shards (docs/decisions/0046-transactions-over-shards.md). Checked: of each transaction all parts
- * take effect or none, as its client was told; who reads or writes one of its keys afterwards comes after it, and who
- * reads several keys sees all of it or nothing; two transactions take effect one after the other.
+ * Transactions over shards (docs/decisions/0046-transactions-over-shards.md). Checked: of each transaction all
+ * participants take effect or none, as its client was told; who reads or writes one of its keys afterwards comes after
+ * it, and who reads several keys sees all of it or nothing; two transactions take effect one after the other.
  *
  * A slot stands for the shard whose first slot it is: a log that never loses what it has committed, so one step logs
- * something there, and answers. Slot 0 is the anchor.
+ * something there, and answers. Slot 0 is the primary participant (the primary).
  * A message that takes long, or a node that has crashed, is a step that is not taken yet. Leaders lose only what they
  * have in memory.
  *
@@ -23,24 +23,24 @@
 
 #define ALL ((1 << SLOTS) - 1)
 
-/* What a slot has of a transaction. The log only tells LOGGED and REFUSED from the others: a part that has been applied or
- * dropped leaves nothing behind, except for RECORD. */
+/* What a slot has of a transaction. The log only tells LOGGED and REFUSED from the others: a participant that has been
+ * applied or dropped leaves nothing behind, except for RECORD. */
 #define NONE    0
-#define LOGGED  1         /* the part, and with it the locks */
-#define REFUSED 2         /* a note that the part must not be logged any more */
+#define LOGGED  1         /* the participant, and with it the locks */
+#define REFUSED 2         /* a record that the participant must not be logged any more */
 #define APPLIED 3
 #define DROPPED 4
-#define HELD    5         /* with NO_READ_PART: locks in the leader's memory alone */
+#define HELD    5         /* with NO_READ_PARTICIPANT: locks in the leader's memory alone */
 #define LOST    6         /* they were lost with the leader */
-#define PART(t, s) part[(t) * SLOTS + (s)]
-#define THERE(t, s) (PART(t, s) == LOGGED || PART(t, s) == HELD || PART(t, s) == LOST)
-byte part[TRANSACTIONS * SLOTS];
+#define PARTICIPANT(t, s) participant[(t) * SLOTS + (s)]
+#define THERE(t, s) (PARTICIPANT(t, s) == LOGGED || PARTICIPANT(t, s) == HELD || PARTICIPANT(t, s) == LOST)
+byte participant[TRANSACTIONS * SLOTS];
 
-/* The "applied" record of a part that was applied without waiting for the anchor's decision. */
+/* The "applied" record of a participant that was applied without waiting for the primary's decision. */
 #define RECORD(t, s) record[(t) * SLOTS + (s)]
 byte record[TRANSACTIONS * SLOTS];
 
-/* What the anchor has logged, and what the client was told. UNDECIDED also stands for a decision that was deleted. */
+/* What the primary has logged, and what the client was told. UNDECIDED also stands for a decision that was deleted. */
 #define UNDECIDED 0
 #define COMMITTED 1
 #define ABORTED   2
@@ -48,15 +48,15 @@ byte record[TRANSACTIONS * SLOTS];
 byte decision[TRANSACTIONS];
 byte told[TRANSACTIONS];
 
-byte logged[TRANSACTIONS];  /* the slots that have answered that the part is logged */
-bit  ended[TRANSACTIONS];   /* the coordinator has told the anchor that it will not ask any more */
+byte logged[TRANSACTIONS];  /* the slots that have answered that the participant is logged */
+bit  ended[TRANSACTIONS];   /* the coordinator has told the primary that it will not ask any more */
 bit  late[TRANSACTIONS];    /* refusals and decisions are old enough to be forgotten */
 bit  moved;                 /* a split has given slot 1 to another shard */
 bit  written;               /* another client has written to slot 1, after the transaction */
 
 /* LOCKED: another transaction has locks in the slot. Each locks all keys of a slot. */
 #if TRANSACTIONS == 2
-#define LOCKED(t, s) (PART(1 - (t), s) == LOGGED || PART(1 - (t), s) == HELD)
+#define LOCKED(t, s) (PARTICIPANT(1 - (t), s) == LOGGED || PARTICIPANT(1 - (t), s) == HELD)
 #else
 #define LOCKED(t, s) false
 #endif
@@ -64,21 +64,21 @@ bit  written;               /* another client has written to slot 1, after the t
 /* Of two transactions, t reads slot t and writes to the other one. SAW: it has read what the other one wrote. */
 bit saw[TRANSACTIONS];
 
-/* The coordinator sends each part once. It arrives at any time; but the anchor's part never arrives so late that the
- * anchor has forgotten the transaction: that is a late request, as there are for single keys. */
+/* The coordinator sends each participant once. It arrives at any time; but the primary participant never arrives so
+ * late that the primary has forgotten the transaction: that is a late request, as there are for single keys. */
 proctype send(byte t; byte s) {
-end:	atomic { PART(t, s) == NONE && !LOCKED(t, s) && !(s == 0 && late[t]) ->
-#ifdef NO_READ_PART
+end:	atomic { PARTICIPANT(t, s) == NONE && !LOCKED(t, s) && !(s == 0 && late[t]) ->
+#ifdef NO_READ_PARTICIPANT
 		if
-		:: TRANSACTIONS == 2 && s == t -> PART(t, s) = HELD
-		:: else -> PART(t, s) = LOGGED
+		:: TRANSACTIONS == 2 && s == t -> PARTICIPANT(t, s) = HELD
+		:: else -> PARTICIPANT(t, s) = LOGGED
 		fi;
 #else
-		PART(t, s) = LOGGED;
+		PARTICIPANT(t, s) = LOGGED;
 #endif
 #if TRANSACTIONS == 2
 		if
-		:: s == t && PART(1 - t, s) == APPLIED -> saw[t] = 1
+		:: s == t && PARTICIPANT(1 - t, s) == APPLIED -> saw[t] = 1
 		:: else
 		fi;
 #endif
@@ -86,14 +86,15 @@ end:	atomic { PART(t, s) == NONE && !LOCKED(t, s) && !(s == 0 && late[t]) ->
 	}
 }
 
-/* decide logs a decision at the anchor, with which the anchor's own part is applied or dropped. The first one counts. */
+/* decide logs a decision at the primary, with which the primary participant itself is applied or dropped. The first one
+ * counts. */
 inline decide(t, wanted) {
 	if
 	:: decision[t] == UNDECIDED ->
 		decision[t] = wanted;
 		if
-		:: THERE(t, 0) -> PART(t, 0) = (wanted == COMMITTED -> APPLIED : DROPPED)
-		:: PART(t, 0) == NONE -> PART(t, 0) = REFUSED
+		:: THERE(t, 0) -> PARTICIPANT(t, 0) = (wanted == COMMITTED -> APPLIED : DROPPED)
+		:: PARTICIPANT(t, 0) == NONE -> PARTICIPANT(t, 0) = REFUSED
 		:: else
 		fi
 	:: else
@@ -107,7 +108,7 @@ inline resolve(t) {
 		if
 		:: decision[t] == UNDECIDED && THERE(t, 0) -> result = UNDECIDED
 		:: else ->
-#ifdef NO_ANCHOR_REFUSAL
+#ifdef NO_PRIMARY_REFUSAL
 			result = (decision[t] == UNDECIDED -> ABORTED : decision[t])
 #else
 			decide(t, ABORTED)
@@ -123,11 +124,11 @@ inline resolve(t) {
 			:: moved && s == 1 -> wanted = ABORTED
 #endif
 			:: THERE(t, s) || RECORD(t, s)
-			:: PART(t, s) == NONE -> wanted = ABORTED;
+			:: PARTICIPANT(t, s) == NONE -> wanted = ABORTED;
 #ifndef NO_REFUSAL
-				PART(t, s) = REFUSED
+				PARTICIPANT(t, s) = REFUSED
 #endif
-			:: !THERE(t, s) && !RECORD(t, s) && PART(t, s) != NONE -> wanted = ABORTED
+			:: !THERE(t, s) && !RECORD(t, s) && PARTICIPANT(t, s) != NONE -> wanted = ABORTED
 			fi;
 			s++
 		}
@@ -143,7 +144,7 @@ inline resolve(t) {
 	}
 }
 
-/* spread applies or drops the other parts. */
+/* spread applies or drops the other participants. */
 inline spread(t) {
 	do
 	:: s < SLOTS ->
@@ -151,7 +152,7 @@ inline spread(t) {
 			if
 			:: THERE(t, s) ->
 				assert(!(result == COMMITTED && s == 1 && written));
-				PART(t, s) = (result == COMMITTED -> APPLIED : DROPPED)
+				PARTICIPANT(t, s) = (result == COMMITTED -> APPLIED : DROPPED)
 			:: else
 			fi;
 			s++
@@ -177,7 +178,7 @@ proctype coordinator(byte t) {
 	if
 	:: atomic { DONE(t) && IN_TIME(t) -> told[t] = COMMITTED; s = 1; result = COMMITTED }
 		atomic { decide(t, COMMITTED) }
-	:: true ->                /* a part was refused, or an answer is lost */
+	:: true ->                /* a participant was refused, or an answer is lost */
 		s = 1;
 #ifdef NO_ASKING
 		result = ABORTED;
@@ -195,22 +196,22 @@ proctype coordinator(byte t) {
 	ended[t] = 1
 }
 
-/* When an "applied" record is deleted. The anchor may have forgotten its decision by then. */
+/* When an "applied" record is deleted. The primary may have forgotten its decision by then. */
 #ifdef NO_KEPT_RECORD
 #define DECIDED(t) true
 #else
 #define DECIDED(t) (!THERE(t, 0))
 #endif
 
-/* Once the client has its reply, each slot may apply its part, before or after the anchor. The next transaction can
- * then lock the slot. Below feature level 12 this step is never taken. */
+/* Once the client has its reply, each slot may apply its participant, before or after the primary. The next transaction
+ * can then lock the slot. Below feature level 12 this step is never taken. */
 proctype early(byte t; byte s) {
 end:	atomic { told[t] == COMMITTED && THERE(t, s) ->
 		assert(!(s == 1 && written));
 #ifndef NO_RECORD
 		RECORD(t, s) = 1;
 #endif
-		PART(t, s) = APPLIED
+		PARTICIPANT(t, s) = APPLIED
 	}
 end1:	atomic { DECIDED(t) -> RECORD(t, s) = 0 }
 }
@@ -230,7 +231,7 @@ end:	late[t] = 1;
 	:: s < SLOTS ->
 		atomic {
 			if
-			:: PART(t, s) == REFUSED -> PART(t, s) = NONE
+			:: PARTICIPANT(t, s) == REFUSED -> PARTICIPANT(t, s) = NONE
 			:: else
 			fi;
 			s++
@@ -239,7 +240,7 @@ end:	late[t] = 1;
 	od
 }
 
-#define EVERYWHERE(t, state) (PART(t, 0) == state && PART(t, 1) == state && PART(t, SLOTS - 1) == state)
+#define EVERYWHERE(t, state) (PARTICIPANT(t, 0) == state && PARTICIPANT(t, 1) == state && PARTICIPANT(t, SLOTS - 1) == state)
 
 /* When a decision is deleted. */
 #ifdef NO_KEPT_DECISION
@@ -257,8 +258,8 @@ proctype forget(byte t) {
 end:	atomic { decision[t] == COMMITTED && SPREAD(t) && UNASKED(t) -> decision[t] = UNDECIDED }
 }
 
-/* At any time: the parts agree with each other and with what the client was told. */
-#define ANY(t, state) (PART(t, 0) == state || PART(t, 1) == state || PART(t, SLOTS - 1) == state)
+/* At any time: the participants agree with each other and with what the client was told. */
+#define ANY(t, state) (PARTICIPANT(t, 0) == state || PARTICIPANT(t, 1) == state || PARTICIPANT(t, SLOTS - 1) == state)
 #define UNDONE(t)     (ANY(t, REFUSED) || ANY(t, DROPPED))
 #define BROKEN(t) \
 	(ANY(t, APPLIED) && UNDONE(t) || told[t] == COMMITTED && UNDONE(t) || told[t] == ABORTED && ANY(t, APPLIED))
@@ -270,7 +271,7 @@ end:	atomic { BROKEN(t) -> assert(false) }
 #if TRANSACTIONS == 2
 /* Neither has read what the other one wrote: they did not take effect one after the other. */
 proctype skew() {
-end:	atomic { PART(0, 0) == APPLIED && PART(0, 1) == APPLIED && PART(1, 0) == APPLIED && PART(1, 1) == APPLIED ->
+end:	atomic { PARTICIPANT(0, 0) == APPLIED && PARTICIPANT(0, 1) == APPLIED && PARTICIPANT(1, 0) == APPLIED && PARTICIPANT(1, 1) == APPLIED ->
 		assert(saw[0] || saw[1])
 	}
 }
@@ -280,14 +281,14 @@ end:	atomic { PART(0, 0) == APPLIED && PART(0, 1) == APPLIED && PART(1, 0) == AP
 #ifdef NO_READ_WAIT
 #define READABLE(s) true
 #else
-#define READABLE(s) (PART(0, s) != LOGGED)
+#define READABLE(s) (PARTICIPANT(0, s) != LOGGED)
 #endif
 #ifdef NO_WRITE_WAIT
 #define WRITABLE(s) true
 #else
-#define WRITABLE(s) (PART(0, s) != LOGGED)
+#define WRITABLE(s) (PARTICIPANT(0, s) != LOGGED)
 #endif
-#define NEW(s) (PART(0, s) == APPLIED)
+#define NEW(s) (PARTICIPANT(0, s) == APPLIED)
 
 /* Reads one key after the other. */
 proctype reader(byte a; byte b) {
@@ -301,9 +302,9 @@ proctype writer() {
 end:	atomic { told[0] == COMMITTED && WRITABLE(1) -> written = 1 }
 }
 
-/* SETTLED: the version that a shard reports includes the part, whose writes have the revisions of its trial. */
+/* SETTLED: the version that a shard reports includes the participant, whose writes have the revisions of its trial. */
 #ifdef NO_SETTLED
-#define SETTLED(s) (NEW(s) || PART(0, s) == LOGGED)
+#define SETTLED(s) (NEW(s) || PARTICIPANT(0, s) == LOGGED)
 #else
 #define SETTLED(s) NEW(s)
 #endif
@@ -318,15 +319,15 @@ proctype view() {
 	bit knew0, knew1, first, second;
 	knew0 = SETTLED(0);
 	knew1 = SETTLED(1);
-end:	atomic { PART(0, 0) != LOGGED -> first = NEW(0) }
-end1:	atomic { PART(0, 1) != LOGGED -> second = NEW(1); assert(TORN || first == second); knew0 = 0; knew1 = 0; first = 0; second = 0 }
+end:	atomic { PARTICIPANT(0, 0) != LOGGED -> first = NEW(0) }
+end1:	atomic { PARTICIPANT(0, 1) != LOGGED -> second = NEW(1); assert(TORN || first == second); knew0 = 0; knew1 = 0; first = 0; second = 0 }
 }
 
 /* A leader is lost with what it has in memory; a split moves a slot. */
 proctype loss(byte s) {
 end:	atomic {
 		if
-		:: PART(0, s) == HELD -> PART(0, s) = LOST
+		:: PARTICIPANT(0, s) == HELD -> PARTICIPANT(0, s) = LOST
 		:: else
 		fi
 	}

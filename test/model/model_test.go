@@ -122,11 +122,11 @@ var transactionBounds = []bound{
 }
 
 var transactionRules = []rule{
-	{name: "NO_REFUSAL"}, {name: "NO_ANCHOR_REFUSAL"}, {name: "NO_LIMIT"}, {name: "NO_WAITING_FOR_ALL"},
+	{name: "NO_REFUSAL"}, {name: "NO_PRIMARY_REFUSAL"}, {name: "NO_LIMIT"}, {name: "NO_WAITING_FOR_ALL"},
 	{name: "NO_ASKING"}, {name: "NO_KEPT_DECISION"}, {name: "NO_LAST_QUESTION"},
 	{name: "NO_SLOTS"}, {name: "NO_READ_WAIT"}, {name: "NO_WRITE_WAIT"}, {name: "NO_DATES"}, {name: "NO_SETTLED"},
 	{name: "NO_RECORD"}, {name: "NO_KEPT_RECORD"},
-	{"NO_READ_PART", []string{"TRANSACTIONS=2", "FINISHERS=0"}},
+	{"NO_READ_PARTICIPANT", []string{"TRANSACTIONS=2", "FINISHERS=0"}},
 	{name: "SHOW_COMMIT"}, // not a rule: without a commit nothing would be checked
 }
 
