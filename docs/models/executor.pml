@@ -128,8 +128,7 @@ inline finish(k) {
 #define READABLE(k) FREE(k)
 #endif
 
-/* validate asks a leader whether a key is as it was read. An absent key must also be unwritten since the first
- * round. */
+/* validate asks a leader whether a key is as it was read. An absent key must also be unwritten since the first round. */
 inline validate(k, again) {
 	atomic { READABLE(k) ->
 		conflict = conflict || revision[k] != REVISION(k) || again && since[k] != written[k];

@@ -31,8 +31,8 @@
 #endif
 
 /*
- * A lease grant lasts GRANT ticks of the granting node's clock. At every GRANT-th tick any clock may stand still: clocks
- * differ in rate by at most one part in GRANT. A lease is shorter than a grant by that allowance.
+ * A lease grant lasts GRANT ticks of the granting node's clock. At every GRANT-th tick any clock may stand still:
+ * clocks differ in rate by at most one part in GRANT. A lease is shorter than a grant by that allowance.
  */
 #define GRANT 3
 #ifdef NO_DRIFT_ALLOWANCE

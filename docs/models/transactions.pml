@@ -240,7 +240,8 @@ end:	late[t] = 1;
 	od
 }
 
-#define EVERYWHERE(t, state) (PARTICIPANT(t, 0) == state && PARTICIPANT(t, 1) == state && PARTICIPANT(t, SLOTS - 1) == state)
+#define EVERYWHERE(t, state) (PARTICIPANT(t, 0) == state && PARTICIPANT(t, 1) == state && \
+	PARTICIPANT(t, SLOTS - 1) == state)
 
 /* When a decision is deleted. */
 #ifdef NO_KEPT_DECISION
@@ -271,7 +272,8 @@ end:	atomic { BROKEN(t) -> assert(false) }
 #if TRANSACTIONS == 2
 /* Neither has read what the other one wrote: they did not take effect one after the other. */
 proctype skew() {
-end:	atomic { PARTICIPANT(0, 0) == APPLIED && PARTICIPANT(0, 1) == APPLIED && PARTICIPANT(1, 0) == APPLIED && PARTICIPANT(1, 1) == APPLIED ->
+end:	atomic { PARTICIPANT(0, 0) == APPLIED && PARTICIPANT(0, 1) == APPLIED &&
+		PARTICIPANT(1, 0) == APPLIED && PARTICIPANT(1, 1) == APPLIED ->
 		assert(saw[0] || saw[1])
 	}
 }
