@@ -39,7 +39,7 @@ type progress struct {
 	most     int          // highest number of moves left so far: the total
 	lines    int          // lines on the terminal that the next draw replaces
 	last     progressView // last written to json
-	noticed  bool         // whether say has written a line
+	noticed  bool         // whether sayOnce has written a line
 }
 
 // sayOnce writes line the first time that it is called, and does nothing later.

@@ -111,7 +111,7 @@ func TestAddedDataType(t *testing.T) {
 		return nil
 	})
 
-	for i := range 30 { // several pieces
+	for i := range 30 { // several pages
 		want(fmt.Sprint(i+1), "TOY.ADD", "large", strings.Repeat(fmt.Sprint(i%10), 100_000))
 	}
 	large := flatReply(harness.Do(t, conn, "TOY.ALL", "large"))

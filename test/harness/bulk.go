@@ -83,7 +83,7 @@ func (b *Bulk) Read(t *testing.T, nodes ...*localcluster.Node) {
 	})
 }
 
-// Receive flushes and takes one reply for each element of part; it returns those that failed with the last error.
+// Receive flushes and takes one reply for each element of batch; it returns those that failed with the last error.
 func Receive(conn *client.Conn, batch []int, each func(int, client.Value)) (failed []int, last error) {
 	ctx := context.Background() // the connection's own limits end each wait
 	if err := conn.Flush(ctx); err != nil {

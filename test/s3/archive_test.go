@@ -48,7 +48,7 @@ func check(ctx context.Context, a *archive.Archive, first, last katakv.Index) er
 	return err
 }
 
-// TestArchive stores more pieces than one request lists, and a copy with a part of full size.
+// TestArchive stores more objects than one request lists, and a copy with a chunk of full size.
 func TestArchive(t *testing.T) {
 	ctx := context.Background()
 	store := open(t, nil)

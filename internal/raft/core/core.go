@@ -504,7 +504,7 @@ func (c *Core) round() error {
 	batch := c.dirty
 	c.dirty = nil
 	for _, m := range batch {
-		m.dirty, m.skipTicks = false, false // a tick may have set resting after the replica was marked dirty
+		m.dirty, m.skipTicks = false, false // a tick may have set skipTicks after the replica was marked dirty
 		if err := m.Collect(c.writer, &c.out); err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func TestChunks(t *testing.T) {
 	checkMarkers(t, to.engine)
 }
 
-// A collection of which pieces are missing is not there, and what is written to its key takes its place.
+// A collection of which chunks are missing is not there, and what is written to its key takes its place.
 func TestUnfinishedCollection(t *testing.T) {
 	l := newLeader(t)
 	first := patch.Chunk{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01a\x01b")}

@@ -365,7 +365,7 @@ func onElements(do func(command.Tx, collection.Store) command.Reply) command.Ope
 	return custom(func(tx command.Tx) command.Reply { return do(tx, tx.Collection([]byte("{t}set"), command.TypeSet)) })
 }
 
-// fill returns a command that makes so many parts.
+// fill returns a command that makes so many subkeys.
 func fill(subkeys int) command.Operation {
 	return onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		for i := range subkeys {
@@ -376,7 +376,7 @@ func fill(subkeys int) command.Operation {
 	})
 }
 
-// count is a command that reads all parts.
+// count is a command that reads all subkeys.
 func count() command.Operation {
 	op := onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		n := 0
@@ -400,7 +400,7 @@ func TestLargeCollectionGoesAtOnce(t *testing.T) {
 	}
 }
 
-// A range of parts is deleted one by one or at once, and the others stay.
+// A range of subkeys is deleted one by one or at once, and the others stay.
 func TestSubkeysOfARangeAreDeleted(t *testing.T) {
 	for _, subkeys := range []int{5, 5000} {
 		l := newLeader(t)

@@ -200,7 +200,7 @@ func contents(t *testing.T, e engine.Engine) string {
 	return all
 }
 
-// damageOf cuts the record short, or takes all parts away.
+// damageOf cuts the record short, or takes all subkeys away.
 func damageOf(t *testing.T, l *leader, subkeys bool) {
 	t.Helper()
 	span := engine.Span{Start: []byte("k"), End: []byte("l")}

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// markersIn returns how many notes of expiry there are in an engine, by the record's engine key and its time.
+// markersIn returns how many expiry markers there are in an engine, by the record's engine key and its time.
 func markersIn(t testing.TB, r engine.Reader) map[string]int64 {
 	t.Helper()
 	markers := map[string]int64{}
@@ -36,7 +36,7 @@ func markersIn(t testing.TB, r engine.Reader) map[string]int64 {
 	return markers
 }
 
-// checkMarkers wants a note for each record that expires, and no others.
+// checkMarkers wants a marker for each record that expires, and no others.
 func checkMarkers(t testing.TB, r engine.Reader) {
 	t.Helper()
 	markers := markersIn(t, r)
@@ -190,11 +190,11 @@ func TestSpaceReturnsUnderLoad(t *testing.T) {
 	checkMarkers(t, l.engine)
 }
 
-// watched counts what is read of notes.
+// watched counts what is read of markers.
 type watched struct {
 	engine.Engine
 	markers int
-	from    int64 // the earliest time from which notes of database 3 were looked for
+	from    int64 // the earliest time from which markers of database 3 were looked for
 }
 
 func (w *watched) Scan(span engine.Span, visit func(key, value []byte) bool) error {
@@ -223,7 +223,7 @@ func TestFewMarkersAreRead(t *testing.T) {
 	applyEntry(t, l.writer, l.machine, data)
 	w := &watched{Engine: l.engine}
 	l.next, l.evaluator = l.next+1, kv.NewEvaluator(w, l.machine)
-	l.expire(t, noon) // it looks where there are notes
+	l.expire(t, noon) // it looks where there are markers
 	now := int64(noon)
 	for range 10 {
 		now += 10_000
@@ -238,7 +238,7 @@ func TestFewMarkersAreRead(t *testing.T) {
 	}
 }
 
-// A key that is written again stays, although the engine still has the note of when it was to expire.
+// A key that is written again stays, although the engine still has the marker of when it was to expire.
 func TestKeyWrittenAnewDoesNotExpire(t *testing.T) {
 	const later = noon + 40_000
 	for name, written := range map[string]int64{
@@ -264,7 +264,7 @@ func TestKeyWrittenAnewDoesNotExpire(t *testing.T) {
 	}
 }
 
-// SET deletes the old expiry note, even if the engine lacked it when the leader searched the neighboring slots.
+// SET deletes the old expiry marker, even if the engine lacked it when the leader searched the neighboring slots.
 func TestSetDeletesMarkerAfterNeighborWasSearched(t *testing.T) {
 	key, neighbor := keyIn(t, 0, 31), keyIn(t, 32, 63)
 	for _, applied := range []bool{false, true} {

@@ -55,7 +55,7 @@ func TestNoExtendedStreamsBelowTheirFeatureLevel(t *testing.T) {
 	}
 }
 
-// An older leader may have to apply the transaction part that this one accepts, and would skip the RESTORE.
+// An older leader may have to apply the transaction participant that this one accepts, and would skip the RESTORE.
 func TestNoTemplateHashesBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
 	// A hash with the field a and the value x, then the RDB version and the checksum.

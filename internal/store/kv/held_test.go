@@ -73,7 +73,7 @@ func growing(rng *rand.Rand) command.Operation {
 		return do("append", key, text(40_000))
 	case 5:
 		if rng.IntN(4) == 0 {
-			return do("setrange", key, "3900000", "y") // its parts are deleted as a range
+			return do("setrange", key, "3900000", "y") // its chunks are deleted as a range
 		}
 		return do("get", key)
 	case 6, 7:

@@ -281,8 +281,8 @@ func TestIdempotentRefuses(t *testing.T) {
 	}
 }
 
-// The limit applies to the reply, not to what a command reads. Below its feature level, a part of a transaction is
-// limited as an older leader would limit it.
+// The limit applies to the reply, not to what a command reads. Below its feature level, a participant of a transaction
+// is limited as an older leader would limit it.
 func TestIdempotentReadsLargeValues(t *testing.T) {
 	s := newSequenceShard(t)
 	large := strings.Repeat("v", 100_000)

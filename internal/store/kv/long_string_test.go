@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// subkeysIn returns how many parts each long string has in an engine, by slot and creation.
+// subkeysIn returns how many chunks each long string has in an engine, by slot and creation.
 func subkeysIn(t testing.TB, r engine.Reader) map[string]int {
 	t.Helper()
 	subkeys := map[string]int{}
@@ -28,7 +28,7 @@ func subkeysIn(t testing.TB, r engine.Reader) map[string]int {
 	return subkeys
 }
 
-// checkSubkeys wants the parts of strings that are there, and no others.
+// checkSubkeys wants the chunks of strings that are there, and no others.
 func checkSubkeys(t testing.TB, r engine.Reader) {
 	t.Helper()
 	subkeys := subkeysIn(t, r)
@@ -61,7 +61,7 @@ func checkSubkeys(t testing.TB, r engine.Reader) {
 	}
 }
 
-// A change of a long string costs the part that it concerns.
+// A change of a long string costs the chunk that it concerns.
 func TestAppendingIsCheap(t *testing.T) {
 	const size, appended = 8 << 20, 1000
 	l := newLeader(t)
@@ -94,7 +94,7 @@ func TestAppendingIsCheap(t *testing.T) {
 // Nothing is left of a long string that was overwritten or deleted, wherever it was then: in the engine, in an entry that is not
 // applied yet, or in the same entry.
 func TestChunksAreDeletedWithTheirString(t *testing.T) {
-	for _, size := range []int{32<<10 + 1, 100_000, 5 << 20} { // a few parts are deleted one by one, many as a range
+	for _, size := range []int{32<<10 + 1, 100_000, 5 << 20} { // a few chunks are deleted one by one, many as a range
 		for _, op := range []command.Operation{
 			do("del", "k"), do("getdel", "k"), do("kata|del", "k"), set("k", "short"), do("getset", "k", "short"), do("mset", "k", "a", "k", "b"),
 			set("k", strings.Repeat("y", 40_000)),

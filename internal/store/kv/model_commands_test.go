@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// model is a shard as a plain map. It knows the commands by their documentation, and nothing of entries and parts.
+// model is a shard as a plain map. It knows the commands by their documentation, and nothing of entries and subkeys.
 type model map[modelKey]modelRecord
 
 type modelKey struct {
@@ -26,7 +26,7 @@ type modelRecord struct {
 	expireAt int64
 }
 
-// modelLimit is the limit on values: three parts and a piece.
+// modelLimit is the limit on values: three chunks and the start of a fourth.
 const modelLimit = 100_000
 
 // modelEntry is what the requests of one entry make of a model.

@@ -104,7 +104,7 @@ var pattern = func() string {
 	return b.String()
 }()
 
-// value draws a number or a word, or a string whose length is near that of parts.
+// value draws a number or a word, or a string whose length is near that of chunks.
 func (w *world) value() string {
 	if w.rng.IntN(w.longOneIn) > 0 {
 		return []string{fmt.Sprint(w.rng.IntN(1000)), fmt.Sprint(w.rng.IntN(1000)), "", "word"}[w.rng.IntN(4)]
@@ -113,7 +113,7 @@ func (w *world) value() string {
 	return pattern[from : from+w.position()]
 }
 
-// position draws one within a string, often at the end of a part.
+// position draws one within a string, often at the end of a chunk.
 func (w *world) position() int {
 	const part = 32 << 10
 	return []int{0, 1, w.rng.IntN(modelLimit), part - 1, part, part + 1, 2 * part, 3*part + 1, modelLimit - 3, modelLimit}[w.rng.IntN(10)]

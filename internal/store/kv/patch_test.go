@@ -95,7 +95,7 @@ func countEngineKeys(r engine.Reader, prefixes string) (n int) {
 	return n
 }
 
-// A shard that gets a copy of another and then the patches of its entries holds the same records and parts.
+// A shard that gets a copy of another and then the patches of its entries holds the same records and subkeys.
 func TestPatchesRepeatAShard(t *testing.T) {
 	limits := limit(1<<60, placement.NoEviction, 0, 3)
 	kinds := map[patch.Kind]int{}

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Two long strings never share their parts, however much one entry writes: the keys of the parts contain the position of
-// the write in the entry, which has an upper limit.
+// Two long strings never share their chunks, however much one entry writes: the keys of the chunks contain the position
+// of the write in the entry, which has an upper limit.
 func TestLongStringsOfOneEntryAreApart(t *testing.T) {
 	value := func(key string) string { return strings.Repeat(key, 40_000) }
 	many := in(1, do("mset", slices.Repeat([]string{"n", "x"}, 400_000)...))

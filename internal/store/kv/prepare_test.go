@@ -65,7 +65,7 @@ func (p *place) step(id txn.ID, key string, step txn.Step) txn.State {
 	return state
 }
 
-// prepare sends a part.
+// prepare sends a participant.
 func (p *place) prepare(participant *txn.Participant) txn.ParticipantAnswer {
 	p.t.Helper()
 	blocked, replies := evaluateAndApply(p, participant.Operation())
@@ -89,7 +89,7 @@ func evaluateAndApply(p *place, op command.Operation) (blocked bool, replies []c
 
 func attempt(n uint64) txn.ID { return txn.ID{Node: 1, Number: n} }
 
-// participantOf returns a part for the slot of a key. The anchor is the slot of a.
+// participantOf returns a participant for the slot of a key. The primary is in the slot of a.
 func participantOf(id txn.ID, key string, commands ...command.Operation) *txn.Participant {
 	p := &txn.Participant{
 		Transaction: id, Slot: slot.Of([]byte(key)), Primary: slot.Of([]byte("a")), Commands: commands,
@@ -282,8 +282,8 @@ func TestFlushWaitsForParticipants(t *testing.T) {
 	p.want("then", `[16384 0 "" ]; nil`, flush, get("a"))
 }
 
-// TestRepliesOfTrials draws commands, and compares the replies of the trial, which clients get, with those that the part has when it
-// is applied, which the slot remembers.
+// TestRepliesOfTrials draws commands, and compares the replies of the trial, which clients get, with those that the
+// participant has when it is applied, which the slot remembers.
 func TestRepliesOfTrials(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	p := newPlace(t)
@@ -310,7 +310,7 @@ func TestRepliesOfTrials(t *testing.T) {
 		}
 		participant := participantOf(attempt(n), "a", draw(), draw(), draw())
 		participant.Idempotent = &command.Idempotent{ID: fmt.Append(nil, n), Retention: time.Minute}
-		before := []command.Operation{draw(), participant.Operation()} // the part uses what the same entry has written
+		before := []command.Operation{draw(), participant.Operation()} // the participant uses what the same entry has written
 		if rng.IntN(2) == 0 {
 			before = before[1:]
 		}
@@ -359,7 +359,8 @@ func TestRequestIDOfAnotherTransaction(t *testing.T) {
 	}
 }
 
-// shardParticipant returns the only part of a transaction, as a coordinator makes it for the shard with all slots.
+// shardParticipant returns the only participant of a transaction, as a coordinator makes it for the shard with all
+// slots.
 func shardParticipant(id txn.ID, commands ...command.Operation) *txn.Participant {
 	return &txn.Participant{Transaction: id, Slots: []katakv.Slot{0}, Commands: commands}
 }
@@ -394,7 +395,7 @@ func TestParticipantOfSeveralSlots(t *testing.T) {
 	p.want("afterwards", `"1"; "2"; nil`, get("a"), get("b"), get("c"))
 }
 
-// TestSplitAndParticipants splits a shard only where no part has keys on both sides.
+// TestSplitAndParticipants splits a shard only where no participant has keys on both sides.
 func TestSplitAndParticipants(t *testing.T) {
 	p, at := newPlace(t), slot.Of([]byte("a"))
 	p.prepare(shardParticipant(attempt(1), do("mset", "a", "1", "b", "1")))
@@ -421,7 +422,7 @@ func TestSplitAndParticipants(t *testing.T) {
 	child.want("a", `"1"`, get("a"))
 }
 
-// TestRetryAfterSplit repeats a request id in two parts that was executed in one.
+// TestRetryAfterSplit repeats a request id in two participants that was executed in one.
 func TestRetryAfterSplit(t *testing.T) {
 	p, idempotent := newPlace(t), &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
 	first := shardParticipant(attempt(1), incrBy("a", 1), incrBy("b", 5), incrBy("a", 2))
@@ -499,8 +500,8 @@ func TestDatedReads(t *testing.T) {
 	expect("later", known, true, "a", "b", "c", "brief", "never")
 }
 
-// TestParticipantBeforeFeatureLevel sends a part to a leader that has not heard yet that the cluster allows them. The
-// coordinator must repeat it: the MSET that it is for has worked until then.
+// TestParticipantBeforeFeatureLevel sends a participant to a leader that has not heard yet that the cluster allows
+// them. The coordinator must repeat it: the MSET that it is for has worked until then.
 func TestParticipantBeforeFeatureLevel(t *testing.T) {
 	p := newPlace(t)
 	evaluator := kv.NewEvaluator(p.e, p.m)
@@ -511,7 +512,8 @@ func TestParticipantBeforeFeatureLevel(t *testing.T) {
 	}
 }
 
-// TestParticipantThatOnlyRemembers has a part whose trial writes nothing, though the part does when it is applied.
+// TestParticipantThatOnlyRemembers has a participant whose trial writes nothing, though the participant does when it is
+// applied.
 func TestParticipantThatOnlyRemembers(t *testing.T) {
 	p := newPlace(t)
 	r := &txn.Remembered{Idempotent: command.Idempotent{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
@@ -522,7 +524,7 @@ func TestParticipantThatOnlyRemembers(t *testing.T) {
 	}
 }
 
-// TestFailedRewrite has a part like that of a SWAPDB. If it were logged, the key would be lost.
+// TestFailedRewrite has a participant like that of a SWAPDB. If it were logged, the key would be lost.
 func TestFailedRewrite(t *testing.T) {
 	p := newPlace(t)
 	p.want("before", "OK", set("a", "0"))
@@ -534,8 +536,8 @@ func TestFailedRewrite(t *testing.T) {
 	p.want("afterwards", `"0"`, get("a"))
 }
 
-// A large SPOP chooses other members from feature level 12 on. The level may rise before a part is applied, or a new
-// leader may not know yet that it has risen.
+// A large SPOP chooses other members from feature level 12 on. The level may rise before a participant is applied, or a
+// new leader may not know yet that it has risen.
 func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
 	const older, newer = feature.TrialLevel - 1, feature.TrialLevel

@@ -44,7 +44,7 @@ func (l *leader) run(t *testing.T, now int64, ops ...command.Operation) string {
 func drawExpiringCommand(rng *rand.Rand, keys int) command.Operation {
 	key := func(kind string) string { return kind + strconv.Itoa(rng.IntN(keys)) }
 	ttl, field := strconv.Itoa(1+rng.IntN(60_000)), "f"+strconv.Itoa(rng.IntN(12))
-	large := strings.Repeat("v", 600) // two such fields give a hash parts
+	large := strings.Repeat("v", 600) // two such fields give a hash subkeys
 	lines := [][]string{
 		{"set", key("s"), "1", "px", ttl},
 		{"incr", key("s")},
@@ -100,7 +100,7 @@ func TestClockStepsPreserveTTLs(t *testing.T) {
 			t.Errorf("seed %d: only %d entries ran during conversions", seed, whilePending)
 		}
 		stepped.expire(t, now+offset+100_000)
-		checkMarkers(t, stepped.engine) // every record with a TTL had its note, and is deleted
+		checkMarkers(t, stepped.engine) // every record with a TTL had its marker, and is deleted
 		if left := markersIn(t, stepped.engine); len(left) > 0 {
 			t.Errorf("seed %d: %d expiry notes outlast all TTLs", seed, len(left))
 		}

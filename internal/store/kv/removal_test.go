@@ -49,7 +49,7 @@ func drawRemoval(rng *rand.Rand) command.Operation {
 }
 
 // Removals by range give the same replies as the removals one by one of feature level 11: within an entry, behind
-// unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same parts.
+// unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same subkeys.
 func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
 	limits, ranges := limit(1<<60, placement.NoEviction, 0), 0

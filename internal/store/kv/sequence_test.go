@@ -64,7 +64,8 @@ func (s *sequenceShard) expect(want string, ops ...command.Operation) {
 	}
 }
 
-// prepare logs a transaction with a request id as its only part, and returns the answer and the step that commits it.
+// prepare logs a transaction with a request id as its only participant, and returns the answer and the step that
+// commits it.
 func (s *sequenceShard) prepare(id string, commands ...command.Operation) (command.Reply, command.Operation) {
 	s.Helper()
 	home := commands[0].Slot()
@@ -186,7 +187,7 @@ func TestSequenceOfTransactions(t *testing.T) {
 		t.Errorf("a retry: got %s", text(reply))
 	}
 
-	// The client has its reply before the part is applied, and its next request overtakes the part.
+	// The client has its reply before the participant is applied, and its next request overtakes the participant.
 	_, commit = s.prepare(sequenceID("a", 2), commands...)
 	next := sequenced("a", 3, incrBy("z", 1))
 	s.expect("1; ", next)

@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
-// TestHalfBytes puts records into slots 4, 5 and 7 of the range 0 to 9, of the sizes that are given: into database 0, into another
-// one, and as parts of long strings.
+// TestHalfBytes puts records into slots 4, 5 and 7 of the range 0 to 9, of the sizes that are given: into database 0,
+// into another one, and as chunks of long strings.
 func TestHalfBytes(t *testing.T) {
 	for _, test := range []struct {
 		sizes [3]int

@@ -11,7 +11,7 @@ import (
 )
 
 // A copy of a stream, and one restored from a backup, has its groups, consumers and pending entries, whether they are
-// packed or have parts of their own. Nobody who reads from the copy takes entries from the original.
+// packed or have subkeys of their own. Nobody who reads from the copy takes entries from the original.
 func TestStreamsTravel(t *testing.T) {
 	from, to := newLeader(t), newLeader(t)
 	write := func(l *leader, ops ...command.Operation) string {

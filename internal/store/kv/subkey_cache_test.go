@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
-// cacheTwins are two leaders of the same shard. Only the first has a part cache.
+// cacheTwins are two leaders of the same shard. Only the first has a subkey cache.
 type cacheTwins struct {
 	t       *testing.T
 	rng     *rand.Rand

@@ -93,7 +93,7 @@ func (h *host) seal() workspace.Outcome {
 	return o
 }
 
-// commit validates and writes an outcome as the part of a transaction, and reports whether it was valid.
+// commit validates and writes an outcome as a participant of a transaction, and reports whether it was valid.
 func (h *host) commit(o workspace.Outcome) bool {
 	h.t.Helper()
 	id := attempt(uint64(h.m.Meta().Applied))

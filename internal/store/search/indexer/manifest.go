@@ -71,7 +71,7 @@ func appendState(b []byte, s *state) []byte {
 	return b
 }
 
-// withChecksum appends the CRC-32C of data, and checked removes it.
+// withChecksum appends the CRC-32C of data, and stripChecksum removes it.
 func withChecksum(data []byte) []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.Checksum(data, layout.Castagnoli))
 }

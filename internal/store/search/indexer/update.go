@@ -446,7 +446,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 
 // keepEntry reports whether a key's existing index entry can stay after a write, because the fingerprint of its indexed
 // values is unchanged. The entry may expire earlier than the key, but not later. If it expires at another time than the
-// key, keep sets the segment's recheck flag, so that the key is read again at that time.
+// key, keepEntry sets the segment's recheck flag, so that the key is read again at that time.
 func (u *update) keepEntry(old location, fingerprint uint64, expireAt int64) bool {
 	if !old.found || fingerprint == 0 {
 		return false
