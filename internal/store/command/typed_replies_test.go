@@ -30,7 +30,8 @@ func TestTypedReplies(t *testing.T) {
 		}
 	}
 	want := internode.Page{Next: 99, Start: []byte("s"), Records: []kata.Record{
-		{Key: []byte("a"), Revision: 1, Value: []byte("x")}, {Key: []byte{}, Revision: 2, Value: []byte{}},
+		{Key: []byte("a"), Revision: 1, Value: []byte("x")},
+		{Key: []byte{}, Revision: 2, Value: []byte{}},
 		{Key: []byte("empty stream"), Revision: 3, Type: command.TypeStream},
 	}}
 	page := want.Reply()
