@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"strings"
 	"testing"
 	"time"
 
@@ -143,17 +144,17 @@ func text(r command.Reply) string {
 	case command.ReplyError:
 		return "error " + r.Err.Code.String() + ": " + r.Err.Message
 	}
-	s := "["
-	for i := range r.Array {
-		s += text(r.Array[i]) + " "
-	}
-	return s + "]"
+	return "[" + joinTexts(r.Array, " ") + "]"
 }
 
-func texts(replies []command.Reply) string {
-	s := ""
-	for _, r := range replies {
-		s += text(r) + "; "
+func texts(replies []command.Reply) string { return joinTexts(replies, "; ") }
+
+// joinTexts shows each reply, followed by end.
+func joinTexts(replies []command.Reply, end string) string {
+	var s strings.Builder
+	for i := range replies {
+		s.WriteString(text(replies[i]))
+		s.WriteString(end)
 	}
-	return s
+	return s.String()
 }
