@@ -13,7 +13,6 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/lab/workload"
 )
 
 const (
@@ -36,6 +35,7 @@ redis.register_function{function_name='recorded', flags={'no-writes'}, callback=
 end}`
 
 // A job goes from the head of the waiting list into the active set, and from there back to the end of the list.
+// Unlike workload.Queue, which is checked against a complete history, this rotation can be checked in any snapshot.
 const (
 	takeJob = `local job = redis.call('LPOP', KEYS[1])
 return redis.call('ZADD', KEYS[2], redis.call('INCR', KEYS[3]), job)`
@@ -100,7 +100,7 @@ func StartWorkload(t *testing.T, addrs ...string) *Workload {
 	t.Helper()
 	w, seed := &Workload{t: t}, require.Seed(t)
 	kinds := []func(*workloadClient) error{
-		w.transfer, w.transfer, w.transfer, w.extendChain, w.moveJobs, w.recordEvents, w.renewSession,
+		w.newTeller(0), w.newTeller(1), w.newTeller(2), w.extendChain, w.moveJobs, w.recordEvents, w.renewSession,
 	}
 	if createDocuments(t, addrs[0]) {
 		kinds = append(kinds, w.editDocuments)
@@ -196,20 +196,19 @@ func (c *workloadClient) do(args ...any) (client.Value, error) {
 	return value, err
 }
 
-// transact executes commands between MULTI and EXEC. EXEC reports a command that was not queued.
 func (c *workloadClient) transact(commands ...[]any) error {
-	for _, args := range append([][]any{{"MULTI"}}, commands...) {
-		if _, err := c.do(args...); err != nil && c.conn.Err() != nil {
-			return err
-		}
-	}
-	_, err := c.do("EXEC")
+	_, err := c.exec(commands)
 	return err
 }
 
-func (w *Workload) transfer(c *workloadClient) error {
-	from, to, amount := workload.DrawTransfer(c.random, bankAccounts, 100)
-	return c.transact([]any{"DECRBY", accountKey(from), amount}, []any{"INCRBY", accountKey(to), amount})
+// exec executes commands between MULTI and EXEC. EXEC reports a command that was not queued.
+func (c *workloadClient) exec(commands [][]any) (client.Value, error) {
+	for _, args := range append([][]any{{"MULTI"}}, commands...) {
+		if _, err := c.do(args...); err != nil && c.conn.Err() != nil {
+			return client.Value{}, err
+		}
+	}
+	return c.do("EXEC")
 }
 
 // extendChain writes the next number to one link after another. It repeats a number that the last link lacks.

@@ -139,7 +139,7 @@ func (e *historyClient) Send(request workload.Request, done func(workload.Result
 	h.mu.Unlock()
 	r := workload.Result{Call: h.now()}
 	value, outcome, err := e.exchange(request.Commands)
-	r.Return, r.Outcome, r.Reply = h.now(), outcome, historyReply(value)
+	r.Return, r.Outcome, r.Reply = h.now(), outcome, harness.CheckerReply(value)
 	refusal, refused := errors.AsType[*client.ReplyError](err)
 	switch {
 	case refused && !slices.Contains(faultPrefixes, refusal.Prefix):
@@ -181,22 +181,4 @@ func (e *historyClient) disconnect() {
 		_ = e.conn.Close()
 		e.conn = nil
 	}
-}
-
-func historyReply(v client.Value) check.Reply {
-	switch v.Kind {
-	case client.KindNull:
-		return check.Reply{}
-	case client.KindInt:
-		return check.Reply{Kind: check.Int, Int: v.Int}
-	case client.KindError:
-		return check.Reply{Kind: check.ReplyError, Error: v.Text()}
-	case client.KindArray:
-		array := check.Reply{Kind: check.Array}
-		for _, element := range v.Elems {
-			array.Array = append(array.Array, historyReply(element))
-		}
-		return array
-	}
-	return check.Reply{Kind: check.Bulk, Bulk: v.Text()}
 }
