@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -225,6 +226,7 @@ func newCacheTwins(t *testing.T, seed uint64, poolBytes int) *cacheTwins {
 
 // A leader with a cache gives the same replies and log entries as one without, byte for byte.
 func TestPartCacheIsNeverStale(t *testing.T) {
+	require.Integration(t) // a long randomized comparison
 	kv.SetRemovalBudget(t, 0)
 	run := func(c *cacheTwins, rounds int, cause func(*cacheTwins)) {
 		c.propose(c.draw(500)...)

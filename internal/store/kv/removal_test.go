@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -51,6 +52,7 @@ func drawRemoval(rng *rand.Rand) command.Operation {
 // Removals by range give the same replies as the removals one by one of feature level 11: within an entry, behind
 // unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same parts.
 func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
+	require.Integration(t) // a long randomized comparison
 	kv.SetRemovalBudget(t, 0)
 	limits, ranges := limit(1<<60, placement.NoEviction, 0), 0
 	for seed := range uint64(2) {

@@ -19,6 +19,7 @@ func moving(seed uint64) sim.Plan {
 }
 
 func TestReplicasMoveUnderLoad(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for seed := uint64(1); seed <= 3; seed++ {
 		moveUnderLoad(t, moving(seed))
 	}
@@ -26,6 +27,7 @@ func TestReplicasMoveUnderLoad(t *testing.T) {
 
 // TestControllerUnderLoad is the same with the real controller, which also puts everything where placement has it.
 func TestControllerUnderLoad(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for seed := uint64(1); seed <= 3; seed++ {
 		p := moving(seed)
 		p.Options.Controlled = true
@@ -45,6 +47,7 @@ func moveUnderLoad(t *testing.T, p sim.Plan) {
 }
 
 func TestShardsSplitUnderLoad(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	for seed := uint64(1); seed <= 3; seed++ {
 		p := quiet(seed)
 		p.Options.Shards = 1

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -42,6 +43,7 @@ func (c loadedCluster) startWriter() *masterWriter {
 }
 
 func TestSlowNodeIsAvoided(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	const metaLeader, master = 0, 1
 	for _, tc := range []struct {
 		nodes, victim int
