@@ -34,6 +34,7 @@ func (h *history) restart(c *localcluster.Cluster, n *localcluster.Node, end fun
 }
 
 func TestHistoryThroughFailuresAndRebalancing(t *testing.T) {
+	t.Parallel()
 	c, h := harness.Start(t, localcluster.Options{Shards: 3}), newHistory(t)
 	harness.SpreadLeaders(t, c)
 	h.start(c)
@@ -72,6 +73,7 @@ func TestHistoryThroughFailuresAndRebalancing(t *testing.T) {
 // One history continues on a backup, on a point-in-time recovery of that cluster, and on a standby of the third. Each
 // copy is made during writes, and has other shards than its source.
 func TestHistoryThroughRestoreAndPromotion(t *testing.T) {
+	t.Parallel()
 	nodes := harness.Sized(1, 3)
 	source, h := harness.Start(t, localcluster.Options{Nodes: nodes, Shards: 3}), newHistory(t)
 	h.start(source)
