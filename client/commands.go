@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/katakv/katakv/internal/base/slot"
@@ -38,8 +39,9 @@ func do[T any](ctx context.Context, c Commands, o operation[T]) (T, error) {
 	return o.result()
 }
 
-// runAll executes calls. Each write gets a request id of its own, unless the options set or disable it. With [Tell] it
-// reports how the calls were answered.
+// runAll applies the options to calls (database, expiry, request id) and executes them, with retries. Each call holds
+// its own result or error afterwards. Each write gets a request id of its own, unless the options set or disable it.
+// With [Tell], runAll also reports which replicas answered.
 func (c Commands) runAll(ctx context.Context, calls []*call) {
 	if c.set.databaseChosen && (c.set.database < 0 || c.set.database >= slot.Single) {
 		for _, k := range calls {
@@ -47,18 +49,20 @@ func (c Commands) runAll(ctx context.Context, calls []*call) {
 		}
 		return
 	}
-	if slices.ContainsFunc(calls, func(k *call) bool { return k.done }) { // for example for invalid arguments
+	// Some calls are finished before they are sent, for example because their arguments are invalid.
+	if slices.ContainsFunc(calls, func(k *call) bool { return k.done }) {
 		if calls = unfinished(calls); len(calls) == 0 {
 			return
 		}
 	}
 	for _, k := range calls {
+		// A client without routes is connected to plain ports.
 		k.chooseDatabase(&c.set, c.client.routes.Load() == nil)
 		if k.setArgs != nil && c.set.expiry != "" {
 			k.args = c.set.withExpiry(k.setArgs)
 		}
 		switch {
-		case !k.writes || !k.onKeys || k.hasOnce || c.set.noID:
+		case !k.writes || !k.onKeys || k.hasKataOnce || c.set.noID:
 		case c.set.id != "":
 			k.id = c.set.id
 		default:
@@ -126,7 +130,7 @@ func (c Commands) DeleteIf(ctx context.Context, key string, condition Condition)
 }
 
 // Run executes the commands of a batch in as few exchanges as possible, with all nodes in parallel. The commands are
-// independent: some may fail while others succeed, and their order is not promised. The error sums up those of the
+// independent: some may fail while others succeed, and their order is not guaranteed. The error sums up those of the
 // commands, and each command's Result has its own; if some were applied and others were not, the error is [ErrUnknown].
 func (c Commands) Run(ctx context.Context, b *Batch) error {
 	if err := b.start(c.set.id); err != nil {
@@ -158,19 +162,19 @@ func (c Commands) Do(ctx context.Context, args ...any) (Value, error) {
 }
 
 // MGet returns the values of several keys in their order, nil for each absent key. Through plain ports all keys are
-// read at one moment, through cluster ports those of each slot: see [Commands.Transact] for more.
+// read from one consistent snapshot, through cluster ports only those of each slot: see [Commands.Transact] for more.
 func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
-	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
+	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		return newCall(false, key, append(text("MGET"), keys...)...)
 	})
-	if len(parts) == 0 {
+	if len(fragments) == 0 {
 		return nil, nil
 	}
-	if err := c.runParts(ctx, parts); err != nil {
+	if err := c.runFragments(ctx, fragments); err != nil {
 		return nil, err
 	}
 	values := make([][]byte, len(keys))
-	for _, p := range parts {
+	for _, p := range fragments {
 		o := operation[[][]byte]{p.call, asList(len(p.positions))}
 		some, err := o.result()
 		if err != nil {
@@ -183,16 +187,14 @@ func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
 	return values, nil
 }
 
-// MSet sets the values of several keys. Through plain ports, and without an expiry, that is atomic. Otherwise it is for
-// the keys of each slot, and if some parts fail and others succeed, the error is [ErrUnknown].
+// MSet sets the values of several keys. Through plain ports, and without an expiry, that is atomic. Otherwise it is
+// atomic only per slot, and if some slots fail and others succeed, the error is [ErrUnknown].
 func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
-	var keys []string
-	for key := range values {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
+	// Map order is random, but a repeated call with the same request id must send the same command.
+	keys := slices.Sorted(maps.Keys(values))
 	if c.set.expiry != "" {
-		return c.runParts(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
+		// MSET cannot set an expiry, so each slot gets a transaction of SET commands.
+		return c.runFragments(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
 			commands := make([][][]byte, len(keys))
 			for i, key := range keys {
 				commands[i] = c.set.withExpiry([][]byte{[]byte("SET"), key, values[string(key)]})
@@ -200,14 +202,14 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 			return newCall(true, key, transactionArgs(key, nil, commands)...)
 		}))
 	}
-	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
+	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		args := text("MSET")
 		for _, key := range keys {
 			args = append(args, key, values[string(key)])
 		}
 		return newCall(true, key, args...)
 	})
-	return c.runParts(ctx, parts)
+	return c.runFragments(ctx, fragments)
 }
 
 // Delete deletes keys and returns how many existed.

@@ -18,11 +18,12 @@ type routes struct {
 func newRoutes(epoch katakv.Epoch, ranges []SlotRange) *routes {
 	slices.SortFunc(ranges, func(a, b SlotRange) int { return int(a.First) - int(b.First) })
 	r := &routes{epoch: epoch, ranges: ranges}
-	r.collect()
+	r.collectAddrs()
 	return r
 }
 
-func (r *routes) collect() {
+// collectAddrs rebuilds addrs, the sorted and distinct addresses of all nodes, from the slot ranges.
+func (r *routes) collectAddrs() {
 	r.addrs = nil
 	for i := range r.ranges {
 		r.addrs = append(append(r.addrs, r.ranges[i].Leader), r.ranges[i].Followers...)
@@ -38,7 +39,8 @@ func (r *routes) find(slot katakv.Slot) int {
 	return i
 }
 
-// withLeader returns the routes after a redirect: addr leads the range of the slot.
+// withLeader returns the routes after a MOVED redirect: addr leads the range that contains the slot, and the former
+// leader is listed as a follower. It returns a copy, because other goroutines read the routes without a lock.
 func (r *routes) withLeader(slot katakv.Slot, addr string) *routes {
 	i := r.find(slot)
 	was := r.ranges[i]
@@ -54,7 +56,7 @@ func (r *routes) withLeader(slot katakv.Slot, addr string) *routes {
 		}
 	}
 	learned.ranges[i] = SlotRange{First: was.First, Last: was.Last, Leader: addr, Followers: others}
-	learned.collect()
+	learned.collectAddrs()
 	return &learned
 }
 

@@ -18,7 +18,7 @@ type StreamInfo struct {
 type GroupInfo struct {
 	Name               string
 	Consumers, Pending int64
-	// LastDelivered is the id behind which the next new entry is.
+	// LastDelivered is the id after which the group reads new entries.
 	LastDelivered string
 	// Lag is how many entries the group has still to get; -1 if that is not known, since entries were deleted.
 	Lag int64
@@ -82,6 +82,8 @@ func asStreamInfo(v Value) (StreamInfo, error) {
 	}, err
 }
 
+// asGroupInfo decodes one group of the reply to XINFO GROUPS. The lag is null if the server cannot compute it because
+// entries were deleted; that becomes -1.
 func asGroupInfo(v []Value) (GroupInfo, error) {
 	a, err := asAttributes(v[0])
 	lag := a["lag"]
@@ -99,13 +101,14 @@ func asConsumerInfo(v []Value) (ConsumerInfo, error) {
 	return ConsumerInfo{Name: a["name"].Text(), Pending: a["pending"].Int, Idle: milliseconds(a["idle"])}, err
 }
 
+// asPending decodes one row of the reply to XPENDING: id, consumer, idle time in milliseconds, and delivery count.
 func asPending(v []Value) (PendingEntry, error) {
-	parts := v[0].Elems
-	if len(parts) != 4 {
+	elems := v[0].Elems
+	if len(elems) != 4 {
 		return PendingEntry{}, unexpected(v[0])
 	}
 	return PendingEntry{
-		ID: parts[0].Text(), Consumer: parts[1].Text(), Idle: milliseconds(parts[2]), Deliveries: parts[3].Int,
+		ID: elems[0].Text(), Consumer: elems[1].Text(), Idle: milliseconds(elems[2]), Deliveries: elems[3].Int,
 	}, nil
 }
 

@@ -49,7 +49,7 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The archive is intact: %s restored as of %s. "+
 				"Base copies that match the replayed changes: %d\n",
-				english.Count(v.Shards, "shard"), v.Moment.Local().Format(momentFormat), v.Copies)
+				english.Count(v.Shards, "shard"), v.Moment.Local().Format(timeFormat), v.Copies)
 			return err
 		},
 	}
@@ -59,6 +59,8 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 	return cmd
 }
 
+// verifyArchive runs 'katakv archive verify': it rebuilds the archive's latest restore point in a scratch directory,
+// compares the result with the base copies, and removes the directory.
 func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) (*archive.Verified, error) {
 	ctx := cmd.Context()
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
@@ -68,6 +70,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	}
 	p, earlier, err := a.PlanNewest(ctx, time.Now())
 	missing, ok := errors.AsType[*archive.MissingError](err)
+	// Nodes upload their changes slightly after a restore point. That lag is not damage, so verify the previous point.
 	if ok && earlier != nil && missing.OnlyNewest(&earlier.Cut) {
 		p, err = earlier, nil
 	}
@@ -81,17 +84,18 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	if err != nil {
 		return nil, err
 	}
-	room, err := dir.room(p, 1)
+	// Verification writes the data once, unlike a restore, which also makes a backup of it.
+	space, err := dir.checkSpace(p, 1)
 	if err != nil {
 		return nil, errors.Join(err, dir.remove())
 	}
-	say("Rebuilding the archive: %s.", room)
+	say("Rebuilding the archive: %s.", space)
 	display := newCopyDisplay(cmd.ErrOrStderr(), p.CopyBytes+p.ChangeBytes, quiet)
 	v, err := a.Verify(ctx, p, dir.path, archive.RestoreOptions{
 		OnProgress: func(bytes int64) { display.showAs("", bytes) }, Fatal: dir.fatal(cmd),
 	})
 	display.end()
-	if v != nil && err != nil { // it is whole, but the time could not be noted
+	if v != nil && err != nil { // it is intact, but the result could not be recorded
 		say("%v", err)
 		err = nil
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
-// defaultBackupRate is low enough that clients of a busy cluster keep most of its disk and processor time.
+// defaultBackupRate is low enough that clients of a busy cluster keep most of its disk bandwidth and CPU time.
 const defaultBackupRate = "16MiB"
 
 func newBackupCommand() *cobra.Command {
@@ -100,7 +100,7 @@ func inconsistentWarning(what, reason string) string {
 // levelReason explains that a cluster's feature level is too low for consistent snapshots.
 func levelReason(level katakv.FeatureLevel) string {
 	return fmt.Sprintf("the cluster is at feature level %d. Upgrade all nodes to reach level %d, or stop the writers "+
-		"first", level, feature.Level11)
+		"first", level, feature.ConsistentSnapshots)
 }
 
 // writeLeftOut names what a backup or restore has left out.
@@ -148,8 +148,10 @@ type verified struct {
 	Damaged  []backup.Damage  `json:"damaged"`
 }
 
+// writeVerified prints the result of 'katakv backup verify': a line for each damaged file, and a summary.
 func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJSON bool) error {
 	if asJSON {
+		// The copy makes an empty list appear as [], not null.
 		return writeJSON(w, verified{m.Public(), append([]backup.Damage{}, damaged...)})
 	}
 	for i := range damaged {

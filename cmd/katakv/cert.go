@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/cmd/katakv/certdir"
 	"github.com/katakv/katakv/internal/base/authority"
 )
 
@@ -46,8 +45,8 @@ needs ca.key.`,
 		Example: `  katakv cert ca --dir certs`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ca := certdir.Dir(dir).Files(certdir.CA)
-			if err := certdir.Dir(dir).CreateCA(); err != nil {
+			ca := certDir(dir).Files(caName)
+			if err := certDir(dir).CreateCA(); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Copy %s to every node and client. Keep %s secret.\nNext: "+
@@ -98,17 +97,19 @@ func (f *certFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.life, "valid-for", authority.DefaultLife, "validity period")
 }
 
+// issue runs 'katakv cert node' and 'katakv cert client': it writes a certificate and key for subject, signed by the CA
+// in --dir, and prints their paths and expiry. An invalid name is reported as a usage error.
 func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {
 	if f.life <= 0 {
 		return usagef("valid-for: %v is not a positive duration", f.life)
 	}
 	subject.Life = f.life
-	if err := certdir.Dir(f.dir).Issue(subject); errors.Is(err, certdir.ErrName) {
+	if err := certDir(f.dir).Issue(subject); errors.Is(err, errCertName) {
 		return &usageError{err}
 	} else if err != nil {
 		return err
 	}
-	files := certdir.Dir(f.dir).Files(subject.Name)
+	files := certDir(f.dir).Files(subject.Name)
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s and %s are valid until %s.\n", files.Cert, files.Key,
 		time.Now().Add(f.life).Format(time.DateOnly))
 	return err

@@ -17,9 +17,11 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
-// runArchive restores a moment of an archive: it makes a backup of the state at that moment, and restores that.
+// runArchive performs a point-in-time recovery from an archive. It rebuilds the restore point as an ordinary backup in
+// a scratch directory, and then restores that backup into the cluster. If the second step fails, the directory is kept,
+// so that a repeated command resumes without rebuilding.
 func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
-	if err := f.choose(); err != nil {
+	if err := f.chooseDatabase(); err != nil {
 		return err
 	}
 	ctx := cmd.Context()
@@ -39,7 +41,7 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	say("Restoring the cluster as of %s.", momentText(p))
+	say("Restoring the cluster as of %s.", planTime(p))
 	if err := f.rebuild(cmd, a, p, dir, say); err != nil {
 		if interrupted(ctx) {
 			err = errors.New("interrupted: nothing has been written to the cluster")
@@ -47,20 +49,23 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 		return fmt.Errorf("restore: %w", errors.Join(err, dir.remove()))
 	}
 	if err := f.run(cmd, filepath.Join(dir.path, archive.BackupName)); err != nil {
-		say("To resume, run the command again with --at %q. The rebuilt data is kept in %s.", momentText(p),
+		say("To resume, run the command again with --at %q. The rebuilt data is kept in %s.", planTime(p),
 			dir.path)
 		return err
 	}
 	return dir.remove()
 }
 
-// scratchName returns the name of the directory for a moment and a choice of keys.
+// scratchName names the scratch directory after the cluster, the restore point and the key filter, so that a repeated
+// command reuses the rebuilt data only if all three match.
 func (f *restoreFlags) scratchName(a *archive.Archive, p *archive.Plan) string {
 	choice := crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %s", f.database, f.prefix))
 	return fmt.Sprintf("restore-%s-%s-%08x", a.Cluster(), p.Time.UTC().Format("20060102T150405.000"), choice)
 }
 
-// rebuild makes the backup of the plan's moment, unless an interrupted restore has made it already.
+// rebuild replays the archive up to the plan's restore point, and writes the keys that --database and --prefix select
+// as a backup in dir. It does nothing if an interrupted restore has left a complete backup there, unless --restart is
+// given.
 func (f *restoreFlags) rebuild(
 	cmd *cobra.Command, a *archive.Archive, p *archive.Plan, dir *scratch, say func(string, ...any),
 ) error {
@@ -68,6 +73,7 @@ func (f *restoreFlags) rebuild(
 	if _, err := backup.ReadManifest(filepath.Join(dir.path, archive.BackupName)); err == nil && !f.options.Restart {
 		return nil
 	}
+	// Check that the target is reachable and empty before the replay, which may take long.
 	cluster := adminapi.BackupClient{Address: f.node.address(), Timeout: f.node.timeout}
 	if _, err := cluster.Look(ctx); err != nil {
 		return err
@@ -75,11 +81,12 @@ func (f *restoreFlags) rebuild(
 	if err := backup.CheckEmpty(ctx, cluster, f.options.Choice); err != nil {
 		return err
 	}
-	room, err := dir.room(p, 2)
+	// The data is written twice: into a scratch engine, and from there into the backup.
+	space, err := dir.checkSpace(p, 2)
 	if err != nil {
 		return err
 	}
-	say("Rebuilding the data on this machine: %s.", room)
+	say("Rebuilding the data on this machine: %s.", space)
 	options := archive.RestoreOptions{Release: versionString(), Fatal: dir.fatal(cmd)}
 	if f.database >= 0 || f.prefix != "" {
 		options.Keep = func(database uint8, key []byte) bool {
@@ -108,7 +115,8 @@ func (f *restoreFlags) rebuild(
 	return err
 }
 
-// listArchive shows what can be restored.
+// listArchive prints the contents of an archive for --list: its size, base copies and last verification, and the
+// periods of time that can be restored.
 func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archive.Archive) error {
 	c, err := a.Contents(ctx)
 	if err != nil {
@@ -118,7 +126,7 @@ func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archiv
 		return writeJSON(out, c)
 	}
 	var b bytes.Buffer
-	text := func(t time.Time) string { return t.Local().Format(momentFormat) }
+	text := func(t time.Time) string { return t.Local().Format(timeFormat) }
 	_, _ = fmt.Fprintf(&b, "Cluster %s: %s in %d objects\n", c.Cluster, sizeText(c.Bytes), c.Objects)
 	if n := len(c.Copies); n > 0 {
 		_, _ = fmt.Fprintf(&b, "Base copies: %d, from %s to %s\n", n, text(c.Copies[0].Time),

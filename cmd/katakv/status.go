@@ -25,8 +25,8 @@ func (f *httpFlags) add(cmd *cobra.Command) {
 	addAccess(cmd)
 }
 
-// limitWaiting adds to the help of --timeout that together with --wait it limits the whole wait.
-func (f *httpFlags) limitWaiting(cmd *cobra.Command) {
+// describeWaitTimeout changes only the help of --timeout, to say that with --wait it limits the whole wait.
+func (f *httpFlags) describeWaitTimeout(cmd *cobra.Command) {
 	cmd.Flags().Lookup("timeout").Usage = "request timeout; if given with --wait, limits the whole wait"
 }
 
@@ -94,7 +94,7 @@ indexes. If a dead node leaves a shard with a bare quorum, it also waits until t
 		},
 	}
 	node.add(cmd)
-	node.limitWaiting(cmd)
+	node.describeWaitTimeout(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is safe to stop another node")
 	cmd.Flags().BoolVar(&shards, "shards", false, "list the shards even if they do not fit the terminal window")
 	addJSONFlag(cmd, &asJSON)
@@ -110,6 +110,8 @@ type statusPage struct {
 	height int
 }
 
+// String renders the output of 'katakv status': problems, notes, nodes and shards. If that does not fit the terminal, a
+// hint replaces the shard table, so that the problems at the top stay visible.
 func (p statusPage) String() string {
 	text := describeProblems(p.view, p.now) + "\n"
 	if notes := p.keys + describeOperation(p.view, p.now); notes != "" {

@@ -42,6 +42,8 @@ Press Enter to continue, type a step's number or name to jump to it, or q to qui
 	return cmd
 }
 
+// run runs 'katakv tour' on a temporary cluster of this executable, and deletes the cluster's data afterwards. It
+// writes the --report even if the tour fails or is interrupted.
 func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	if _, err := tour.Plan(f.options.Steps); err != nil {
 		return &usageError{err}
@@ -55,7 +57,7 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	out := cmd.OutOrStdout()
-	o.In, o.Out, o.Version, o.Follow = cmd.InOrStdin(), out, versionString(), followForTour
+	o.In, o.Out, o.Version, o.Follow = cmd.InOrStdin(), out, versionString(), traceForTour
 	o.Width = func() int { return terminalWidth(out) }
 	o.Colour = o.Width() > 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	summary, err := tour.Run(cmd.Context(), *o)
@@ -68,8 +70,9 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// followForTour sends a command and returns its answer and its journey.
-func followForTour(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error) {
+// traceForTour sends a command with the prefix KATA JOURNEY, and returns its reply and its request trace, for the tour
+// to display. An error reply of the traced command is nested in the answer, and is returned as the error.
+func traceForTour(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error) {
 	answer, err := conn.Do(ctx, append([]any{"KATA", "JOURNEY"}, command...)...)
 	if err != nil {
 		return answer, journey.Report{}, err

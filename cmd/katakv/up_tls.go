@@ -7,19 +7,19 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/katakv/katakv/cmd/katakv/certdir"
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
-// secure creates a certificate for the nodes, and returns the file with the certificate of its authority. The authority
-// is in the cluster's directory, and is created if there is none.
-func (f *upFlags) secure() (ca string, err error) {
+// enableTLS sets up TLS for 'katakv up --tls': it issues one certificate that all local nodes share, adds it to their
+// arguments, and returns the path of the CA certificate. The CA is kept in the cluster's directory and created only
+// once, so that clients can keep trusting it.
+func (f *upFlags) enableTLS() (ca string, err error) {
 	path, err := filepath.Abs(filepath.Join(f.options.Dir, "tls"))
 	if err != nil {
 		return "", err
 	}
-	dir := certdir.Dir(path)
+	dir := certDir(path)
 	files := dir.Files("node")
 	if _, err := os.Stat(files.CA); errors.Is(err, fs.ErrNotExist) {
 		if err := dir.CreateCA(); err != nil {
@@ -30,7 +30,7 @@ func (f *upFlags) secure() (ca string, err error) {
 	if err := dir.Issue(authority.Subject{Name: "node", Node: true}); err != nil {
 		return "", err
 	}
-	if f.options.TLS, err = secure.Open(files, slog.New(slog.DiscardHandler)); err != nil {
+	if f.options.TLS, err = tlsconfig.Open(files, slog.New(slog.DiscardHandler)); err != nil {
 		return "", err
 	}
 	f.options.ServeArgs = append(f.options.ServeArgs,

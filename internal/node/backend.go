@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/feeds"
-	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
@@ -27,19 +27,21 @@ import (
 
 // backend is what a node runs once it belongs to a cluster: the state engine, the Raft log, and a loop for each core.
 type backend struct {
-	engine  *pebble.Engine
-	loops   []*coreLoop
-	cores   []machine.Core // the loops again, for the machine
-	writers []*logWriter
-	flusher *flusher
-	tickets *tickets
-	indexes *indexes.Service
+	engine     *pebble.Engine
+	loops      []*coreLoop
+	cores      []machine.Core // the loops again, for the machine
+	writers    []*logWriter
+	flusher    *flusher
+	readLeases *readLeases
+	indexes    *indexing.Service
 
 	halted   chan struct{} // closed when the first loop has ended
 	haltOnce sync.Once
 }
 
-// assemble opens the engine and the logs, checks them against the cluster map, and builds the cores.
+// assemble recovers a cluster member from its data directory, at startup or once the node has joined. It opens the
+// engine, the search indexes and the Raft logs, checks them against the cluster map, builds the cores, and publishes
+// the result as n.backend. [Node.launch] starts the goroutines afterwards.
 func (n *Node) assemble() error {
 	clusterMap, err := n.dir.Map()
 	if err != nil {
@@ -53,14 +55,20 @@ func (n *Node) assemble() error {
 	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
-	boot, promised, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
+	// The new boot id, and the longest duration of a lease grant in this run, are synced before the node gives any
+	// grant. Leases on other nodes may still rely on grants of the previous process, and this one does not know who
+	// holds them. So it neither votes nor campaigns until all of those must have expired.
+	boot, earlierGrant, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err
 	}
 	n.boot = boot
-	quietUntil := clock.Boot() + promised // promises of earlier starts may last until then
-	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
+	quietUntil := clock.Boot() + earlierGrant
+	m := &backend{readLeases: &readLeases{}, halted: make(chan struct{})}
 	n.admission.Load()
+	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
+	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
+	// applied like any others once they are known to be committed.
 	if err := n.openEngine(m); err != nil {
 		return err
 	}
@@ -81,7 +89,7 @@ func (n *Node) assemble() error {
 	}
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{
-			QuietUntil: quietUntil, AwaitWalls: true, Leases: clusterMap.Settings.Leases(),
+			OldGrantsUntil: quietUntil, AwaitClocks: true, Leases: clusterMap.Settings.Leases(),
 			Subscribers: n.PubSub.Channels().Counts(),
 		})
 	}
@@ -95,12 +103,15 @@ func (n *Node) assemble() error {
 		l.core.SetMap(clusterMap)
 	}
 	n.backend.Store(m)
-	n.machine.Follow(id.Node, clusterMap)
+	n.machine.ApplyMap(id.Node, clusterMap)
 	id = n.dir.Identity() // with its new start
 	n.transport.SetIdentity(transport.Identity{Self: id.Node, Cluster: id.Cluster, Boot: id.Boot, Marks: id.Marks})
 	return nil
 }
 
+// openEngine opens the Pebble state engine of a cluster member, and creates its flusher. The engine must exist already,
+// since it was created when the node joined. Each finished flush wakes the flusher, which then truncates the Raft logs.
+// A fatal error of the engine stops the node.
 func (n *Node) openEngine(m *backend) error {
 	var err error
 	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
@@ -118,6 +129,7 @@ func (n *Node) openEngine(m *backend) error {
 			}
 		},
 		Fatal: func(err error) {
+			// Goroutines that are in a failed engine never return, so the shutdown must know not to wait for them.
 			n.engineOnce.Do(func() { close(n.engineFailed) })
 			n.failDisk(err)
 		},
@@ -129,7 +141,9 @@ func (n *Node) openEngine(m *backend) error {
 	return nil
 }
 
-// buildCore builds core i with its share of the replicas.
+// buildCore creates core i and its event loop, and gives it the recovered replicas of the shards that it owns. metas
+// are all replicas in the engine, and logged all those in the Raft logs. cfg has the settings that all cores share. The
+// node's memory budgets are divided evenly among the cores.
 func (n *Node) buildCore(
 	m *backend, i int, metas []inventory.ShardMeta, logged []raftlog.RecoveredReplica, cfg core.Config,
 ) error {
@@ -145,11 +159,11 @@ func (n *Node) buildCore(
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
-	const partCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
-	cfg.PartCacheBytes = int(n.cfg.CacheBytes) / partCacheShare / n.cfg.Cores
-	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
+	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
+	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
+	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
-	cfg.Busy, cfg.Indexes = l.noteBusy, m.indexes
+	cfg.Busy, cfg.Indexes = l.markBusy, m.indexes
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)
@@ -157,7 +171,8 @@ func (n *Node) buildCore(
 	return l.core.AddReplicas(shards, slices.DeleteFunc(slices.Clone(logged), foreign))
 }
 
-// Activate implements [membership.Host].
+// Activate implements [membership.Host]. It opens and starts the backend of a running node that has just become a
+// member of a cluster. An error stops the node.
 func (h host) Activate() error {
 	if err := h.markIfUntrustworthy(h.assemble()); err != nil {
 		h.Fail(err)
@@ -167,12 +182,14 @@ func (h host) Activate() error {
 	return nil
 }
 
-// launch starts the backend, after the other nodes were asked whether this data directory is an old copy. Until then
-// peers can connect, but get no answers.
+// launch starts the backend's goroutines, after the other nodes have been asked whether this data directory is an
+// outdated copy, such as a restored disk image. Until then peers can connect, but get no answers: a node that has
+// forgotten its votes and entries must not take part in Raft. The check runs in the background, and stops the node if
+// it fails.
 func (n *Node) launch(m *backend) {
 	addresses := n.admission.AddressesToAsk()
 	if len(addresses) == 0 {
-		n.takePart(m)
+		n.startBackend(m)
 		return
 	}
 	n.group.Start(func() {
@@ -181,15 +198,16 @@ func (n *Node) launch(m *backend) {
 			m.haltOnce.Do(func() { close(m.halted) }) // ends calls that wait for the cores, which never run
 			return
 		}
-		n.takePart(m)
+		n.startBackend(m)
 	})
 }
 
-// takePart starts the goroutines of the backend.
-func (n *Node) takePart(m *backend) {
+// startBackend makes the node an active member of its cluster. It starts failure detection, the log writers, the core
+// loops and all background services. A fatal error in one of them stops the node.
+func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
-	n.machine.TakePart(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
+	n.machine.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
 	m.loops[0].inline = newInlineRunner(m.loops, m.writers, n.replyLoops.loops)
 	for _, w := range m.writers {
 		n.group.Start(func() {
@@ -221,8 +239,9 @@ func (n *Node) takePart(m *backend) {
 	n.group.Start(func() { n.Invalidations.Maintain(n.ctx, n.Doze) })
 }
 
-// close closes the logs and the engine, after their goroutines have ended. An engine that has failed stays open:
-// goroutines that met the failure are in it for ever, and Pebble panics if it is closed while they read.
+// close closes the logs, the search indexes and the engine, after their goroutines have ended. An engine that has
+// failed stays open: the goroutines that hit the failure are blocked in it forever, and Pebble panics if it is closed
+// while they read.
 func (m *backend) close(engineFailed <-chan struct{}) error {
 	var errs []error
 	for _, w := range m.writers {
@@ -231,7 +250,7 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	select {
 	case <-engineFailed:
 	default:
-		m.tickets.close()
+		m.readLeases.close()
 		if m.indexes != nil {
 			m.indexes.Close()
 		}
@@ -240,15 +259,16 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	return errors.Join(errs...)
 }
 
-// newSeed returns a random number that owes nothing to the data directory or the clock.
+// newSeed returns a random number that is independent of the data directory or the clock.
 func newSeed() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// checkOwnMap returns an error if this program does not support the newest map, which is in the meta shard's replica.
-// The copy of the map in the data directory may be older.
+// checkOwnMap returns an error if the cluster map in this node's replica of the meta shard needs a higher feature level
+// than this program supports, as after a downgrade. The map file in the data directory may be older, so checking that
+// file is not enough.
 func checkOwnMap(e engine.Engine) error {
 	encoded, err := layout.ReadMap(e)
 	if err != nil {

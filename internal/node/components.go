@@ -13,11 +13,11 @@ import (
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
-	"github.com/katakv/katakv/internal/node/replication"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
-	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/node/snapshots"
+	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/node/steering"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/archive"
@@ -35,23 +35,24 @@ type components struct {
 	Invalidations *tracking.Reporter
 	Joiner        *membership.Joiner
 	PubSub        *channels.Broker
-	Search        *searches.Service
-	Standby       *replication.Standby
+	Search        *queries.Service
+	Standby       *standby.Standby
 	Steering      *steering.Director
 
-	admission *membership.Admission
-	auditor   *auditor
-	blocking  *blocking.Hub
-	executor  *executor.Executor
-	fence     replication.Fence
-	histories *evictionHistories
-	receiver  *snapshots.Receiver
-	scripts   *scripts.Cache
-	sender    *snapshots.Sender
-	transport *transport.Transport
+	admission   *membership.Admission
+	auditor     *auditor
+	blocking    *blocking.Hub
+	executor    *executor.Executor
+	fence       standby.Fence
+	accessStats *accessStats
+	receiver    *snapshots.Receiver
+	scripts     *scripts.Cache
+	sender      *snapshots.Sender
+	transport   *transport.Transport
 }
 
-// wireCommands builds the components that execute clients' commands.
+// wireCommands constructs the components that serve clients' commands, such as pub/sub, search, scripts, blocking
+// commands and the cross-shard executor. It starts none of them. boot is the id of this start of the node.
 func (n *Node) wireCommands(boot katakv.BootID) {
 	h := host{n}
 	n.Activity = activity.New(activity.Config{
@@ -60,13 +61,13 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
-	n.Search = searches.New(n.ctx, searches.Config{
+	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scripts.New(n, n.Search)
-	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
-	n.histories = &evictionHistories{group: n.group, peers: h}
+	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
+	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
@@ -75,17 +76,19 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 }
 
-// wireOperations builds the components that change the cluster and copy its data.
+// wireOperations constructs the components that change the cluster map and copy data: Raft snapshots, audits, backups,
+// standby replication, the archive and client steering. It starts none of them. archiveKeys is nil if the archive is
+// not encrypted.
 func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	h, log, rate := host{n}, n.cfg.Logger, n.cfg.SnapshotBytesPerSecond
 	n.sender, n.receiver = snapshots.NewSender(h, rate, log), snapshots.NewReceiver(h, n.machine, log)
-	n.auditor = &auditor{group: n.group, log: log, turn: make(chan struct{}, 1), verifyIndexes: n.verifyIndexes}
+	n.auditor = &auditor{group: n.group, log: log, running: make(chan struct{}, 1), verifyIndexes: n.verifyIndexes}
 	n.Changes = mapchange.New(n.ctx, mapchange.Config{
 		Node: n, Machine: n.machine, Logger: log, Admit: n.admitChange, Failing: h.Failing,
 		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below
 	})
 	n.Backups = backups.New(n.ctx, backups.Config{Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader})
-	n.Standby = replication.New(n.ctx, replication.Config{
+	n.Standby = standby.New(n.ctx, standby.Config{
 		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, RequestTimeout: n.cfg.RequestTimeout,
 		BytesPerSecond: rate, Source: n.Backups.Source,
 	})
@@ -99,7 +102,8 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	})
 }
 
-// wirePeers builds the components that connect the node to its cluster. It needs those of wireOperations.
+// wirePeers constructs the membership components and the transport, which connect the node to its cluster. It must run
+// after wireOperations, whose components it uses.
 func (n *Node) wirePeers() {
 	cfg := &membership.Config{
 		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
@@ -112,6 +116,7 @@ func (n *Node) wirePeers() {
 		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
 		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner},
 	})
+	// Membership and transport depend on each other. The membership components keep cfg, so they see this field.
 	cfg.Transport = n.transport
 }
 

@@ -10,27 +10,28 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
-// limited has what the leaders on this node report of databases with a limit.
+// limited holds the sizes and eviction counts that this node's leaders report for databases with a size limit.
 type limited struct {
-	sizes   places[atomic.Pointer[replica.DatabaseSizes]]
+	sizes   shardMap[atomic.Pointer[replica.DatabaseSizes]]
 	evicted atomic.Uint64
 }
 
 // DatabaseSize is how much a database with a limit holds, in the shards that a node leads.
 type DatabaseSize struct{ Bytes, Keys int64 }
 
-// note stores reports.
-func (l *limited) note(reports []replica.DatabaseSizes) {
+// record stores the sizes that leaders report, and adds up their evictions.
+func (l *limited) record(reports []replica.DatabaseSizes) {
 	for i := range reports {
 		l.evicted.Add(reports[i].Evicted)
 		l.sizes.of(reports[i].Shard).Store(&reports[i])
 	}
 }
 
-// databases returns the sizes of the databases with a limit, by internal number. Others are zero.
+// databases returns the size of each database that has a size limit, summed over the shards that this node leads and
+// indexed by internal database number. Databases without a limit are zero.
 func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
 	for _, of := range l.sizes.known() {
 		report := of.Load()
@@ -45,14 +46,15 @@ func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
 	return sums
 }
 
-// SharedBytes returns the size of all databases as their shared limit counts it. It is false until this node has
-// counted every shard, which requires that it leads them all.
+// SharedBytes returns the total size of all databases, as it counts toward the limit that they share. counted is false
+// until this node has a current report for every shard, which requires that it leads them all.
 func (n *Node) SharedBytes() (bytes int64, counted bool) {
 	for _, shard := range n.Topology().Map.Shards {
 		if shard.Slots == nil {
 			continue
 		}
 		report := n.limited.sizes.of(shard.ID).Load()
+		// A report for other slots is from before a split, or is the empty report of a former leader.
 		if report == nil || report.Usage.Slots != *shard.Slots {
 			return 0, false
 		}
@@ -61,23 +63,24 @@ func (n *Node) SharedBytes() (bytes int64, counted bool) {
 	return bytes, true
 }
 
-// Only a shard's leader knows how the keys of a cache are used. A new leader fetches that history from its predecessor,
-// page by page. The history is a hint, so lost messages are not repeated.
+// Only a shard's leader has the access statistics by which keys are evicted. A new leader fetches them from its
+// predecessor, page by page. They are a hint, so lost messages are not repeated.
 
-// evictionHistoryLife is how long a former leader keeps its history. The successor asks once it has counted its keys.
-const evictionHistoryLife = time.Minute
+// accessStatsLife is how long a former leader keeps its access statistics. The successor asks once it has counted its
+// keys.
+const accessStatsLife = time.Minute
 
-// evictionHistory is the table of a shard that this node leads or recently led. The struct is immutable.
-type evictionHistory struct {
-	table   *traces.Table
+// shardAccessStats is the table of a shard that this node leads or recently led. The struct is immutable.
+type shardAccessStats struct {
+	table   *lrustats.Table
 	retired bool
 }
 
-func (h *evictionHistory) inUse() bool { return h != nil && !h.retired }
+func (h *shardAccessStats) inUse() bool { return h != nil && !h.retired }
 
-// evictionHistories has the histories by shard.
-type evictionHistories struct {
-	places[atomic.Pointer[evictionHistory]]
+// accessStats has the access statistics by shard.
+type accessStats struct {
+	shardMap[atomic.Pointer[shardAccessStats]]
 	group *group.Group
 	peers interface {
 		Send(to katakv.NodeID, m wire.Message) bool
@@ -85,45 +88,50 @@ type evictionHistories struct {
 	}
 }
 
-func (e *evictionHistories) get(shard katakv.ShardID) *evictionHistory {
+func (e *accessStats) get(shard katakv.ShardID) *shardAccessStats {
 	if place := e.find(shard); place != nil {
 		return place.Load()
 	}
 	return nil
 }
 
-// track records the tables that leaders report, and starts the fetch for each new leader.
-func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
+// track follows leadership changes, so that the LRU and LFU statistics for eviction survive them. It stores the table
+// that each local leader reports. A new leader's first report starts a fetch of its predecessor's table. A report
+// without a table retires the stored one, which stays available to the successor for accessStatsLife.
+func (e *accessStats) track(reports []replica.DatabaseSizes) {
 	for _, r := range reports {
 		place := e.of(r.Shard)
 		switch h := place.Load(); {
-		case r.Traces == nil && h.inUse():
-			retired := &evictionHistory{table: h.table, retired: true}
+		case r.AccessStats == nil && h.inUse():
+			retired := &shardAccessStats{table: h.table, retired: true}
 			place.Store(retired)
-			e.group.After(evictionHistoryLife, func() { place.CompareAndSwap(retired, nil) })
-		case r.Traces == nil:
+			// The swap fails if this node has become the leader again meanwhile.
+			e.group.After(accessStatsLife, func() { place.CompareAndSwap(retired, nil) })
+		case r.AccessStats == nil:
 		case !h.inUse():
-			place.Store(&evictionHistory{table: r.Traces})
+			place.Store(&shardAccessStats{table: r.AccessStats})
 			// Ask every peer, because the former leader's replica may have been moved away.
-			e.peers.Broadcast(feature.Level11, &wire.TracesRequest{Shard: r.Shard})
-		case h.table != r.Traces:
-			place.Store(&evictionHistory{table: r.Traces})
+			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.AccessStatsRequest{Shard: r.Shard})
+		case h.table != r.AccessStats:
+			place.Store(&shardAccessStats{table: r.AccessStats})
 		}
 	}
 }
 
-// receive handles the messages of a fetch.
-func (e *evictionHistories) receive(from katakv.NodeID, message wire.Message) {
+// receive handles the transfer of a shard's LRU and LFU statistics from a former leader to the new one. It answers a
+// request with one page of the table. It merges a received page if this node still leads the shard, and requests the
+// next page. Lost messages are not retried, because the statistics are only a hint for eviction.
+func (e *accessStats) receive(from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
-	case *wire.TracesRequest:
+	case *wire.AccessStatsRequest:
 		if h := e.get(m.Shard); h != nil {
 			page, next := h.table.Page(m.Cursor)
-			e.peers.Send(from, &wire.TracesPage{Shard: m.Shard, Next: next, Page: page})
+			e.peers.Send(from, &wire.AccessStatsPage{Shard: m.Shard, Next: next, Page: page})
 		}
-	case *wire.TracesPage:
+	case *wire.AccessStatsPage:
 		if h := e.get(m.Shard); h.inUse() {
 			if h.table.Merge(m.Page); m.Next != 0 {
-				e.peers.Send(from, &wire.TracesRequest{Shard: m.Shard, Cursor: m.Next})
+				e.peers.Send(from, &wire.AccessStatsRequest{Shard: m.Shard, Cursor: m.Next})
 			}
 		}
 	}

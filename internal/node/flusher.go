@@ -29,6 +29,9 @@ type flusher struct {
 	wake    chan struct{} // has a token when a flush has ended
 }
 
+// run flushes the state engine when a Raft log exceeds logPressureBytes or flushInterval has passed, until stop is
+// closed. The engine has no write-ahead log, so log entries can be deleted only once their effects are flushed. After
+// each flush run therefore truncates the logs.
 func (f *flusher) run(stop <-chan struct{}) error {
 	pressure := f.gate.NewTicker(logPressureInterval)
 	defer pressure.Stop()
@@ -41,10 +44,11 @@ func (f *flusher) run(stop <-chan struct{}) error {
 		case <-f.wake:
 			err = f.release()
 		case <-pressure.Next():
-			if now := clock.Monotonic(); f.pressed() {
+			// Every flush ends with a token in wake, also those that the engine starts by itself.
+			if now := clock.Monotonic(); f.logTooLarge() {
 				last, err = now, f.backend.engine.Flush()
 			} else if now-last >= flushInterval {
-				last, err = now, f.backend.engine.FlushAtLeisure()
+				last, err = now, f.backend.engine.FlushThrottled()
 			}
 		}
 		if err != nil {
@@ -53,7 +57,9 @@ func (f *flusher) run(stop <-chan struct{}) error {
 	}
 }
 
-// EmptyCaches frees the memory of the state engine that an idle node does not need. It returns early if the node stops.
+// EmptyCaches flushes the state engine and drops its caches, so that an idle node can return the memory to the
+// operating system. The work runs in the node's goroutine group, which keeps the engine open. The caller stops waiting
+// if the node stops, because a call into a failed engine never returns.
 func (n *Node) EmptyCaches() {
 	m, done := n.backend.Load(), make(chan struct{})
 	started := m != nil && n.takesPart.Load() && n.group.Start(func() {
@@ -70,26 +76,33 @@ func (n *Node) EmptyCaches() {
 	}
 }
 
-func (f *flusher) pressed() bool {
+// logTooLarge reports whether a log has grown beyond logPressureBytes.
+func (f *flusher) logTooLarge() bool {
 	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
 	return slices.ContainsFunc(f.backend.writers, large)
 }
 
-// release tells each log which entries the engine has on disk.
+// release lets each log delete the entries whose effects the engine has flushed.
 func (f *flusher) release() error {
+	// Invariant: for every replica, the log reaches back to the applied index that a crash would leave in the engine.
+	// So the indexes come from the flushed state, not the current one: entries that are applied only to a memtable have
+	// no other durable copy on this node. An applied index is committed in the same engine batch as its effects, so it
+	// is never durable without them.
+	//
+	// Lagging followers do not hold the log back. They catch up from the entries in memory, or from a snapshot.
 	metas, err := inventory.ListDurableMetas(f.backend.engine)
 	if err != nil {
 		return err
 	}
-	parts := make([][]release, len(f.backend.writers))
+	byLog := make([][]release, len(f.backend.writers))
 	for i := range metas {
-		core := machine.CoreOf(metas[i].Shard, len(parts))
-		parts[core] = append(parts[core], release{
+		core := machine.CoreOf(metas[i].Shard, len(byLog))
+		byLog[core] = append(byLog[core], release{
 			shard: metas[i].Shard, replica: metas[i].Replica, upTo: metas[i].Applied,
 		})
 	}
-	for i, part := range parts {
-		f.backend.writers[i].release(part)
+	for i, releases := range byLog {
+		f.backend.writers[i].release(releases)
 	}
 	return nil
 }

@@ -27,12 +27,12 @@ type inbox struct {
 		since   time.Duration // when the oldest event arrived, by clock.Boot
 		group   commitGroup
 	}
-	roomy *sync.Cond // on mu: batches is below its bound, or closed
+	notFull *sync.Cond // on mu: batches is below its bound, or closed
 }
 
 func newInbox(delivering func() bool) *inbox {
 	b := &inbox{wake: make(chan struct{}, 1), delivering: delivering}
-	b.roomy = sync.NewCond(&b.mu.Mutex)
+	b.notFull = sync.NewCond(&b.mu.Mutex)
 	return b
 }
 
@@ -45,20 +45,24 @@ func (b *inbox) Put(e machine.Event) bool {
 	return added
 }
 
-// add is Put without waking the core loop.
+// add queues an event for the core without waking its loop, and returns false if the inbox is closed. For a batch of
+// Raft messages it blocks while maxInboxBatches are queued, which applies backpressure to the peer's connection.
 func (b *inbox) add(e machine.Event) bool {
 	b.mu.Lock()
 	if e.Raft != nil {
 		for b.mu.batches >= maxInboxBatches && !b.mu.closed {
-			b.roomy.Wait()
+			b.notFull.Wait()
 		}
 		b.mu.batches++
 	}
+	// The commit group waits for the previous log sync, and learns of its end from this event.
 	b.mu.group.durable = max(b.mu.group.durable, e.Durable)
 	closed := b.mu.closed
 	if !closed {
 		b.stampLocked()
-		if e.Raft == nil && e.Durable == 0 { // only the progress of earlier entries may overtake deferred writes
+		// Only the progress of earlier entries may overtake deferred writes. Any other event releases them first, so
+		// they stay ahead of a later map change or shutdown, and a tick bounds their wait if the log stalls.
+		if e.Raft == nil && e.Durable == 0 {
 			b.mu.events = b.mu.group.release(b.mu.events)
 		}
 		b.mu.events = append(b.mu.events, e)
@@ -67,12 +71,14 @@ func (b *inbox) add(e machine.Event) bool {
 	return !closed
 }
 
-// putRequests adds requests in order. It returns false if the inbox is closed.
+// putRequests adds requests in order. Writes may wait in the [commitGroup]. It returns false if the inbox is closed.
 func (b *inbox) putRequests(requests []*replica.Request) bool {
 	bytes, mayWait := deferrable(requests)
 	b.mu.Lock()
 	closed, g, due := b.mu.closed, &b.mu.group, false
 	if !closed {
+		// Requests that must not wait go through the group too, and release all of it. So requests reach the core in
+		// the order of submission: a read or a cancellation never overtakes a deferred write.
 		g.add(requests, bytes, clock.BootByNow)
 		if due = !mayWait || g.due(b.delivering(), g.since); due {
 			b.releaseLocked()
@@ -85,23 +91,25 @@ func (b *inbox) putRequests(requests []*replica.Request) bool {
 	return !closed
 }
 
-// noteWritten must be called before a batch is handed to the log, which later puts an event with its number.
-func (b *inbox) noteWritten(seq uint64) {
+// recordWritten tells the commit group that log batch seq is about to be synced, so that new writes wait for that sync.
+// It must be called before the batch is handed to the log, which later puts an event with its number.
+func (b *inbox) recordWritten(seq uint64) {
 	now := clock.BootByNow()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.group.written, b.mu.group.writtenAt = seq, now
 }
 
-// releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and
-// after each delivery of replies. now is by clock.Boot.
+// releaseDue gives the commit group to the core if it is due. It must be called after each pass, and after each
+// delivery of replies. now is by clock.Boot.
 func (b *inbox) releaseDue(now time.Duration) {
 	if b.release(now) {
 		b.Wake()
 	}
 }
 
-// release is releaseDue without waking the core loop. It reports whether there are new events.
+// release moves the deferred writes of the [commitGroup] to the core's events if they have nothing left to wait for,
+// and reports whether it did. It does not wake the core loop: the caller must do that, or run the pass itself.
 func (b *inbox) release(now time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,7 +134,8 @@ func (b *inbox) stampLocked() {
 	}
 }
 
-// WaitingSince returns when the oldest event arrived that the core has not taken; zero: there is none.
+// WaitingSince returns the arrival time, by clock.Boot, of the oldest event that the core has not taken yet, or zero if
+// there is none. It shows whether the core is stuck. Writes that are deferred in the commit group do not count.
 func (b *inbox) WaitingSince() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,27 +150,29 @@ func (b *inbox) Wake() {
 	notify(b.wake)
 }
 
-// take returns all events, and when the oldest arrived. It keeps spare, emptied, for the next ones.
+// take removes all queued events for the core's next pass, and returns them with the arrival time of the oldest. spare
+// is the slice of the previous pass, which is reused for the next events. Producers that were blocked at
+// maxInboxBatches are woken.
 func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.Duration) {
 	clear(spare)
 	b.mu.Lock()
 	events, since = b.mu.events, b.mu.since
 	b.mu.events = spare[:0]
 	if b.mu.batches >= maxInboxBatches {
-		b.roomy.Broadcast()
+		b.notFull.Broadcast()
 	}
 	b.mu.batches = 0
 	b.mu.Unlock()
 	return events, since
 }
 
-// close makes the inbox refuse events, and wakes callers of Put that wait for room. It returns the events that are
-// left.
+// close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that no
+// pass has taken, including deferred writes, so that the caller can reject their requests.
 func (b *inbox) close() []machine.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.closed = true
-	b.roomy.Broadcast()
+	b.notFull.Broadcast()
 	events := b.mu.group.release(b.mu.events)
 	b.mu.events = nil
 	return events

@@ -6,16 +6,17 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
-// openIndexes opens the search indexes. The cores need them before they replay the log.
+// openIndexes opens the search indexes. The cores need them before they replay the log. The indexer calls Resume when
+// it has worked off a shard's backlog of changed keys, and the callback passes that on to the shard's core.
 func (n *Node) openIndexes(m *backend) (err error) {
-	m.indexes, err = indexes.Open(indexes.Config{
+	m.indexes, err = indexing.Open(indexing.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
 		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger, Cluster: host{n},
 		Resume: func(shard katakv.ShardID) {
@@ -40,15 +41,16 @@ func (h host) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	h.machine.GossipSoon()
 }
 
-// IndexSources implements [indexes.Cluster].
+// IndexSources implements [indexing.Cluster].
 func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
 	return h.machine.IndexSources(shard)
 }
 
-// ReserveBandwidth implements [indexes.Cluster].
+// ReserveBandwidth implements [indexing.Cluster].
 func (h host) ReserveBandwidth(bytes int) time.Duration { return h.sender.Reserve(bytes) }
 
-// receiveIndexTransfer keeps the connection free while a request is served.
+// receiveIndexTransfer handles a peer's message about copying a search index. It uses a new goroutine, because serving
+// a request may block, and the connection's reader must not.
 func (n *Node) receiveIndexTransfer(from katakv.NodeID, m *wire.IndexTransfer) {
 	n.group.Start(func() { n.backend.Load().indexes.Receive(n.ctx, from, m) })
 }

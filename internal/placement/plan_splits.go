@@ -24,7 +24,7 @@ const (
 	// far the disks of nodes can differ.
 	DefaultSplitBytes = 4 << 30
 
-	// DefaultSplitOperations keeps a good part of one processor busy. With less, one shard does not overload a node.
+	// DefaultSplitOperations keeps a good part of one CPU busy. With less, one shard does not overload a node.
 	DefaultSplitOperations = 10_000
 
 	// DefaultSplitShards is where more shards cost more than better balance gains: each has its own log, leader and
@@ -35,8 +35,8 @@ const (
 	// balanced as long as shards are small compared with that load.
 	unbalancedShare = 0.5
 
-	// leastSplitPart is the least share of a shard's size or load that each half must get for a split to help.
-	leastSplitPart = 0.25
+	// minSplitFraction is the least share of a shard's size or load that each half must get for a split to help.
+	minSplitFraction = 0.25
 )
 
 func (l *SplitLimits) setDefaults(s *Settings) {
@@ -45,9 +45,9 @@ func (l *SplitLimits) setDefaults(s *Settings) {
 	l.Shards = cmp.Or(l.Shards, DefaultSplitShards)
 }
 
-// Halfway returns the slot at which a split divides the weights most evenly: the first slot of the upper part. weights
-// are those of the slots from first on. It returns zero if every split would leave nearly all weight in one part, as
-// with one hot key.
+// Halfway returns the slot at which to split a shard so that its size or load is divided most evenly: the first slot of
+// the upper part. weights has the size or load of each slot, starting at first. It returns zero if every split would
+// leave nearly all weight in one part, as with one hot key.
 func Halfway(first katakv.Slot, weights []int64) katakv.Slot {
 	total := int64(0)
 	for _, w := range weights {
@@ -60,7 +60,7 @@ func Halfway(first katakv.Slot, weights []int64) katakv.Slot {
 			at, best = first+katakv.Slot(i), smaller
 		}
 	}
-	if float64(best) < leastSplitPart*float64(total) {
+	if float64(best) < minSplitFraction*float64(total) {
 		return 0
 	}
 	return at
@@ -94,14 +94,14 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 			text   string
 		}{{large, u.HalfBytes, "the size exceeded split-bytes"}, {hot, u.HalfLoad, "the load gains from more shards"}} {
 			if ok && reason.excess > 1 && m.checkSplit(s, reason.at) == nil {
-				found = append(found, urgent{m.explained(s, reason.at, reason.text), reason.excess})
+				found = append(found, urgent{m.newSplit(s, reason.at, reason.text), reason.excess})
 				break
 			}
 		}
 	}
 	slices.SortStableFunc(found, func(a, b urgent) int { return cmp.Compare(b.excess, a.excess) })
-	room := max(0, limits.Shards*m.ActiveNodes()-len(m.Shards)+1) // plus one: the meta shard does not count
-	splits := make([]SplitShard, min(len(found), room))
+	capacity := max(0, limits.Shards*m.ActiveNodes()-len(m.Shards)+1) // plus one: the meta shard does not count
+	splits := make([]SplitShard, min(len(found), capacity))
 	for i := range splits {
 		splits[i] = found[i].SplitShard
 	}

@@ -72,12 +72,12 @@ func checkSpread(t *testing.T, zones []string, shards, replicas int) {
 		sizes[z]++
 	}
 	zoneCap := 1
-	for room := 0; ; zoneCap++ {
-		room = 0
+	for capacity := 0; ; zoneCap++ {
+		capacity = 0
 		for _, size := range sizes {
-			room += min(zoneCap, size)
+			capacity += min(zoneCap, size)
 		}
-		if room >= replicas {
+		if capacity >= replicas {
 			break
 		}
 	}
@@ -98,7 +98,7 @@ func checkSpread(t *testing.T, zones []string, shards, replicas int) {
 		}
 	}
 	checkLevel(t, name, zones, load, func(a, b int) bool {
-		// Moving a replica from a to b may only be possible when b's zone has room in some shard.
+		// Moving a replica from a to b may only be possible when b's zone has capacity in some shard.
 		return zoneLoad(zones, load, zones[b]) < zoneCap*shards || zones[a] == zones[b]
 	})
 	leaders := newLeaders(len(zones), members)

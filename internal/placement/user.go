@@ -20,7 +20,7 @@ const (
 	// MaxUserNameBytes keeps names short enough for a table.
 	MaxUserNameBytes = 128
 
-	// MaxPasswords leaves room for several clients that change their passwords one after the other.
+	// MaxPasswords allows for several clients that change their passwords one after the other.
 	MaxPasswords = 32
 
 	// MaxRulesBytes bounds the text of a user's rules: some hundred patterns.
@@ -36,14 +36,14 @@ const (
 // User is an account with its permissions.
 type User struct {
 	Name string `json:"name"`
-	// Since is the epoch of the map in which the user appeared. It tells him from an earlier user of the same name.
-	// Changed is the epoch of his last change. [ChangeUsers] sets both.
+	// Since is the epoch of the map in which the user appeared. It distinguishes the user from an earlier one of the
+	// same name. Changed is the epoch of the user's last change. [ChangeUsers] sets both.
 	Since   katakv.Epoch `json:"since"`
 	Changed katakv.Epoch `json:"changed"`
 
-	// Off keeps the user from signing in.
+	// Off keeps the user from authenticating.
 	Off bool `json:"off,omitempty"`
-	// AnyPassword lets the user sign in with any password, or none.
+	// AnyPassword lets the user authenticate with any password, or none.
 	AnyPassword bool `json:"anyPassword,omitempty"`
 	// Passwords are SHA-256 hashes in lower-case hexadecimal digits. Any one of the passwords is enough.
 	Passwords []string `json:"passwords,omitempty"`
@@ -80,12 +80,12 @@ func CheckUserName(name string) error {
 
 // validateUsers checks that users are sorted, valid and not too many, and that the feature level allows them.
 func (m *Map) validateUsers() error {
-	if len(m.Users) > 0 && m.FeatureLevel < feature.Level3 {
-		return fmt.Errorf("there are users at feature level %d, want %d", m.FeatureLevel, feature.Level3)
+	if len(m.Users) > 0 && m.FeatureLevel < feature.Users {
+		return fmt.Errorf("there are users at feature level %d, want %d", m.FeatureLevel, feature.Users)
 	}
-	if n := len(m.TokenKey); n != 0 && (n != TokenKeyBytes || m.FeatureLevel < feature.Level3) {
+	if n := len(m.TokenKey); n != 0 && (n != TokenKeyBytes || m.FeatureLevel < feature.Users) {
 		return fmt.Errorf("a token key of %d bytes at feature level %d, want %d from %d on",
-			n, m.FeatureLevel, TokenKeyBytes, feature.Level3)
+			n, m.FeatureLevel, TokenKeyBytes, feature.Users)
 	}
 	if len(m.Users) > MaxUsers {
 		return fmt.Errorf("%d users, want %d at most", len(m.Users), MaxUsers)

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -111,7 +111,7 @@ func TestAddedDataType(t *testing.T) {
 		return nil
 	})
 
-	for i := range 30 { // several pieces
+	for i := range 30 { // several pages
 		want(fmt.Sprint(i+1), "TOY.ADD", "large", strings.Repeat(fmt.Sprint(i%10), 100_000))
 	}
 	large := flatReply(harness.Do(t, conn, "TOY.ALL", "large"))

@@ -10,67 +10,75 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
-// containerNumerator and containerDenominator are the part of a container's limit that a node uses by default. The
+// containerNumerator and containerDenominator are the fraction of a container's limit that a node uses by default. The
 // kernel also counts memory outside the process: socket buffers, and pages of files that are being written.
 const containerNumerator, containerDenominator = 3, 4
 
-// machineShare is the part of the machine's memory that nodes use by default, as a divisor. The kernel caches files in
-// the rest.
+// machineShare is the fraction of the machine's memory that nodes use by default, as a divisor. The kernel caches files
+// in the rest.
 const machineShare = 2
 
 // A node with maxmemory gets one and a half times that, plus cacheBaseBytes for the program and its buffers. Below
 // minCacheNodeBytes, commands would become slower for a saving of a few MiB.
 const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
 
-// Room is the memory that a node finds.
-type Room struct {
+// Capacity is the memory that is available to the nodes on a machine or in a container.
+type Capacity struct {
 	// MachineBytes is the memory of the machine, ContainerBytes the limit of the container. 0: unknown, or no limit.
 	MachineBytes, ContainerBytes int64
 	// Nodes is how many nodes share it.
 	Nodes int
 }
 
-// FindRoom returns the memory that a node finds. root is the root directory. nodes is how many nodes share the memory,
-// as text; empty: one.
-func FindRoom(root fs.FS, nodes string) Room {
+// FindCapacity reads the memory of the machine and the limit of the container. root is the root directory. nodes is how
+// many nodes share the memory, as text; empty: one.
+func FindCapacity(root fs.FS, nodes string) Capacity {
 	n, _ := strconv.Atoi(nodes) // an error: 0, which counts as one
-	return Room{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
+	return Capacity{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
 }
 
-// FitMemory sets MachineBytes, and the memory of a node that was given none. sized says that the node's memory follows
-// the machine, which is not so for nodes of earlier releases.
-func (c *Config) FitMemory(room Room, sized bool) {
-	if c.MachineBytes = room.MachineBytes; room.ContainerBytes > 0 {
-		c.MachineBytes = min(cmp.Or(room.MachineBytes, room.ContainerBytes), room.ContainerBytes)
+// FitMemory sets MachineBytes, and chooses MemoryBytes unless the operator has set it. The default is half of the
+// machine's memory and at most three quarters of a container's limit, divided among the nodes that share them. A small
+// maxmemory of Redis lowers it further.
+//
+// sized is false for a node that an earlier release has created, which keeps EarlierMemoryBytes in place of a share of
+// the machine.
+func (c *Config) FitMemory(capacity Capacity, sized bool) {
+	if c.MachineBytes = capacity.MachineBytes; capacity.ContainerBytes > 0 {
+		c.MachineBytes = min(cmp.Or(capacity.MachineBytes, capacity.ContainerBytes), capacity.ContainerBytes)
 	}
 	if c.MemoryBytes != 0 {
 		return
 	}
 	c.MemoryBytes = EarlierMemoryBytes
 	nodes := int64(1)
-	if sized && room.MachineBytes > 0 {
-		c.MemoryBytes, nodes = room.MachineBytes/machineShare, int64(max(room.Nodes, 1))
+	if sized && capacity.MachineBytes > 0 {
+		c.MemoryBytes, nodes = capacity.MachineBytes/machineShare, int64(max(capacity.Nodes, 1))
 	}
 	least := int64(MinMemoryBytes)
-	if limit := room.ContainerBytes; limit > 0 {
+	if limit := capacity.ContainerBytes; limit > 0 {
 		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator)
+		// The usual minimum would not fit the container, and the kernel would kill the node.
 		if limit/nodes < MinMemoryBytes+minUncountedBytes {
 			least = MinSmallMemoryBytes
 		}
 	}
 	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, least) // whole MiB are easier to read
 	if c.Redis != nil && c.Redis.MaxMemory.MaxBytes > 0 {
+		// Size the node for the data that maxmemory allows. The rest of the default stays available on demand.
 		data := min(c.Redis.MaxMemory.MaxBytes, c.MemoryBytes)
 		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
 		c.MemoryBytes, c.SpareBytes = derived, c.MemoryBytes-derived
 	}
 }
 
-// MemoryProblem returns a warning if the node may use more memory than its container has, or "".
+// MemoryProblem returns a warning if the node may use more memory than its container's limit, or "". limit is in bytes,
+// and zero if there is none.
 func (c *Config) MemoryProblem(limit int64) string {
 	if limit <= 0 || c.MemoryBytes <= limit {
 		return ""
 	}
+	// The container limit of which MemoryBytes is the default share, rounded up to whole MiB.
 	enough := (c.MemoryBytes/containerNumerator*containerDenominator + 1<<20 - 1) >> 20 << 20
 	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", FormatBytes(enough))
 	if least := int64(MinSmallMemoryBytes / containerNumerator * containerDenominator); limit < least {
@@ -81,7 +89,7 @@ func (c *Config) MemoryProblem(limit int64) string {
 		FormatBytes(c.MemoryBytes), FormatBytes(limit), advice)
 }
 
-// Memory divides the memory of a node among its parts.
+// Memory divides the memory of a node among its components.
 type Memory struct {
 	// GoLimitBytes is the soft limit of the Go runtime: near it, the garbage collector works harder.
 	GoLimitBytes int64
@@ -123,16 +131,16 @@ const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.D
 // followers, and the batches of the log and the engine.
 const copiesInFlight = 6
 
-// usualBytes is the memory up to which all parts grow with the node's. Of what is beyond, a half (extraCacheShare) goes
-// to the cache alone. The rest must hold the garbage between two collections, too.
+// usualBytes is the memory up to which all budgets grow with the node's. Of what is beyond, a half (extraCacheShare)
+// goes to the cache alone. The rest must hold the garbage between two collections, too.
 const usualBytes, extraCacheShare = 1 << 30, 2
 
 // maxWindowBytes is enough for followers that fall behind for a moment. The window fills up even if a node holds
 // little.
 const maxWindowBytes = 64 << 20
 
-// Memory divides MemoryBytes among the parts. The parts are limits that are seldom reached together. Their sum is less
-// than the runtime's limit, except where the largest command needs more than the share of InputBytes.
+// Memory divides MemoryBytes among the components. Their budgets are limits that are seldom reached together. Their sum
+// is less than the runtime's limit, except where the largest command needs more than the share of InputBytes.
 func (c *Config) Memory() Memory {
 	m := divideMemory(c.MemoryBytes)
 	m.SearchBytes = c.MemoryBytes + c.SpareBytes
@@ -142,15 +150,19 @@ func (c *Config) Memory() Memory {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
+	// The input budget must admit the largest command, however small the node is.
 	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)
 	if engineAllocatesInC {
+		// The Go runtime does not count memory from C's allocator, so its limits must leave that much unused.
 		blocks := pebble.BlockBytes(m.CacheBytes, m.MemTableBytes)
 		m.GoLimitBytes, m.GoCeilingBytes = m.GoLimitBytes-blocks, m.GoCeilingBytes-blocks
 	}
 	return m
 }
 
-// divideMemory returns the parts that are shares of a node's memory.
+// divideMemory divides a node's memory target, in bytes, into budgets for the Go heap, the engine's cache and
+// memtables, and requests and replies. A small node (below MinMemoryBytes) first sets aside what the program itself
+// takes. On a large node, half of the memory beyond usualBytes goes to the cache alone.
 func divideMemory(bytes int64) Memory {
 	if bytes < MinMemoryBytes {
 		m := bytes - minUncountedBytes

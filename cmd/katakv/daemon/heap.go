@@ -13,26 +13,26 @@ import (
 
 const (
 	// collectPercent is the GOGC value while memory is plentiful: how far the heap may grow beyond its live data before
-	// the garbage collector runs. At 100 %, Go's default, a pipelined write takes up to a third more processor time:
-	// the collector runs more often, and between bursts the runtime returns memory to the system.
+	// the garbage collector runs. At 100 %, Go's default, a pipelined write takes up to a third more CPU time: the
+	// collector runs more often, and between bursts the runtime returns memory to the system.
 	collectPercent = 400
 
-	// fullPercent is the part of the memory limit that the heap may fill. Once the process reaches 95 % of the limit,
-	// the runtime returns memory in small pieces and takes it again, and each piece splits a huge page: after ten
+	// fullPercent is the share of the memory limit that the heap may fill. Once the process reaches 95 % of the limit,
+	// the runtime returns memory in small chunks and takes it again, and each chunk splits a huge page: after ten
 	// minutes of load half of the huge pages would be gone, and writes would take longer.
 	fullPercent = 87
 
-	// hugePagesBytes limits the part of the heap that is put on huge pages. Where Linux never promises more memory than
-	// it has, a node could not allocate half of the machine's at once.
+	// hugePagesBytes limits how much of the heap is put on huge pages. Where Linux does not overcommit memory, a node
+	// could not allocate half of the machine's at once.
 	hugePagesBytes = 1 << 30
 
-	// leastRoom is how far the heap may grow at least, for live data that nearly fills the memory, and mostRoom how far
-	// at most: a node that holds little takes little, however large its machine is. Where much is live, the heap may
-	// grow by one part in roomShare, since each collection takes as long as there is live data.
-	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
-	// On a small node leastRoom is replaced by one part in leastRoomShare of the limit. A limit that may rise stays one
-	// part in growthShare above the live data.
-	leastRoomShare, growthShare = 5, 3
+	// Headroom is how far the heap may grow beyond its live data. minHeadroom applies when live data nearly fills the
+	// memory. maxHeadroom keeps a node with little data small, however large its machine is. A large heap may exceed it
+	// and grow by 1/headroomDivisor of its live data, since a collection takes time in proportion to that.
+	minHeadroom, maxHeadroom, headroomDivisor = 64 << 20, 384 << 20, 8
+	// On a small node, 1/minHeadroomDivisor of the limit replaces minHeadroom. A limit that may rise exceeds the live
+	// data by 1/growthShare.
+	minHeadroomDivisor, growthShare = 5, 3
 	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
 	// quarters.
 	smallHeapBytes = 160 << 20
@@ -45,8 +45,9 @@ const (
 	idlePercent = 25
 )
 
-// limitHeap sets the memory limit of the Go runtime, and adjusts GOGC to the live data after each collection. A GOGC
-// variable in the environment is left as it is.
+// limitHeap configures the Go garbage collector for the node's memory budget. It sets the runtime's memory limit, and
+// after each collection adjusts GOGC to the live data, unless the environment sets GOGC. A limit that was derived from
+// maxmemory also rises with the live data: see heapLimit.
 func limitHeap(memory config.Memory) {
 	if !memory.Small { // a huge page stays resident as long as any part of it is in use
 		growOnHugePages(min(memory.GoLimitBytes, hugePagesBytes))
@@ -83,16 +84,19 @@ func heapLimit(live int64, memory config.Memory) int64 {
 	return min(max(live+live/growthShare, memory.GoLimitBytes), memory.GoCeilingBytes)
 }
 
-// gcPercent returns the GOGC value for a heap with so many live bytes in a process with that memory limit. since is the
-// time between the last two collections.
+// gcPercent returns the GOGC value for a heap with live bytes in a process with the given memory limit. GOGC is the
+// headroom, by which the heap may grow before the next collection, as a percentage of the live data. More headroom
+// saves CPU time and costs memory. since is the time between the last two collections.
 func gcPercent(live, limit int64, since time.Duration) int {
-	wanted := min(max(smallHeapBytes-live, live/4*3), max(mostRoom, live/roomShare))
-	room := max(min(wanted, limit/100*fullPercent-live), min(leastRoom, limit/leastRoomShare))
+	wanted := min(max(smallHeapBytes-live, live/4*3), max(maxHeadroom, live/headroomDivisor))
+	// Stay below fullPercent of the limit, but keep a minimum headroom, or the collector would run constantly.
+	headroom := max(min(wanted, limit/100*fullPercent-live), min(minHeadroom, limit/minHeadroomDivisor))
 	most := int64(collectPercent)
+	// Rare collections mean that the node is idle. A lower target makes the runtime return memory to the system.
 	if since >= idleTime {
 		most = idlePercent
 	}
-	return int(min(max(room*100/max(live, 1), leastPercent), most))
+	return int(min(max(headroom*100/max(live, 1), leastPercent), most))
 }
 
 // afterCollection calls f after each garbage collection: the finalizer of an unreachable object calls f and sets itself

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// A process is idle during an idleInterval in which it uses less than one part in idleShare of a processor.
+	// A process is idle during an idleInterval in which it uses less than 1/idleShare of a CPU.
 	idleInterval, idleShare = time.Second, 100
 	// Memory is released after startIntervals idle intervals the first time, and after loadIntervals from then on:
 	// emptying the caches in every short pause would only make the next requests slower.
@@ -31,7 +31,9 @@ type idleWatch struct {
 	released  int64         // resident bytes after the last release; zero: there was none
 }
 
-// step takes the CPU time at the end of an interval, and reports whether memory should be released now.
+// step is called after each idleInterval with the process's total CPU time, and reports whether to release memory to
+// the system now. The first release comes soon after the start. Later ones need a longer idle period and grown resident
+// memory, because a release slows down the next requests.
 func (w *idleWatch) step(cpu time.Duration, resident func() int64) bool {
 	if w.intervals++; cpu-w.cpu > idleInterval/idleShare {
 		w.intervals = 0

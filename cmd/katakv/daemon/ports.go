@@ -19,16 +19,16 @@ import (
 // address, and a listener that never accepts.
 type openPorts struct {
 	peer, cluster, http net.Listener
-	// plain merges plainParts. It is nil until secure has added TLS to those.
-	plain      *mergedListener
-	plainParts []plainListener
-	advertised placement.Addresses
+	// plain merges plainListeners. It is nil until secure has added TLS to those.
+	plain          *mergedListener
+	plainListeners []plainListener
+	advertised     placement.Addresses
 	// sentinel is nil unless the settings open that port.
 	sentinel           net.Listener
 	advertisedSentinel string
 	// dial connects to other nodes; nil: without TLS.
 	dial transport.DialFunc
-	// outgoing is how the node speaks TLS to servers that are none of its nodes; nil: it speaks none.
+	// outgoing returns the TLS configuration for connections to servers outside the cluster; nil: they use no TLS.
 	outgoing func() *tls.Config
 	// certificateExpiry is nil without TLS.
 	certificateExpiry func() time.Time
@@ -40,8 +40,11 @@ type plainListener struct {
 	config.Endpoint
 }
 
-// listen opens all ports. If one fails, it closes the others.
+// listen opens the node's configured ports, still without TLS, and determines the address that each advertises. If one
+// fails, it closes the others.
 func listen(cfg *Config) (*openPorts, error) {
+	// An empty merged listener stands for a port that stays closed. The peer port is opened first, because ports on all
+	// interfaces advertise its host.
 	d := &openPorts{peer: merge(), cluster: merge(), http: merge()}
 	for _, port := range []struct {
 		name, listen, advertise string
@@ -71,7 +74,9 @@ func listen(cfg *Config) (*openPorts, error) {
 	return d, nil
 }
 
-// listenPlain opens the endpoints of the plain port, and advertises the first one that uses TCP.
+// listenPlain opens the TCP and Unix listeners of the plain port. Unless an advertised address is configured, it
+// advertises the first TCP listener. Addresses that are optional and missing on this machine are skipped, but at least
+// one listener must open.
 func (d *openPorts) listenPlain(cfg *Config) error {
 	var keepAlive time.Duration
 	if cfg.Redis != nil {
@@ -86,18 +91,20 @@ func (d *openPorts) listenPlain(cfg *Config) error {
 		if l == nil {
 			continue
 		}
-		d.plainParts = append(d.plainParts, plainListener{l, endpoint})
+		d.plainListeners = append(d.plainListeners, plainListener{l, endpoint})
 		if d.advertised.Plain == "" && !endpoint.Unix() {
 			d.advertised.Plain = advertisable(endpoint.Address, l, d.advertised.Peer)
 		}
 	}
-	if len(d.plainParts) == 0 {
+	if len(d.plainListeners) == 0 {
 		return fmt.Errorf("this machine has none of the addresses: %w", syscall.EADDRNOTAVAIL)
 	}
 	return nil
 }
 
-// listenError adds advice to the error for a port that cannot be opened.
+// listenError wraps the error for a port that cannot be opened, and names the setting that the operator should change.
+// For `katakv serve` that is a flag. `katakv redis-server` has no such flags, so it is a variable or one of Redis's
+// directives.
 func listenError(cfg *Config, port string, err error) error {
 	setting := "--" + port + "-listen"
 	if cfg.Redis != nil {
@@ -130,7 +137,7 @@ func advertisable(address string, l net.Listener, peer string) string {
 // describePlain lists the addresses at which the plain port listens.
 func (d *openPorts) describePlain() string {
 	var addresses []string
-	for _, l := range d.plainParts {
+	for _, l := range d.plainListeners {
 		switch {
 		case l.Unix():
 			addresses = append(addresses, "unix://"+l.Address)
@@ -149,13 +156,14 @@ func (d *openPorts) close() {
 	d.closeClientPorts()
 }
 
-// closeClientPorts closes all ports except the peer port, which node.Open closes if it fails.
+// closeClientPorts closes all listeners except the peer port, which node.Open closes if it fails. It also works after a
+// partial start, when some listeners are nil or those of the plain port are not merged yet.
 func (d *openPorts) closeClientPorts() {
 	listeners := []net.Listener{d.cluster, d.http, d.sentinel}
 	if d.plain != nil {
 		listeners = append(listeners, d.plain)
 	}
-	for _, l := range d.plainParts {
+	for _, l := range d.plainListeners {
 		listeners = append(listeners, l)
 	}
 	for _, l := range listeners {

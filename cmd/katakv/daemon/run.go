@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/ft"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
@@ -43,9 +43,12 @@ func (c *Config) reportAnswering() {
 // still accepts connections, so clients that are dismissed too early would be sent back to it.
 const minDrainDelay = 2 * time.Second
 
-// Run runs a node until ctx ends or the node fails.
+// Run is the main function of `katakv serve` and `katakv redis-server`: it opens the ports and runs a node until ctx
+// ends or the node fails. For redis-server, it first loads Redis's data files. A requested stop during that load is not
+// an error.
 func Run(ctx context.Context, cfg *Config, out *Output) error {
-	// After a failure of the engine, goroutines still run. Their routine lines must not follow the caller's last words.
+	// After a failure of the engine, goroutines still run. Raising the log level keeps their routine messages from
+	// appearing after the caller's final error message.
 	defer func() { out.level.Set(max(out.level.Level(), slog.LevelWarn)) }()
 	limitHeap(cfg.Memory())
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
@@ -76,10 +79,12 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	return serve(ctx, cfg, ports, redis, out)
 }
 
-// serve opens the node and serves the ports.
+// serve opens the node, builds the Redis, Sentinel and HTTP servers on the open ports, and runs them until ctx ends or
+// the node fails. The servers start only when the node has the current users and settings, so that clients do not meet
+// outdated ones. serve then shuts everything down, and returns the error with which the process exits.
 func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
-	password, err := secure.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
+	password, err := tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {
 		return err
 	}
@@ -94,7 +99,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
-			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
+			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes,
 		}
@@ -120,7 +125,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
-		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
+		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(),
 	})
 
@@ -156,7 +161,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 }
 
-// awaitStop waits until ctx ends or the node fails, and prepares the shutdown. It returns the node's failure.
+// awaitStop blocks until ctx ends or the node fails, and notifies systemd. For a requested stop, it also moves clients
+// to other nodes and waits until the node may stop: see leave. It returns the node's failure, or nil.
 func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cfg *Config, logger *slog.Logger) error {
 	select {
 	case <-ctx.Done():
@@ -180,7 +186,8 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 	return nil
 }
 
-// startAll starts the servers of the ports that are open.
+// startAll starts the servers of the client ports. The cluster and HTTP ports may be closed under `katakv
+// redis-server`, and their servers are then not started.
 func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) {
 	if cfg.Listen.Cluster != "" {
 		cluster.Start()
@@ -192,22 +199,24 @@ func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) 
 	}
 }
 
-// followAccess reads how to sign in to a cluster that this one follows.
-func followAccess(cfg *Config) (access link.Access, err error) {
+// primaryAccess reads the password and the CA certificates with which a standby cluster connects to its primary. Both
+// are optional.
+func primaryAccess(cfg *Config) (access link.Access, err error) {
 	if cfg.FollowPasswordFile != "" {
-		if access.Password, err = secure.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
+		if access.Password, err = tlsconfig.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
 			return access, err
 		}
 	}
 	if cfg.FollowCA != "" {
-		access.TLS, err = secure.ReadClientConfig(secure.Files{CA: cfg.FollowCA}, "follow-")
+		access.TLS, err = tlsconfig.ReadClientConfig(tlsconfig.Files{CA: cfg.FollowCA}, "follow-")
 	}
 	return access, err
 }
 
-// openNode opens the data directory.
+// openNode translates the settings into a node.Config, and opens the node on its data directory. It does not start the
+// node. A single node gets no Formation, because prepareSingle creates its cluster before the ports start.
 func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
-	follow, err := followAccess(cfg)
+	follow, err := primaryAccess(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
@@ -24,10 +24,11 @@ const (
 		`"outcome":"not-applied"}` + "\n"
 )
 
-// secure adds TLS to the ports, as far as the settings ask for it, and merges the plain port's listeners. Goroutines
-// reload replaced certificates until ctx ends.
+// secure wraps the listeners in TLS as the settings require, and merges those of the plain port into one. Redis's
+// tls-port has its own certificate. The other ports use the node's, except for a Unix socket, which has no TLS.
+// Goroutines reload replaced certificates until ctx ends.
 func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
-	var clients, redisClients *secure.Port
+	var clients, redisClients *tlsconfig.Port
 	if cfg.Secured() {
 		if clients, err = d.secureNode(ctx, cfg, logger); err != nil {
 			return err
@@ -38,44 +39,46 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 			return err
 		}
 	}
-	var parts []net.Listener
-	for _, part := range d.plainParts {
+	var listeners []net.Listener
+	for _, listener := range d.plainListeners {
 		switch {
-		case part.RedisTLS:
-			parts = append(parts, secure.Listen(part, *redisClients))
-		case clients != nil && !part.Unix():
-			parts = append(parts, secure.Listen(part, *clients))
+		case listener.RedisTLS:
+			listeners = append(listeners, tlsconfig.Listen(listener, *redisClients))
+		case clients != nil && !listener.Unix():
+			listeners = append(listeners, tlsconfig.Listen(listener, *clients))
 		default:
-			parts = append(parts, part)
+			listeners = append(listeners, listener)
 		}
 	}
-	d.plain = merge(parts...)
+	d.plain = merge(listeners...)
 	return nil
 }
 
-// secureNode adds TLS with the node's certificate to all ports except the plain port, for which it returns the options.
-func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*secure.Port, error) {
-	keeper, err := secure.Open(cfg.TLS, logger)
+// secureNode loads the node's certificate, wraps the peer, cluster, Sentinel and HTTP listeners in TLS, and makes
+// connections to other nodes use TLS. It returns the TLS options for the plain port, whose listeners the caller wraps
+// one by one. Each port has a Refusal, which tells plaintext clients in their own protocol that TLS is required.
+func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*tlsconfig.Port, error) {
+	keeper, err := tlsconfig.Open(cfg.TLS, logger)
 	if err != nil {
 		return nil, err
 	}
-	d.keepCurrent(ctx, keeper)
-	d.peer = secure.Listen(d.peer, secure.Port{
+	d.keepReloading(ctx, keeper)
+	d.peer = tlsconfig.Listen(d.peer, tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode,
 		Nodes: true, Refusal: transport.NeedsTLS,
 	})
-	clients := secure.Port{
+	clients := tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode, ClientCerts: cfg.TLSAuthClients,
 		Refusal: redisNeedsTLS, Log: logger,
 	}
-	d.cluster = secure.Listen(d.cluster, clients)
+	d.cluster = tlsconfig.Listen(d.cluster, clients)
 	if d.sentinel != nil {
-		d.sentinel = secure.Listen(d.sentinel, clients)
+		d.sentinel = tlsconfig.Listen(d.sentinel, clients)
 	}
 	httpClients := clients
 	httpClients.Refusal = httpNeedsTLS
-	d.http = secure.Listen(d.http, httpClients)
-	if cfg.TLSMode == secure.Require {
+	d.http = tlsconfig.Listen(d.http, httpClients)
+	if cfg.TLSMode == tlsconfig.Require {
 		d.outgoing = keeper.ClientConfig
 	}
 	d.dial = func(ctx context.Context, address string) (net.Conn, error) {
@@ -85,21 +88,25 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 	return &clients, nil
 }
 
-// openRedisTLS returns the options of Redis's tls-port.
-func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*secure.Port, error) {
-	keeper, err := secure.OpenServer(secure.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, secure.ServerOptions{
+// openRedisTLS loads the certificate that Redis's tls-* directives name, keeps reloading it until ctx ends, and returns
+// the TLS options for the listeners of tls-port. As in Redis, that port accepts no plaintext.
+func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*tlsconfig.Port, error) {
+	files := tlsconfig.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}
+	keeper, err := tlsconfig.OpenServer(files, tlsconfig.ServerOptions{
 		CADir: t.CADir, ClientAuth: t.ClientAuth,
 		MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
 	}, logger)
 	if err != nil {
 		return nil, err
 	}
-	d.keepCurrent(ctx, keeper)
-	return &secure.Port{Keeper: keeper, Mode: secure.Require, Refusal: redisNeedsTLS, Log: logger}, nil
+	d.keepReloading(ctx, keeper)
+	return &tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Require, Refusal: redisNeedsTLS, Log: logger}, nil
 }
 
-// keepCurrent reloads a certificate until ctx ends. The node reports the expiry of the first one.
-func (d *openPorts) keepCurrent(ctx context.Context, keeper *secure.Keeper) {
+// keepReloading starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A
+// node can have two certificates, its own and that of Redis's tls-port. It reports the expiry of the one passed here
+// first.
+func (d *openPorts) keepReloading(ctx context.Context, keeper *tlsconfig.Keeper) {
 	if d.certificateExpiry == nil {
 		d.certificateExpiry = keeper.Expiry
 	}

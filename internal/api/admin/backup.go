@@ -34,12 +34,12 @@ const (
 // backups serves the routes for backup and restore.
 type backups struct {
 	backend Backend
-	room    chan struct{}
+	permits chan struct{}
 	large   sync.Mutex // held while a large frame is restored
 }
 
 func newBackups(backend Backend) *backups {
-	return &backups{backend: backend, room: make(chan struct{}, adminapi.MaxRestores)}
+	return &backups{backend: backend, permits: make(chan struct{}, adminapi.MaxRestores)}
 }
 
 // send streams the shards in the format of backup.Send.
@@ -49,7 +49,9 @@ func (b *backups) send(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// sendShards parses the parameters shards and rate, and answers with what send writes.
+// sendShards serves a request for a backup or snapshot stream. It parses the query parameters shards and rate (bytes
+// per second, at least minRate, unlimited by default), and streams what send writes. Once the stream has begun, an
+// error can no longer change the HTTP status, so the connection is aborted instead.
 func sendShards(
 	w http.ResponseWriter, r *http.Request, minRate int,
 	send func(shards []katakv.ShardID, rate int, out io.Writer) error,
@@ -72,7 +74,7 @@ func sendShards(
 	if r.Method == http.MethodHead {
 		return
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	out := &chunkWriter{w: w}
 	err = send(shards, rate, out)
 	switch {
@@ -84,21 +86,23 @@ func sendShards(
 	}
 }
 
-// liftDeadlines removes the server's deadlines from an answer that takes as long as there is data. The read deadline
-// must go too: net/http would take it for the end of the client.
-func liftDeadlines(w http.ResponseWriter) {
+// clearDeadlines removes the HTTP server's deadlines from a request whose duration depends on the amount of data. The
+// read deadline must be removed too: when it expires, net/http treats the client as disconnected and cancels the
+// request.
+func clearDeadlines(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Time{}) // if it fails, the server's deadlines stay
 	_ = controller.SetWriteDeadline(time.Time{})
 }
 
-// chunkWriter gives the client time for each piece instead of the whole answer.
+// chunkWriter sets a write deadline for each chunk instead of one for the whole response.
 type chunkWriter struct {
 	w       http.ResponseWriter
 	started bool
 }
 
-// Write implements io.Writer.
+// Write sends and flushes one chunk of a streamed response, and sets the headers before the first. Each chunk gets a
+// new write deadline, so a stream may last any time, but a client that stops reading is disconnected.
 func (p *chunkWriter) Write(data []byte) (int, error) {
 	if !p.started {
 		p.started = true
@@ -116,7 +120,8 @@ func (p *chunkWriter) Write(data []byte) (int, error) {
 
 const restorePath = "/v1/restore"
 
-// maxBody returns the limit for the body of a request.
+// maxBody returns the size limit for the body of an admin request, in bytes. Only restores and the requests of standby
+// clusters may exceed maxBodyBytes.
 func maxBody(r *http.Request) int64 {
 	switch r.URL.Path {
 	case restorePath:
@@ -129,7 +134,9 @@ func maxBody(r *http.Request) int64 {
 	return maxBodyBytes
 }
 
-// restore writes the records of one frame, which is the body of the request.
+// restore serves POST /v1/restore: it writes the keys in one frame of a backup, the request's body, to the cluster. To
+// bound memory, only a few frames are restored at a time, and only one large one. All operations are checked against
+// the cluster's limits and feature level before the first is written.
 func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	choice, err := parseChoice(r)
 	if err != nil {
@@ -144,8 +151,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 			"send one backup frame per request")
 	}
 	select {
-	case b.room <- struct{}{}:
-		defer func() { <-b.room }()
+	case b.permits <- struct{}{}:
+		defer func() { <-b.permits }()
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -153,14 +160,14 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		b.large.Lock()
 		defer b.large.Unlock()
 	}
-	// The client's time begins now: waiting for its turn does not count.
+	// The read deadline starts only now, so that the time spent queued does not count against the client.
 	_ = http.NewResponseController(w).SetReadDeadline(clock.Wall().Add(adminapi.BackupStall))
 	began := clock.Monotonic()
 	frame, err := backup.ReadFrame(r.Body, nil)
 	if err != nil {
 		return nil, katakv.Errorf(katakv.CodeInvalid, "read a frame of a backup: %v", err)
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	operations, written, err := frame.Writes(choice, clock.Wall().UnixMilli())
 	if err != nil {
 		return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
@@ -176,6 +183,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 	for _, batch := range backup.Batches(operations) {
+		// A client that has disconnected may have finished the restore elsewhere. This frame could overwrite newer
+		// writes.
 		if len(batch) > 0 && abandoned(r.Context(), began) {
 			panic(http.ErrAbortHandler)
 		}
@@ -196,7 +205,8 @@ func abandoned(ctx context.Context, began time.Duration) bool {
 	return ctx.Err() != nil
 }
 
-// parseChoice reads ?from=3&into=5: restore only the keys of one database, into another one.
+// parseChoice parses the query parameters of a restore. With ?from=3&into=5, only the keys of database 3 are restored,
+// into database 5. With neither parameter, all databases are restored. slot.Single is the highest database number.
 func parseChoice(r *http.Request) (backup.Choice, error) {
 	q := r.URL.Query()
 	if !q.Has("from") && !q.Has("into") {
@@ -210,13 +220,14 @@ func parseChoice(r *http.Request) (backup.Choice, error) {
 	return backup.Choice{One: true, From: uint8(from), Into: uint8(into)}, nil
 }
 
-// databases counts the keys of all databases.
+// databases serves /v1/databases: it lists the databases that have keys, with their key counts. That includes the plain
+// port's separate database 0, whose number is slot.Single.
 func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error) {
 	t := b.backend.Topology()
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
-	liftDeadlines(w)
+	clearDeadlines(w)
 	answer := adminapi.Databases{Databases: []adminapi.Database{}}
 	for database := range uint8(slot.Single + 1) {
 		keys, err := b.count(r.Context(), t, database)
@@ -230,24 +241,25 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 	return answer, nil
 }
 
-// count counts the keys of a database. A shard that was split meanwhile answers for fewer slots: the rest is then asked
-// for again.
+// count returns the number of keys in a database. Database 0 is sharded, so each shard counts its slots; any other
+// database lies in a single slot. A shard that was split meanwhile counts only the slots that it still has, so the
+// remaining slots are requested again.
 func (b *backups) count(ctx context.Context, t *router.Topology, database uint8) (keys int64, err error) {
-	var parts []slot.Range
+	var ranges []slot.Range
 	if database == 0 {
 		for i := range t.Map.Shards {
 			if slots := t.Map.Shards[i].Slots; slots != nil {
-				parts = append(parts, *slots)
+				ranges = append(ranges, *slots)
 			}
 		}
 	} else {
 		home := slot.In(database, nil)
-		parts = []slot.Range{{First: home, Last: home}}
+		ranges = []slot.Range{{First: home, Last: home}}
 	}
-	for len(parts) > 0 {
-		calls := make([]router.Call, len(parts))
-		for i := range parts {
-			calls[i].Operation = keyspace.CountRange(parts[i])
+	for len(ranges) > 0 {
+		calls := make([]router.Call, len(ranges))
+		for i := range ranges {
+			calls[i].Operation = keyspace.CountRange(ranges[i])
 			calls[i].Operation.DB = database
 		}
 		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
@@ -261,11 +273,11 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 				return 0, err
 			}
 			keys += page.Count
-			if page.Next <= uint64(parts[i].Last) {
-				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: parts[i].Last})
+			if page.Next <= uint64(ranges[i].Last) {
+				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: ranges[i].Last})
 			}
 		}
-		parts = left
+		ranges = left
 	}
 	return keys, nil
 }

@@ -42,7 +42,8 @@ type PlaceRow struct {
 	Index    katakv.Index `json:"index,omitempty"`
 }
 
-// locate answers /v1/locate?key=KEY&database=N.
+// locate serves /v1/locate?key=KEY&database=N: the key's slot, shard and leader, and its revision on each replica. That
+// reveals whether the key exists, so the user must be allowed to read it.
 func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	key := values.Get("key")
@@ -66,14 +67,16 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	for i := range t.Map.Shards {
 		if s := &t.Map.Shards[i]; s.Slots != nil && s.Slots.Contains(place.Slot) {
 			place.Shard, place.Leader = s.ID, t.Leaders[i]
-			place.Replicas = askReplicas(ctx, t.Map, s, uint8(database), key)
+			place.Replicas = queryReplicas(ctx, t.Map, s, uint8(database), key)
 		}
 	}
 	return place, nil
 }
 
-// askReplicas asks the nodes of all replicas at the same time.
-func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
+// queryReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are
+// eventually consistent, so that each replica answers from its own state instead of the leader's. A replica that fails
+// or times out gets a Problem in its row.
+func queryReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	rows := make([]PlaceRow, len(s.Replicas))
@@ -88,7 +91,7 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	for i, replica := range s.Replicas {
 		rows[i].Replica = replica
 		group.Go(func() {
-			if err := rows[i].ask(ctx, m.Node(replica.Node).Addresses.HTTP, key, query); err != nil {
+			if err := rows[i].fetch(ctx, m.Node(replica.Node).Addresses.HTTP, key, query); err != nil {
 				rows[i].Problem = err.Error()
 			}
 		})
@@ -97,8 +100,10 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	return rows
 }
 
-// ask reads the key's headers from the replica on this node, even if that one lags behind.
-func (row *PlaceRow) ask(ctx context.Context, address, key, query string) error {
+// fetch fills the row with a key's revision and the log index on one replica, by a HEAD request to the key-value API of
+// its node at address. A missing key (404) is a valid result. A response from another node is an error: the read was
+// then forwarded, and says nothing about this replica.
+func (row *PlaceRow) fetch(ctx context.Context, address, key, query string) error {
 	target := "http://" + address + httpapi.Path + "/" + url.PathEscape(key) + query
 	if key == "" {
 		target += "&key="

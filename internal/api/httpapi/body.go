@@ -12,8 +12,8 @@ import (
 )
 
 // readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but
-// refuses at once if that is over the limit. The memory is added to held, which the caller must shrink when the value
-// is no longer needed.
+// refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
+// which the caller must shrink when the value is no longer needed.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
 	if problem := RefuseForm(r); problem != nil {
 		return nil, problem
@@ -31,17 +31,18 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 	due := 0 // length at which the read deadline is extended next
 	for {
 		if len(value) == cap(value) {
-			room := min(max(2*cap(value), pieceBytes), declared+1) // one byte more, to see the end
-			if !held.grow(r.Context(), room) {
+			capacity := min(max(2*cap(value), chunkBytes), declared+1) // one byte more, to see the end
+			if !held.grow(r.Context(), capacity) {
 				return nil, problemOf(errNoMemory)
 			}
-			value = append(make([]byte, 0, room), value...)
+			value = append(make([]byte, 0, capacity), value...)
 		}
+		// Extend the deadline per chunk, not per read, so that a client cannot hold memory by trickling bytes.
 		if len(value) >= due {
 			_ = connection.SetReadDeadline(a.readDeadline(true))
-			due = len(value) + pieceBytes
+			due = len(value) + chunkBytes
 		}
-		n, err := body.Read(value[len(value):min(cap(value), len(value)+pieceBytes)])
+		n, err := body.Read(value[len(value):min(cap(value), len(value)+chunkBytes)])
 		value = value[:len(value)+n]
 		if err == io.EOF {
 			_ = connection.SetReadDeadline(a.readDeadline(false))
@@ -66,6 +67,7 @@ func RefuseForm(r *http.Request) *Problem {
 			"with curl's -T FILE or --data-binary @FILE instead of -F", kind))
 }
 
+// bodyFailed converts an error from reading a request body into the response: too large, timed out, or invalid.
 func bodyFailed(err error, limit int) *Problem {
 	var tooLarge *http.MaxBytesError
 	var timeout interface{ Timeout() bool }
@@ -82,13 +84,15 @@ func bodyFailed(err error, limit int) *Problem {
 	}
 }
 
-// connectionWriter writes the body of an answer in pieces, each with its own deadline: a large body may take long, but
+// connectionWriter writes the body of an answer in chunks, each with its own deadline: a large body may take long, but
 // not a client that has stopped reading.
 type connectionWriter struct {
 	w   http.ResponseWriter
 	api *API
 }
 
+// Write sends data in chunks, and renews the write deadline for each. A slow client can thus receive a large value,
+// while one that has stopped reading times out.
 func (c connectionWriter) Write(data []byte) (int, error) {
 	connection := http.NewResponseController(c.w)
 	written := 0

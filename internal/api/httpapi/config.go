@@ -23,15 +23,15 @@ const (
 	// ever.
 	DefaultMemoryWait = 5 * time.Second
 
-	// DefaultStall is how long a client may take to send the next pieceBytes of a body, or to accept writeChunkBytes:
+	// DefaultStall is how long a client may take to send the next chunkBytes of a body, or to accept writeChunkBytes:
 	// far longer than in any working network, but short enough that connections of dead clients do not accumulate.
 	DefaultStall = 30 * time.Second
 
 	// DefaultStopGrace is how long Stop waits for running requests: a little less than the timeout of a request.
 	DefaultStopGrace = 4 * time.Second
 
-	// pieceBytes is the unit of the memory budget, and the size of a body's first buffer.
-	pieceBytes = 64 << 10
+	// chunkBytes is the unit of the memory budget, and the size of a body's first buffer.
+	chunkBytes = 64 << 10
 
 	// writeChunkBytes is how much is written under one deadline. So a slow client can still receive a large value.
 	writeChunkBytes = 256 << 10
@@ -70,8 +70,8 @@ type Config struct {
 	StopGrace      time.Duration
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
-	// FollowAge returns how old the state of another cluster is that this one follows, negative while it is copied;
-	// nil: there is none.
+	// FollowAge returns a standby's replication lag, which is negative during the initial copy. follows is false if the
+	// cluster is not a standby. FollowAge may be nil.
 	FollowAge func() (age time.Duration, follows bool)
 	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
 	// atomic feeds are refused.

@@ -16,12 +16,12 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // fakeNode executes operations as a node of a cluster.
@@ -62,9 +62,9 @@ func (n *fakeNode) Topology() *router.Topology { return n.topology }
 
 func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 	calls := batch.Calls
-	n.noteRead(batch.Read)
+	n.recordRead(batch.Read)
 	for i := range n.steps {
-		batch.Journey.Note(n.steps[i].At, n.steps[i])
+		batch.Journey.Record(n.steps[i].At, n.steps[i])
 	}
 	if batch.Atomic != nil {
 		routertest.Execute(n.store, batch)
@@ -82,8 +82,8 @@ func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 				continue
 			}
 		}
-		if op.Once != nil {
-			op.Once.Retention = katakv.DefaultRequestRetention
+		if op.Idempotent != nil {
+			op.Idempotent.Retention = katakv.DefaultRequestRetention
 		}
 		var shard katakv.ShardID
 		var index katakv.Index
@@ -93,7 +93,7 @@ func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 	}
 }
 
-func (n *fakeNode) noteRead(read katakv.Consistency) {
+func (n *fakeNode) recordRead(read katakv.Consistency) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.read = read

@@ -14,23 +14,26 @@ import (
 
 // itemsPage is the description of a key with a page of its items.
 type itemsPage struct {
-	record kata.Record
-	kind   *command.Items // nil: a string, which has no items
-	wanted itemsRange
-	parts  []command.Reply // the parts of all items in a row, such as field, value, field, value
-	next   string          // start of the next page; "": this is the last one
+	record     kata.Record
+	kind       *command.Items // nil: a string, which has no items
+	wanted     itemsRange
+	components []command.Reply // the components of all items, flattened, such as field, value, field, value
+	next       string          // start of the next page; "": this is the last one
 }
 
-// askFor returns how many items to read. Of a stream it is one more than wanted: the next page starts at its id. But a
-// single entry may be so long that no other can be read with it.
-func (p *itemsPage) askFor() int {
+// readCount returns how many items to read for a page. For a stream that is one more than wanted, because the extra
+// entry's id is where the next page starts. With a count of 1 none is added: a single entry may be so large that
+// no other can be read with it.
+func (p *itemsPage) readCount() int {
 	if p.kind.Start == command.AtID && p.wanted.count > 1 {
 		return p.wanted.count + 1
 	}
 	return p.wanted.count
 }
 
-// read takes the items out of a reply. It returns false if the reply is malformed.
+// read fills the page from the reply to the collection's read command, and computes where the next page starts. Hashes
+// and sets are paged by scan cursor, lists and sorted sets by index, and streams by entry id. It returns false if the
+// reply is malformed.
 func (p *itemsPage) read(reply *command.Reply) bool {
 	width := len(p.kind.Parts)
 	switch p.kind.Start {
@@ -41,31 +44,35 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 		if p.next = string(reply.Array[0].Bulk); p.next == "0" {
 			p.next = ""
 		}
-		p.parts = reply.Array[1].Array
-		return len(p.parts)%width == 0
+		p.components = reply.Array[1].Array
+		return len(p.components)%width == 0
 	case command.AtIndex:
-		if p.parts = reply.Array; len(p.parts)%width != 0 {
+		if p.components = reply.Array; len(p.components)%width != 0 {
 			return false
 		}
-		p.parts = p.parts[:p.fitting()]
-		if end := p.firstIndex() + uint64(len(p.parts)/width); len(p.parts) > 0 && end < uint64(p.record.Elements) {
+		p.components = p.components[:p.fitting()]
+		end := p.firstIndex() + uint64(len(p.components)/width)
+		if len(p.components) > 0 && end < uint64(p.record.Elements) {
 			p.next = strconv.FormatUint(end, 10)
 		}
 		return true
 	}
-	p.parts = make([]command.Reply, 0, width*len(reply.Array))
+	// A stream. Its reply has an array for each entry, which begins with the id.
+	p.components = make([]command.Reply, 0, width*len(reply.Array))
 	for i := range reply.Array {
 		if len(reply.Array[i].Array) != width {
 			return false
 		}
-		p.parts = append(p.parts, reply.Array[i].Array...)
+		p.components = append(p.components, reply.Array[i].Array...)
 	}
-	if p.wanted.count == 1 && len(p.parts) > 0 && p.record.Elements > 1 {
-		p.next = stream.StartBehind(p.parts[0].Bulk)
+	// The next page normally starts at the id of one extra entry that was read. For a count of 1 none was read, so the
+	// start is derived from this entry's id.
+	if p.wanted.count == 1 && len(p.components) > 0 && p.record.Elements > 1 {
+		p.next = stream.NextPageStart(p.components[0].Bulk)
 	}
-	if end := min(p.fitting(), width*p.wanted.count); end < len(p.parts) {
-		p.next = string(p.parts[end].Bulk)
-		p.parts = p.parts[:end]
+	if end := min(p.fitting(), width*p.wanted.count); end < len(p.components) {
+		p.next = string(p.components[end].Bulk)
+		p.components = p.components[:end]
 	}
 	return true
 }
@@ -76,24 +83,25 @@ func (p *itemsPage) firstIndex() uint64 {
 	return index
 }
 
-// fitting returns how many parts the items have that fit into a page, and at least those of the first item.
+// fitting returns the length to which p.components, the flattened fields of all items, must be cut so that a page stays
+// within maxItemsBytes. It cuts between items. The first item always fits, so that paging makes progress.
 func (p *itemsPage) fitting() int {
 	width, size := len(p.kind.Parts), 0
-	for at := 0; at < len(p.parts); at += width {
+	for at := 0; at < len(p.components); at += width {
 		for i := range width {
-			size += textBytes(&p.parts[at+i])
+			size += textBytes(&p.components[at+i])
 		}
 		if at > 0 && size > maxItemsBytes {
 			return at
 		}
 	}
-	return len(p.parts)
+	return len(p.components)
 }
 
-func textBytes(part *command.Reply) int {
-	n := len(part.Bulk)
-	for i := range part.Array {
-		n += len(part.Array[i].Bulk)
+func textBytes(component *command.Reply) int {
+	n := len(component.Bulk)
+	for i := range component.Array {
+		n += len(component.Array[i].Bulk)
 	}
 	return n
 }
@@ -123,7 +131,7 @@ func (x *exchange) writeItems(p *itemsPage) {
 		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(p.record.Elements))
 	} else {
 		_, _ = out.WriteString(`,"items":[`)
-		if p.writeItems(out, "\n"); len(p.parts) > 0 {
+		if p.writeItems(out, "\n"); len(p.components) > 0 {
 			_ = out.WriteByte('\n')
 		}
 		_ = out.WriteByte(']')
@@ -135,10 +143,11 @@ func (x *exchange) writeItems(p *itemsPage) {
 	_ = out.Flush() // an error means that the client has gone
 }
 
-// writeItems writes the items, each after a separator.
+// writeItems writes the page's items as JSON objects, with commas between them and separator before each. The
+// collection's type names the fields of an item, such as field and value. Scores are written as numbers.
 func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 	width := len(p.kind.Parts)
-	for at := 0; at < len(p.parts); at += width {
+	for at := 0; at < len(p.components); at += width {
 		if at > 0 {
 			_ = out.WriteByte(',')
 		}
@@ -152,28 +161,28 @@ func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 			}
 			switch name {
 			case "score":
-				_, _ = out.WriteString(`"score":` + score(p.parts[at+i].Bulk))
+				_, _ = out.WriteString(`"score":` + score(p.components[at+i].Bulk))
 			case command.FieldsPart:
-				writeEntryFields(out, p.parts[at+i].Array)
+				writeEntryFields(out, p.components[at+i].Array)
 			default:
-				writeField(out, name, p.parts[at+i].Bulk)
+				writeField(out, name, p.components[at+i].Bulk)
 			}
 		}
 		_ = out.WriteByte('}')
 	}
 }
 
-// writeEntryFields writes the fields of an entry of a stream, which come as names and values in turn.
-func writeEntryFields(out *bufio.Writer, parts []command.Reply) {
+// writeEntryFields writes the fields of an entry of a stream, given as alternating names and values.
+func writeEntryFields(out *bufio.Writer, components []command.Reply) {
 	_, _ = out.WriteString(`"fields":[`)
-	for i := 0; i+1 < len(parts); i += 2 {
+	for i := 0; i+1 < len(components); i += 2 {
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
 		_ = out.WriteByte('{')
-		writeField(out, "field", parts[i].Bulk)
+		writeField(out, "field", components[i].Bulk)
 		_ = out.WriteByte(',')
-		writeField(out, "value", parts[i+1].Bulk)
+		writeField(out, "value", components[i+1].Bulk)
 		_ = out.WriteByte('}')
 	}
 	_ = out.WriteByte(']')
@@ -187,7 +196,8 @@ func score(text []byte) string {
 	return strconv.Quote(string(text))
 }
 
-// nextItems returns the path and query of the next page.
+// nextItems returns the link to the next page of a collection's items. The key is a parameter, because some keys cannot
+// appear in a path.
 func (x *exchange) nextItems(p *itemsPage) string {
 	values := url.Values{paramKey: {string(p.record.Key)}, paramStart: {p.next}}
 	given := x.r.URL.Query()

@@ -25,9 +25,10 @@ var (
 			"or use the single-slot %s=1", paramDatabase)
 )
 
-// transact answers POST: a transaction.
+// transact answers POST /v1/kv: it executes the operations in the JSON body as one transaction, if the body's
+// conditions hold, and responds with a result for each operation.
 func (x *exchange) transact() *Problem {
-	once, err := x.transactionOptions()
+	idempotent, err := x.transactionOptions()
 	if err != nil {
 		return problemOf(err)
 	}
@@ -40,7 +41,8 @@ func (x *exchange) transact() *Problem {
 		}
 		return problem
 	}
-	if len(body) > pieceBytes && !held.grow(x.r.Context(), 2*len(body)) {
+	// Parsing makes a decoded copy of the body.
+	if len(body) > chunkBytes && !held.grow(x.r.Context(), 2*len(body)) {
 		return problemOf(errNoMemory)
 	}
 	t, steps, err := parseTransaction(body, x.topology.Map.FeatureLevel)
@@ -53,8 +55,9 @@ func (x *exchange) transact() *Problem {
 	}
 	op, _ := t.Operation()
 	if op.Writes() {
-		op.Once = once
+		op.Idempotent = idempotent
 	}
+	// The commands that a script calls are checked while it runs, so the user's ACL rules travel with the operation.
 	txn.EachScript(&op, func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
 	reply := x.executeAndDescribe(op)
 	switch {
@@ -70,7 +73,7 @@ func (x *exchange) transact() *Problem {
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
 	// Without memory for the answer a read is refused. A write was applied, so its results are sent all the same.
-	if size := reply.Bytes(); size > pieceBytes && !held.grow(x.r.Context(), size) && !op.Writes() {
+	if size := reply.Bytes(); size > chunkBytes && !held.grow(x.r.Context(), size) && !op.Writes() {
 		return problemOf(errNoMemory)
 	}
 	x.writeResults(steps, reply.Array)
@@ -79,7 +82,7 @@ func (x *exchange) transact() *Problem {
 
 // transactionOptions returns the request id of a transaction. It refuses parameters and headers that have no meaning
 // for one.
-func (x *exchange) transactionOptions() (*command.Once, *katakv.Error) {
+func (x *exchange) transactionOptions() (*command.Idempotent, *katakv.Error) {
 	values, _ := url.ParseQuery(x.r.URL.RawQuery)
 	delete(values, paramConsistency)
 	delete(values, paramDatabase)
@@ -96,6 +99,8 @@ func (x *exchange) transactionOptions() (*command.Once, *katakv.Error) {
 	return requestIDOf(x.r.Header)
 }
 
+// checkTransaction returns an error unless the user's current permissions, the size limits and the cluster's feature
+// level allow all commands and conditions of a transaction.
 func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 	if err := x.refreshUser(); err != nil {
 		return err
@@ -108,7 +113,7 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 		if err := limits.Check(&t.Commands[i]); err != nil {
 			return err
 		}
-		if err := x.checkLevel(t.Commands[i]); err != nil {
+		if err := x.checkFeatureLevel(t.Commands[i]); err != nil {
 			return err
 		}
 	}
@@ -117,13 +122,13 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 			return err
 		}
 	}
-	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.Level10 {
+	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.CrossShardTransactions {
 		return errKeysInSeveralSlots
 	}
 	return nil
 }
 
-// writeResults answers with the results of all operations, in order.
+// writeResults responds to a transaction with the results of all operations, in order.
 func (x *exchange) writeResults(steps []step, replies []command.Reply) {
 	h := x.w.Header()
 	h.Set("Content-Type", "application/json")

@@ -10,27 +10,27 @@ import (
 
 // Many clients send a whole pipeline before they read the first reply. Once replies fill the socket buffers, such a
 // client waits for the server to read, and the server waits for the client. To avoid this deadlock, a connection keeps
-// reading while the client takes no replies, and stores the commands in its backlog.
+// reading while the client reads no replies, and stores the commands in its backlog.
 
-// backlogChunkBytes is the size of the pieces in which a backlog grows.
+// backlogChunkBytes is the size of the chunks by which a backlog grows.
 const backlogChunkBytes = 64 << 10
 
-// deliverBytes is the size of the pieces in which replies are written. Each piece that the client accepts shows that it
-// reads.
+// deliverBytes is the size of the chunks in which replies are written. Each chunk that the socket accepts shows that
+// the client is still reading.
 const deliverBytes = 64 << 10
 
-// backlog holds commands that arrived while the client took no replies.
+// backlog holds commands that arrived while the client read no replies.
 type backlog struct {
 	chunks [][]byte
 	budget *inputBudget
-	// lost is set when the budget had no room for more. The connection answers the commands before the backlog, then
-	// closes.
+	// lost is set when the backlog was dropped because the budget was exhausted. The connection answers the commands
+	// before the backlog, then closes.
 	lost bool
 }
 
-// room returns a buffer for the next bytes, or nil if the budget is used up. The caller reports with add how many it
-// has filled.
-func (b *backlog) room() []byte {
+// space returns a buffer for the next input of a client that is not reading its replies, or nil if the port's backlog
+// budget is exhausted. The caller reports with add how many bytes it has filled.
+func (b *backlog) space() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
 		if _, ok := b.budget.tryResize(0, backlogChunkBytes); !ok {
 			return nil
@@ -46,7 +46,8 @@ func (b *backlog) add(n int) {
 	*last = (*last)[:len(*last)+n]
 }
 
-// take moves bytes from the front of the backlog into a buffer, and returns their number.
+// take moves bytes from the front of the backlog (input that was read ahead) into a buffer, and returns their number.
+// The memory of an emptied chunk returns to the port's budget.
 func (b *backlog) take(into []byte) int {
 	if len(b.chunks) == 0 {
 		return 0
@@ -65,9 +66,12 @@ func (b *backlog) drop() {
 	b.chunks = nil
 }
 
-// deliver sends replies. If the client does not take them at once, it reads ahead into the backlog meanwhile.
+// deliver sends replies to the client. If the socket does not accept them at once, a second goroutine reads further
+// commands into the backlog meanwhile. Otherwise a client that sends its whole pipeline before reading would deadlock
+// with the server.
 func (c *conn) deliver(replies []byte) error {
 	c.writing.Store(false)
+	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {
 		return c.push.Reply(replies)
 	}
@@ -84,12 +88,13 @@ func (c *conn) deliver(replies []byte) error {
 	})
 	var err error
 	for len(replies) > 0 && err == nil {
-		piece := replies[:min(len(replies), deliverBytes)]
-		err = c.net.WriteWithin(c.server.config.WriteTimeout, piece)
-		replies = replies[len(piece):]
+		chunk := replies[:min(len(replies), deliverBytes)]
+		err = c.net.WriteWithin(c.server.config.WriteTimeout, chunk)
+		replies = replies[len(chunk):]
 		taken.Add(1)
 	}
 	close(delivered)
+	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
 	c.net.wake()
 	<-ended
 	c.hasReadDeadline = true // wake has set one
@@ -97,24 +102,24 @@ func (c *conn) deliver(replies []byte) error {
 	return err
 }
 
-// readAhead reads the client's commands into the backlog until delivered is closed. taken counts the pieces of replies
-// that the client has accepted. Once the backlog is lost, what the client sends is read and dropped, so that it comes
-// to read the replies.
+// readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies
+// that the client has accepted. Once the backlog was dropped for lack of memory, input is read and discarded, so that
+// the client finishes sending and starts to read the replies.
 func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
-		room := forgotten
+		space := forgotten
 		if !c.backlog.lost {
-			room = c.backlog.room()
+			space = c.backlog.space()
 		}
-		if room == nil {
+		if space == nil {
 			if !c.awaitReader(taken, delivered) {
 				return
 			}
 			forgotten = make([]byte, backlogChunkBytes)
 			continue
 		}
-		n, err := c.net.Read(room)
+		n, err := c.net.Read(space)
 		if n == 0 || err != nil {
 			return // the next read returns the error again
 		}
@@ -123,13 +128,14 @@ func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 		}
 		c.backlog.add(n)
 		c.server.recorder.CountReceived(n)
-		c.noteInput()
+		c.recordInput()
 		_ = c.net.SetWriteDeadline(deadline(c.server.config.WriteTimeout)) // a client that sends is alive
 	}
 }
 
-// awaitReader waits while the budget has no room, and returns false once all replies are delivered. If the client
-// accepts nothing for InputWait, it will only read after it has sent everything: then the backlog is given up.
+// awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
+// delivered. taken counts the chunks of replies that the client has accepted. A client that accepts none in that time
+// will not read until it has sent everything, so its buffered commands are dropped.
 func (c *conn) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
 	before := taken.Load()
 	select {

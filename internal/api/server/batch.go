@@ -16,7 +16,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// workspace holds the batch and the replies that a connection works on. Idle connections have none.
+// workspace holds the batch and the replies that a connection works on (it is unrelated to package kv/workspace). Idle
+// connections have none.
 type workspace struct {
 	// topology is the one by which the batch was collected; nil: there is no batch. endReason is the result of collect.
 	topology  *router.Topology
@@ -44,8 +45,8 @@ type workspace struct {
 	controlArgs [][]byte
 
 	writer *resp.Writer
-	// room is memory for the arguments of commands on the fast path.
-	room *resp.Room
+	// arena is reusable memory for the arguments of commands on the fast path.
+	arena *resp.Arena
 }
 
 // earlyError is the error for a rejected command. Its reply goes before that of the call at position before.
@@ -64,7 +65,7 @@ func (c *conn) takeWorkspace() *workspace {
 	return w
 }
 
-// release gives the workspace back without what the last batch held. Its slices are bounded by
+// release gives the workspace back to the pool, without the references of the last batch. Its slices are bounded by
 // maxBatchCommands; the writer bounds itself.
 func (w *workspace) release() {
 	w.clear()
@@ -94,11 +95,14 @@ func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
 }
 
-// collect parses commands into the batch. It returns nil when the batch is full or a control command ended it,
-// resp.ErrIncomplete when all complete commands were read, and another error if the input is no valid RESP: then the
-// connection must end.
+// collect parses buffered commands into a batch of data commands, and records an error for each command that it
+// rejects. A control command, which the server answers itself, ends the batch and is left in w.control. collect returns
+// nil after a control command or when the batch is full, and resp.ErrIncomplete when all complete commands were read.
+// Any other error means that the input is not valid RESP, and the connection must end.
 func (c *conn) collect(w *workspace, topology *router.Topology) error {
 	w.clear()
+	// The PUBLISH of a batched MULTI runs only when its reply is written. A later script's messages must not overtake
+	// it.
 	for !w.full() && (!w.publishes || !c.nextMayPublish()) {
 		args, err := c.parser.Next()
 		if err != nil {
@@ -112,12 +116,14 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			return err
 		}
 		spec, refusal := c.resolve(args)
+		// The prefix KATA IN selects a database for one command only.
 		if c.db.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
 			if spec, args, refusal = c.db.parseIn(args); refusal == nil {
 				refusal = c.checkIn()
 			}
 		}
 		switch {
+		// An EXEC with wrong arguments still goes to its handler, because it must end the transaction.
 		case refusal != nil && isExec(args) && len(args) > 1:
 			w.control, w.controlArgs = execSpec, args
 			return nil
@@ -133,6 +139,8 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 		case c.push.Monitoring() && usesKeyspace(spec):
 			c.rejectCommand(w, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(w, topology):
+		// The batch ends before a command that cannot join it. That command runs only after execute has finished the
+		// batch, so it sees the effects of all earlier commands, and its reply follows theirs.
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
 			w.control, w.controlArgs = spec, args
 			return nil
@@ -169,24 +177,27 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	return true
 }
 
-var errCrossSlotOnce = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command or of "+
-	"XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
+var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
+	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
-// parse turns a data command into an operation, and checks it against limits, feature level and slots.
+// parse turns a data command into an operation with the connection's database and ACL rules, and checks it against the
+// size limits and the feature level. Keys in several slots are a CROSSSLOT error, unless this connection may run the
+// command in fragments (as MGET), as a cross-shard transaction, or as a blocking command on several slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
-	op.DB, op.ScriptRules, op.Untraced = c.db.current(), c.identity.scriptRules(&op), c.leavesNoTraces(topology)
+	op.DB, op.ScriptRules, op.NoTouch = c.db.current(), c.identity.scriptRules(&op), c.skipsAccessStats(topology)
 	if err == nil {
 		err = c.checkOperation(&op, topology)
 	}
+	// The setting multi-key-commands=per-shard gives up atomicity across shards for commands that can be divided.
 	if err == nil && op.Spec.Join != command.JoinNone &&
 		topology.Map.Settings.MultiKeyCommands == placement.MultiKeyPerShard {
 		op.PerShard = op.PerShard || !op.OneSlot()
 	}
-	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
-	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.awaitsAnywhere(&op, topology) {
-		if err = c.crossSlot(); op.Once != nil && mayBlock(&op) && c.writesAnywhere(topology) {
-			err = errCrossSlotOnce
+	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.crossSlotOn)
+	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.waitsCrossSlot(&op, topology) {
+		if err = c.crossSlot(); op.Idempotent != nil && mayBlock(&op) && c.allowsCrossSlot(topology) {
+			err = errCrossSlotIdempotent
 		}
 	}
 	return op, err
@@ -201,13 +212,14 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
-	if level := topology.Map.FeatureLevel; level < feature.Level10 && op.KeylessOnce() {
-		return command.FeatureLevelError("a request id for a script without keys", feature.Level10, level)
+	if have := topology.Map.FeatureLevel; have < feature.CrossShardTransactions && op.KeylessIdempotent() {
+		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, have)
 	}
 	return c.limits.Check(op)
 }
 
-// checkTransaction is checkOperation for all commands and watched keys of KATA TRANSACTION.
+// checkTransaction checks the commands and watched keys of KATA TRANSACTION against the size limits and the cluster's
+// feature level.
 func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
 	for i := range t.Commands {
 		if err := c.checkOperation(&t.Commands[i], topology); err != nil {
@@ -219,19 +231,25 @@ func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *
 			return err
 		}
 	}
-	if !t.OneSlot() && topology.Map.FeatureLevel < feature.Level10 {
+	if !t.OneSlot() && topology.Map.FeatureLevel < feature.CrossShardTransactions {
 		return c.crossSlot()
 	}
 	return nil
 }
 
-// execute runs the batch and writes its replies. It returns false if the connection must end.
+// execute runs the batch of data commands that collect has put into w, and encodes one reply for each command into
+// w.writer, in the order of the commands. If the fast path or a submission has already run the batch, only the replies
+// are left to do. It sends replies whenever the buffer is full; the caller sends the rest. It returns false if the
+// connection must end.
 func (c *conn) execute(w *workspace, topology *router.Topology) bool {
+	// With CLIENT TRACKING, invalidations are held back until the batch's replies are out. One that overtook the reply
+	// to a read would be ignored by the client, which would then cache the stale value with no invalidation to come.
 	if c.push.Tracking().On() {
 		c.push.Pin(true)
 		defer c.push.Pin(false)
 	}
 	if len(w.calls) > 0 && !w.executed {
+		// CLIENT PAUSE holds the batch here, before any of it has taken effect.
 		if !c.awaitPause(anyWrites(w.calls)) {
 			return false
 		}
@@ -245,13 +263,18 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	} else if !w.executed {
 		c.recordPicked(&w.picked, nil, c.lapStart, 0)
 	}
+	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
+	// batch.
 	c.holdReplies(w.calls, w.callOptions, topology)
+	// Clients match replies to commands only by their order. Commands that collect has rejected are not among the
+	// calls, so their errors are merged back in at the positions where they arrived.
 	early := w.errors
 	for i := range w.calls {
 		for len(early) > 0 && early[0].before == i {
 			control.WriteError(w.writer, topology, early[0].err)
 			early = early[1:]
 		}
+		// A postponed call has not run yet. It runs now, after the replies before it are sent.
 		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
 			return false
 		}
@@ -268,6 +291,8 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	for _, e := range early {
 		control.WriteError(w.writer, topology, e.err)
 	}
+	// As in Redis, a command that is rejected inside MULTI makes EXEC abort. EXEC is a control command and ends the
+	// batch, so this always happens before it runs.
 	if len(w.errors) > 0 {
 		c.transaction.fail()
 	}
@@ -275,17 +300,20 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	return true
 }
 
-// run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
+// run executes data commands in order, and fills in their replies. Adjacent calls with the same routing mode (forward
+// or redirect) and the same KATA WITH options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if !c.replies.awaitRoom(calls) {
-		c.noteFailures(calls, topology)
+	if !c.replies.awaitCapacity(calls) {
+		c.recordFailures(calls, topology)
 		return
 	}
 	if c.server.clustered() {
-		defer c.redirected.note(calls, callOptions, topology)
+		defer c.redirected.record(calls, callOptions, topology)
 	}
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
+		// If the user has lost a permission since the commands were parsed, the batch ends before the first forbidden
+		// call, which the next iteration refuses.
 		if batch.Calls = c.permittedCalls(batch.Calls); len(batch.Calls) > 0 {
 			c.runInOrder(batch, topology)
 		} else {
@@ -293,6 +321,8 @@ func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *ro
 			batch.Refuse(c.revocationError(&calls[0].Operation))
 		}
 		calls, callOptions = calls[len(batch.Calls):], callOptions[len(batch.Calls):]
+		// A postponed call runs later, from execute. Where order across shards is guaranteed, the calls after it must
+		// not overtake it, so they are postponed too.
 		if len(calls) > 0 && c.order(topology).AcrossShards() && anyPostponed(batch.Calls) {
 			for i := range calls {
 				calls[i].Postpone()
@@ -306,8 +336,8 @@ func anyPostponed(calls []router.Call) bool {
 	return slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })
 }
 
-// nextBatch returns the longest run of calls from the start that share mode and options. A KATA TRANSACTION over
-// several slots is a batch of its own.
+// nextBatch returns the longest prefix of calls that can run as one batch: those with the same routing mode (forward or
+// redirect) and KATA WITH options. A KATA TRANSACTION over several slots is a batch of its own.
 func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topology *router.Topology) router.Batch {
 	options, mode, n := callOptions[0], c.mode(&calls[0].Operation, callOptions[0], topology), 1
 	alone := runsApart(&calls[0])
@@ -320,14 +350,16 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 		RetryWrites: c.retryWrites,
 	}
 	options.applyTo(&batch)
-	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {
+	// mode may have chosen this node's replica for a client that reads from followers without READONLY. Let that
+	// replica answer strong reads, as READONLY would.
+	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.crossSlotOn {
 		batch.Read = asReadOnly(batch.Read)
 	}
 	return batch
 }
 
 func runsApart(call *router.Call) bool {
-	return call.Multi == router.NoMulti && isSpreadTransaction(&call.Operation)
+	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards
@@ -338,10 +370,11 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 	if op.NumKeys() == 0 && op.Spec.Flags.Has(command.SpecScript) {
 		return router.Forward // a script without keys may run on any node
 	}
-	if c.anySlots && (c.transaction.open || c.transaction.watched != nil || !op.OneSlot()) {
+	if c.crossSlotOn && (c.transaction.open || c.transaction.watched != nil || !op.OneSlot()) {
 		return router.Forward
 	}
 	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()
+	// The usual case, in which the port's own mode applies, needs no lookup of the shard.
 	if !anywhere && c.redirected.shards == nil || op.Writes() || !c.server.clustered() {
 		return c.server.config.Mode
 	}
@@ -357,7 +390,8 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 	return router.Redirect
 }
 
-func noRoom(r *command.Reply) bool {
+// isPostponed reports whether a reply means that its command was not executed, and must be sent again.
+func isPostponed(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
 }
 
@@ -367,7 +401,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	if !c.flush(w) {
 		return false
 	}
-	c.replies.release() // so that connections that wait for more room hold none
+	c.replies.release() // connections that waited for capacity while holding some could deadlock
 	if !c.awaitPause(anyWrites(w.calls[i:])) {
 		return false
 	}
@@ -381,7 +415,9 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	return true
 }
 
-// tooLarge turns a size error of the parser into one about keys and values.
+// tooLarge converts a size error of the RESP parser into an error that names the exceeded limit: of arguments, the
+// command, a key or a value. A negative err.Arg means the whole command. Unauthenticated clients have lower limits, so
+// they get NOAUTH instead.
 func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 	switch {
 	case c.identity.signedOut():
@@ -436,12 +472,14 @@ func usesKeyspace(spec *command.Spec) bool {
 	return spec.RunsOnShards() || spec.Flags.Has(command.SpecReadOnly) || spec.Flags.Has(command.SpecWrite)
 }
 
-// holdReplies takes the memory of the calls' replies from the budget, until [replyShare.release].
+// holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
+// budget is exhausted, a read-only batch drops its replies, waits for capacity, and is executed again.
 func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if c.replies.reserve(calls) {
 		c.run(calls, callOptions, topology)
 		c.replies.unwritten = replyMemory(calls)
 	}
+	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.
 	if c.replies.unwritten > control.FlushBytes {
 		detachValues(calls)
 	}

@@ -41,8 +41,8 @@ type conn struct {
 	identity        identity
 	// remote is set on a protected port for a client on another machine.
 	remote bool
-	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and anySlots by KATA CROSSSLOT.
-	readOnly, noTouch, anySlots bool
+	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and crossSlotOn by KATA CROSSSLOT.
+	readOnly, noTouch, crossSlotOn bool
 	// retryWrites is [router.Batch.RetryWrites]. It is set once the client has waited for elements or used search,
 	// because queue workers and search frameworks exit if a write fails.
 	retryWrites bool
@@ -105,7 +105,7 @@ func (c *conn) serve() {
 		if !c.read() || c.closing {
 			return
 		}
-		if !c.answerTurn() {
+		if !c.answerWhenResumed() {
 			break
 		}
 	}
@@ -113,19 +113,21 @@ func (c *conn) serve() {
 	c.net.linger()
 }
 
-// read waits for bytes. It returns false at the end of the input, or if the connection must close.
+// read waits for the next input that the fast path does not answer itself. Input that was read ahead into the backlog
+// comes before the socket. It charges the parser's buffer to the port's input budget, and releases a large buffer when
+// the client is idle. It returns false at the end of the input, or if the connection must close.
 func (c *conn) read() bool {
 	for {
-		room := c.parser.Space(readBytes)
+		space := c.parser.Space(readBytes)
 		if !c.parser.Pending() && !c.tryAccountInput() {
 			// No command needs the large buffer, and others need its memory.
 			c.parser = resp.NewParser(c.parserLimits())
-			room = c.parser.Space(readBytes)
+			space = c.parser.Space(readBytes)
 		}
 		if !c.accountInput() {
 			return false
 		}
-		if n := c.backlog.take(room); n > 0 {
+		if n := c.backlog.take(space); n > 0 {
 			c.parser.Commit(n)
 			return true
 		}
@@ -138,10 +140,11 @@ func (c *conn) read() bool {
 		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
 			_ = c.net.SetReadDeadline(*until)
 		}
-		err := c.receive(room)
+		err := c.receive(space)
 		if err == nil {
 			return true
 		}
+		// dismiss has interrupted the read. The client may still send a command until its grace period ends.
 		if isTimeout(err) && c.dismissed() && !c.overdue() {
 			continue
 		}
@@ -153,23 +156,26 @@ func (c *conn) read() bool {
 	}
 }
 
-// receive reads and runs the fast path until answer has work to do, or reading fails. No submitted batch is running
-// when it returns.
-func (c *conn) receive(room []byte) error {
+// receive reads from the socket and runs the fast path on the input, until [conn.answer] has work to do or reading
+// fails. No submitted batch (writes that run without this goroutine) is running when it returns.
+func (c *conn) receive(space []byte) error {
 	for {
-		err := c.net.Receive(room, c.received)
+		err := c.net.Receive(space, c.received)
 		if err != nil {
 			c.parser.Commit(0)
 		}
 		early := c.early
 		c.early = false
+		// Wait even after a read error: the caller must not close the connection while replySubmitted can still use it.
 		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {
 			return nil // an error other than that of wake is returned by the next read
 		}
+		// Commands that arrived during the submitted batch are already in the parser. No further input may come to
+		// trigger the callback, so they must be started here.
 		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer() {
 			return err
 		}
-		room = c.parser.Space(readBytes)
+		space = c.parser.Space(readBytes)
 	}
 }
 
@@ -186,8 +192,8 @@ func (c *conn) heldInput() int {
 	return 0
 }
 
-// tryAccountInput changes the connection's share of the input budget to what it holds. It returns false if the budget
-// has no room.
+// tryAccountInput resizes the connection's share of the port's input budget to the memory of its buffered input and
+// open transaction. It returns false, without waiting, if the budget lacks the capacity.
 func (c *conn) tryAccountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {
@@ -200,8 +206,9 @@ func (c *conn) tryAccountInput() bool {
 	return ok
 }
 
-// accountInput is tryAccountInput, but waits for room. If that takes too long it sends the client an error and returns
-// false.
+// accountInput resizes the connection's share of the port's input budget to the memory of its buffered input and open
+// transaction, and waits for capacity if necessary. If that takes too long, it sends the client an error and returns
+// false: the connection must close.
 func (c *conn) accountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {
@@ -217,8 +224,9 @@ func (c *conn) accountInput() bool {
 	return true
 }
 
-// armReadDeadline bounds how long a connection that holds memory may be silent. Other connections have no deadline, and
-// need no system call for one.
+// armReadDeadline bounds how long a connection with a share of the input budget may be silent. With an unfinished
+// command or transaction, the timeout closes the connection; otherwise it only releases the buffer. Other connections
+// have no deadline, and need no system call for one.
 func (c *conn) armReadDeadline() {
 	until := time.Time{}
 	switch {
@@ -237,6 +245,8 @@ func (c *conn) armReadDeadline() {
 // answer executes all complete commands that were read, and writes the replies. It returns false if the connection must
 // end.
 func (c *conn) answer() bool {
+	// A batch left by the fast path is older than anything in the parser, so it comes first. It may be executed
+	// already, and its writer may hold the rest of a partly sent reply.
 	w := c.pendingBatch
 	if c.pendingBatch = nil; w == nil {
 		w = c.takeWorkspace()
@@ -244,9 +254,11 @@ func (c *conn) answer() bool {
 	defer w.release()
 	defer c.replies.release()
 	for first := true; ; first = false {
+		// A client that has disconnected may have resent the rest of its pipeline to another node.
 		if !first && c.abandoned() {
 			return false
 		}
+		// A nil topology means that w holds no batch yet.
 		if w.topology == nil {
 			topology := c.server.config.Backend.Topology()
 			if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
@@ -288,7 +300,8 @@ func (c *conn) collectBatch(w *workspace, topology *router.Topology) {
 	w.topology = topology
 }
 
-// useSettings takes over the limits and settings of the cluster map.
+// useSettings applies the cluster's current settings to the connection before a batch is parsed: which database is its
+// database 0, and the size limit for values.
 func (c *conn) useSettings(topology *router.Topology) {
 	limits := c.server.config.Limits
 	if topology.Map != nil {
@@ -316,8 +329,8 @@ func (c *conn) close() {
 	c.backlog.drop()
 }
 
-// staleInput is how long commands may wait behind others of their connection before the server checks whether the
-// client has gone. It may have given up, and sent them to another node.
+// staleInput is how long commands may wait for earlier ones of their connection before the server checks whether the
+// client has disconnected. The client may have given up, and sent them to another node.
 const staleInput = 500 * time.Millisecond
 
 // abandoned reports whether the client has gone while its commands waited.

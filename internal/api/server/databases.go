@@ -30,7 +30,7 @@ func (d *databaseChoice) current() uint8 {
 }
 
 // databaseOverride is the database that KATA IN chose for the present command, if set. Its number means the same on all
-// ports: 0 is the database that is spread over all nodes.
+// ports: 0 is the sharded database.
 type databaseOverride struct {
 	set      bool
 	database uint8
@@ -54,7 +54,8 @@ func (d *databaseChoice) internal(selected uint8) uint8 {
 	return selected
 }
 
-// parseSelect returns the database that SELECT chooses, or the error.
+// parseSelect returns the database that SELECT chooses, or the error. The cluster port allows only database 0, as Redis
+// Cluster does.
 func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv.Error) {
 	n, err := command.ParseDatabase(args[1])
 	switch {
@@ -68,7 +69,8 @@ func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv
 	return uint8(n), nil
 }
 
-// selectedAfter returns the selected database after a queued command, given that before it.
+// selectedAfter returns the database that is selected after a command of a transaction, given the one before it. Only a
+// valid SELECT changes it.
 func (d *databaseChoice) selectedAfter(q queuedCommand, selected uint8) uint8 {
 	if q.spec.Name == "select" {
 		if chosen, err := d.parseSelect(q.args); err == nil {
@@ -113,15 +115,15 @@ func (r *request) keyspace() fanout.Database {
 	}
 }
 
-// countedParts returns what DBSIZE covers on this port, for all databases.
-func (s *Server) countedParts(t *router.Topology) (parts []activity.Part) {
+// countedRanges returns the slot ranges that DBSIZE covers on this port, for all databases.
+func (s *Server) countedRanges(t *router.Topology) (ranges []activity.ShardRange) {
 	for db := range uint8(s.databases()) {
 		if db == 0 {
 			db = s.DefaultDatabase(t.Map)
 		}
-		parts = append(parts, activity.Parts(t, db, s.clustered())...)
+		ranges = append(ranges, activity.ShardRanges(t, db, s.clustered())...)
 	}
-	return parts
+	return ranges
 }
 
 // databases returns the number of databases: one on the cluster port, as in Redis Cluster.

@@ -17,7 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
@@ -31,6 +30,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // fakeBackend is one node of a fake cluster: it executes on the store, and redirects as a node would.
@@ -43,16 +43,16 @@ type fakeBackend struct {
 	before func(ctx context.Context, calls int)
 	// written, if set, is shown each write.
 	written func(*command.Operation)
-	// room, if set, is how many calls of a batch have room for their replies.
-	room   int
-	info   []monitoring.InfoSection
-	silent katakv.NodeID                      // of which it hears nothing
-	down   []katakv.ShardID                   // which take no writes
-	index  atomic.Uint64                      // counts what Run executed
-	spread atomic.Uint64                      // counts transactions over several slots
-	asked  atomic.Pointer[katakv.Consistency] // of the last batch
-	worker atomic.Bool                        // of the last batch
-	hub    channels.Hub
+	// capacity, if set, is how many calls of a batch are answered. Later reads are postponed.
+	capacity int
+	info     []monitoring.InfoSection
+	silent   katakv.NodeID                      // of which it hears nothing
+	down     []katakv.ShardID                   // which take no writes
+	index    atomic.Uint64                      // counts what Run executed
+	spread   atomic.Uint64                      // counts transactions over several slots
+	asked    atomic.Pointer[katakv.Consistency] // of the last batch
+	worker   atomic.Bool                        // of the last batch
+	hub      channels.Hub
 }
 
 func (b *fakeBackend) Tracking() *tracking.Table {
@@ -179,8 +179,8 @@ func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 		batch.Session.See(call.Served)
 	}
 	b.asked.Store(&batch.Read)
-	batch.Journey.Note(0, journey.Step{Kind: journey.Received, Node: b.Topology().Self})
-	batch.Journey.Note(7*time.Microsecond, journey.Step{
+	batch.Journey.Record(0, journey.Step{Kind: journey.Received, Node: b.Topology().Self})
+	batch.Journey.Record(7*time.Microsecond, journey.Step{
 		Kind: journey.Durable, Role: journey.Leader, Margin: 1100 * time.Nanosecond, Node: 2, Shard: 4, Peer: 3, Term: 5, Index: 6,
 	})
 }
@@ -227,7 +227,7 @@ func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []rou
 		if b.written != nil && op.Writes() {
 			b.written(op)
 		}
-		if b.room > 0 && i >= b.room && !op.Writes() {
+		if b.capacity > 0 && i >= b.capacity && !op.Writes() {
 			calls[i].Reply = command.ErrorReply(&katakv.Error{Code: katakv.CodeNoRoom})
 			continue
 		}

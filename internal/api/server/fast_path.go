@@ -12,14 +12,18 @@ import (
 // node can answer at once are answered, and writes are submitted. Both happen inside the socket's receive callback,
 // which saves the system calls of leaving it; see [socket.Conn.Receive].
 
-// received is the callback of [socket.Conn.Receive], for n new bytes. It returns the buffer for the next bytes if it
-// has dealt with all commands, and nil if read must go on.
-func (c *conn) received(n int) (room []byte) {
+// received is the callback of [socket.Conn.Receive], for n new bytes. It runs the fast path, which answers reads and
+// submits writes without leaving the callback. It returns the buffer for the next bytes if all commands were handled,
+// and nil if [conn.read] must take over.
+func (c *conn) received(n int) (space []byte) {
 	c.parser.Commit(n)
 	c.server.recorder.CountReceived(n)
+	// While a submitted batch runs, new commands stay unparsed: starting them could reorder effects and replies. The
+	// callback must not wait for the batch, so it leaves that to receive.
 	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
+	// Only read charges a large buffer to the input budget, and sets the deadline that releases it.
 	if c.submitted.batch == nil && c.hasLargeBuffer() {
 		return nil
 	}
@@ -31,10 +35,11 @@ func (c *conn) hasLargeBuffer() bool {
 	return c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0
 }
 
-// tryFastPath answers or submits the commands that have arrived. It returns false if answer must go on: then
-// pendingBatch holds what was parsed.
+// tryFastPath handles the commands that have arrived without blocking: it answers reads that this node can serve at
+// once, or submits a batch with writes. It returns false if [conn.answer] must continue; pendingBatch then holds what
+// was parsed.
 func (c *conn) tryFastPath() bool {
-	c.noteInput()
+	c.recordInput()
 	topology := c.server.config.Backend.Topology()
 	if c.pendingBatch != nil || c.closing || c.push.Active() || c.replyMode != (replyMode{}) ||
 		!c.identity.current(topology) || c.dismissed() {
@@ -45,10 +50,10 @@ func (c *conn) tryFastPath() bool {
 	// memory.
 	lent := c.fastPathHit
 	if lent {
-		if w.room == nil {
-			w.room = new(resp.Room)
+		if w.arena == nil {
+			w.arena = new(resp.Arena)
 		}
-		c.parser.Lend(w.room)
+		c.parser.Lend(w.arena)
 	}
 	if c.collectBatch(w, topology); lent {
 		c.parser.Lend(nil)
@@ -58,8 +63,9 @@ func (c *conn) tryFastPath() bool {
 		w.release()
 		return true
 	}
+	// The arguments of an unfinished batch still point into the arena. Lending it again would overwrite them.
 	if lent {
-		w.room = nil // the operations keep it
+		w.arena = nil // the operations keep it
 	}
 	if simple && writes && c.trySubmit(w) {
 		return true
@@ -74,7 +80,8 @@ func (c *conn) isSimple(w *workspace) bool {
 		len(w.errors) == 0 && !w.asksFrequency && c.server.pauses.current.Load() == nil
 }
 
-// tryReadBatch answers a batch that consists of reads only. It returns false if calls or replies are left in w.
+// tryReadBatch answers a batch of reads without waiting, for the fast path. Scripts and SORT are excluded, because they
+// may read keys that they do not name. It returns false if calls or unsent replies are left in w.
 func (c *conn) tryReadBatch(w *workspace) bool {
 	for i := range w.calls {
 		if pipeline.MayUseOtherKeys(&w.calls[i].Operation) {
@@ -90,8 +97,8 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	return c.sendNow(w)
 }
 
-// sendNow sends the replies of an executed batch, as far as they are small and the socket has room. It returns false if
-// calls or replies are left in w.
+// sendNow sends the replies of an executed batch without blocking, as far as they are small and fit into the socket's
+// buffer. It returns false if calls or unsent bytes are left in w.
 func (c *conn) sendNow(w *workspace) bool {
 	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false
@@ -102,7 +109,9 @@ func (c *conn) sendNow(w *workspace) bool {
 	return w.writer.Len() == 0
 }
 
-// writeSmall writes the replies while they fit into one send. It returns false if calls are left.
+// writeSmall encodes the replies of an executed batch into w.writer, and removes their calls from w. It stops at a
+// postponed call, which has not run yet, or when the buffer is due for a flush. It returns false if calls are left, for
+// [conn.execute] to finish.
 func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
 		if w.calls[i].Postponed() || w.writer.Len() >= control.FlushBytes {

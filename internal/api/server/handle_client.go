@@ -44,6 +44,8 @@ func (r *request) clientSetName() {
 	r.OK()
 }
 
+// clientSetInfo answers CLIENT SETINFO, which records the name or version of the client's library for CLIENT LIST.
+// Valkey GLIDE is recognized by its name, because it understands JSON and search replies only in their RESP2 shapes.
 func (r *request) clientSetInfo() {
 	value := string(r.Args[3])
 	if !validClientName(value) {
@@ -136,7 +138,8 @@ func (r *request) clientNoTouch() {
 	r.acceptOnOff()
 }
 
-// leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
-func (c *conn) leavesNoTraces(topology *router.Topology) bool {
-	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
+// skipsAccessStats reports whether the connection's commands leave the access statistics (LRU, LFU) of their keys
+// unchanged.
+func (c *conn) skipsAccessStats(topology *router.Topology) bool {
+	return c.noTouch && topology.Map.FeatureLevel >= feature.NoTouch
 }

@@ -9,20 +9,22 @@ import (
 )
 
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
-	"multiple databases require the plain port and feature level %d", feature.Level10)
+	"multiple databases require the plain port and feature level %d", feature.CrossShardTransactions)
 
-// move is MOVE key db.
+// move answers MOVE key db. Databases are in different slots, so the key moves by a cross-shard transaction. That needs
+// the plain port and a sufficient feature level.
 func (r *request) move() {
 	selected, err := r.db.parseSelect(r.Args[1:])
 	target := r.db.internal(selected)
 	switch {
-	case !r.writesAnywhere(r.Topology):
+	case !r.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case err == nil && target == r.db.current():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
 	case err == nil:
 		err = r.limits.CheckKey(r.Args[1])
 	}
+	// The last two arguments of Transfer: delete the source, and do not replace an existing target.
 	if !r.Failed(err) {
 		r.runAcrossDatabases(keyspace.Transfer(r.db.current(), r.Args[1], target, r.Args[1], true, false))
 	}
@@ -30,14 +32,15 @@ func (r *request) move() {
 
 // copiesElsewhere reports whether an operation is a COPY to another database that the connection can reach.
 func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
-	if op.Spec.Name != "copy" || !c.writesAnywhere(topology) {
+	if op.Spec.Name != "copy" || !c.allowsCrossSlot(topology) {
 		return false
 	}
 	to, _ := keyspace.CopyOptions(op.Args)
 	return to >= 0 && c.db.internal(uint8(to)) != op.DB
 }
 
-// copyElsewhere is COPY with the option DB and another database.
+// copyElsewhere executes COPY with the option DB for another database, and writes the reply. Databases are in different
+// slots, so the copy is a cross-shard transaction of one command.
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 	to, replace := keyspace.CopyOptions(op.Args)
 	if int(to) >= r.db.count && !r.db.clustered {
@@ -45,7 +48,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 		return
 	}
 	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
-	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
+	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{transfer}}, op.Idempotent, e.trace)
 	if err != nil {
 		call.Reply = command.ErrorReply(err)
 	} else {
@@ -56,7 +59,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 
 // runAcrossDatabases executes a write on two databases, and answers with its reply.
 func (r *request) runAcrossDatabases(op command.Operation) {
-	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{op}}, nil, nil)
+	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{op}}, nil, nil)
 	if !r.Failed(err) {
 		r.Reply(&call.Reply.Array[0])
 	}
@@ -76,7 +79,8 @@ func (r *request) swapDatabases() {
 	}
 }
 
-// parseSwap returns the numbers that operations use for the two databases.
+// parseSwap validates SWAPDB, and returns the internal numbers of its two databases. Internal number 0 is the sharded
+// database, which cannot be swapped with a database that has a single slot.
 func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 	a, errFirst := command.ParseDatabase(r.Args[1])
 	b, errSecond := command.ParseDatabase(r.Args[2])
@@ -90,7 +94,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
 	case min(a, b) < 0 || max(a, b) >= int64(r.db.count):
 		err = command.ErrNoDatabase
-	case !r.writesAnywhere(r.Topology):
+	case !r.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case first != second && min(first, second) == 0:
 		err = errSwapSpread

@@ -16,10 +16,11 @@ import (
 // soon as all its input is answered, but a connection that many callers share may never be idle.
 const maxInterruption = time.Second
 
-// order returns the order in which the connection's commands take effect.
+// order returns the ordering guarantee for the connection's pipelined commands. Order across shards needs cross-shard
+// transactions, and applies only on the plain port, by the setting pipeline-order.
 func (c *conn) order(topology *router.Topology) router.Order {
 	switch setting := topology.Map.Settings.PipelineOrder; {
-	case !c.writesAnywhere(topology):
+	case !c.allowsCrossSlot(topology):
 		return router.Unordered
 	case c.server.clustered(), setting == placement.PipelinePerShard:
 		return router.OrderPerShard
@@ -36,11 +37,12 @@ func (c *conn) runInOrder(batch router.Batch, topology *router.Topology) {
 		return
 	}
 	c.runBatch(batch, topology)
-	c.noteFailures(batch.Calls, topology)
+	c.recordFailures(batch.Calls, topology)
 }
 
-// noteFailures interrupts the pipeline if one of the calls is a write that has failed.
-func (c *conn) noteFailures(calls []router.Call, topology *router.Topology) {
+// recordFailures interrupts the pipeline if one of the calls is a failed write: the connection then refuses further
+// writes, which would otherwise take effect without the one before them.
+func (c *conn) recordFailures(calls []router.Call, topology *router.Topology) {
 	if pipeline.Interrupted(calls) && c.order(topology).AcrossShards() {
 		c.interruptedUntil = c.server.config.Now().Add(maxInterruption)
 	}
@@ -57,8 +59,9 @@ func (c *conn) skipsControl(spec *command.Spec) bool {
 		(spec.Flags.Has(command.SpecWrite) || spec.Name == "publish" || spec.Name == "spublish")
 }
 
-// endInterruption accepts writes again if no more input waits. Call it before the last replies are sent: whatever
-// arrives afterwards may be a retry.
+// endInterruption accepts writes again after a failed one, once no more input is waiting or maxInterruption has passed.
+// Waiting input was sent before the client could know of the failure. Call it before the last replies are sent:
+// whatever arrives afterwards may be a retry.
 func (c *conn) endInterruption() {
 	if c.interruptedUntil.IsZero() {
 		return

@@ -17,10 +17,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // step is a command line (words split at spaces) and the shown reply.
@@ -241,9 +241,9 @@ func TestSplitWrites(t *testing.T) {
 	value := strings.Repeat("v\r\n", 20_000)
 	input := encode("SET", "k", value) + "PING\r\n" + encode("STRLEN", "k") + encode("GET", "k")
 	for len(input) > 0 {
-		piece := input[:min(len(input), 1+random.IntN(8000))]
-		c.send(piece)
-		input = input[len(piece):]
+		chunk := input[:min(len(input), 1+random.IntN(8000))]
+		c.send(chunk)
+		input = input[len(chunk):]
 	}
 	for _, want := range []string{"+OK", "+PONG", ":60000", fmt.Sprintf("%q", value)} {
 		if got := c.next(); got != want {
@@ -617,18 +617,18 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	})
 	value := strings.Repeat("v", 1<<20-100)
 	whole := encode("SET", "k", value)
-	part := whole[:len(whole)*7/8]
+	prefix := whole[:len(whole)*7/8]
 	first, second, watcher := connect(t, n.address()), connect(t, n.address()), connect(t, n.address())
-	first.send(part)
-	waitForInput(t, watcher, len(part))
-	second.send(part)
+	first.send(prefix)
+	waitForInput(t, watcher, len(prefix))
+	second.send(prefix)
 	if got := second.next(); !strings.Contains(got, "too many bytes of unfinished commands") {
 		t.Errorf("got %s", got)
 	}
 	if _, err := io.ReadAll(second.conn); err != nil {
 		t.Errorf("want a clean end, got %v", err)
 	}
-	first.send(whole[len(part):])
+	first.send(whole[len(prefix):])
 	if got := first.next(); got != "+OK" {
 		t.Errorf("got %s", got)
 	}
@@ -641,29 +641,29 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestPartialCommandsDoNotDeadlock fills the budget with the beginnings of commands, none of which has room to finish.
+// TestPartialCommandsDoNotDeadlock fills the budget with incomplete commands, none of which has the memory to finish.
 func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 	const clients, valueBytes = 6, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
 		config.MaxInputBytes, config.IdleAfter = 2*valueBytes, time.Millisecond
 	})
 	whole := encode("SET", "k", strings.Repeat("v", valueBytes-100))
-	part, watcher := whole[:valueBytes/5], connect(t, n.address())
+	prefix, watcher := whole[:valueBytes/5], connect(t, n.address())
 	var senders sync.WaitGroup
 	defer senders.Wait()
 	ready := make(chan struct{})
 	for range clients {
 		c := connect(t, n.address())
-		c.send(part)
+		c.send(prefix)
 		senders.Go(func() {
 			<-ready
-			c.send(whole[len(part):])
+			c.send(whole[len(prefix):])
 			if got := c.next(); got != "+OK" {
 				t.Errorf("got %s", got)
 			}
 		})
 	}
-	waitForInput(t, watcher, clients*len(part))
+	waitForInput(t, watcher, clients*len(prefix))
 	close(ready)
 }
 

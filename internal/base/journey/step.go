@@ -14,23 +14,23 @@ type Kind uint8
 const (
 	Received  Kind = 1 + iota // from the client, or from Peer, which forwards it
 	Routed                    // to Shard, which Peer leads as far as is known
-	Waiting                   // for a leader, or for the next try
+	Waiting                   // for a leader, or for a retry
 	Forwarded                 // to Peer
-	Heard                     // the answer of Peer to the forward
+	Heard                     // Peer's answer to the forwarded request has arrived
 	Queued                    // for the core of this node
-	Refused                   // by Peer, with Code: there may be another try
+	Refused                   // by Peer, with Code: a retry may follow
 	Expired                   // no answer in time
 	Answered                  // to the client, or to Peer
 )
 
 // Steps of the router that coordinates a transaction over several slots.
 const (
-	PartLogged   Kind = Answered + 1 + iota // as the entry Index of Shard: the keys are locked
-	PartRecalled                            // an earlier attempt was committed
-	PartConflict                            // another transaction has locked a key, and goes first
-	PartChanged                             // a watched key has another revision
-	PartRefused                             // somebody has aborted the transaction
-	Committed                               // the transaction
+	ParticipantLogged   Kind = Answered + 1 + iota // as the entry Index of Shard: the keys are locked
+	ParticipantRecalled                            // an earlier attempt was committed
+	ParticipantConflict                            // another transaction has locked a key, and goes first
+	ParticipantChanged                             // a watched key has another revision
+	ParticipantRefused                             // the transaction was already aborted
+	Committed                                      // the transaction
 )
 
 // Steps of a replica.
@@ -38,17 +38,17 @@ const (
 	Taken       Kind = 32 + iota // up by the core, in a pass that found it queued
 	Proposed                     // as the entry Index of Term, and handed to the log
 	Sent                         // the entry, to Peer
-	Durable                      // on Peer's disk, as the leader hears it
+	Durable                      // on Peer's disk, timed when the leader learns of it
 	Quorum                       // a majority has the entry Index on disk: it is committed
 	Applied                      // the entry Index, to the state
-	QuorumAsked                  // by a leader: do I still lead?
-	LeaderAsked                  // by a follower, of Peer: how far is the shard?
+	QuorumAsked                  // by a leader, to confirm its leadership
+	LeaderAsked                  // by a follower, of Peer, for the read index
 	Confirmed                    // by a quorum: this replica leads, and the shard is at Index
-	Leased                       // the same, by a lease, without asking anybody
-	Told                         // by the leader: the shard is at Index
+	Leased                       // like Confirmed, but by the lease, without any message
+	Told                         // by the leader: the read index is Index
 	Behind                       // waits until Index is applied here
 	Read                         // from the state, with Index applied
-	TooSlow                      // this replica gives the read up, to the leader
+	TooSlow                      // this replica passes the read on to the leader
 	lastOfReplica
 )
 
@@ -57,22 +57,22 @@ var kinds = [lastOfReplica]struct {
 	name string
 	text func(s *Step) string
 }{
-	Received:     {"received", (*Step).received},
-	Routed:       {"routed", (*Step).routed},
-	Waiting:      {"waiting", plain("waits for a leader or a retry")},
-	Forwarded:    {"forwarded", withPeer("forwarded to %v")},
-	Heard:        {"heard", withPeer("has the answer of %v")},
-	Queued:       {"queued", plain("queued for the core")},
-	Refused:      {"refused", (*Step).refused},
-	Expired:      {"expired", plain("no answer in time")},
-	Answered:     {"answered", plain("answered")},
-	PartLogged:   {"part-logged", withIndex("the shard has logged its part as entry %d: its keys are locked")},
-	PartRecalled: {"part-recalled", plain("the shard remembers an earlier attempt")},
-	PartConflict: {"part-conflict", plain("another transaction has a key, and goes first")},
-	PartChanged:  {"part-changed", plain("a watched key has changed")},
-	PartRefused:  {"part-refused", plain("too late, the transaction was aborted")},
-	Committed:    {"committed", plain("committed")},
-	Taken:        {"taken", plain("taken up by the core")},
+	Received:            {"received", (*Step).received},
+	Routed:              {"routed", (*Step).routed},
+	Waiting:             {"waiting", plain("waits for a leader or a retry")},
+	Forwarded:           {"forwarded", withPeer("forwarded to %v")},
+	Heard:               {"heard", withPeer("has the answer of %v")},
+	Queued:              {"queued", plain("queued for the core")},
+	Refused:             {"refused", (*Step).refused},
+	Expired:             {"expired", plain("no answer in time")},
+	Answered:            {"answered", plain("answered")},
+	ParticipantLogged:   {"part-logged", withIndex("the shard has logged its part as entry %d: its keys are locked")},
+	ParticipantRecalled: {"part-recalled", plain("the shard remembers an earlier attempt")},
+	ParticipantConflict: {"part-conflict", plain("another transaction has a key, and goes first")},
+	ParticipantChanged:  {"part-changed", plain("a watched key has changed")},
+	ParticipantRefused:  {"part-refused", plain("too late, the transaction was aborted")},
+	Committed:           {"committed", plain("committed")},
+	Taken:               {"taken", plain("taken up by the core")},
 	Proposed: {
 		"proposed",
 		func(s *Step) string { return fmt.Sprintf("proposed as entry %d of term %d", s.Index, s.Term) },
@@ -112,7 +112,7 @@ func ParseKind(name string) Kind {
 	return 0
 }
 
-// Role is the role of whoever did a step.
+// Role is the role in which a node performed a step.
 type Role uint8
 
 // The roles. Their numbers never change meaning.

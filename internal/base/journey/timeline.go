@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Timeline draws a report for people. Each step has a line and each node a column, which shows who waits for whom.
+// Timeline renders a request trace as a text sequence diagram, with a line for each step and a column for each node.
 //
 //	    at ms       +ms   n1  n2  n3
 //	    0.000             ●   │   │   router    received from the client
@@ -24,40 +24,41 @@ func Timeline(r Report) string {
 	if len(r.Steps) == 0 {
 		return ""
 	}
-	t := timeline{lanes: lanesOf(r.Steps), shards: shardsWidth(r.Steps)}
-	t.head()
+	t := timeline{nodes: nodesOf(r.Steps), shards: shardsWidth(r.Steps)}
+	t.header()
 	before := time.Duration(0)
 	for i := range r.Steps {
 		t.step(&r.Steps[i], before)
 		before = r.Steps[i].At
 	}
-	t.foot(r)
+	t.footer(r)
 	return t.out.String()
 }
 
 // timeline is the state of Timeline.
 type timeline struct {
 	out    strings.Builder
-	lanes  []katakv.NodeID
+	nodes  []katakv.NodeID
 	shards int           // width of the column for shards; zero: there is none
 	margin time.Duration // the largest
 }
 
-// lanesOf returns the ids of all nodes that took part, sorted.
-func lanesOf(steps []Step) []katakv.NodeID {
-	var lanes []katakv.NodeID
+// nodesOf returns the sorted ids of all nodes that appear in a trace. Each gets a column in the diagram of Timeline.
+func nodesOf(steps []Step) []katakv.NodeID {
+	var nodes []katakv.NodeID
 	for i := range steps {
 		for _, node := range []katakv.NodeID{steps[i].Node, steps[i].Peer} {
 			if node != 0 {
-				lanes = append(lanes, node)
+				nodes = append(nodes, node)
 			}
 		}
 	}
-	slices.Sort(lanes)
-	return slices.Compact(lanes)
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
-// shardsWidth returns the width of the longest name of a shard, or zero unless there are several shards.
+// shardsWidth returns the width of the shard column in the diagram of Timeline: that of the longest shard name. It
+// returns zero, which omits the column, unless the trace involves several shards.
 func shardsWidth(steps []Step) int {
 	var first katakv.ShardID
 	width, several := 0, false
@@ -77,24 +78,26 @@ func shardsWidth(steps []Step) int {
 	return width
 }
 
-// gap is the space between two lanes, and after the last one.
+// gap is the space between the columns of two nodes, and after the last one.
 const gap = 3
 
-// width returns the width of a lane: that of its mark or of the longest name, and the gap.
+// width returns the width of a node's column: that of its mark or of the longest node name, and the gap.
 func (t *timeline) width() int {
-	longest := t.lanes[len(t.lanes)-1].String()
+	longest := t.nodes[len(t.nodes)-1].String()
 	return max(gap+1, len(longest)+2)
 }
 
-func (t *timeline) head() {
+func (t *timeline) header() {
 	names := ""
-	for _, node := range t.lanes {
+	for _, node := range t.nodes {
 		names += pad(node.String(), t.width())
 	}
 	fmt.Fprintf(&t.out, "  %8s  %8s   %s\n", "at ms", "+ms", strings.TrimRight(names, " "))
 }
 
-// step draws the line of a step. before is the time of the step before it.
+// step writes the line of one trace step in the diagram: its time, the time since the previous step (before), the node
+// columns, role, shard and description. A tilde marks a time that was measured on another node and is only approximate.
+// The largest such error is kept for the footer.
 func (t *timeline) step(s *Step, before time.Duration) {
 	mark, later := " ", ""
 	if s.Margin > 0 {
@@ -104,10 +107,11 @@ func (t *timeline) step(s *Step, before time.Duration) {
 		later = milliseconds(s.At - before)
 	}
 	fmt.Fprintf(&t.out, "%s %8s  %8s   %s%-8s  %s%s\n",
-		mark, milliseconds(s.At), later, t.lane(s), s.Role, t.shard(s), s.Text())
+		mark, milliseconds(s.At), later, t.nodeColumns(s), s.Role, t.shard(s), s.Text())
 }
 
-// shard returns the column for the shard of a step.
+// shard returns the padded shard column of a step's line in the diagram. It is blank for a step that concerns the whole
+// request, and empty if the diagram has no such column.
 func (t *timeline) shard(s *Step) string {
 	switch {
 	case t.shards == 0:
@@ -118,22 +122,25 @@ func (t *timeline) shard(s *Step) string {
 	return pad(s.Shard.String(), t.shards+2)
 }
 
-// lane draws the lanes of a step: a mark for the node that did it, and an arrow if something was sent.
-func (t *timeline) lane(s *Step) string {
+// nodeColumns draws the node columns of a step's line in the sequence diagram: a vertical line for each node, a dot for
+// the node that performed the step, and an arrow if the step involves a message to or from another node.
+func (t *timeline) nodeColumns(s *Step) string {
 	width := t.width()
-	row := []rune(strings.Repeat("│"+strings.Repeat(" ", width-1), len(t.lanes)))
-	at := slices.Index(t.lanes, s.Node) * width
+	row := []rune(strings.Repeat("│"+strings.Repeat(" ", width-1), len(t.nodes)))
+	at := slices.Index(t.nodes, s.Node) * width
 	if at >= 0 {
 		row[at] = '●'
 	}
-	other := slices.Index(t.lanes, s.Peer) * width
+	other := slices.Index(t.nodes, s.Peer) * width
 	if at >= 0 && other >= 0 && at != other {
 		drawArrow(row, at, other, s.Kind)
 	}
 	return string(row)
 }
 
-// drawArrow draws an arrow between two lanes, in the direction in which the step's message went.
+// drawArrow draws the arrow for a step's message into a row of the sequence diagram. at is the position of the node
+// that recorded the step, and other is that of its peer. The arrow points to the peer for a step that sends a request,
+// and from the peer for a step that records an answer. Other steps get none.
 func drawArrow(row []rune, at, other int, k Kind) {
 	from, to := at, other
 	switch k {
@@ -156,7 +163,9 @@ func drawArrow(row []rune, at, other int, k Kind) {
 	}
 }
 
-func (t *timeline) foot(r Report) {
+// footer writes the notes below the diagram: the largest error of the times that other nodes have measured, and the
+// number of steps that did not fit into the trace.
+func (t *timeline) footer(r Report) {
 	if t.margin > 0 {
 		fmt.Fprintf(&t.out, "~ timed on another node: accurate to within %s ms\n",
 			milliseconds(t.margin))

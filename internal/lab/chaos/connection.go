@@ -26,8 +26,8 @@ type connection interface {
 	// exchange sends the calls as one pipeline and records times and replies. It returns false if no node accepted a
 	// connection; then no call was sent.
 	exchange(ctx context.Context, calls []*call) bool
-	// leave closes the connection, so that the next exchange uses another node, if there is one.
-	leave()
+	// switchNode closes the connection, so that the next exchange uses another node, if there is one.
+	switchNode()
 	close()
 }
 
@@ -36,20 +36,23 @@ const maxRefusals = 3
 
 // plainConnection uses the plain port of one node at a time, and switches to the next node after errors.
 type plainConnection struct {
-	addrs    []string
-	turn     int
-	options  client.Options
-	tally    *tally
-	conn     *client.Conn
-	refusals int
+	addrs     []string
+	addrIndex int
+	options   client.Options
+	tally     *tally
+	conn      *client.Conn
+	refusals  int
 }
 
+// exchange implements connection for a test client of the plain port. It dials a node if necessary, and sends the calls
+// as one pipeline. Like an application, it fails over to the next node after a failed dial, a broken connection, or
+// maxRefusals pipelines in a row that end with an error.
 func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 	if d.conn == nil {
-		conn, err := client.Dial(ctx, d.addrs[d.turn%len(d.addrs)], d.options)
+		conn, err := client.Dial(ctx, d.addrs[d.addrIndex%len(d.addrs)], d.options)
 		if err != nil {
 			d.tally.countError(err)
-			d.turn++
+			d.addrIndex++
 			return false
 		}
 		d.conn = conn
@@ -58,14 +61,14 @@ func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 	if calls[len(calls)-1].err == nil {
 		d.refusals = 0
 	} else if d.refusals++; d.refusals == maxRefusals || d.conn.Err() != nil {
-		d.leave()
+		d.switchNode()
 	}
 	return true
 }
 
-func (d *plainConnection) leave() {
+func (d *plainConnection) switchNode() {
 	d.close()
-	d.turn++
+	d.addrIndex++
 }
 
 func (d *plainConnection) close() {
@@ -75,7 +78,8 @@ func (d *plainConnection) close() {
 	d.conn, d.refusals = nil, 0
 }
 
-// pipeline sends all calls at once and receives their replies.
+// pipeline sends all calls in one flush, and stores each one's reply or error with its call and return times, which the
+// linearizability check needs.
 func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 	now := clock.Monotonic()
 	var failed error
@@ -91,6 +95,7 @@ func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 	for _, c := range calls {
 		if c.err = failed; c.err == nil {
 			c.value, c.err = conn.Receive(ctx)
+			// An error reply concerns one call, but a broken connection fails all remaining ones.
 			if conn.Err() != nil {
 				failed = c.err
 			}
@@ -101,17 +106,20 @@ func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 
 // clusterConnection uses cluster ports and follows their redirects, with one call at a time.
 type clusterConnection struct {
-	addrs   []string // of all nodes
-	turn    int
-	options client.Options
-	tally   *tally
-	conns   map[string]*client.Conn
-	owners  map[katakv.Slot]string // target of the last redirect for each slot
+	addrs     []string // of all nodes
+	addrIndex int
+	options   client.Options
+	tally     *tally
+	conns     map[string]*client.Conn
+	owners    map[katakv.Slot]string // target of the last redirect for each slot
 }
 
 // maxRedirects bounds how many redirects a call follows.
 const maxRedirects = 4
 
+// exchange implements connection for a test client of the cluster ports. It sends the calls one at a time, since their
+// keys may belong to different nodes. If a dial fails, the remaining calls are marked as not sent. It returns false
+// only if that happens to the first call.
 func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
 	for i, c := range calls {
 		if !d.do(ctx, c) {
@@ -128,19 +136,21 @@ func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
 // errNotSent is the error of a call for which no node accepted a connection.
 var errNotSent = &client.ConnError{Doing: "dial", Unsent: true, Err: errors.New("no node accepted the connection")}
 
-// do sends one call to the slot's node, and follows redirects.
+// do sends one call as a Redis Cluster client would: to the node that is cached for the key's slot, following up to
+// maxRedirects MOVED replies. The result is left in c. do returns false only if a dial failed, so that the call was not
+// executed.
 func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 	s := slot.Of([]byte(c.op.Keys[0]))
 	for range maxRedirects {
 		addr, known := d.owners[s]
 		if !known {
-			addr = d.addrs[d.turn%len(d.addrs)]
+			addr = d.addrs[d.addrIndex%len(d.addrs)]
 		}
 		conn, err := d.dial(ctx, addr)
 		if err != nil {
 			d.tally.countError(err)
 			delete(d.owners, s)
-			d.turn++
+			d.addrIndex++
 			return false
 		}
 		pipeline(ctx, conn, []*call{c})
@@ -151,14 +161,16 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 			return true
 		}
 		delete(d.owners, s)
+		// Only MOVED is retried. After another error a write may have been applied, so the error is recorded, and the
+		// next call tries another node.
 		var reply *client.ReplyError
 		if !errors.As(c.err, &reply) {
-			d.turn++
+			d.addrIndex++
 			return true
 		}
 		_, to, moved := reply.Moved()
 		if !moved {
-			d.turn++
+			d.addrIndex++
 			return true
 		}
 		d.owners[s] = to
@@ -166,6 +178,7 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 	return true
 }
 
+// dial returns the cached connection to a node's cluster port, and opens one if there is none.
 func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn, error) {
 	if conn := d.conns[addr]; conn != nil {
 		return conn, nil
@@ -177,10 +190,10 @@ func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn
 	return conn, err
 }
 
-func (d *clusterConnection) leave() {
+func (d *clusterConnection) switchNode() {
 	d.close()
 	clear(d.owners)
-	d.turn++
+	d.addrIndex++
 }
 
 func (d *clusterConnection) close() {

@@ -14,7 +14,7 @@ func set(key, value string) *call { return &call{op: operation(check.Set, []stri
 // outcomes settles calls and returns what became of them.
 func outcomes(calls []*call, t *tally) (all []katakv.Outcome) {
 	for _, c := range calls {
-		settle(c, t)
+		recordOutcome(c, t)
 		all = append(all, c.op.Outcome)
 	}
 	return all
@@ -47,7 +47,7 @@ func TestClusterDoorFollowsRedirects(t *testing.T) {
 	}
 }
 
-func TestPlainDoorTurnsToTheNextNode(t *testing.T) {
+func TestPlainConnectionSwitchesToTheNextNode(t *testing.T) {
 	dead, alive := startFake(t), startFake(t)
 	_ = dead.listener.Close()
 	tally := newTally()

@@ -17,12 +17,12 @@ import (
 // taskClient is the [workload.Driver] for real connections. It repeats one action for the whole run, in one database,
 // through the plain port of one node at a time. After an error it continues with the next node.
 type taskClient struct {
-	addrs  []string
-	turn   int
-	tally  *tally
-	shared *sharedData
-	action workload.Action
-	client workload.Client
+	addrs     []string
+	addrIndex int
+	tally     *tally
+	shared    *sharedData
+	action    workload.Action
+	client    workload.Client
 	// retryPercent is the percentage of retryable writes that get a request id.
 	retryPercent int
 
@@ -65,16 +65,19 @@ func (e *taskClient) Fail(err error) { e.tally.violate("database %d: %v", e.shar
 // Logf implements [workload.Driver]. A chaos run has no event log.
 func (*taskClient) Logf(string, ...any) {}
 
-// execute sends a request. If that gets a request id, it is retried until there is a reply.
+// execute sends one request of a workload such as the bank, and returns its outcome over all attempts. A share of the
+// retryable requests get a request id (KATA ONCE). Only those are retried, through the next node, until they get a
+// reply or retryTimeout has passed.
 func (e *taskClient) execute(r workload.Request) workload.Result {
-	var once workload.Command
+	var idPrefix workload.Command
 	if r.Retryable && e.client.Rand.IntN(100) < e.retryPercent {
 		e.requests++
-		once = workload.Command{"KATA", "ONCE", fmt.Sprintf("task-%d-%d", e.client.Number, e.requests)}
+		idPrefix = workload.Command{"KATA", "ONCE", fmt.Sprintf("task-%d-%d", e.client.Number, e.requests)}
 	}
 	result := workload.Result{Call: clock.Monotonic(), Outcome: katakv.OutcomeNotApplied}
 	for {
-		value, outcome, err := e.attempt(once, r.Commands)
+		value, outcome, err := e.attempt(idPrefix, r.Commands)
+		// For a command that is meant to fail, the error from its execution is the expected reply.
 		if err == nil || r.Fails && isFinal(err) {
 			result.Outcome, result.Return = katakv.OutcomeApplied, clock.Monotonic()
 			if result.Reply, err = reply(value); err != nil {
@@ -90,16 +93,17 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 		e.tally.countError(err)
 		e.disconnect()
 		<-clock.After(retryPause)
-		if once == nil || clock.Monotonic() > result.Call+retryTimeout {
+		if idPrefix == nil || clock.Monotonic() > result.Call+retryTimeout {
 			return result
 		}
 		e.tally.countRetry()
 	}
 }
 
-// attempt sends a command, or several between MULTI and EXEC. once is the prefix with the request id, if any.
+// attempt sends a workload's request once: a single command, or several between MULTI and EXEC. idPrefix is KATA ONCE
+// with the request id, or nil. It precedes the last command, since only that one executes anything.
 func (e *taskClient) attempt(
-	once workload.Command, commands []workload.Command,
+	idPrefix workload.Command, commands []workload.Command,
 ) (value client.Value, outcome katakv.Outcome, err error) {
 	if len(commands) > 1 {
 		commands = slices.Concat([]workload.Command{{"MULTI"}}, commands, []workload.Command{{"EXEC"}})
@@ -109,10 +113,10 @@ func (e *taskClient) attempt(
 	for i := 0; i < last && err == nil; i++ {
 		_, err = e.do(commands[i]...)
 	}
-	if err != nil { // only the last command has an effect
+	if err != nil { // the last command was not sent, so nothing was applied
 		return value, katakv.OutcomeNotApplied, err
 	}
-	value, err = e.do(slices.Concat(once, commands[last])...)
+	value, err = e.do(slices.Concat(idPrefix, commands[last])...)
 	return value, client.OutcomeOf(err), err
 }
 
@@ -130,8 +134,8 @@ func (e *taskClient) connect() (err error) {
 	if e.conn != nil {
 		return nil
 	}
-	addr := e.addrs[e.turn%len(e.addrs)]
-	e.turn++
+	addr := e.addrs[e.addrIndex%len(e.addrs)]
+	e.addrIndex++
 	if e.conn, err = client.Dial(context.Background(), addr, client.Options{Timeout: clientTimeouts[1]}); err == nil {
 		_, err = e.do("SELECT", strconv.Itoa(e.shared.database))
 	}

@@ -53,7 +53,7 @@ const (
 const Never = time.Duration(math.MaxInt64)
 
 // Operation is one command of a client with its result. An operation on several keys is atomic: if the cluster splits a
-// command over shards, the recorder must record one Operation for each part.
+// command over shards, the recorder must record one Operation for each shard's fragment.
 type Operation struct {
 	// Client is the number of the caller. A client has one operation, or one pipeline, in flight at a time.
 	Client int
@@ -135,8 +135,9 @@ func (op *Operation) IsRelevant() bool {
 	return op.Outcome == katakv.OutcomeApplied || op.Outcome == katakv.OutcomeUnknown && op.Kind.Writes()
 }
 
-// MustBeWellFormed stops the process if the recorder made a mistake: checking operations that did not happen is
-// useless.
+// MustBeWellFormed stops the process if the test client recorded the operation wrongly, since a verdict on such a
+// history would be meaningless. The number of values must fit the kind, and the call must not be after the return. An
+// operation that is checked for linearizability must have a return time exactly if its outcome is known.
 func (op *Operation) MustBeWellFormed() {
 	want := 0
 	switch op.Kind {

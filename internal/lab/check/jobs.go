@@ -65,10 +65,10 @@ type jobHistory struct {
 //   - No client waits in vain while the queue contains a job.
 func Jobs(all []JobEvent, left map[string][]string) error {
 	var found Findings
-	lives, lostTakes := followJobs(&found, all)
+	jobs, lostTakes := followJobs(&found, all)
 	for _, key := range slices.Sorted(maps.Keys(left)) {
 		for _, job := range left[key] {
-			l := lives[job]
+			l := jobs[job]
 			if l == nil {
 				found.Add("job %q lies in %s, and nobody has put it anywhere", job, key)
 				continue
@@ -76,19 +76,22 @@ func Jobs(all []JobEvent, left map[string][]string) error {
 			l.remaining = append(l.remaining, key)
 		}
 	}
-	for _, job := range slices.Sorted(maps.Keys(lives)) {
-		lives[job].check(&found, job, lostTakes)
+	for _, job := range slices.Sorted(maps.Keys(jobs)) {
+		jobs[job].check(&found, job, lostTakes)
 	}
-	checkTakeOrder(&found, all, lives)
+	checkTakeOrder(&found, all, jobs)
 	return found.Err()
 }
 
-// followJobs collects what is known of each job, and counts for each queue the takes that may have lost one.
-func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, lostTakes map[string]int) {
-	lives, lostTakes = make(map[string]*jobHistory), make(map[string]int)
+// followJobs groups the events of a job queue test by job: its put, take and finish. It reports jobs that were
+// delivered without a put, or delivered twice. lostTakes counts, for each queue, the takes of unknown outcome that may
+// have removed a job without a trace. Each of them can excuse one missing job.
+func followJobs(found *Findings, all []JobEvent) (jobs map[string]*jobHistory, lostTakes map[string]int) {
+	// The events are in no particular order, so all puts are collected first.
+	jobs, lostTakes = make(map[string]*jobHistory), make(map[string]int)
 	for i := range all {
 		if h := &all[i]; h.Step == PutJob {
-			lives[h.Job] = &jobHistory{put: h}
+			jobs[h.Job] = &jobHistory{put: h}
 		}
 	}
 	for i := range all {
@@ -99,7 +102,7 @@ func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, 
 		if h.Step == PutJob || h.Job == "" || h.Outcome == katakv.OutcomeNotApplied {
 			continue
 		}
-		l := lives[h.Job]
+		l := jobs[h.Job]
 		switch {
 		case l == nil || l.put.Call > h.Return:
 			found.Add("a job from nowhere: %v", h)
@@ -113,10 +116,13 @@ func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, 
 			l.taken = h
 		}
 	}
-	return lives, lostTakes
+	return jobs, lostTakes
 }
 
-// check compares where a job remains at the end with what is known about it.
+// check verifies the fate of one job at the end of a job queue test. It reports a job that remains in two lists,
+// remains although it was consumed, exists although its put was rejected, or is lost. A missing job is excused by a
+// take of unknown outcome on its queue, and uses up one from lostTakes. A job may also be missing if its put or its
+// finish has an unknown outcome.
 func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int) {
 	consumed := l.finished != nil || l.taken != nil && !l.taken.ToOwnList
 	switch {
@@ -134,11 +140,13 @@ func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int
 	}
 }
 
-// checkTakeOrder compares each take with the jobs that were in the queue during all of it.
-func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistory) {
+// checkTakeOrder checks the order in which a job queue delivered its jobs. A take must not return a job while one that
+// precedes it is queued, nor return nothing while any job is queued. Only jobs that were certainly queued during the
+// take count, because concurrent operations may take effect in either order.
+func checkTakeOrder(found *Findings, all []JobEvent, jobs map[string]*jobHistory) {
 	byQueue := make(map[string][]*jobHistory)
-	for _, job := range slices.Sorted(maps.Keys(lives)) {
-		if l := lives[job]; l.put.Outcome == katakv.OutcomeApplied {
+	for _, job := range slices.Sorted(maps.Keys(jobs)) {
+		if l := jobs[job]; l.put.Outcome == katakv.OutcomeApplied {
 			byQueue[l.put.Queue] = append(byQueue[l.put.Queue], l)
 		}
 	}
@@ -155,7 +163,7 @@ func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistor
 				found.Add("waited in vain, while there was %v: %v", other.put, take)
 				break
 			}
-			if l := lives[take.Job]; l != nil && other.comesBefore(l) {
+			if l := jobs[take.Job]; l != nil && other.comesBefore(l) {
 				found.Add("taken out of turn, before %v: %v, which had been %v", other.put, take, l.put)
 				break
 			}
@@ -163,8 +171,9 @@ func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistor
 	}
 }
 
-// wasQueuedDuring reports whether a job was in its queue from the beginning of a take to its end. A job that arrives
-// while a client waits is given to that client at once.
+// wasQueuedDuring reports whether the job was certainly available to a take, so that the take should not have skipped
+// it. Its put must have returned before the take was called, or before take.Until: a job that arrives while a client is
+// blocked is delivered at once. The job must also have stayed queued until the take returned.
 func (l *jobHistory) wasQueuedDuring(take *JobEvent) bool {
 	if l.put.Return >= max(take.Call, take.Until) {
 		return false

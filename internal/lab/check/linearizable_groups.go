@@ -26,7 +26,7 @@ type group struct {
 	most    int64
 }
 
-// input is an operation, or its part that belongs to one group, prepared for the search.
+// input is an operation, or the fragment of it that belongs to one group, prepared for the search.
 type input struct {
 	Operation
 	home *group
@@ -35,38 +35,41 @@ type input struct {
 	steps   []*input
 	watched []int
 
-	// replyUnknown means that any reply is accepted: the reply is unknown, or it covers more than this part.
+	// replyUnknown means that any reply is accepted: the reply is unknown, or it covers more than this fragment.
 	replyUnknown bool
 
-	// Operations of unknown outcome that do the same are twins. rank numbers them in the order of their calls.
+	// Identical operations of unknown outcome are twins. twin identifies the set of twins. rank is the operation's
+	// position in that set, in the order of their calls.
 	twin, rank int
 }
 
 // unknown reports whether the operation may have happened at any time after its call, or never.
 func (in *input) unknown() bool { return in.Return == Never }
 
-// groupsOf divides a history into independent groups, sorted by their first keys.
+// groupsOf partitions a history into groups of keys that can be checked for linearizability independently, which keeps
+// each search small. Keys are in one group if multi-key operations connect them, directly or through other keys.
+// initial has the values before the history. The groups are sorted by their first keys.
 func groupsOf(h History, initial map[string]string) []*group {
-	var parts []*input
-	ties := newKeyUnion()
+	var fragments []*input
+	union := newKeyUnion()
 	for i := range h {
 		h[i].MustBeWellFormed()
 		if !h[i].IsRelevant() {
 			continue
 		}
-		for _, part := range split(&h[i]) {
-			parts = append(parts, part)
-			ties.add(part.Keys)
+		for _, fragment := range split(&h[i]) {
+			fragments = append(fragments, fragment)
+			union.add(fragment.Keys)
 		}
 	}
 	byRoot := map[string]*group{}
-	for _, part := range parts {
-		root := ties.root(part.Keys[0])
+	for _, fragment := range fragments {
+		root := union.root(fragment.Keys[0])
 		if byRoot[root] == nil {
 			byRoot[root] = &group{}
 		}
-		part.home = byRoot[root]
-		part.home.inputs = append(part.home.inputs, part)
+		fragment.home = byRoot[root]
+		fragment.home.inputs = append(fragment.home.inputs, fragment)
 	}
 	groups := make([]*group, 0, len(byRoot))
 	for _, g := range byRoot {
@@ -77,7 +80,8 @@ func groupsOf(h History, initial map[string]string) []*group {
 	return groups
 }
 
-// finish computes the fields that follow from the inputs.
+// finish prepares a group of keys for the linearizability search, once all its operations have been added. It sorts the
+// operations, collects the keys and their initial values, and computes what the search needs to skip orders.
 func (g *group) finish(initial map[string]string) {
 	slices.SortStableFunc(g.inputs, func(a, b *input) int { return cmp.Compare(a.Call, b.Call) })
 	for _, in := range g.inputs {
@@ -89,6 +93,7 @@ func (g *group) finish(initial map[string]string) {
 		text, present := initial[key]
 		g.initial = append(g.initial, value{text: text, present: present})
 	}
+	// This removes operations, so it must precede the steps that count and number them.
 	g.dropUnseen()
 	g.findGrowth()
 	for _, in := range g.inputs {
@@ -100,7 +105,8 @@ func (g *group) finish(initial map[string]string) {
 	g.findTwins()
 }
 
-// locate finds the positions of the operation's keys in the group.
+// locate resolves the operation's keys to indexes into its group's sorted keys, so that the linearizability search
+// needs no lookups by name. For a transaction it also resolves the keys of the steps and the watched keys.
 func (in *input) locate() {
 	for _, key := range in.Keys {
 		in.at = append(in.at, in.home.position(key))
@@ -121,8 +127,9 @@ func (g *group) position(key string) int {
 	return at
 }
 
-// history returns the group in Porcupine's form. In the drawing each client has a row. An operation without a return
-// gets a row of its own, because it would cover everything that its client did later.
+// history converts the group's operations to the input of the Porcupine linearizability checker. ClientId only selects
+// the row in Porcupine's drawing. Each client has one row. An operation of unknown outcome gets a row of its own: it
+// never returns, so it would cover everything that its client did later.
 func (g *group) history() []porcupine.Operation {
 	rows := map[int]int{}
 	extra := 0
@@ -145,67 +152,71 @@ func (g *group) history() []porcupine.Operation {
 	return history
 }
 
-// split returns the parts of an operation, one for each hash tag among its keys.
+// split divides a recorded operation into the fragments that the linearizability check treats as atomic: one for each
+// hash tag among its keys, with its share of the values and of the reply. Keys with different tags may be in different
+// shards. A transaction stays whole.
 func split(op *Operation) []*input {
 	unknown := op.Outcome == katakv.OutcomeUnknown
 	if op.Kind == Transaction {
-		return []*input{{Operation: *op, replyUnknown: unknown, steps: op.parts()}}
+		return []*input{{Operation: *op, replyUnknown: unknown, steps: op.stepInputs()}}
 	}
 	if len(op.Keys) == 1 && op.Kind != MGet {
 		return []*input{{Operation: *op, replyUnknown: unknown}}
 	}
+	// A reply of the wrong length cannot be divided. The fragments get an error reply instead, which fails the check.
 	mangled := op.Reply.Kind == Array && len(op.Reply.Array) != len(op.Keys)
-	var parts []*input
+	var fragments []*input
 	byTag := map[string]*input{}
 	for i, key := range op.Keys {
-		part := byTag[hashTag(key)]
-		if part == nil {
-			part = &input{Operation: *op, replyUnknown: unknown}
-			part.Keys, part.Reply.Array = nil, nil
+		fragment := byTag[hashTag(key)]
+		if fragment == nil {
+			fragment = &input{Operation: *op, replyUnknown: unknown}
+			fragment.Keys, fragment.Reply.Array = nil, nil
 			if op.Kind == MSet {
-				part.Values = nil
+				fragment.Values = nil
 			}
 			if mangled {
-				part.Reply = Reply{Kind: ReplyError, Error: "an array of another length"}
+				fragment.Reply = Reply{Kind: ReplyError, Error: "an array of another length"}
 			}
-			byTag[hashTag(key)] = part
-			parts = append(parts, part)
+			byTag[hashTag(key)] = fragment
+			fragments = append(fragments, fragment)
 		}
-		part.Keys = append(part.Keys, key)
+		fragment.Keys = append(fragment.Keys, key)
 		if op.Kind == MSet {
-			part.Values = append(part.Values, op.Values[i])
+			fragment.Values = append(fragment.Values, op.Values[i])
 		}
 		if op.Reply.Kind == Array && !mangled {
-			part.Reply.Array = append(part.Reply.Array, op.Reply.Array[i])
+			fragment.Reply.Array = append(fragment.Reply.Array, op.Reply.Array[i])
 		}
 	}
-	if len(parts) > 1 && (op.Kind == Del || op.Kind == Exists) && op.Reply.Kind == Int {
-		return divideCount(op, parts)
+	if len(fragments) > 1 && (op.Kind == Del || op.Kind == Exists) && op.Reply.Kind == Int {
+		return divideCount(op, fragments)
 	}
-	return parts
+	return fragments
 }
 
-// divideCount gives each part of a DEL or EXISTS its share of the count. That is only possible if the count is zero or
-// the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
-func divideCount(op *Operation, parts []*input) []*input {
-	most := op.mostCounted()
-	for _, part := range parts {
+// divideCount divides the reply of a multi-key DEL or EXISTS, a single count, among the fragments that are checked
+// separately for linearizability. Each fragment's share is known only if the count is zero or the maximum. Otherwise a
+// DEL stays, since it changes keys, but any reply is accepted. An EXISTS then proves nothing, and is dropped.
+func divideCount(op *Operation, fragments []*input) []*input {
+	most := op.maxCount()
+	for _, fragment := range fragments {
 		switch op.Reply.Int {
 		case 0:
 		case most:
-			part.Reply.Int = part.mostCounted()
+			fragment.Reply.Int = fragment.maxCount()
 		default:
-			part.replyUnknown = true
+			fragment.replyUnknown = true
 		}
 	}
-	if op.Kind == Exists && parts[0].replyUnknown {
+	if op.Kind == Exists && fragments[0].replyUnknown {
 		return nil
 	}
-	return parts
+	return fragments
 }
 
-// mostCounted returns the reply to a DEL or EXISTS that finds all its keys.
-func (op *Operation) mostCounted() int64 {
+// maxCount returns the reply to a DEL or EXISTS that finds all its keys.
+func (op *Operation) maxCount() int64 {
 	if op.Kind == Exists {
 		return int64(len(op.Keys))
 	}

@@ -35,7 +35,8 @@ type screen struct {
 	afterBlank  bool // the last line was empty
 }
 
-// columns returns the width for text.
+// columns returns the width at which the tour wraps text: that of the terminal without the margins, between minWidth
+// and maxWidth. Output that is no terminal counts as 80 columns wide.
 func (s *screen) columns() int {
 	width := 0
 	if s.width != nil {
@@ -193,9 +194,9 @@ func head(texts ...string) []cell {
 	return cells
 }
 
-// bar draws a part of a whole as a bar of up to width characters, with a resolution of an eighth of a character.
-func bar(part float64, width int) string {
-	eighths := int(min(max(part, 0), 1)*float64(8*width) + 0.5)
+// bar draws a fraction from 0 to 1 as a bar of up to width characters, with a resolution of an eighth of a character.
+func bar(fraction float64, width int) string {
+	eighths := int(min(max(fraction, 0), 1)*float64(8*width) + 0.5)
 	text := strings.Repeat("█", eighths/8)
 	if rest := eighths % 8; rest > 0 {
 		text += string([]rune("▏▎▍▌▋▊▉")[rest-1])

@@ -39,7 +39,7 @@ type Hub struct {
 	queries     queries
 	frequencies frequencies
 	bigKeys     Keyspace
-	readCursor  func(context.Context, CursorRead) CursorPage // nil: the node has no cursors
+	handlers    map[QueryKind]func(ctx context.Context, body []byte) []byte // see [Handle]
 }
 
 // New returns a hub that has recorded nothing.
@@ -51,8 +51,9 @@ func New(cfg Config) *Hub {
 		}
 	}
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
+	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)
 	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
-	h.bigKeys.hub, h.bigKeys.parts = h, allParts
+	h.bigKeys.hub, h.bigKeys.ranges = h, allShardRanges
 	return h
 }
 
@@ -62,7 +63,8 @@ func (h *Hub) Pick(now time.Time, dice *Dice) (weight int64, wanted bool) {
 	return weight, weight > 0 || h.listeners.Load() > 0
 }
 
-// Record records executed commands of one client. It keeps none of their memory.
+// Record records executed commands of one client. Sampled commands, which have a weight, go into the statistics of hot
+// keys and clients. All commands go to a running HOTKEYS session and to the monitors. It keeps none of their memory.
 func (h *Hub) Record(now time.Time, client Client, commands ...Command) {
 	for i := range commands {
 		if commands[i].Weight > 0 {

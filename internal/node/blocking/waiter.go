@@ -15,8 +15,8 @@ const (
 	// maxGroupReads is how many streams the consumers of one queue read at a time. Each read is a write, and thousands
 	// of consumers that start together would delay all other commands. This many still fill the log's batches.
 	maxGroupReads = 512
-	// maxTurnWait is how long a consumer waits for others' attempts, which may be stuck on a shard without a leader.
-	maxTurnWait = 5 * time.Second
+	// maxPermitWait is how long a consumer waits for others' attempts, which may be stuck on a shard without a leader.
+	maxPermitWait = 5 * time.Second
 )
 
 // attempter executes one kind of command without blocking.
@@ -35,14 +35,16 @@ type waiter struct {
 	batch  *router.Batch
 	client *client // guarded by hub.mu
 	woken  chan struct{}
-	// consumer and turns are set for XREADGROUP. turns has a token for each attempt in progress.
+	// consumer and permits are set for XREADGROUP. permits is a semaphore with a token for each attempt in progress.
 	consumer string
-	turns    chan struct{}
+	permits  chan struct{}
 	// blocked is set once an attempt has found nothing.
 	blocked bool
 }
 
-// run alternates between attempts and sleep until the command has a reply.
+// run executes a blocking command on several slots. It alternates between non-blocking attempts and sleeping in the
+// hub's queues, until the command has a reply, times out or is cancelled. The reply is nil if it ends without elements
+// or an error.
 func (w *waiter) run(ctx context.Context) {
 	call := &w.batch.Calls[0]
 	var timeout <-chan time.Time
@@ -58,6 +60,8 @@ func (w *waiter) run(ctx context.Context) {
 		select {
 		case <-w.woken:
 		case <-timeout:
+			// A client that has skipped its attempt may reply nil only if others have found its keys empty since it
+			// arrived. Otherwise it makes one attempt now.
 			if !w.adoptChecks() {
 				w.try(ctx)
 			}
@@ -71,10 +75,14 @@ func (w *waiter) run(ctx context.Context) {
 	}
 }
 
-// join enters the queues, and reports whether the first attempt is skipped.
+// join registers the blocked command in the hub's wait queues, one for each of its keys, so that it is woken when a key
+// may have elements. It reports whether the client starts asleep: if many others already wait for all its keys, it
+// relies on their watches and skips its own first attempt. Otherwise the caller must make that attempt.
 func (w *waiter) join() (asleep bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	op, wait := &call.Operation, call.Operation.Wait
+	// Clients with equal sources share a queue and its watch, so a source must hold all that decides whether an element
+	// satisfies the command. Otherwise one client's empty attempt would wrongly count for the others.
 	sources := make([]source, wait.Keys)
 	for i := range sources {
 		sources[i] = source{
@@ -82,23 +90,29 @@ func (w *waiter) join() (asleep bool) {
 			of: wait.Type, takes: wait.Takes, claims: wait.Claims, group: wait.Group, minIdle: wait.MinIdle,
 		}
 		if !wait.Takes {
+			// XREADs of one stream after different ids wait for different entries.
 			sources[i].after = w.after(i)
 		}
 	}
-	// Tracking and tracing need reads of their own.
+	// A client that skips depends on the strong reads of others. That does not do for a traced request or for CLIENT
+	// TRACKING, which must record reads of their own, nor for an XREAD at a weaker consistency level.
 	maySkip := w.batch.Journey == nil && (wait.Takes || !call.Tracked && w.batch.Read.Level == katakv.LevelStrong)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer panics.Fatal() // all blocked clients share the queues
+	// The sweeper must run while there are queues: it wakes the clients that no watch will wake, such as one that has
+	// skipped its attempt.
 	if !h.mu.sweeping {
 		h.mu.sweeping = h.config.Go(h.sweep)
 	}
 	w.client = h.mu.join(sources, w.consumer, maySkip, w.wake)
+	// XREADGROUP writes to each of its streams even if it finds nothing. The consumers in the queue of the first key
+	// share a semaphore that limits their concurrent attempts; see maxGroupReads.
 	if first := w.client.places[0]; first.inGroup() {
-		if first.turns == nil {
-			first.turns = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
+		if first.permits == nil {
+			first.permits = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
 		}
-		w.turns = first.turns
+		w.permits = first.permits
 	}
 	return w.client.asleep
 }
@@ -117,28 +131,33 @@ func (w *waiter) leave() {
 	w.hub.mu.leave(w.client, w.batch.Calls[0].Reply.Kind == command.ReplyError)
 }
 
-// awaitTurn applies maxGroupReads.
-func (w *waiter) awaitTurn(ctx context.Context) (release func()) {
-	if w.turns != nil {
+// acquirePermit limits how many XREADGROUP attempts of a queue run at a time; see maxGroupReads. It gives up after
+// maxPermitWait, so a caller may proceed without a permit. Call release after the attempt in either case.
+func (w *waiter) acquirePermit(ctx context.Context) (release func()) {
+	if w.permits != nil {
 		select {
-		case w.turns <- struct{}{}:
-			return func() { <-w.turns }
-		case <-clock.After(maxTurnWait):
+		case w.permits <- struct{}{}:
+			return func() { <-w.permits }
+		case <-clock.After(maxPermitWait):
 		case <-ctx.Done():
 		}
 	}
 	return func() {}
 }
 
-// try makes an attempt, and reports whether the reply is final. Otherwise the client is asleep.
+// try makes one non-blocking attempt at the blocked command, and reports whether its reply is final: elements, an error
+// or a cancellation. If the keys are empty, it puts the client back to sleep and returns false. On a read-only cluster
+// a command that would remove elements fails instead of waiting.
 func (w *waiter) try(ctx context.Context) (final bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	h.mu.Lock()
 	w.client.asleep = false
+	// arrivals is read before the attempt. An empty result then counts only for clients that had already joined: a
+	// later one may have arrived after a write that this attempt did not see.
 	arrivals, blocked := h.mu.arrivals, w.blocked || w.client.skipped && !w.client.unchecked()
 	h.mu.Unlock()
 
-	defer w.awaitTurn(ctx)()
+	defer w.acquirePermit(ctx)()
 	if ctx.Err() != nil {
 		return true
 	}
@@ -155,7 +174,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	}
 	var checked *check
 	if conclusive {
-		checked = &check{arrivals, call.Parts}
+		checked = &check{arrivals, call.ServedByShard}
 	}
 	w.blocked = true
 	h.mu.Lock()
@@ -165,8 +184,9 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	return false
 }
 
-// adoptChecks reports whether all sources were found empty since the command began. What other clients have read for
-// this one becomes part of its session, so that its later reads are monotonic.
+// adoptChecks is called when a blocking command times out. It reports whether all its keys were found empty since it
+// began, by itself or by other clients, so that a nil reply is not stale. The positions of the other clients' reads are
+// added to this client's session, so that its later reads are monotonic.
 func (w *waiter) adoptChecks() bool {
 	defer panics.Fatal()
 	w.hub.mu.Lock()
@@ -177,10 +197,10 @@ func (w *waiter) adoptChecks() bool {
 	}
 	call := &w.batch.Calls[0]
 	for _, c := range checks {
-		call.Parts = append(call.Parts, c.served...)
+		call.ServedByShard = append(call.ServedByShard, c.served...)
 	}
 	if session := w.batch.Session; session != nil && len(checks) > 0 {
-		for _, served := range call.Parts {
+		for _, served := range call.ServedByShard {
 			session.See(served)
 		}
 		session.SeeEpoch(w.hub.config.Topology().Map.Epoch)

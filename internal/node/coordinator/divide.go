@@ -14,14 +14,14 @@ var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
 
 // share is what one shard executes of a transaction.
 type share struct {
-	slot     katakv.Slot // the home of the shard
-	watched  []txn.WatchedIn
-	commands []command.Operation
-	pieces   []piece
+	slot      katakv.Slot // the home of the shard
+	watched   []txn.WatchedIn
+	commands  []command.Operation
+	fragments []fragment
 }
 
-// piece says to which command of the transaction one of a share belongs, and which of its keys it has.
-type piece struct {
+// fragment maps a command of a share back to the command of the transaction, and says which of its keys it has.
+type fragment struct {
 	command int
 	keys    []int // nil: all of them
 	at      int   // position in the commands of the share
@@ -35,7 +35,8 @@ type shares struct {
 	homeOf func(katakv.Slot) katakv.Slot
 }
 
-// of returns the share of the shard that has a slot.
+// of returns the share (the commands and watched keys) of the shard that owns a slot, and creates it on first use. The
+// pointer is valid only until the next call.
 func (s *shares) of(at katakv.Slot) *share {
 	at = s.homeOf(at)
 	i, known := s.at[at]
@@ -47,35 +48,36 @@ func (s *shares) of(at katakv.Slot) *share {
 	return &s.list[i]
 }
 
-func (sh *share) add(p piece, op command.Operation) {
+func (sh *share) add(p fragment, op command.Operation) {
 	p.at = len(sh.commands)
-	sh.commands, sh.pieces = append(sh.commands, op), append(sh.pieces, p)
+	sh.commands, sh.fragments = append(sh.commands, op), append(sh.fragments, p)
 }
 
-// divide divides a transaction by shards. The share of the first key comes first. There is none for a command with keys
-// in several slots and wrong arguments: as in Redis, it returns an error, and the others are executed.
+// divide splits the commands and watched keys of a transaction into one share for each shard. The share of the first
+// key comes first, and becomes the primary participant. A command with keys in several slots and invalid arguments is
+// in no share: as in Redis, it returns an error, and the other commands are executed.
 func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *katakv.Error) {
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
 		op := &t.Commands[i]
-		switch slots, all, flushes := keyspace.Flushes(op); {
+		switch slots, all, flushes := keyspace.FlushRangeOf(op); {
 		case flushes:
 			s.addFlush(i, op.DB, slots, all)
 		case op.NumKeys() == 0:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"'%s' without keys cannot be in a transaction on several slots", op.Spec.FullName())
 		case op.OneSlot():
-			s.of(op.Slot()).add(piece{command: i}, *op)
-		case op.CheckOptions() != nil: // join has the reply
+			s.of(op.Slot()).add(fragment{command: i}, *op)
+		case op.CheckOptions() != nil: // join creates its error reply
 		case op.Spec.Join == command.JoinNone:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
-		case t.Once != nil: // each slot remembers the replies for its own keys
-			s.addPieces(i, op, op.KeysBySlot())
+		case t.Idempotent != nil: // by slot, so that a retry finds the stored replies after a shard split
+			s.addFragments(i, op, op.KeysBySlot())
 		case len(t.Members) > 0 && op.Spec.Name == "mset":
 			s.addPairs(i, op)
 		default:
-			s.addPieces(i, op, command.GroupKeys(op, homeOf))
+			s.addFragments(i, op, command.GroupKeys(op, homeOf))
 		}
 	}
 	for _, w := range t.Watched {
@@ -83,71 +85,78 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		sh.watched = append(sh.watched, w)
 	}
 	for i := range s.list {
-		if p := (txn.Part{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
+		if p := (txn.Participant{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
 			return nil, errManyArguments
 		}
 	}
 	return s.list, nil
 }
 
-// addPieces divides a command that has keys in several slots.
-func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
+// addFragments divides the i-th command, which has keys in several slots, into one fragment for each group of keys.
+func (s *shares) addFragments(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
 	for _, g := range groups {
-		s.of(g.Of).add(piece{command: i, keys: g.Keys}, op.Part(g.Keys))
+		s.of(g.Of).add(fragment{command: i, keys: g.Keys}, op.Fragment(g.Keys))
 	}
 }
 
-// addPairs divides an MSET of a group. Consecutive ones become one command for each shard, which would otherwise parse
-// and answer a command for nearly every key.
+// addPairs distributes the key-value pairs of the i-th command, an MSET in a group commit, among their shards.
+// Consecutive MSETs are coalesced into one command for each shard, which would otherwise parse and answer a command for
+// nearly every key.
 func (s *shares) addPairs(i int, op *command.Operation) {
-	noKeys := []int{} // the reply does not depend on them
+	noKeys := []int{} // not nil, which marks an undivided command; MSET's reply needs no key positions
 	for k := range op.NumKeys() {
 		sh := s.of(op.KeySlot(k))
 		switch {
 		case !sh.endsWithPairsLike(op):
-			sh.add(piece{command: i, keys: noKeys}, op.Part(nil))
-		case sh.pieces[len(sh.pieces)-1].command != i:
-			sh.pieces = append(sh.pieces, piece{command: i, keys: noKeys, at: len(sh.commands) - 1})
+			sh.add(fragment{command: i, keys: noKeys}, op.Fragment(nil))
+		// The pairs join the command of an earlier MSET. This MSET still needs a fragment, to get that reply.
+		case sh.fragments[len(sh.fragments)-1].command != i:
+			sh.fragments = append(sh.fragments, fragment{command: i, keys: noKeys, at: len(sh.commands) - 1})
 		}
 		last := &sh.commands[len(sh.commands)-1]
 		last.Args = append(last.Args, op.Args[1+2*k:3+2*k]...)
 	}
 }
 
-// endsWithPairsLike reports whether the last command can take the pairs of an MSET. The arguments of an undivided
-// command belong to its client.
+// endsWithPairsLike reports whether the pairs of an MSET may be appended to the share's last command. That must be a
+// fragment of an MSET with the same database and flags. An undivided command does not qualify, because its arguments
+// belong to its client.
 func (sh *share) endsWithPairsLike(op *command.Operation) bool {
-	if len(sh.pieces) == 0 || sh.pieces[len(sh.pieces)-1].keys == nil {
+	if len(sh.fragments) == 0 || sh.fragments[len(sh.fragments)-1].keys == nil {
 		return false
 	}
 	last := &sh.commands[len(sh.commands)-1]
 	return last.Spec == op.Spec && last.DB == op.DB && last.AllowOOM == op.AllowOOM
 }
 
-// addFlush gives each shard with some of the slots its range of a flush.
+// addFlush divides the i-th command, a FLUSHDB or FLUSHALL, into one range deletion for each shard that owns some of
+// the slots. It walks the slots backwards, because homeOf returns only the first slot of a shard.
 func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 	for last := int(slots.Last); last >= int(slots.First); {
 		first := max(s.homeOf(katakv.Slot(last)), slots.First)
 		op := keyspace.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
 		op.DB = database
-		s.of(first).add(piece{command: i}, op)
+		s.of(first).add(fragment{command: i}, op)
 		last = int(first) - 1
 	}
 }
 
-// join returns the replies to the commands of a transaction. replies has those to the parts, by share.
+// join is the inverse of divide: it assembles one reply for each command of a transaction from the replies of its
+// shards. replies is indexed like t.shares. The replies to the fragments of a multi-key command, such as DEL, are
+// combined into one.
 func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	joined, merges := make([]command.Reply, len(t.Commands)), make(map[int]*command.JoinedReply)
 	for i := range t.Commands {
 		if t.Commands[i].OneSlot() { // its shard has checked it
 			continue
 		}
+		// divide has sent such a command to no shard.
 		if err := t.Commands[i].CheckOptions(); err != nil {
 			joined[i] = command.ErrorReply(err)
 		}
 	}
 	for i := range t.shares {
-		for _, p := range t.shares[i].pieces {
+		for _, p := range t.shares[i].fragments {
 			if p.keys == nil {
 				joined[p.command] = replies[i][p.at]
 				continue
@@ -164,7 +173,7 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 		joined[i] = m.Reply()
 	}
 	for i := range t.Commands {
-		if _, _, flushes := keyspace.Flushes(&t.Commands[i]); flushes {
+		if _, _, flushes := keyspace.FlushRangeOf(&t.Commands[i]); flushes {
 			joined[i] = command.OKReply()
 		}
 	}

@@ -56,6 +56,8 @@ type gathering struct {
 	contention int
 }
 
+// record updates the contention score after the prepares of an attempt. Group commit is suspended while the score is
+// high, because one lock conflict aborts a whole group.
 func (g *gathering) record(a *attempt, conflict bool) {
 	if conflict {
 		g.contention = min(g.contention+conflictCost, maxContention)
@@ -74,8 +76,10 @@ func (t *Transaction) Clients() []*Transaction {
 	return []*Transaction{t}
 }
 
-// mayJoinGroup reports whether the next attempt of a transaction may be shared.
+// mayJoinGroup reports whether the next attempt of a transaction may be a group commit, shared with unrelated
+// transactions. Only small transactions qualify that are unlikely to abort the group.
 func (t *Transaction) mayJoinGroup() bool {
+	// A size of zero marks a transaction that must commit alone: see sharedBytes.
 	if t.bytes == 0 || t.bytes > maxMemberBytes || t.ungrouped || t.repeats >= maxGroups || len(t.Merged) > 0 {
 		return false
 	}
@@ -90,11 +94,15 @@ func (t *Transaction) mayJoinGroup() bool {
 	return keys <= maxMemberKeys
 }
 
-// beginGroups begins the transactions that are ready, unless they should wait for more.
+// beginGroups implements group commit: it combines the transactions that are ready into groups, and sends their
+// prepares. While at least fewPreparing transactions are preparing, it does nothing, so that larger groups accumulate.
+// While a shard is unavailable, each transaction begins at once and alone.
 func (c *Coordinator) beginGroups() {
 	g := &c.gathering
 	for len(g.ready) > 0 {
 		available := c.Placement.Available()
+		// No timer is needed: Effects calls this again after each answer and tick, and an attempt stops counting after
+		// maxGatherTime.
 		if g.preparing(c.boot) >= fewPreparing && available {
 			return
 		}
@@ -104,6 +112,7 @@ func (c *Coordinator) beginGroups() {
 			if ready = ready[1:]; available && len(ready) > 0 {
 				t, ready = c.formGroup(t, ready)
 			}
+			// ungrouped makes begin send the prepares instead of queuing t here again.
 			t.grouped, t.ungrouped = false, true
 			if c.begin(t); t.attempt != nil {
 				g.recent = append(g.recent, t.attempt)
@@ -112,7 +121,9 @@ func (c *Coordinator) beginGroups() {
 	}
 }
 
-// preparing counts the transactions in recent attempts whose parts are not all answered.
+// preparing counts the transactions whose prepares are in flight, which decides whether new ones wait for a group
+// commit. It drops attempts older than maxGatherTime: they may be blocked by a lock, and must not delay unrelated
+// transactions.
 func (g *gathering) preparing(boot time.Duration) (n int) {
 	g.recent = slices.DeleteFunc(g.recent, func(a *attempt) bool {
 		return a.phase != preparing || boot-a.began >= maxGatherTime
@@ -123,26 +134,27 @@ func (g *gathering) preparing(boot time.Duration) (n int) {
 	return n
 }
 
-// formGroup returns a group of first and suitable candidates, or first itself, and the remaining candidates.
+// formGroup combines first and the suitable candidates into one transaction for a group commit. It returns that group,
+// or first itself if no candidate fits, and the remaining candidates.
 //
 // Shards check all watched keys before they execute any command, so members must not share keys. The queue almost
 // ensures that, but a transaction may leave it early.
 //
-// While the anchor has no leader, all keys of the group stay locked. So each member must itself need a shard on the
-// anchor's nodes, and one with the anchor's leader unless that is this node.
+// While the primary participant has no leader, all keys of the group stay locked. So each member must itself need a
+// shard on the primary's nodes, and one with the primary's leader unless that is this node.
 func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (*Transaction, []*Transaction) {
 	group := &Transaction{Deadline: first.Deadline}
-	anchor, used := first.Commands[0].Slot(), make(map[uint32]bool)
+	primary, used := first.Commands[0].Slot(), make(map[uint32]bool)
 	isUsed := func(hash uint32) bool { return used[hash] }
-	local := false // preferLocalAnchor will find a shard
+	local := false // preferLocalPrimary will find a shard
 	ledHere := func(database uint8, key []byte) bool {
 		at := slot.In(database, key)
-		return c.Placement.LeadsHere(at) && c.Placement.SameNodes(anchor, at)
+		return c.Placement.LeadsHere(at) && c.Placement.SameNodes(primary, at)
 	}
-	nearAnchor := func(database uint8, key []byte) bool {
+	nearPrimary := func(database uint8, key []byte) bool {
 		at := slot.In(database, key)
-		return c.Placement.SameNodes(anchor, at) &&
-			(local || c.Placement.LeadsHere(at) || c.Placement.SameLeader(anchor, at))
+		return c.Placement.SameNodes(primary, at) &&
+			(local || c.Placement.LeadsHere(at) || c.Placement.SameLeader(primary, at))
 	}
 	add := func(m *Transaction) {
 		local = local || m.hasKey(ledHere)
@@ -155,7 +167,7 @@ func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (
 	rest := candidates[:0]
 	for _, m := range candidates {
 		if len(used) < maxGroupKeys && group.bytes < maxGroupBytes && !slices.ContainsFunc(m.place.keys, isUsed) &&
-			m.hasKey(nearAnchor) {
+			m.hasKey(nearPrimary) {
 			add(m)
 		} else {
 			rest = append(rest, m)
@@ -181,9 +193,9 @@ func (t *Transaction) hasKey(matches func(database uint8, key []byte) bool) bool
 	return false
 }
 
-// preferLocalAnchor moves a share that this node leads to the front. The group can then be aborted when another node
-// fails, without waiting for an election.
-func (c *Coordinator) preferLocalAnchor(shares []share) {
+// preferLocalPrimary makes a shard that this node leads the primary participant, by moving its share to the front. The
+// group can then be aborted when another node fails, without waiting for an election.
+func (c *Coordinator) preferLocalPrimary(shares []share) {
 	for i := range shares {
 		if at := shares[i].slot; c.Placement.LeadsHere(at) && c.Placement.SameNodes(shares[0].slot, at) {
 			shares[0], shares[i] = shares[i], shares[0]
@@ -192,13 +204,15 @@ func (c *Coordinator) preferLocalAnchor(shares []share) {
 	}
 }
 
-// blame keeps the members out of further groups that may be the reason why a shard has not logged its part.
+// blame marks the members of a shared attempt that may be the reason why a shard has not logged its prepare, so that
+// they cannot abort another group. If the shard's answer names a key, those are the members that use the key; otherwise
+// all that use the shard. For a changed watched key, only members that watch keys are blamed.
 func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []command.Reply) {
-	for i, p := range a.parts {
-		if p.state == partLogged {
+	for i, p := range a.participants {
+		if p.state == participantLogged {
 			continue
 		}
-		answer, _ := txn.DecodePartAnswer(&replies[i]) // empty after an error
+		answer, _ := txn.DecodeParticipantAnswer(&replies[i]) // empty after an error
 		suspect := func(database uint8, key []byte) bool {
 			if len(answer.Key) > 0 {
 				return string(key) == string(answer.Key)
@@ -206,13 +220,19 @@ func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []comman
 			return c.homeOf(slot.In(database, key)) == p.slot
 		}
 		for _, m := range members {
-			m.ungrouped = m.ungrouped || (answer.Outcome != txn.PartChanged || len(m.Watched) > 0) && m.hasKey(suspect)
+			m.ungrouped = m.ungrouped ||
+				(answer.Outcome != txn.ParticipantChanged || len(m.Watched) > 0) && m.hasKey(suspect)
 		}
 	}
 }
 
-// answerMembers gives each member its replies, or retries it. Only an unknown outcome is shared, and only by writers.
+// answerMembers distributes the result of a group commit to the member transactions. After a commit each member gets
+// its own replies, and after an abort each is retried. If the outcome is unknown, members that write get that error,
+// and read-only ones are retried.
 func (c *Coordinator) answerMembers(group *Transaction) {
+	// An abort has changed nothing, and its cause may be a single member. So every member retries: passing the error or
+	// failed watch on would give it to clients that have nothing to do with it. After an unknown outcome only readers
+	// may retry, since the writes may still be committed.
 	aborted := group.Changed || group.Err != nil && group.Err.Code.Outcome() == katakv.OutcomeNotApplied
 	rest := group.Replies
 	for _, m := range group.Members {

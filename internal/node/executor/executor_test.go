@@ -109,7 +109,7 @@ func writesKey(b *router.Batch, key string) bool {
 }
 
 func TestGroupDropsTheWritesOfAFailedScript(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{feature.Level10, katakv.MaxFeatureLevel} {
+	for _, level := range []katakv.FeatureLevel{feature.CrossShardTransactions, katakv.MaxFeatureLevel} {
 		f := newFixture(t)
 		f.View.Map.FeatureLevel = level
 		f.submit(script(incrementBoth, "a", "b"), script("redis.call('incr', 'a') error('no')", "a", "b"),
@@ -182,7 +182,7 @@ func TestRequestIDsSurviveAnUnknownOutcome(t *testing.T) {
 	f.submit(script(incrementBoth, "a", "b"))
 	for range 2 {
 		b := script(incrementBoth, "a", "b")
-		b.Atomic.Once = &command.Once{ID: []byte("id")}
+		b.Atomic.Idempotent = &command.Idempotent{ID: []byte("id")}
 		f.submit(b)
 	}
 	f.expect("UNKNOWN 2 2", 1)

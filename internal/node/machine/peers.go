@@ -9,8 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Receive handles a message from a peer. The node must have a cluster map. Raft messages may wait until their core has
-// room, which holds up the messages behind them on the same connection.
+// Receive dispatches a message from a peer to the cores, the router, the failure detector or the host. The node must
+// have a cluster map. Raft messages may block until their core's queue has capacity, which delays the later messages of
+// the same connection.
 func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 	switch msg := message.(type) {
 	case *wire.RaftBatch:
@@ -25,7 +26,7 @@ func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 		m.Route(func(r *router.Router) { r.ForwardReply(m.host.Monotonic(), from, msg) })
 	case *wire.Probe:
 		m.Watch(func(w *liveness.Watch) { w.Probe(m.host.Boot(), from, msg) })
-		m.Route(func(r *router.Router) { r.Clock(from, msg.Sent, m.host.Boot()) })
+		m.Route(func(r *router.Router) { r.RecordPeerClock(from, msg.Sent, m.host.Boot()) })
 	case *wire.ProbeAnswer:
 		m.Watch(func(w *liveness.Watch) {
 			w.Answer(m.host.Boot(), from, msg)
@@ -49,7 +50,7 @@ func (m *Machine) Forward(from katakv.NodeID, f *wire.Forward) {
 	m.Route(func(r *router.Router) { r.Forward(m.host.Monotonic(), from, f) })
 }
 
-// Reply sends a peer an answer that was made without the router. If the transport has no room, the router keeps the
+// Reply sends a peer an answer that was made without the router. If the transport's queue is full, the router keeps the
 // answer and sends it later.
 func (m *Machine) Reply(f router.Frame) {
 	if !m.sendRouted(f) {
@@ -61,7 +62,7 @@ func (m *Machine) Reply(f router.Frame) {
 func (m *Machine) sendRouted(f router.Frame) bool {
 	if reply, ok := f.Message.(*wire.ForwardReply); ok {
 		cluster := m.host.Topology().Map
-		reply.LegacyCodes = cluster == nil || cluster.FeatureLevel < feature.Level12
+		reply.LegacyCodes = cluster == nil || cluster.FeatureLevel < feature.ErrorSubcodes
 	}
 	return m.host.Send(f.To, f.Message)
 }
@@ -73,17 +74,17 @@ func (m *Machine) receiveRaft(from katakv.NodeID, batch *wire.RaftBatch) {
 		cores[0].Put(Event{From: from, Raft: batch})
 		return
 	}
-	parts := make([]*wire.RaftBatch, len(cores))
+	byCore := make([]*wire.RaftBatch, len(cores))
 	for _, item := range batch.Items {
 		i := CoreOf(item.Shard, len(cores))
-		if parts[i] == nil {
-			parts[i] = &wire.RaftBatch{Control: batch.Control}
+		if byCore[i] == nil {
+			byCore[i] = &wire.RaftBatch{Control: batch.Control}
 		}
-		parts[i].Items = append(parts[i].Items, item)
+		byCore[i].Items = append(byCore[i].Items, item)
 	}
-	for i, part := range parts {
-		if part != nil {
-			cores[i].Put(Event{From: from, Raft: part})
+	for i, coreBatch := range byCore {
+		if coreBatch != nil {
+			cores[i].Put(Event{From: from, Raft: coreBatch})
 		}
 	}
 }
@@ -95,10 +96,12 @@ func (m *Machine) LastGossip(id katakv.NodeID) *wire.Gossip {
 	return m.lastGossip[id]
 }
 
-// PeerDown handles the loss of a connection. The host handles the snapshots that were on it. The node may be cut off
-// from this one alone, so that no other one reports it as silent.
+// PeerDown handles the loss of one class of connection to a peer. Forwarded requests use the bulk connection, so its
+// loss goes to the router. The loss of the log connection goes to the cores. The host handles the snapshots that were
+// in transfer. The peer is also probed, because it may be partitioned from this node alone, and then no other node
+// reports it.
 func (m *Machine) PeerDown(node katakv.NodeID, class wire.Class) {
-	m.Watch(func(w *liveness.Watch) { w.Ask(m.host.Boot(), []katakv.NodeID{node}) })
+	m.Watch(func(w *liveness.Watch) { w.StartProbing(m.host.Boot(), []katakv.NodeID{node}) })
 	switch class {
 	case wire.ClassBulk:
 		m.Route(func(r *router.Router) { r.PeerDown(node) })

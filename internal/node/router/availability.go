@@ -14,7 +14,7 @@ const (
 	// outageLinger is for how long after the last sign of a missing leader the coordinator forms no groups. It spans
 	// several ticks, each of which renews it during an outage.
 	outageLinger = 300 * time.Millisecond
-	// A part of a group is late once it has taken lateFactor times as long as the slowest answered part, plus
+	// A prepare of a group is late once it has taken lateFactor times as long as the slowest answered one, plus
 	// lateMargin, which exceeds the pause for a restore point.
 	lateFactor, lateMargin = 4, 50 * time.Millisecond
 	// maxLateAfter keeps the abort well ahead of a takeover, which could commit the group without its replies.
@@ -29,14 +29,16 @@ type availability struct {
 	now     *time.Duration
 
 	checkAt, outageUntil time.Duration
-	// late is the last shard whose part was abandoned. It suspends groups until it answers, or until lateUntil.
+	// late is the last shard whose prepare was abandoned. It suspends groups until it answers, or until lateUntil.
 	late      katakv.ShardID
 	lateUntil time.Duration
 }
 
-// noteAnswer records that a shard has answered a request of the coordinator. No part is late before the anchor's has
-// its answer, because only the anchor can abort the group.
-func (a *availability) noteAnswer(g *group, sent time.Duration) {
+// recordAnswer records that a shard has answered a request of the transaction coordinator, sent at the given time. If
+// that shard was late before, group commit may resume. For the prepares of a group commit, it also sets when the
+// unanswered ones count as late and are abandoned. None is late before the primary participant, which has the first
+// call, has answered, because only it can abort the group.
+func (a *availability) recordAnswer(g *group, sent time.Duration) {
 	if g.request.Shard == a.late {
 		a.lateUntil = 0
 	}
@@ -46,22 +48,25 @@ func (a *availability) noteAnswer(g *group, sent time.Duration) {
 	}
 }
 
-func (a *availability) noteOutage() { a.outageUntil = *a.now + outageLinger }
+func (a *availability) recordOutage() { a.outageUntil = *a.now + outageLinger }
 
-// Available implements [coordinator.Placement].
+// Available implements [coordinator.Placement]: it reports whether transactions may commit in groups. They may not
+// while a shard has no live leader, is splitting or has just been late, because one such shard would delay all members
+// of a group. The scan of all shards runs at most once per leaderCheckInterval.
 func (a *availability) Available() bool {
 	if *a.now >= a.checkAt {
 		a.checkAt = *a.now + leaderCheckInterval
 		if slices.ContainsFunc(a.cluster.topology.Map.Shards, func(s placement.Shard) bool {
 			return s.Slots != nil && (s.Splitting || a.cluster.liveLeader(s.ID) == 0)
 		}) {
-			a.noteOutage()
+			a.recordOutage()
 		}
 	}
 	return *a.now >= max(a.outageUntil, a.lateUntil)
 }
 
-// SameNodes implements [coordinator.Placement].
+// SameNodes implements [coordinator.Placement]: it reports whether the shards of two slots have their replicas on the
+// same nodes. Such shards lose their quorum together, so committing their transactions in one group adds no risk.
 func (a *availability) SameNodes(first, second katakv.Slot) bool {
 	x, _ := a.cluster.topology.ShardAt(first)
 	y, _ := a.cluster.topology.ShardAt(second)
@@ -86,9 +91,9 @@ func (a *availability) LeadsHere(s katakv.Slot) bool {
 	return a.cluster.liveLeader(shard.ID) == a.cluster.self
 }
 
-// isSharedPart reports whether g carries a part of grouped or merged transactions. Such a part never waits for an
-// election, because some of them may not need its shard.
-func (g *group) isSharedPart() bool {
+// isSharedPrepare reports whether g carries a prepare of grouped or merged transactions. Such a prepare never waits for
+// an election, because some of the transactions may not need its shard.
+func (g *group) isSharedPrepare() bool {
 	if g.batch == nil || g.batch.request == nil {
 		return false
 	}
@@ -96,14 +101,18 @@ func (g *group) isSharedPart() bool {
 	return t != nil && len(t.Members)+len(t.Merged) > 0
 }
 
-// abandonSharedParts stops waiting for shared parts that are late, or whose shard has lost its leader.
-func (r *Router) abandonSharedParts() {
+// abandonSharedPrepares times out those prepares of grouped or merged transactions that are late, or whose shard has
+// lost its leader. The coordinator then aborts the attempt, so that the transactions which do not need that shard can
+// continue. A late shard also suspends group commit for a while.
+func (r *Router) abandonSharedPrepares() {
 	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {
 		switch {
-		case g.state == answered || !g.isSharedPart():
+		case g.state == answered || !g.isSharedPrepare():
 		case r.cluster.liveLeader(g.request.Shard) == 0:
 			r.timeOut(g)
+		// After maxLateAfter, the abort could race with another node's takeover, which would commit the transactions
+		// without their replies.
 		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-r.deadlines.startOf(g) <= maxLateAfter:
 			a.late, a.lateUntil = g.request.Shard, r.now+lateLinger
 			r.timeOut(g)

@@ -19,9 +19,9 @@ type burst struct {
 	members []*router.Batch
 	// silent is a node that answers nothing.
 	silent katakv.NodeID
-	// intercept may replace the answer to a part.
-	intercept func(*txn.Part, *command.Reply)
-	// tookOver makes the anchor report a commit when it is asked to abort.
+	// intercept may replace the answer to a prepare.
+	intercept func(*txn.Participant, *command.Reply)
+	// tookOver makes the primary report a commit when it is asked to abort.
 	tookOver bool
 	attempts map[txn.ID]bool
 }
@@ -42,17 +42,17 @@ func (b *burst) run() {
 	}
 }
 
-// execute answers each command of a part with its key.
+// execute answers each command of a prepare with its key.
 func (b *burst) execute(op *command.Operation) command.Reply {
-	if !txn.IsPart(op) {
+	if !txn.IsPrepare(op) {
 		if _, _, step, _ := txn.ParseStep(op.Args); step == txn.StepAbort && !b.tookOver {
 			return state(txn.Aborted)(op)
 		}
 		return state(txn.Committed)(op)
 	}
-	p, _ := txn.ParsePart(op.Args)
+	p, _ := txn.ParseParticipant(op.Args)
 	b.attempts[p.Transaction] = true
-	answer := txn.PartAnswer{Outcome: txn.PartLogged}
+	answer := txn.ParticipantAnswer{Outcome: txn.ParticipantLogged}
 	for i := range p.Commands {
 		answer.Replies = append(answer.Replies, command.BulkReply(p.Commands[i].Key(0)))
 	}
@@ -85,9 +85,9 @@ func (b *burst) want(results string) {
 	}
 }
 
-// failFirst gives a reply to each part with the first key of the first member.
+// failFirst gives a reply to each prepare with the first key of the first member.
 func (b *burst) failFirst(with command.Reply) {
-	b.intercept = func(p *txn.Part, reply *command.Reply) {
+	b.intercept = func(p *txn.Participant, reply *command.Reply) {
 		if string(p.Commands[0].Key(0)) == string(b.key(3, 0)) {
 			*reply = with
 		}
@@ -117,7 +117,7 @@ func TestGroupCombinesMSets(t *testing.T) {
 		h.startAtomic(&client{}, mset(0)), h.startAtomic(&client{}, mset(1), command.New("get", h.key(1, 2)), mset(2)),
 	}
 	fx := h.router.Effects()
-	p, _ := txn.ParsePart(fx.Submit[0].Operations[0].Args)
+	p, _ := txn.ParseParticipant(fx.Submit[0].Operations[0].Args)
 	got := ""
 	for i := range p.Commands {
 		got += fmt.Sprintf("%s", p.Commands[i].Args)
@@ -139,18 +139,18 @@ func TestGroupsFormOnlyUnderLoad(t *testing.T) {
 	for i, want := range []int{1, 1, 1, 1, 0, 0} {
 		h.startAtomic(&client{}, set(h.key(1, i)), set(h.key(2, i)))
 		if got := len(h.router.Effects().Submit); got != want {
-			t.Fatalf("transaction %d sends %d local parts, want %d", i, got, want)
+			t.Fatalf("transaction %d sends %d local prepares, want %d", i, got, want)
 		}
 	}
 	h.router.SetBootTime(100 * time.Millisecond)
 	h.tick(100 * time.Millisecond)
 	if got := len(h.router.Effects().Submit); got != 1 {
-		t.Errorf("got %d local parts behind stuck attempts, want that of one group", got)
+		t.Errorf("got %d local prepares behind stuck attempts, want that of one group", got)
 	}
 }
 
 func TestGroupMembersFailSeparately(t *testing.T) {
-	changed := txn.PartAnswer{Outcome: txn.PartChanged}
+	changed := txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
 	for want, reply := range map[string]command.Reply{
 		"E+++++++": command.ErrorReply(katakv.Errorf(katakv.CodeFull, "full")),
 		"W+++++++": changed.Reply(),
@@ -189,7 +189,7 @@ func TestLeaderlessShardDelaysNoOtherTransaction(t *testing.T) {
 			b.run()
 			b.tick(75 * time.Millisecond)
 		},
-		"part not sent": func(b *burst) {
+		"prepare not sent": func(b *burst) {
 			fx := b.router.Effects()
 			at := slices.IndexFunc(fx.Frames, func(f router.Frame) bool { return f.To == 3 })
 			unsent := fx.Frames[at]
@@ -247,8 +247,8 @@ func TestMergedTransactionsDoNotShareAnOutage(t *testing.T) {
 
 func TestConflictsSuspendGroups(t *testing.T) {
 	b := newBurst(t)
-	conflict := txn.PartAnswer{Outcome: txn.PartConflict, Key: []byte("hot"), HasPriority: true}
-	b.intercept = func(_ *txn.Part, reply *command.Reply) {
+	conflict := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, Key: []byte("hot"), HasPriority: true}
+	b.intercept = func(_ *txn.Participant, reply *command.Reply) {
 		if len(b.attempts) <= 11 { // three groups, and each member alone
 			*reply = conflict.Reply()
 		}
@@ -270,16 +270,16 @@ func TestConflictsSuspendGroups(t *testing.T) {
 	}
 }
 
-// The anchor of the first member must not lock the keys of members that survive the loss of its nodes.
-func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
+// The primary of the first member must not lock the keys of members that survive the loss of its nodes.
+func TestGroupMembersNeedThePrimarysNodes(t *testing.T) {
 	b := newBurst(t)
 	b.m.Shard(3).Replicas[0].Node, b.silent = 4, 3
 	b.run()
 	b.want(".+.+.+.+")
 }
 
-// Only the anchor can abort a group. If another node leads it, members that do not need that node stay out.
-func TestGroupMembersNeedARemoteAnchorsLeader(t *testing.T) {
+// Only the primary can abort a group. If another node leads it, members that do not need that node stay out.
+func TestGroupMembersNeedARemotePrimarysLeader(t *testing.T) {
 	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool), silent: 3}
 	for i := range 8 {
 		first := b.key(katakv.ShardID(3-i%2), i)

@@ -32,15 +32,15 @@ type Call struct {
 	Operation command.Operation
 	Reply     command.Reply
 	// Served says which replica answered, at which index. For an operation that was split over several shards it is
-	// empty, and Parts has one element for each part.
-	Served katakv.Served
-	Parts  []katakv.Served
+	// empty, and ServedByShard has one element for each fragment, or for each participant of a transaction.
+	Served        katakv.Served
+	ServedByShard []katakv.Served
 	// Repeated is set if the operation was sent again after an attempt of unknown outcome. A write may then have taken
 	// effect at a lower index than Served says.
 	Repeated bool
-	// Torn is set if a read that [Topology.NeedsView] may have found its shards at different moments. Its reply must
-	// not be used: send it again. In a [Batch.Dated] batch it is set for every read whose keys may have changed since
-	// the batch was sent.
+	// Torn is set if a read that [Topology.NeedsSnapshot] may not have seen a consistent snapshot of its shards. Its
+	// reply must not be used: send it again. In a [Batch.Dated] batch it is set for every read whose keys may have
+	// changed since the batch was sent.
 	Torn bool
 	// Tracked is set by the server if CLIENT TRACKING covers the keys that the operation reads.
 	Tracked bool

@@ -34,7 +34,7 @@ func TestWritesWaitForALeaderForLessThanTheirClients(t *testing.T) {
 	h := newHarness(t)
 	h.router.Suspect(2)
 	waiting, sent := h.start(router.Forward, set(h.key(2, 0))), h.start(router.Forward, set(h.key(3, 0)))
-	patient := h.start(router.Forward, once(set(h.key(2, 0))))
+	patient := h.start(router.Forward, withRequestID(set(h.key(2, 0))))
 	h.router.Effects()
 	h.tick(router.ProposeTimeout(timeout))
 	wantError(t, waiting, 0, katakv.CodeClusterDown)
@@ -80,8 +80,8 @@ func TestForwardsTellUntilWhenTheirWritesMayBeProposed(t *testing.T) {
 	if got := forward(write).Index; got != 0 {
 		t.Errorf("without news of the clock there: %d", got)
 	}
-	h.router.Clock(2, 900*time.Second, 99*time.Second) // it is ahead by 801 s
-	h.router.Clock(2, 901*time.Second, 103*time.Second)
+	h.router.RecordPeerClock(2, 900*time.Second, 99*time.Second) // it is ahead by 801 s
+	h.router.RecordPeerClock(2, 901*time.Second, 103*time.Second)
 	got := time.Duration(forward(write).Index) - 901*time.Second
 	if want := router.ProposeTimeout(timeout); got <= 0 || got > want {
 		t.Errorf("it may be proposed for %v; want up to %v", got, want)
@@ -167,7 +167,7 @@ func TestLargeAnswersAreWaitedFor(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		read       func([]byte) command.Operation
-		leaderBusy bool // the leader has no room for the answer at first
+		leaderBusy bool // the leader has no capacity for the answer at first
 	}{
 		{"a collection", func(key []byte) command.Operation { return command.New("hgetall", key) }, false},
 		{"a string", get, true},

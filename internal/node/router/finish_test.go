@@ -10,19 +10,19 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// TestFinishAsksOneAfterTheOther has a router finish a transaction whose anchor is led here, and another slot elsewhere.
+// TestFinishAsksOneAfterTheOther has a router finish a transaction whose primary is led here, and another slot elsewhere.
 func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	h := newHarness(t)
-	anchor, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First
+	primary, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First
 	lost := []replica.Unfinished{{
-		ID: txn.ID{Node: 3, Number: 8}, Anchor: anchor, Slots: []katakv.Slot{other},
+		ID: txn.ID{Node: 3, Number: 8}, Primary: primary, Slots: []katakv.Slot{other},
 	}}
 	state := func(outcome txn.Outcome) []command.Reply {
-		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{anchor, other}}
+		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{primary, other}}
 		return []command.Reply{s.Reply()}
 	}
-	h.router.Finish(h.now, h.now, lost)
-	h.router.Finish(h.now, h.now, lost) // another core reports it, too
+	h.router.TakeOver(h.now, h.now, lost)
+	h.router.TakeOver(h.now, h.now, lost) // another core reports it, too
 	steps := 0
 	for _, outcomes := range [][2]txn.Outcome{
 		{txn.Logged, txn.Logged},
@@ -47,7 +47,7 @@ func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	if steps != 5 {
 		t.Errorf("%d steps, want 5", steps)
 	}
-	h.router.Finish(h.now, h.now, lost)
+	h.router.TakeOver(h.now, h.now, lost)
 	if fx := h.router.Effects(); len(fx.Submit) != 1 {
 		t.Error("it is not asked for again")
 	}

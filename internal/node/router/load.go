@@ -12,27 +12,27 @@ const (
 	// longWait is how long the requests under way at a node may take on average before further ones are held.
 	longWait = 150 * time.Millisecond
 	// fewAtNode is how much may be under way at a node in addition, even if it finishes little. So slow requests of one
-	// client leave room for others. It also keeps several nodes that ask the same one equal: without it, a node with
-	// fewer requests there would also see fewer finished, and get an ever lower limit.
+	// client leave capacity for others. It also keeps several nodes that ask the same one equal: without it, a node
+	// with fewer requests there would also see fewer finished, and get an ever lower limit.
 	fewAtNode = 256
-	// lookInterval is how often the router measures how much the nodes finish, and paceLooks over how many measurements
-	// it averages.
-	lookInterval = 100 * time.Millisecond
-	paceLooks    = 5
-	// tooManyLooks is how many measurements in a row must find too much under way before the nodes get limits, so that
-	// a short burst is not enough. Measurements of a node that has finished nothing do not count: it waits for its
+	// sampleInterval is how often the router measures how much the nodes finish, and rateSamples over how many
+	// measurements it averages.
+	sampleInterval = 100 * time.Millisecond
+	rateSamples    = 5
+	// overloadSamples is how many measurements in a row must find too much under way before the nodes get limits, so
+	// that a short burst is not enough. Measurements of a node that has finished nothing do not count: it waits for its
 	// disk, or the shard changes its leader.
-	tooManyLooks = 5
-	// enoughLooks is how many measurements in a row must find no held batch before the limits end.
-	enoughLooks = 10
+	overloadSamples = 5
+	// recoverySamples is how many measurements in a row must find no held batch before the limits end.
+	recoverySamples = 10
 )
 
 // load counts the groups that clients of this node have under way at one other node, or at this one.
 type load struct {
-	underWay int
+	inFlight int
 	finished int      // since the last measurement
 	pace     float64  // recent average of groups finished per second
-	most     int      // the limit for underWay, when there are limits
+	most     int      // the limit for inFlight, when there are limits
 	held     []*Batch // batches that wait until fewer are under way, the oldest first
 }
 
@@ -52,19 +52,20 @@ func (l *load) next() *Batch {
 	return b
 }
 
-// measure computes the pace and the limit from what was finished in the time since the last call, and reports whether
-// anything was. By Little's law, the number under way divided by the number finished per second is how long each takes,
-// wherever it waits: for a processor, in a queue, for a disk, or for other nodes.
+// measure updates a node's throughput, as a moving average, and its limit of requests in flight, from the requests that
+// finished in the last interval. It reports whether any did. By Little's law, requests in flight divided by throughput
+// is their latency, wherever they wait: for a CPU, in a queue, for a disk, or for other nodes. So the limit keeps
+// latency at about longWait.
 func (l *load) measure(took time.Duration) (moves bool) {
 	moves = l.finished > 0
-	l.pace += (float64(l.finished)/took.Seconds() - l.pace) / paceLooks
+	l.pace += (float64(l.finished)/took.Seconds() - l.pace) / rateSamples
 	l.finished = 0
 	l.most = int(l.pace*longWait.Seconds()) + fewAtNode
 	return moves
 }
 
 // full reports whether the node has reached its limit.
-func (l *load) full() bool { return l.underWay >= l.most }
+func (l *load) full() bool { return l.inFlight >= l.most }
 
 // loads has the load of every node.
 type loads struct {
@@ -86,10 +87,12 @@ func (s *loads) full(node katakv.NodeID) *load {
 	return nil
 }
 
-// update measures all loads each lookInterval, and decides whether there are limits. It is called with every tick.
+// update samples the load of all nodes each sampleInterval, and turns admission control on or off, with hysteresis.
+// Limits begin after overloadSamples samples in a row with an overloaded node, and end after recoverySamples samples in
+// a row without a held batch. It is called with every tick.
 func (s *loads) update(now time.Duration) {
 	took := now - s.looked
-	if took < lookInterval {
+	if took < sampleInterval {
 		return
 	}
 	s.looked = now
@@ -98,6 +101,8 @@ func (s *loads) update(now time.Duration) {
 		moves := l.measure(took)
 		held = held || len(l.held) > 0
 		tooMany = tooMany || l.full() && moves
+		// A node that finishes nothing waits for its disk or a leader change. That neither counts as overload nor
+		// resets the count.
 		stands = stands || l.full() && !moves
 	}
 	s.used = false
@@ -107,14 +112,15 @@ func (s *loads) update(now time.Duration) {
 	case s.limited || tooMany:
 		s.looks++
 	}
-	if s.limited && s.looks == enoughLooks || !s.limited && s.looks == tooManyLooks {
+	if s.limited && s.looks == recoverySamples || !s.limited && s.looks == overloadSamples {
 		s.looks, s.limited = 0, !s.limited
 	}
 }
 
-// begin records that a group is sent to a node.
+// begin counts a request to a shard as in flight at a node, for admission control. It does not count a peer's forward,
+// which the peer's router counts, or a blocking command, which costs nothing while it waits.
 func (s *loads) begin(g *group, node katakv.NodeID) {
-	if g.batch == nil || g.waits { // the peer's router counts forwards; and groups that wait for elements cost nothing
+	if g.batch == nil || g.waits { // a peer's forward, or a blocking command
 		return
 	}
 	l := s.byNode[node]
@@ -122,16 +128,17 @@ func (s *loads) begin(g *group, node katakv.NodeID) {
 		l = &load{}
 		s.byNode[node], s.ordered = l, append(s.ordered, l)
 	}
-	l.underWay++
+	l.inFlight++
 	g.load = l
 }
 
-// end records that a group has its answer, or is no longer at a node.
+// end records for admission control that a request is no longer in flight at its node. finished is set if the request
+// is answered, and counts towards the node's throughput. It is unset for one that was refused or parked.
 func (s *loads) end(g *group, finished bool) {
 	if g.load == nil {
 		return
 	}
-	g.load.underWay--
+	g.load.inFlight--
 	if finished {
 		g.load.finished++
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// TestWhatHadNoRoomIsSentAgain has leaders execute only the first operations of a pipeline. The others follow, those of a repeated pipeline under the same ids, and
+// TestWhatExceededCapacityIsSentAgain has leaders execute only the first operations of a pipeline. The others follow, those of a repeated pipeline under the same ids, and
 // with as much time as any request.
-func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
+func TestWhatExceededCapacityIsSentAgain(t *testing.T) {
 	for _, doubtful := range []bool{false, true} {
 		h := newHarness(t)
 		b := &router.Batch{Mode: router.Forward, RetryWrites: doubtful, Received: h.now + 1, Calls: make([]router.Call, 3)}
@@ -30,7 +30,7 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 		if doubtful {
 			first = h.forwarded()
 		}
-		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: first.ID, Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom(), kv.NoRoom()}})
+		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: first.ID, Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity(), kv.NoCapacity()}})
 		rest := h.forwarded()
 		if len(rest.Operations) != 2 || string(rest.Operations[0].Key(0)) != string(h.key(2, 1)) {
 			t.Fatalf("sent again: %+v", rest)
@@ -40,8 +40,8 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 			h.tick(time.Second)
 			rest = h.forwarded()
 		}
-		if doubtful && string(rest.Operations[1].Once.ID) != string(first.Operations[2].Once.ID) {
-			t.Errorf("the last one has the id %x, and had %x", rest.Operations[1].Once.ID, first.Operations[2].Once.ID)
+		if doubtful && string(rest.Operations[1].Idempotent.ID) != string(first.Operations[2].Idempotent.ID) {
+			t.Errorf("the last one has the id %x, and had %x", rest.Operations[1].Idempotent.ID, first.Operations[2].Idempotent.ID)
 		}
 		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: rest.ID, Index: 4, Replies: []command.Reply{command.IntReply(1), command.IntReply(2)}})
 		if fx := h.router.Effects(); len(fx.Done) != 1 || b.Calls[0].Reply.Kind != command.ReplyOK || b.Calls[2].Reply.Int != 2 || b.Calls[2].Served.Index != 4 {
@@ -50,13 +50,13 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestPartsHaveRoomLater has a shard find room for its part of an MSET only after that of another shard has taken effect.
-func TestPartsHaveRoomLater(t *testing.T) {
+// TestFragmentsHaveCapacityLater has a shard find capacity for its fragment of an MSET only after that of another shard has taken effect.
+func TestFragmentsHaveCapacityLater(t *testing.T) {
 	h := newHarness(t)
 	b := h.start(router.Forward, set(h.key(1, 0)), command.New("mset", h.key(1, 1), []byte("v"), h.key(2, 0), []byte("v")))
 	fx := h.router.Effects()
 	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: fx.Frames[0].Message.(*wire.Forward).ID, Index: 3, Replies: []command.Reply{command.OKReply()}})
-	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity()}}})
 	fx = h.router.Effects()
 	if len(fx.Submit) != 1 || len(fx.Submit[0].Operations) != 1 {
 		t.Fatalf("got %d requests, %+v", len(fx.Submit), b.Calls[1].Reply)
@@ -73,7 +73,7 @@ func TestLargeRepliesGoFirst(t *testing.T) {
 	swap := command.New("getset", h.key(1, 0), []byte("v"))
 	b := h.start(router.Forward, swap, swap)
 	large := command.BulkReply(make([]byte, katakv.MaxReplyBytes))
-	h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{large, kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{large, kv.NoCapacity()}}})
 	wantError(t, b, 1, katakv.CodeNoRoom)
 }
 
@@ -84,14 +84,14 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 	h.router.Start(h.now, b)
 	fx := h.router.Effects()
 	c.gone = true
-	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity()}}})
 	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
 		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))
 	}
 	wantError(t, b, 1, katakv.CodeClusterDown)
 }
 
-// The rest of a pipeline is not written after a refusal for a full disk, although the disk may have room again.
+// The rest of a pipeline is not written after a refusal for a full disk, although the disk may have space again.
 func TestRestBehindARefusedWrite(t *testing.T) {
 	h := newHarness(t)
 	calls := []router.Call{{Operation: set(h.key(1, 0))}, {Operation: set(h.key(1, 1))}}
@@ -99,7 +99,7 @@ func TestRestBehindARefusedWrite(t *testing.T) {
 	h.router.Start(h.now, b)
 	refused := command.ErrorReply(&katakv.Error{Code: katakv.CodeReadOnly})
 	h.router.Completed(h.now, []replica.Completion{
-		{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{refused, kv.NoRoom()}},
+		{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{refused, kv.NoCapacity()}},
 	})
 	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
 		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))

@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -37,7 +36,7 @@ type Reporter struct {
 	table *Table
 
 	mu      sync.Mutex // held while reports are sent, so that they stay in order
-	reports caches.Reports
+	reports Reports
 }
 
 // NewReporter returns a reporter with an empty table.
@@ -46,7 +45,8 @@ func NewReporter(host Host) *Reporter { return &Reporter{host: host, table: New(
 // Tracking returns the table of keys that this node's clients may have in their caches.
 func (r *Reporter) Tracking() *Table { return r.table }
 
-// StartTracking makes all leaders report what they write, and waits for the first reports.
+// StartTracking serves CLIENT TRACKING ON. It asks all leaders to report the keys that they write, and waits up to
+// coverageTimeout until every shard has reported. Reads of a shard without reports are invalidated at once.
 func (r *Reporter) StartTracking(ctx context.Context) {
 	r.askForReports(true)
 	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
@@ -57,31 +57,37 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 	})
 }
 
-// Maintain keeps the reports coming while there are clients for them, and says that this node still leads.
+// Maintain is the periodic loop of client-side caching, and runs until ctx ends. While this node has tracking clients,
+// it renews its requests for reports of written keys, and invalidates the keys of shards whose leaders are silent. It
+// also sends heartbeats for the shards that this node leads.
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
-	for gate.Sleep(ctx.Done(), caches.Interval) {
-		before := level
-		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.Level11 && level > before {
+	for gate.Sleep(ctx.Done(), Interval) {
+		prev := level
+		if level = r.host.Topology().Map.FeatureLevel; prev != 0 && prev < feature.AnySlotScripts && level > prev {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
 		}
 		if r.table.Clients() > 0 {
 			r.askForReports(false)
 			r.table.Tick(clock.Boot())
 		}
-		r.repeatReports()
+		r.sendHeartbeats()
 	}
 }
 
+// askForReports asks all nodes, including this one, to report the keys that their leaders write. The request expires
+// unless it is renewed. If now is set, they send a first report of each shard at once.
 func (r *Reporter) askForReports(now bool) {
-	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Level9 {
+	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.ClientTracking {
 		return
 	}
 	r.ReportTo(r.host.Topology().Self, now)
-	r.host.Broadcast(feature.Level9, &wire.WrittenRequest{Now: now})
+	r.host.Broadcast(feature.ClientTracking, &wire.WrittenRequest{Now: now})
 }
 
-// ReportTo begins to send reports to a node, or goes on with it.
+// ReportTo handles a node's request for reports of the keys that this node's leaders write: it starts or renews that
+// node's subscription. The first subscriber turns reporting on in the cores. For a later one, now asks for an immediate
+// heartbeat, so that it need not wait for the next write or interval.
 func (r *Reporter) ReportTo(node katakv.NodeID, now bool) {
 	r.mu.Lock()
 	begins := r.reports.Request(node, clock.Boot())
@@ -90,13 +96,14 @@ func (r *Reporter) ReportTo(node katakv.NodeID, now bool) {
 	case begins:
 		r.host.ReportWritten(true)
 	case now:
-		r.repeatReports()
+		r.sendHeartbeats()
 	}
 }
 
-// repeatReports says of the shards that this node still leads that nothing has changed since the last report. It ends
-// the reports to nodes that do not ask for them any more.
-func (r *Reporter) repeatReports() {
+// sendHeartbeats sends a heartbeat, a report without keys, for each shard that this node still leads. Without
+// heartbeats, nodes with tracking clients would treat an idle shard as lost, and invalidate its keys. It also drops
+// expired subscriptions, and turns reporting off in the cores when none is left.
+func (r *Reporter) sendHeartbeats() {
 	r.mu.Lock()
 	wanted := r.reports.Wanted()
 	r.mu.Unlock()
@@ -106,24 +113,27 @@ func (r *Reporter) repeatReports() {
 	leading := r.host.Leading() // locks the router, which must not happen under mu
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	reports, ends := r.reports.Repeat(leading, clock.Boot())
+	reports, ends := r.reports.Heartbeats(leading, clock.Boot())
 	if ends {
 		r.host.ReportWritten(false)
 	}
 	r.sendLocked(reports)
 }
 
-// Send sends the reports of a pass.
+// Send sends the keys that a core has written in one pass to all nodes with tracking clients, which invalidate them in
+// their clients' caches.
 func (r *Reporter) Send(reports []wire.Written) {
 	if len(reports) == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.reports.Made(reports)
+	r.reports.Record(reports)
 	r.sendLocked(reports)
 }
 
+// sendLocked delivers reports of written keys to every subscribed node, and directly to the table if that is this node.
+// The caller holds r.mu, which keeps reports in order: a receiver treats a report out of order as a loss.
 func (r *Reporter) sendLocked(reports []wire.Written) {
 	if len(reports) == 0 {
 		return

@@ -30,8 +30,8 @@ const (
 	headerBytes   = len(magic) + 2
 	sumBytes      = 4
 
-	// MaxBodyBytes bounds the decompressed body of an object: the largest entry of a log, after changes for which there
-	// was still room.
+	// MaxBodyBytes bounds the decompressed body of an object. The largest log entry may be added to an object that is
+	// almost full.
 	MaxBodyBytes = katakv.MaxEntryBytes + 64<<20
 )
 
@@ -59,7 +59,8 @@ var (
 	})
 )
 
-// seal returns the object for a body.
+// seal encodes a body as an archive object: a header, the compressed body, encrypted if keys is not nil, and a
+// checksum. Both the checksum and the encryption cover the name, so an object is rejected under any other name.
 func seal(name string, body []byte, keys *Keys) ([]byte, error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("%s: %d bytes exceed the limit of %d", name, len(body), MaxBodyBytes)
@@ -72,7 +73,7 @@ func seal(name string, body []byte, keys *Keys) ([]byte, error) {
 		object[headerBytes-1] = flagEncrypted
 		var err error
 		packed := compressor().EncodeAll(body, nil)
-		if object, err = keys.encrypt(object, packed, bound(object, name)); err != nil {
+		if object, err = keys.encrypt(object, packed, additionalData(object, name)); err != nil {
 			return nil, fmt.Errorf("encrypt %s: %w", name, err)
 		}
 	}
@@ -92,6 +93,9 @@ func open(name string, object []byte, keys *Keys) ([]byte, error) {
 	return body, nil
 }
 
+// openBody reverses [seal]: it verifies an archive object's checksum and header, and decrypts and decompresses the
+// body. With keys, it rejects an unencrypted object unless the key file allows those. Otherwise anyone who can write to
+// the store could plant forged data.
 func openBody(name string, object []byte, keys *Keys) ([]byte, error) {
 	end := len(object) - sumBytes
 	if end < headerBytes || string(object[:len(magic)]) != magic ||
@@ -113,7 +117,7 @@ func openBody(name string, object []byte, keys *Keys) ([]byte, error) {
 		return nil, errors.New("it is encrypted: set archive-key-file")
 	default:
 		var err error
-		if packed, err = keys.decrypt(packed, bound(object, name)); err != nil {
+		if packed, err = keys.decrypt(packed, additionalData(object, name)); err != nil {
 			return nil, err
 		}
 	}
@@ -129,7 +133,8 @@ func sum(name string, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, content)
 }
 
-// bound returns what an encrypted body belongs to: the header of the object and its name.
-func bound(object []byte, name string) []byte {
+// additionalData returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and
+// name.
+func additionalData(object []byte, name string) []byte {
 	return append(slices.Clone(object[:headerBytes]), name...)
 }

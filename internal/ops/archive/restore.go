@@ -25,7 +25,7 @@ const (
 
 // RestoreOptions configures [Archive.Restore] and [Archive.Verify]. All fields but Fatal may be zero.
 type RestoreOptions struct {
-	// Keep selects keys, by their database and name. Nil keeps all, with users and scripts, which others do without.
+	// Keep selects keys by their database and name. Nil keeps all keys. Users and scripts are restored only with nil.
 	Keep func(database uint8, key []byte) bool
 	// Release is the program's release, for the manifest of the backup.
 	Release string
@@ -48,7 +48,10 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 		return nil, fmt.Errorf("remove what an earlier restore has left: %w", err)
 	}
 	var manifest *backup.Manifest
-	for damaged := make(map[place]bool); ; {
+	// A corrupt or missing copy can be replaced by an older copy and more changes. Corrupt changes cannot, because an
+	// older copy needs them too. Each round excludes one more copy, so the loop ends. It starts with an empty engine,
+	// since a replay is unusable after an error.
+	for damaged := make(map[copyID]bool); ; {
 		err := a.rebuild(ctx, p, dir, &o, nil, func(view engine.Reader) (err error) {
 			source := &rebuilt{view: view, plan: p, cluster: a.cluster, keep: o.Keep}
 			options := backup.SaveOptions{Release: o.Release, OnProgress: o.OnExport}
@@ -59,8 +62,8 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 		if !ok || !errors.Is(err, errDamaged) && !errors.Is(err, ErrNoObject) {
 			return manifest, err
 		}
-		damaged[problem.place] = true
-		older, planning := a.plan(ctx, &p.Cut, &p.Surroundings, func(at place, _ bool) bool { return !damaged[at] })
+		damaged[problem.copyID] = true
+		older, planning := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(at copyID, _ bool) bool { return !damaged[at] })
 		if planning != nil {
 			return nil, fmt.Errorf("%w; and without that copy: %w", err, planning)
 		}
@@ -72,7 +75,7 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 
 // copyError says that a copy could not be installed.
 type copyError struct {
-	place
+	copyID
 	err error
 }
 
@@ -104,6 +107,9 @@ func (a *Archive) rebuild(
 			return err
 		}
 	}
+	// A restore point may fall inside a cross-shard transaction. Its outcome depends on which participants had logged
+	// it at the cut, so it can be decided only now that every shard is there. Deciding earlier could abort a
+	// transaction that a client saw succeed.
 	if err := r.replay.FinishTransactions(); err != nil {
 		return err
 	}
@@ -129,9 +135,10 @@ func (r *rebuilding) progressed(bytes int64) {
 	}
 }
 
-// rebuildFrom installs a copy and follows its shard, and those that are split from it, as far as the plan needs them.
-// The plan's order matters: a copy can be installed only once no other shard has its slots, and follow drops the shards
-// that are rebuilt from newer copies.
+// rebuildFrom restores the shards that depend on one base copy. It installs the copy, and replays the archived changes
+// of its shard, and of the shards split from it, as far as the plan needs them. Copies must be processed in the plan's
+// order: one can be installed only once no other shard has its slots, and the replay of an older copy drops the shards
+// that are rebuilt from newer ones.
 func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 	c := &b.copy
 	err := r.replay.Install(c.Shard, c.Slots, func(add func([]byte) error) error {
@@ -141,8 +148,10 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 		})
 	})
 	if err != nil {
-		return &copyError{place{c.Shard, c.Index}, err}
+		return &copyError{copyID{c.Shard, c.Index}, err}
 	}
+	// A child exists in the replay only once its parent's split entry is applied. From there their slots are disjoint,
+	// so each shard can be replayed to its end before the next one starts.
 	for following := []katakv.ShardID{c.Shard}; len(following) > 0; {
 		shard := following[0]
 		children, err := r.follow(ctx, b, shard)
@@ -154,10 +163,11 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 	return nil
 }
 
-// errEnough ends the reading of changes of a shard that holds nothing any more that is rebuilt from the copy.
-var errEnough = errors.New("no more changes are needed")
+// errShardNotNeeded ends the replay of a shard that has split off all slots that are rebuilt from the current copy.
+var errShardNotNeeded = errors.New("no more changes are needed")
 
-// follow applies the changes of a shard, and returns the shards that were split from it and are needed, too.
+// follow replays the archived changes of one shard during a restore from the base copy b. It returns the shards that
+// were split off during the replay and are rebuilt from b too. The caller must replay those next.
 func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) (children []katakv.ShardID, err error) {
 	end := r.plan.end(b, shard)
 	apply := func(index katakv.Index, payload []byte) error {
@@ -165,19 +175,23 @@ func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) 
 		if err != nil || child == 0 {
 			return err
 		}
+		// The entry was a split. A half without any of b's shards is rebuilt from a newer copy. It must be dropped, or
+		// it would occupy the slots into which that copy is installed.
 		if b.needs(*r.replay.Meta(child).Slots) {
 			children = append(children, child)
 		} else if err := r.replay.Drop(child); err != nil {
 			return err
 		}
 		if !b.needs(*r.replay.Meta(shard).Slots) {
-			return errEnough
+			return errShardNotNeeded
 		}
 		return nil
 	}
+	// A verification stops at each copy on the way, to compare checksums. In a restore, r.check is nil and end is the
+	// only stop.
 	for _, stop := range append(r.check.indexes(shard, r.replay.Meta(shard).Applied, end), end) {
 		err := r.changes(ctx, shard, stop, apply)
-		if errors.Is(err, errEnough) {
+		if errors.Is(err, errShardNotNeeded) {
 			break
 		}
 		if err == nil {
@@ -203,9 +217,11 @@ func (r *rebuilding) changes(
 	ctx context.Context, shard katakv.ShardID, to katakv.Index, apply func(katakv.Index, []byte) error,
 ) error {
 	err := r.archive.changes(ctx, shard, r.replay.Meta(shard).Applied+1, to, apply,
-		func(p *Piece) { r.progressed(p.Size) })
+		func(p *ChangeObject) { r.progressed(p.Size) })
 	if err != nil {
 		return err
 	}
+	// The archive omits entries without effects, so the last change may be before to. The chain of objects covers all
+	// indexes up to there, which proves that none is missing.
 	return r.replay.Advance(shard, to)
 }

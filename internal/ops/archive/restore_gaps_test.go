@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 )
 
-// With random pieces missing, the listed periods contain exactly the restore points that have a plan.
+// With random change objects missing, the listed periods contain exactly the restore points that have a plan.
 func TestPeriodsExcludeGaps(t *testing.T) {
 	for seed := range uint64(20) {
 		f, rng := newForked(t), rand.New(rand.NewPCG(seed, 1))
@@ -21,7 +21,7 @@ func TestPeriodsExcludeGaps(t *testing.T) {
 				f.copy(timeline, index, 0)
 			}
 			if rng.IntN(8) != 0 {
-				f.piece(timeline, index, index)
+				f.putChanges(timeline, index, index)
 			}
 			f.cut(timeline, index, 0)
 			points, f.now = append(points, f.now), f.now.Add(20*time.Second)

@@ -42,9 +42,9 @@ type archived struct {
 }
 
 type archivedShard struct {
-	state *kv.ShardState
-	first katakv.Index // of the next piece
-	piece archive.ChangesWriter
+	state   *kv.ShardState
+	first   katakv.Index // of the next change object
+	changes archive.ChangesWriter
 }
 
 // moment is a cut with the digests that the shards had.
@@ -73,12 +73,12 @@ func (c *archived) follow(shard katakv.ShardID) {
 	c.shards = append(c.shards, &archivedShard{state: state, first: state.Meta().Applied + 1})
 }
 
-// apply applies an entry, and adds it to the shard's next piece.
+// apply applies an entry, and adds it to the shard's next change object.
 func (c *archived) apply(s *archivedShard, data []byte) {
 	c.t.Helper()
 	index := s.state.Meta().Applied + 1
 	if len(data) > 0 {
-		s.piece.Add(index, data)
+		s.changes.Add(index, data)
 	}
 	effective, err := c.writer.Apply(s.state, index, 1, data)
 	if must(c.t, errors.Join(err, c.writer.Commit())); !effective {
@@ -139,8 +139,8 @@ func (c *archived) flush(s *archivedShard) {
 	if last < s.first {
 		return
 	}
-	must(c.t, c.archive.WriteChanges(context.Background(), &archive.Piece{Shard: s.state.Shard(), First: s.first, Last: last}, &s.piece))
-	s.first, s.piece = last+1, archive.ChangesWriter{}
+	must(c.t, c.archive.WriteChanges(context.Background(), &archive.ChangeObject{Shard: s.state.Shard(), First: s.first, Last: last}, &s.changes))
+	s.first, s.changes = last+1, archive.ChangesWriter{}
 }
 
 func (c *archived) copy(s *archivedShard) {
@@ -158,7 +158,7 @@ func (c *archived) copy(s *archivedShard) {
 		var data []byte
 		data, final, err = r.Next(10_000)
 		must(c.t, err)
-		must(c.t, c.archive.WriteCopyPart(ctx, &done, data))
+		must(c.t, c.archive.WriteCopyChunk(ctx, &done, data))
 	}
 	must(c.t, c.archive.FinishCopy(ctx, &done))
 }
@@ -175,7 +175,7 @@ func (c *archived) cut() {
 		must(c.t, err)
 		m.digests[s.state.Shard()] = digest
 	}
-	must(c.t, c.cuts.Add(context.Background(), m.Cut, &archive.Surroundings{Epoch: 1}))
+	must(c.t, c.cuts.Add(context.Background(), m.Cut, &archive.ClusterMetadata{Epoch: 1}))
 	c.moments = append(c.moments, m)
 }
 
@@ -351,15 +351,15 @@ func TestPlanNamesWhatIsMissing(t *testing.T) {
 		t.Errorf("got %v, want %v", err, archive.ErrNoCut)
 	}
 	c.copy(c.shards[0])
-	for range 5 { // each cut has a piece of three changes: 11 to 13, and so on
+	for range 5 { // each cut has an object of three changes: 11 to 13, and so on
 		for range 3 {
 			c.write(c.shards[0])
 		}
 		c.cut()
 	}
-	remove := func(part string) {
+	remove := func(substring string) {
 		for _, name := range store.Names() {
-			if strings.Contains(name, part) {
+			if strings.Contains(name, substring) {
 				must(t, store.Delete(t.Context(), name))
 			}
 		}

@@ -10,9 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// freezes has the freeze of each attempt at a snapshot. A freeze lasts only as long as the three rounds take, so these
-// limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write is still proposed within its
-// deadline. The last attempts put the snapshot first: a cluster that is that slow must still have backups.
+// freezes has, for each attempt at a snapshot, how long the shards may be frozen at most. A freeze lasts only as long
+// as the three rounds take, so these limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write
+// is still proposed within its deadline. The last attempts give the snapshot priority over writes: a cluster that is
+// that slow must still have backups.
 var freezes = [...]internode.SnapshotStep{
 	{Freeze: 400 * time.Millisecond},
 	{Freeze: 800 * time.Millisecond},
@@ -63,6 +64,8 @@ func TakeDrainedCut(id internode.SnapshotID, attempt int, m *placement.Map, ask 
 	return drainAndCut(id, attempt, m, internode.RoundHold, ask)
 }
 
+// drainAndCut makes one attempt at a cut without open cross-shard transactions, in three rounds to all leaders. second
+// is the middle round: RoundPin also pins an engine snapshot of each shard, and RoundHold does not.
 func drainAndCut(
 	id internode.SnapshotID, attempt int, m *placement.Map, second internode.SnapshotRound, ask Ask,
 ) ([]Pinned, error) {
@@ -87,6 +90,16 @@ func drainAndCut(
 		}
 		return answers
 	}
+	// Drain: leaders reject new participants of transactions, and answer once their open ones have finished. Other
+	// writes continue, because an open transaction may need a write on another shard to finish.
+	//
+	// Second round: leaders hold back all writes, and report their applied index and whether a participant is open.
+	//
+	// Confirm: leaders report their index again, by a strong read, and resume.
+	//
+	// The confirm round must not start before all shards have answered the second. Only then do equal indexes prove
+	// that all these states were current at one instant. No participant was open at that instant, so each transaction
+	// is in all of its shards or in none. A leader may end its freeze at any time, which can only fail the attempt.
 	var pinned []Answer
 	if run(internode.RoundDrain); failure == nil {
 		pinned = run(second)
@@ -103,9 +116,13 @@ func drainAndCut(
 	return shards, nil
 }
 
-// confirm fills in where the shard is pinned. If that state is not part of a snapshot, it returns why.
+// confirm checks one shard's answers to the last two rounds of a consistent snapshot, and records the node and log
+// index of its state. It returns why the attempt has failed, or "". The index must be the same in both answers: only
+// then was the state current at the instant that all shards share.
 func (p *Pinned) confirm(pinned, confirmed *Answer) (reason string) {
 	p.Index, p.Node = pinned.Index, pinned.Node
+	// The second round answers 1 if the shard had no open participant. Other slots than the map's mean a split, whose
+	// new shard was not asked.
 	switch slots, err := confirmed.Reply.SlotRange(); {
 	case pinned.Reply.Int != 1:
 		return "has an open cross-shard transaction"

@@ -57,7 +57,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 		}
 	}
 	if err == nil {
-		f.Name, f.LeftOut = name, noteIndexes(ctx, &config)
+		f.Name, f.LeftOut = name, reportIndexes(ctx, &config)
 		f.Size, err = out.Seek(0, io.SeekEnd)
 	}
 	if err = cmp.Or(err, out.Sync(), out.Close()); err == nil {
@@ -69,8 +69,9 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	return f, err
 }
 
-// noteIndexes names the search indexes, which an exported file does not hold.
-func noteIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
+// reportIndexes warns the user of each search index of the source, since the RDB file does not include them, and
+// returns those warnings.
+func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
 	indexes, err := searchindex.Read(ctx, config.Source)
 	if err != nil {
 		config.OnNote(fmt.Sprintf("LEFT OUT: search indexes, if there are any: %v", err))
@@ -83,6 +84,9 @@ func noteIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string)
 	return leftOut
 }
 
+// writeSnapshot writes a consistent snapshot of the cluster to out in RDB format, and reports progress and omissions
+// through config. If there is no source of snapshots, or a node's HTTP port cannot be reached, the error is a
+// [NoSnapshotError], on which the caller falls back to reading the keys one by one.
 func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, config *keycopy.Config) (File, error) {
 	source, err := snapshots()
 	if err != nil {

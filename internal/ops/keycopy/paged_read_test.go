@@ -20,10 +20,10 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/paging"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // testServer is a Redis or Valkey with a connection to it.
@@ -397,7 +397,7 @@ func TestHugeStringIsRefusedUnread(t *testing.T) {
 	w.run.mu.refused = map[Key]string{}
 	err := errors.Join(from.Do(t.Context(), 0, []any{"SETRANGE", "k", katakv.MaxValueBytes, "x"}),
 		to.Do(t.Context(), 0, wordsOf("SET k earlier")))
-	w.run.huge = make(hugePlaces, 1)
+	w.run.huge = make(hugeSemaphore, 1)
 	if err := errors.Join(err, w.process(t.Context(), []entry{{key: Key{0, "k"}, task: taskCheck}})); err != nil {
 		t.Fatal(err)
 	}

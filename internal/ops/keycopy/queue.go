@@ -17,22 +17,22 @@ const (
 	maxWaitingChanged = 1 << 18
 	// maxChangeBytes bounds the commands that wait in each lane.
 	maxChangeBytes = 8 << 20
-	// maxNoted bounds the changed keys that are noted for a later comparison, of all lanes together.
-	maxNoted = 1 << 20
+	// maxDirtyKeys bounds the dirty keys of all lanes together: those that have changed and must be compared again.
+	maxDirtyKeys = 1 << 20
 )
 
-// task says what to do with a key. The higher ones include the lower ones.
+// task says what a worker does with a key. A higher task includes the lower ones, so merged entries keep the higher.
 type task uint8
 
 const (
-	taskDelete  task = iota // delete it from the cluster if the source lacks it
-	taskExtra               // the same, which is a difference
+	taskDelete  task = iota // delete it from the target if the source lacks it
+	taskExtra               // the same, and count that as a difference
 	taskCheck               // compare it, and copy it if it differs
 	taskRecheck             // the same, after it has changed
 	taskCopy                // copy it
 	taskChanged             // copy it, as it has changed
-	taskExecute             // execute the command that has changed it
-	taskWrite               // write what a transaction has written
+	taskExecute             // replay the command that has changed it
+	taskWrite               // write the values of a transaction from the CDC feed
 )
 
 // entry is a key that waits in a lane.
@@ -40,9 +40,9 @@ type entry struct {
 	key    Key
 	task   task
 	number uint64  // entries are numbered in the order in which they came
-	latest uint64  // the number of the last one for which this entry serves, too
+	latest uint64  // the number of the last entry that was merged into this one
 	change *change // for taskExecute
-	// written is for taskWrite. The keys have one home, and key is the first of them.
+	// written is for taskWrite. Its keys are in one transaction scope, and key is the first of them.
 	written []written
 }
 
@@ -53,18 +53,19 @@ type entry struct {
 type queue struct {
 	seed  maphash.Seed
 	lanes []*lane
-	// together is set if all keys that a transaction may change belong to one lane.
-	together bool
+	// byScope is set if keys are assigned to lanes by transaction scope, so that one worker writes a transaction.
+	byScope bool
 	// recordings counts the keys that are being read in pages.
 	recordings atomic.Int32
 
 	mu struct {
 		sync.Mutex
 		last uint64 // the number of the latest entry, also of keys that waited already
-		// noted are the keys that changed since startNoting, with the number of the latest change; nil: none are noted.
-		noted    map[Key]uint64
-		overflow bool // some changed keys were not noted
-		// before are those noted before that, since differences that were found then may not be judged yet.
+		// dirty has the keys that changed since rotateDirty, each with the number of its latest change. It is nil until
+		// the first rotateDirty.
+		dirty    map[Key]uint64
+		overflow bool // some changed keys did not fit into dirty
+		// before is the previous dirty set. Differences that were found in its time may not be judged yet.
 		before map[Key]uint64
 		// whole has the number of the latest entry when a database was last emptied or swapped, or copied after that.
 		whole map[int]uint64
@@ -76,13 +77,13 @@ func newQueue(lanes int) *queue {
 	q.mu.whole = map[int]uint64{}
 	for range lanes {
 		l := &lane{added: make(chan struct{}, 1), taken: make(chan struct{}, 1), widened: make(chan struct{}, 1)}
-		l.mu.places, l.mu.followed = map[Key]uint64{}, map[Key]*followed{}
+		l.mu.places, l.mu.replayed = map[Key]uint64{}, map[Key]*replayState{}
 		q.lanes = append(q.lanes, l)
 	}
 	return q
 }
 
-// signal makes a later receive from a channel with room for one element return.
+// signal wakes the current or next receiver of a channel with capacity 1. It never blocks.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -92,8 +93,8 @@ func signal(c chan struct{}) {
 
 // lane returns the lane of a key.
 func (q *queue) lane(key Key) *lane {
-	if q.together {
-		return q.lanes[maphash.Comparable(q.seed, homeOf(key))%uint64(len(q.lanes))]
+	if q.byScope {
+		return q.lanes[maphash.Comparable(q.seed, scopeOf(key))%uint64(len(q.lanes))]
 	}
 	return q.lanes[maphash.Comparable(q.seed, key)%uint64(len(q.lanes))]
 }
@@ -103,7 +104,8 @@ func (q *queue) add(ctx context.Context, key Key, t task) error {
 	return q.addEntry(ctx, entry{key: key, task: t})
 }
 
-// addChange adds a key that a command has changed. nil is one that cannot be executed.
+// addChange queues a key that a command has changed. If c is nil or cannot be replayed on this key, the key is read
+// again instead.
 func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
 	if c = c.of(key); c != nil {
 		return q.addEntry(ctx, entry{key: key, task: taskExecute, change: c})
@@ -111,8 +113,11 @@ func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
 	return q.add(ctx, key, taskChanged)
 }
 
-// addEntry adds an entry to the lane of its key, and waits while that is full. It ignores staging keys, at either
-// side: they are neither copied nor compared, and a pass must not delete one that a worker is filling.
+// addEntry queues an entry for the worker that owns its key, and blocks while that worker's lane is full. A paged read
+// of the key that is in progress also gets the entry.
+//
+// It ignores staging keys, under which large values are assembled, at either side: they are neither copied nor
+// compared, and a pass must not delete one that a worker is filling.
 func (q *queue) addEntry(ctx context.Context, e entry) error {
 	if e.task != taskWrite && command.IsStaging(e.key.Name) {
 		return nil
@@ -134,7 +139,7 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 			return context.Cause(ctx)
 		}
 	}
-	if waited { // the follower of another master may wait as well
+	if waited { // pass the wake-up on: the change source of another master may be blocked too
 		signal(widened)
 	}
 	signal(l.added)
@@ -144,15 +149,16 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 // compares reports whether a difference between the two sides counts.
 func (t task) compares() bool { return t == taskExtra || t == taskCheck || t == taskRecheck }
 
-// number returns the number of a new entry. If the key has changed, it also adds the key to those that startNoting
-// returns next.
+// number returns the sequence number of a new entry. If the task stems from a change, it also marks the key dirty, so
+// that it is compared again before the cutover. A full dirty set records an overflow instead, after which all keys are
+// compared.
 func (q *queue) number(key Key, t task) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++
-	if t >= taskChanged && q.mu.noted != nil {
-		if _, noted := q.mu.noted[key]; noted || len(q.mu.noted) < maxNoted {
-			q.mu.noted[key] = q.mu.last
+	if t >= taskChanged && q.mu.dirty != nil {
+		if _, dirty := q.mu.dirty[key]; dirty || len(q.mu.dirty) < maxDirtyKeys {
+			q.mu.dirty[key] = q.mu.last
 		} else {
 			q.mu.overflow = true
 		}
@@ -167,7 +173,9 @@ func (q *queue) last() uint64 {
 	return q.mu.last
 }
 
-// finished returns the number up to which all entries are done.
+// finished returns the highest sequence number up to which all queued entries have been processed, in all lanes. Each
+// lane works in order, so its oldest unfinished entry is the first of its batch in progress, or else the first that
+// waits.
 func (q *queue) finished() uint64 {
 	finished := q.last()
 	for _, l := range q.lanes {
@@ -183,48 +191,51 @@ func (q *queue) finished() uint64 {
 	return finished
 }
 
-// startNoting notes from now on which keys change. It returns those noted before, and whether these are all.
-func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
+// rotateDirty starts a new, empty set of dirty keys. It returns the previous set, and whether that has all keys that
+// changed in its time.
+func (q *queue) rotateDirty() (changed map[Key]uint64, complete bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	changed, complete = q.mu.noted, !q.mu.overflow
-	q.mu.before, q.mu.noted, q.mu.overflow = q.mu.noted, map[Key]uint64{}, false
+	changed, complete = q.mu.dirty, !q.mu.overflow
+	q.mu.before, q.mu.dirty, q.mu.overflow = q.mu.dirty, map[Key]uint64{}, false
 	return changed, complete
 }
 
-// noteAgain notes a key whose comparison was put off.
-func (q *queue) noteAgain(key Key) {
+// markDirty adds a key to the dirty set without a change, so that the next recheck before the cutover compares it. It
+// is for keys whose comparison was postponed, or that can change unnoticed.
+func (q *queue) markDirty(key Key) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch _, noted := q.mu.noted[key]; {
-	case noted, q.mu.noted == nil:
-	case len(q.mu.noted) >= maxNoted:
+	switch _, dirty := q.mu.dirty[key]; {
+	case dirty, q.mu.dirty == nil:
+	case len(q.mu.dirty) >= maxDirtyKeys:
 		q.mu.overflow = true
 	default:
-		q.mu.noted[key] = 0 // it has not changed since
+		q.mu.dirty[key] = 0 // 0 precedes every entry, so the mark explains no difference
 	}
 }
 
-// notesHalfFull reports whether it is time to compare the noted keys, before there are too many.
-func (q *queue) notesHalfFull() bool {
+// dirtyHalfFull reports whether it is time to compare the dirty keys, before their set overflows.
+func (q *queue) dirtyHalfFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.mu.noted) >= maxNoted/2
+	return len(q.mu.dirty) >= maxDirtyKeys/2
 }
 
-// changedSince reports whether a key has changed, or may have, behind the entry with a number.
+// changedSince reports whether a key has changed, or may have, after the entry with this number.
 func (q *queue) changedSince(key Key, number uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return max(q.mu.noted[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
+	return max(q.mu.dirty[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
 }
 
-// followed returns the keys of a database whose changes are executed.
-func (q *queue) followed(database int) []Key {
+// replayedKeys returns the replayed keys of a database, from all lanes: the large values whose changes are executed on
+// the target as commands.
+func (q *queue) replayedKeys(database int) []Key {
 	var keys []Key
 	for _, l := range q.lanes {
 		l.mu.Lock()
-		for key := range l.mu.followed {
+		for key := range l.mu.replayed {
 			if key.Database == database {
 				keys = append(keys, key)
 			}
@@ -234,8 +245,8 @@ func (q *queue) followed(database int) []Key {
 	return keys
 }
 
-// noteWhole notes that any key of a database may have changed until now.
-func (q *queue) noteWhole(database int) {
+// markDatabaseDirty records that any key of a database may have changed until now.
+func (q *queue) markDatabaseDirty(database int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++

@@ -82,7 +82,7 @@ func TestQueueHoldsBackPassesOnly(t *testing.T) {
 
 func TestQueueKnowsWhatChanged(t *testing.T) {
 	q := newQueue(2)
-	q.startNoting()
+	q.rotateDirty()
 	key, other := Key{0, "a"}, Key{1, "a"}
 	seen := q.last()
 	if q.changedSince(key, seen) {
@@ -94,10 +94,10 @@ func TestQueueKnowsWhatChanged(t *testing.T) {
 	if !q.changedSince(key, seen) || q.changedSince(key, q.last()) || q.changedSince(other, seen) {
 		t.Error("a change counts for its key, from its number on")
 	}
-	if q.noteWhole(1); !q.changedSince(other, seen) {
+	if q.markDatabaseDirty(1); !q.changedSince(other, seen) {
 		t.Error("a database that was emptied has changed in all keys")
 	}
-	if changed, complete := q.startNoting(); len(changed) != 1 || !complete {
+	if changed, complete := q.rotateDirty(); len(changed) != 1 || !complete {
 		t.Errorf("got %v, %v, want one key and all", changed, complete)
 	}
 	if !q.changedSince(key, seen) {
@@ -117,7 +117,7 @@ func TestChangesOfFollowedKeysKeepTheirOrder(t *testing.T) {
 	if batch, _ := lane.take(t.Context(), 10); len(batch) != 1 || batch[0].change != nil {
 		t.Fatalf("got %+v, want the key", batch)
 	}
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	lane.done()
 	add(&change{offset: 2})
 	add(&change{offset: 3})
@@ -142,7 +142,7 @@ func TestChangesOfFollowedKeysKeepTheirOrder(t *testing.T) {
 	if batch, _ := lane.take(t.Context(), 10); len(batch) != 1 || batch[0].task != taskChanged {
 		t.Errorf("got %+v, want the key", batch)
 	}
-	if keys := q.followed(3); len(keys) != 1 || len(q.followed(0)) != 0 {
+	if keys := q.replayedKeys(3); len(keys) != 1 || len(q.replayedKeys(0)) != 0 {
 		t.Errorf("got %v in database 3, want one key there only", keys)
 	}
 }
@@ -157,7 +157,7 @@ func TestChangesWhileALargeKeyIsRead(t *testing.T) {
 		}
 	}
 	add(taskExecute, &change{offset: 1}) // waits for the key to be read
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	lane.beginReading(key)
 	add(taskExecute, &change{offset: 2})
 	add(taskCheck, nil)
@@ -177,7 +177,7 @@ func TestFollowedKeysAreReadAgainAfterAGap(t *testing.T) {
 		masters: &masters{all: []*master{m}}, moreJobs: make(chan struct{}, 1),
 	}
 	lane, key := r.queue.lanes[0], Key{3, "large"}
-	lane.follow(key, true)
+	lane.setReplayed(key, true)
 	before := Position{History: "old", Offset: 7}
 	f := newReplica(r, m, before)
 	err := f.reset(t.Context(), "new", "9", before)
@@ -229,14 +229,14 @@ func TestKeysAreDeletedAfterEarlierWrites(t *testing.T) {
 	})
 }
 
-func TestNotesAreKeptForKeysThatAreNotComparedYet(t *testing.T) {
+func TestKeysStayDirtyUntilCompared(t *testing.T) {
 	q := newQueue(1)
-	q.startNoting()
+	q.rotateDirty()
 	key := Key{0, "large"}
-	if q.noteAgain(key); q.changedSince(key, 0) {
+	if q.markDirty(key); q.changedSince(key, 0) {
 		t.Error("the key counts as changed")
 	}
-	if changed, _ := q.startNoting(); len(changed) != 1 {
+	if changed, _ := q.rotateDirty(); len(changed) != 1 {
 		t.Errorf("got %v, want the key", changed)
 	}
 }

@@ -23,15 +23,18 @@ var (
 	reconnectBackoff = backoff.Exponential{First: 10 * time.Millisecond, Max: retryBackoff.Max}
 )
 
-// insist calls do until it succeeds, or until nothing has succeeded for too long.
-func (r *run) insist(ctx context.Context, do func() error) error {
+// retry calls do until it succeeds, with exponential backoff. It gives up on a permanent error, on denied access, when
+// ctx ends, or when nothing in the whole run has succeeded for GiveUpAfter.
+func (r *run) retry(ctx context.Context, do func() error) error {
 	for pause := retryBackoff.First; ; pause = retryBackoff.Next(pause) {
 		err := do()
 		if err == nil {
 			r.succeeded()
 			return nil
 		}
-		if errors.Is(err, client.ErrUnknown) { // the late write must not overwrite the newer value of the retry
+		// A write of unknown outcome may still take effect. Wait that out, or it could overwrite the newer value that
+		// the retry writes.
+		if errors.Is(err, client.ErrUnknown) {
 			pause = max(pause, lateWrite)
 		}
 		if err := r.awaitRetry(ctx, err, pause); err != nil {
@@ -53,7 +56,7 @@ func (r *run) awaitRetry(ctx context.Context, failure error, pause time.Duration
 	return clock.Sleep(ctx, pause)
 }
 
-// succeeded notes that both sides work.
+// succeeded records that both sides work.
 func (r *run) succeeded() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +64,8 @@ func (r *run) succeeded() {
 	r.mu.progress.Trouble = ""
 }
 
-// failed notes why something did not succeed. It returns an error if repeating is useless.
+// failed records a failure for the progress report, and returns nil if the caller should retry. It returns an error if
+// the failure is permanent, access is denied, or nothing in the run has succeeded for GiveUpAfter.
 func (r *run) failed(err error) error {
 	if remote.IsPermanent(err) || remote.IsDenied(err) {
 		return err

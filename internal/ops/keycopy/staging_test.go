@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // intercepted is a target that calls a function before each write, one at a time. An error replaces the write.
@@ -38,12 +38,12 @@ func (i *intercepted) Do(ctx context.Context, database int, args []any) error {
 	return i.Transact(ctx, database, [][]any{args})
 }
 
-// largeValues returns a value of each type that takes several pieces, by the name of its type.
+// largeValues returns a value of each type that takes several chunks, by the name of its type.
 func largeValues() map[string]dump.Value {
 	values := map[string]dump.Value{"stream": {Payload: rdb.NewStream(largeStream()).Payload()}}
 	for _, t := range []rdb.Type{rdb.List, rdb.Set, rdb.Hash, rdb.SortedSet} {
 		v := rdb.Value{Type: t}
-		for i := range 4 * dump.MaxPieceWords {
+		for i := range 4 * dump.MaxChunkWords {
 			v.Elements = append(v.Elements, fmt.Append(nil, 1_000_000+i))
 		}
 		values[dump.TypeNames[t]] = dump.Value{Payload: dump.Encode(&v)}
@@ -110,7 +110,7 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 				return test.fault(write)
 			}}}}
 			v.Expires = test.expires
-			err := r.writePieces(t.Context(), database, read{entry: entry{key: Key{database, "k"}}, value: v})
+			err := r.writeChunks(t.Context(), database, read{entry: entry{key: Key{database, "k"}}, value: v})
 			if !errors.Is(err, test.want) || remote.IsRefusal(err) {
 				t.Fatalf("%s: got %v, want %v", what, err, test.want)
 			}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestClosedSourceOpensAgain(t *testing.T) {
@@ -114,9 +114,9 @@ func TestManyChangesAreComparedDuringAPass(t *testing.T) {
 		masters: &masters{all: []*master{{changes: noChanges{}}}},
 	}
 	r.mu.jobs = []job{{Task: taskCheck}}
-	r.queue.startNoting()
-	for i := range maxNoted / 2 {
-		r.queue.mu.noted[Key{Database: i}] = 1
+	r.queue.rotateDirty()
+	for i := range maxDirtyKeys / 2 {
+		r.queue.mu.dirty[Key{Database: i}] = 1
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var worker sync.WaitGroup
@@ -137,8 +137,8 @@ func TestManyChangesAreComparedDuringAPass(t *testing.T) {
 	if err := r.waitForJobs(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if r.queue.notesHalfFull() {
-		t.Error("the notes fill up during a pass")
+	if r.queue.dirtyHalfFull() {
+		t.Error("the dirty keys fill up during a pass")
 	}
 }
 

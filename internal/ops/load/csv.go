@@ -36,7 +36,7 @@ func (c CSV) sameLayout(other CSV) bool {
 // csvSource is the [source] of a CSV input.
 type csvSource struct {
 	config   *Config
-	note     func(Note)
+	addNote  func(Note)
 	header   header
 	columns  []column
 	key      int // index of the key column
@@ -52,8 +52,11 @@ type column struct {
 	unnamed bool // the name is generated, and blank cells are omitted
 }
 
-func newCSVSource(in *bufio.Reader, h header, config *Config, note func(Note)) (*csvSource, error) {
-	s := &csvSource{config: config, note: note, header: h, position: config.From, rows: rowReader{
+// newCSVSource returns the record source for a CSV input with the detected header h. It names the columns, from
+// --columns or the header, and requires unique names and exactly one key column. It then skips to the first record, or
+// to the position at which an earlier load stopped.
+func newCSVSource(in *bufio.Reader, h header, config *Config, addNote func(Note)) (*csvSource, error) {
+	s := &csvSource{config: config, addNote: addNote, header: h, position: config.From, rows: rowReader{
 		in: in, delimiter: h.delimiter, noQuotes: config.CSV.NoQuotes, skipSpace: h.skipSpace,
 		position: cmp.Or(config.From, h.end),
 	}}
@@ -84,13 +87,16 @@ func newCSVSource(in *bufio.Reader, h header, config *Config, note func(Note)) (
 	}
 	s.key = keys[0]
 	if h.line > 0 {
-		note(Note{NoteHeader, h.line, fmt.Sprintf("header %.100q", strings.Join(h.cells, string(h.delimiter)))})
+		addNote(Note{NoteHeader, h.line, fmt.Sprintf("header %.100q", strings.Join(h.cells, string(h.delimiter)))})
 	}
 	return s, skipTo(in, s.rows.position)
 }
 
 func (s *csvSource) at() Position { return s.position }
 
+// next reads one CSV row, and returns it as a record. It returns false, and adds a note for the user, for a repeat of
+// the header and, with SkipTotals, for a spreadsheet's row of totals. An invalid row gives a [badRecord], which
+// --skip-bad can skip.
 func (s *csvSource) next() (record, bool, error) {
 	next, err := s.rows.next()
 	if err != nil {
@@ -99,12 +105,12 @@ func (s *csvSource) next() (record, bool, error) {
 	s.position = s.rows.position
 	sameName := func(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpace(b) }
 	if next.filled > 1 && slices.EqualFunc(next.cells, s.header.cells, sameName) {
-		s.note(Note{NoteHeader, next.line, "skipped: it repeats the header"}) // as in concatenated files
+		s.addNote(Note{NoteHeader, next.line, "skipped: it repeats the header"}) // as in concatenated files
 		return record{}, false, nil
 	}
 	total := totalIn(next.cells, s.key)
 	if total != "" && s.config.CSV.SkipTotals {
-		s.note(Note{NoteTotal, next.line, fmt.Sprintf("skipped: %q marks a row of totals", total)})
+		s.addNote(Note{NoteTotal, next.line, fmt.Sprintf("skipped: %q marks a row of totals", total)})
 		return record{}, false, nil
 	}
 	r, err := s.parse(next)
@@ -112,12 +118,15 @@ func (s *csvSource) next() (record, bool, error) {
 		return record{}, false, badRecord{&LineError{Line: next.line, Err: err}}
 	}
 	if total != "" {
-		s.note(Note{NoteTotal, next.line, fmt.Sprintf("%q looks like a row of totals, but is loaded as key %.100q: "+
+		s.addNote(Note{NoteTotal, next.line, fmt.Sprintf("%q looks like a row of totals, but is loaded as key %.100q: "+
 			"if it is not a record, delete the key and pass --skip-totals", total, r.key)})
 	}
 	return r, true, nil
 }
 
+// parse validates a CSV row and converts it into a record: the key column gives the key, and the cells become hash
+// fields or a JSON object. Blank cells beyond the last column, and in unnamed columns, are ignored. A row that ends
+// before the last named column is an error unless PadRows is set.
 func (s *csvSource) parse(next row) (record, error) {
 	cells, width := next.cells, len(s.columns)
 	switch err := cmp.Or(checkEncoding([]byte(strings.Join(cells, ",")), s.config.Encoding), next.err); {
@@ -146,7 +155,8 @@ func (s *csvSource) parse(next row) (record, error) {
 	return r, checkKey(r.key)
 }
 
-// jsonObject encodes fields in their order.
+// jsonObject encodes the cells of a CSV row as a JSON object of strings. It keeps the column order, which marshaling a
+// map would lose. fields must not be empty.
 func jsonObject(fields []field) []byte {
 	out := bytes.NewBufferString("{")
 	encoder := json.NewEncoder(out)

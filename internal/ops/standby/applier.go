@@ -31,7 +31,7 @@ var (
 	// ErrPromoted is the error of an applier whose cluster was promoted.
 	ErrPromoted = errors.New("the standby was promoted")
 
-	// errAgain ends an answer of the primary, because the next step must ask for something else.
+	// errAgain aborts reading the primary's response, because the next step must send a different request.
 	errAgain = errors.New("the request is outdated")
 )
 
@@ -66,22 +66,26 @@ func NewApplier(cluster Cluster, link Link, origin Origin) *Applier {
 // State returns the state as the applier last knew it.
 func (a *Applier) State() State { return a.state }
 
-// Step applies the changes up to a new cut, or copies one shard of the primary. now is the standby's time. more is set
-// if the next step should follow at once. After an error, which is also stored as the state's Problem, a later step
-// continues from the stored state.
+// Step performs one round of replication on the standby: it applies the primary's changes up to a new cut (a consistent
+// position across all shards), or makes a base copy of one shard. now is the standby's time. more is set if the next
+// step should follow at once. After an error, which is also stored as the state's Problem, a later step continues from
+// the stored state.
 func (a *Applier) Step(primary Primary, now time.Time) (more bool, err error) {
 	if more, err = a.step(primary, now); err == nil {
 		return more, nil
 	}
 	a.loaded = false
-	// The error says nothing about a state that another applier has written since.
+	// The failed step may have changed the state in memory only, so reload it. If another applier has written the state
+	// meanwhile, the error does not apply to that state and must not be recorded in it.
 	if version := a.state.Version; errors.Is(err, ErrSuperseded) || a.Load() != nil || a.state.Version != version {
 		return false, err
 	}
-	return a.react(err)
+	return a.recordError(err)
 }
 
-// Load reads the stored state, and stores it for the applier's link if it belongs to another one. Step calls it.
+// Load reads the replication state that is stored in the standby. If the state was written under other replication
+// settings than the applier's link, as before a resync or for another primary, Load converts it and stores the result.
+// Step calls it at first and after each error.
 func (a *Applier) Load() (err error) {
 	if a.state, err = ReadState(a.cluster); err != nil {
 		return err
@@ -95,6 +99,8 @@ func (a *Applier) Load() (err error) {
 	return err
 }
 
+// step is [Applier.Step] without the handling of errors. It fetches and applies the changes of all slots that have a
+// cursor, and then makes a base copy of the first shard of the primary that has none.
 func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	if !a.loaded {
 		if err := a.Load(); err != nil {
@@ -105,14 +111,18 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	if s.Promoted {
 		return false, ErrPromoted
 	}
+	// An earlier applier may have left a committed cut half applied. Completing it needs no primary, and must come
+	// first: the fence is closed until then, and batches staged now would be applied as if they belonged to that cut.
 	if err := a.finish(); err != nil {
 		return false, err
 	}
 	if s.Stopped != "" {
 		return false, fmt.Errorf("%w: %s", ErrStopped, s.Stopped)
 	}
-	if !s.Held {
-		if err := a.hold(); err != nil {
+	// Expiry must be off before the first change arrives. Otherwise a shard could delete a key whose TTL the primary
+	// has extended in a change that is still to come.
+	if !s.ExpiryOff {
+		if err := a.disableExpiry(); err != nil {
 			return false, err
 		}
 	}
@@ -133,8 +143,11 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	return false, nil
 }
 
-// react stores what follows from the error of a step, and returns the step's result.
-func (a *Applier) react(cause error) (more bool, err error) {
+// recordError records the error of a replication step in the stored state, and returns the results of [Applier.Step].
+// Data that has diverged needs a base copy of all shards, and a trimmed change log one of the affected shards. A
+// primary with another identity stops replication until an operator decides. Any other error is only stored for status
+// reports, unless it is stored already.
+func (a *Applier) recordError(cause error) (more bool, err error) {
 	s := &a.state
 	failure, _ := errors.AsType[*Failure](cause)
 	switch {
@@ -145,7 +158,8 @@ func (a *Applier) react(cause error) (more bool, err error) {
 	case failure != nil && failure.Reason == ReasonIdentity:
 		s.Stopped, cause = failure.Text, fmt.Errorf("%w: %s", ErrStopped, failure.Text)
 	case failure != nil && failure.Reason == ReasonTrimmed:
-		s.Cursors, more = s.Cursors.lose(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) }), true
+		s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return slices.Contains(failure.Shards, c.Shard) })
+		more = true
 	case s.Problem == cause.Error():
 		return false, cause
 	}
@@ -162,15 +176,18 @@ func (a *Applier) request() *Request {
 	}
 }
 
-// hold makes every shard keep its expired data.
-func (a *Applier) hold() error {
+// disableExpiry disables the deletion of expired keys on every shard of the standby, and records that in the state.
+func (a *Applier) disableExpiry() error {
 	if err := a.markShards(false); err != nil {
 		return err
 	}
-	a.state.Held = true
+	a.state.ExpiryOff = true
 	return a.state.store(a.cluster)
 }
 
+// markShards sends every shard an empty batch with a new, highest number, so that the shard ignores earlier batches
+// that are still in flight. The batch enables the deletion of expired keys if promote is set, and disables it
+// otherwise. markShards also stores the state, and drops the staged batches.
 func (a *Applier) markShards(promote bool) error {
 	number, err := a.state.reserve(a.cluster, &a.shards, 1)
 	if err != nil {
@@ -179,12 +196,14 @@ func (a *Applier) markShards(promote bool) error {
 	return a.shards.mark(number, promote)
 }
 
-// stage stores a message with changes. The last one of a cut commits the staged batches.
+// stage durably stores one message of the primary's changes in the standby, without applying it to the keys yet. The
+// last message of a cut (a consistent position across all shards) commits all staged batches, which finish then
+// applies. asked is the standby's time of the request.
 func (a *Applier) stage(m *Message, asked time.Time) error {
 	s := &a.state
 	if s.CodeMissing && !m.Denied.Code { // the permission was granted: copy the shard with scripts and functions again
 		s.CodeMissing = false
-		s.Cursors = s.Cursors.lose(func(c Cursor) bool { return c.Slots.Contains(slot.In(slot.Functions, nil)) })
+		s.Cursors = s.Cursors.markLost(func(c Cursor) bool { return c.Slots.Contains(slot.In(slot.Functions, nil)) })
 		return errors.Join(s.store(a.cluster), errAgain)
 	}
 	if m.Catalog != nil {
@@ -192,7 +211,12 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 			return err
 		}
 	}
+	// Only the last message of a cut has an Instant. Batches normally wait for it, so that a promotion can drop an
+	// incomplete cut and keep the previous one. They are committed without a cut if the backlog is too large to stage,
+	// or if the data is inconsistent anyway.
 	overflows := m.Instant.IsZero() && s.Staging.Bytes+int64(len(m.Steps)) > a.MaxStagedBytes
+	// The cursors are stored in the same write as the batch's last chunk. Stored earlier, a crash would lose the batch.
+	// Stored later, the changes would be fetched again and applied twice, under another batch number.
 	advance := func() {
 		s.Cursors, s.CodeMissing, s.Problem = m.Cursors, m.Denied.Code, ""
 		switch {
@@ -218,22 +242,31 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 	return err
 }
 
-// commit decides that the staged batches are applied. They end at a cut, unless the point is zero.
+// commit marks the staged batches of changes as due to be applied. at is the primary's cut at which they end, or zero
+// if they end at no consistent position. The caller stores the state.
 func (s *State) commit(at Point) {
 	if !s.Staging.empty() {
 		s.Commit = &at
 	}
+	// Point normally advances in finish, once the batches are applied. With nothing staged, the data is at the cut
+	// already. Without a cut, Point must be cleared before the first batch is applied, or reads and promotion would
+	// trust data that matches no instant of the primary.
 	if s.Staging.empty() || at.Instant.IsZero() {
 		s.Point = at
 	}
 }
 
-// finish applies the committed batches, if there are any.
+// finish applies the staged batches of a committed cut to the standby's shards, in order, and then deletes the batches.
+// It does nothing if no cut is committed. It needs no primary, so any node can complete a cut after a crash or for a
+// promotion.
 func (a *Applier) finish() error {
 	s := &a.state
 	if s.Commit == nil {
 		return nil
 	}
+	// Invariant: no shard gets a batch before all shards have applied the previous one. A shard ignores everything
+	// below its position, so a batch that overtook another would make it lose that one's steps. For the same reason it
+	// is safe to start again at First after a crash, or while another applier does the same.
 	for number := s.Staging.First; number < s.Staging.Next; {
 		steps, next := a.latest.steps, a.latest.next
 		var err error
@@ -248,6 +281,7 @@ func (a *Applier) finish() error {
 		}
 		number = next
 	}
+	// Clearing Commit opens the fence, so it must wait until every shard has applied the whole cut.
 	s.Point, s.Commit, a.latest.steps = *s.Commit, nil, nil
 	s.Staging.drop()
 	return s.storeAndPrune(a.cluster)
@@ -270,15 +304,20 @@ func (a *Applier) copy(primary Primary, first katakv.Slot) error {
 		if number++; !m.Last {
 			return nil
 		}
+		// The slots get their cursor only with the last message. Until then they count as uncovered, so the next step
+		// repeats an interrupted copy.
 		s.Cursors = m.Cursors
 		return s.store(a.cluster)
 	})
 }
 
-// beginCopy applies the staged batches, and returns the number for the copy's first batch.
+// beginCopy prepares the standby for the base copy of a shard, given the copy's first message. It applies the staged
+// batches of other shards, reserves a range of batch numbers for the copy, and returns the first of them.
 func (a *Applier) beginCopy(m *Message) (number uint64, err error) {
 	s := &a.state
 	s.Primary, s.Problem, s.CodeMissing = m.Cluster, "", s.CodeMissing || m.Denied.Code
+	// The cursors are past the staged batches, which reserve would drop. So they must be applied, although they end at
+	// no cut. The zero Point also marks the data as inconsistent before the copy overwrites any key.
 	s.commit(Point{})
 	if err := s.store(a.cluster); err != nil {
 		return 0, err

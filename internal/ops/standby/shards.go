@@ -30,7 +30,9 @@ type shards struct {
 	slots []slot.Range
 }
 
-// discover asks the shards for their slots, and returns the highest batch that one of them has seen.
+// discover finds the slot ranges of the standby's shards, and returns the highest batch number that any of them has
+// seen. It walks the slots with requests for batch 0, which change nothing. The cluster map would not do: during a
+// split its ranges differ from those of the shards, which accept a batch only for exactly their own range.
 func (s *shards) discover() (seen uint64, err error) {
 	var found []slot.Range
 	for next := katakv.Slot(0); next < katakv.SlotCount; {
@@ -51,8 +53,8 @@ type numberedStep struct {
 	step   internode.StandbyStep
 }
 
-// share is what one shard has yet to apply of a batch.
-type share struct {
+// fragment is what one shard has yet to apply of a batch.
+type fragment struct {
 	slots slot.Range
 	steps []numberedStep
 }
@@ -62,11 +64,14 @@ func (s *shards) apply(batch uint64, steps []byte) error {
 	return s.send(internode.StandbyApply{Batch: batch}, steps, false)
 }
 
-// mark sends a batch without steps to every shard. That starts or ends replication there.
+// mark sends a batch without steps to every shard. That disables expiry there, or enables it if promote is set.
 func (s *shards) mark(batch uint64, promote bool) error {
 	return s.send(internode.StandbyApply{Batch: batch, Promote: promote}, nil, true)
 }
 
+// send distributes a batch of replicated steps to the standby's shards, and returns once each has applied its steps.
+// With toAll, shards without steps get the request too. If a shard was split meanwhile, send discovers the new slot
+// ranges and sends the whole batch again.
 func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) error {
 	for {
 		if s.slots == nil {
@@ -85,9 +90,12 @@ func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) 
 	}
 }
 
-// divide returns the shares of the shards that have steps in a batch, or of all.
-func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
+// divide splits a batch into one fragment for each shard that has steps in it. With toAll, every shard gets one.
+func (s *shards) divide(steps []byte, toAll bool) ([]fragment, error) {
 	byShard := make([][]numberedStep, len(s.slots))
+	// Steps are numbered within the whole batch, not within a fragment. So a shard's position keeps its meaning when
+	// the shard is split and the batch is divided differently. A step with a range of slots, such as a flush, goes to
+	// every shard that overlaps the range.
 	for number := uint64(1); len(steps) > 0; number++ {
 		step, rest, err := internode.TakeStandbyStep(steps)
 		if err != nil {
@@ -99,25 +107,27 @@ func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 		}
 		steps = rest
 	}
-	var shares []share
+	var fragments []fragment
 	for i, steps := range byShard {
 		if toAll || len(steps) > 0 {
-			shares = append(shares, share{s.slots[i], steps})
+			fragments = append(fragments, fragment{s.slots[i], steps})
 		}
 	}
-	return shares, nil
+	return fragments, nil
 }
 
-// round sends each shard the next portion of its share, and returns what is left. If a shard has other slots than
-// expected, it forgets the slots of all and returns nothing.
-func (s *shards) round(request internode.StandbyApply, shares []share) (left []share, err error) {
-	operations := make([]command.Operation, len(shares))
-	for i := range shares {
-		operations[i] = shares[i].portion(request)
+// round sends each of the standby's shards one request with the next steps of its fragment of a batch, and returns the
+// fragments that still have steps. A step that a shard rejects as invalid means that the standby's data has diverged.
+// If a shard reports other slots than expected, it was split: round then clears s.slots and returns nothing, so that
+// the caller divides the batch again.
+func (s *shards) round(request internode.StandbyApply, fragments []fragment) (left []fragment, err error) {
+	operations := make([]command.Operation, len(fragments))
+	for i := range fragments {
+		operations[i] = fragments[i].nextRequest(request)
 	}
 	for i, reply := range s.cluster.Ask(operations) {
 		answer, err := internode.DecodeStandbyApplied(&reply)
-		switch h := shares[i]; {
+		switch h := fragments[i]; {
 		case reply.Err != nil && subcode.Public(reply.Err.Code) == katakv.CodeInvalid:
 			return nil, fmt.Errorf("%w: %w", errDiverged, err)
 		case err != nil:
@@ -126,6 +136,8 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 			s.slots = nil
 			return nil, nil
 		default:
+			// The reported position decides what is left, not what was sent: a shard stops early when its log entry is
+			// full, and may be ahead because of another applier.
 			if h.skip(request.Batch, answer.Position); len(h.steps) > 0 {
 				left = append(left, h)
 			}
@@ -134,9 +146,10 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 	return left, nil
 }
 
-// portion returns the request for the share's next steps. Those of one entry of the primary stay together, unless they
-// are huge: then even a stale read of one slot sees whole transactions.
-func (h *share) portion(request internode.StandbyApply) command.Operation {
+// nextRequest returns the request that carries the next steps of a fragment, one shard's share of a replicated batch.
+// It ends the request at about requestBytes, but only between two log entries of the primary, so that even a stale read
+// of one slot sees whole transactions. Only an entry above maxRequestBytes is divided.
+func (h *fragment) nextRequest(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {
 		next, size := &h.steps[i], len(request.Steps)
@@ -149,7 +162,7 @@ func (h *share) portion(request internode.StandbyApply) command.Operation {
 }
 
 // skip removes the steps up to a shard's position.
-func (h *share) skip(batch uint64, applied internode.StandbyPosition) {
+func (h *fragment) skip(batch uint64, applied internode.StandbyPosition) {
 	for len(h.steps) > 0 && !applied.Before(internode.StandbyPosition{Batch: batch, Step: h.steps[0].number}) {
 		h.steps = h.steps[1:]
 	}

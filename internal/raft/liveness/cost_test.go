@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// TestPromisesCostNoMoreInLargeClusters: an idle node gets promises all the time, from its few partners.
-func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
+// TestGrantsCostNoMoreInLargeClusters: an idle node gets grants all the time, from its few partners.
+func TestGrantsCostNoMoreInLargeClusters(t *testing.T) {
 	allocations := func(size int) float64 {
 		nodes := make([]katakv.NodeID, size)
 		for i := range nodes {
@@ -21,14 +21,14 @@ func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
 		return testing.AllocsPerRun(100, func() {
 			now += time.Millisecond
 			w.Answer(now, nodes[0], &wire.ProbeAnswer{
-				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Promise: liveness.FirmPromise,
+				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Grant: liveness.FirmGrant,
 			})
-			if w.Promises()[nodes[0]].Until <= now {
-				t.Fatal("the promise was not accepted")
+			if w.Grants()[nodes[0]].Until <= now {
+				t.Fatal("the grant was not accepted")
 			}
 		})
 	}
 	if few, many := allocations(3), allocations(1000); many > few {
-		t.Errorf("%v allocations for a promise among 1,000 nodes, %v among 3", many, few)
+		t.Errorf("%v allocations for a grant among 1,000 nodes, %v among 3", many, few)
 	}
 }

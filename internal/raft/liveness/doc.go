@@ -1,6 +1,7 @@
 // Package liveness decides which other nodes are alive, from the answers to probes and from refused connections. It
 // deals with nodes, not shards: however many shards two nodes share, they exchange one probe in each interval. Nodes
-// that share none are asked only when there is a reason ([Watch.Ask]), so the cost does not grow with the cluster.
+// that share none are asked only when there is a reason ([Watch.StartProbing]), so the cost does not grow with the
+// cluster.
 //
 //	every ProbeInterval      Tick ── Probe{boot, sent} ──> partner
 //	                                 peer ── ProbeAnswer{boot, sent} ──> Answer: it is alive, in that boot
@@ -10,17 +11,17 @@
 //
 // A verdict is a suspicion, not a proof: a firewall refuses connections to living nodes, too. Whoever acts on a verdict
 // must stay correct when it is wrong. Verdicts start elections early, which Raft allows at any time; they never shorten
-// a lease or a promise.
+// a lease or the firm period of a lease grant.
 //
 // Answers to probes also confirm which version of a node's gossip the other has received (SetGossipVersion,
 // GossipReceived). So gossip is sent again only to nodes that missed it.
 //
 // A process that was paused has received nothing meanwhile. It restarts the timeouts of all others before it suspects
-// any. A process that keeps waiting for a processor uses a longer timeout: on an overloaded machine all nodes answer
-// late, although they are alive. Isolated pauses do not extend the timeout.
+// any. A process that keeps waiting for a CPU uses a longer timeout: on an overloaded machine all nodes answer late,
+// although they are alive. Isolated pauses do not extend the timeout.
 //
-// A node that answers a probe promises not to vote against leaders on the probing node for as long as its timeout.
-// Leases rest on the first part of the promise, FirmPromise. A refused connection ends the rest.
+// The answer to a probe carries a lease grant: the answering node will not vote against leaders on the probing node for
+// as long as its timeout. Leases rely only on the first FirmGrant of that time. A refused connection ends the rest.
 //
 // # Concurrency
 //

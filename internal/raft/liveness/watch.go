@@ -11,22 +11,24 @@ import (
 )
 
 const (
-	// ProbeInterval is the time between two probes to a node. It is short, so that a few lost probes end no promise.
+	// ProbeInterval is the time between two probes to a node. It is short, so that a few lost probes do not let a lease
+	// grant expire.
 	ProbeInterval = 40 * time.Millisecond
 	// RestInterval replaces ProbeInterval while no client reads from this node's replicas. Leases expire then; the next
 	// read asks a majority instead, and frequent probes resume. More than seven such intervals fit into DefaultTimeout.
 	RestInterval = 3 * ProbeInterval
-	// restForPartner is by how much each partner lengthens the interval of a node that rests, so that such nodes cost
-	// little also in large clusters; longestRest is the limit, of which more than three fit into DefaultTimeout.
+	// restForPartner is by how much each partner lengthens the probe interval of a node without reads, so that such
+	// nodes cost little also in large clusters; longestRest is the limit, of which more than three fit into
+	// DefaultTimeout.
 	restForPartner = 8 * time.Millisecond
 	longestRest    = 2 * RestInterval
 	// DefaultTimeout is how long a node may be silent before it is suspected: no answers from it, or no probes to nodes
-	// that have given it a promise. Followers then start an election, and a shard whose leader hangs or is cut off
+	// that have given it a lease grant. Followers then start an election, and a shard whose leader hangs or is cut off
 	// takes writes again within 1.5 s. The timeout is longer if this process was delayed itself, see delays.
 	DefaultTimeout = 900 * time.Millisecond
 	// farInterval is the time between two probes to nodes that are not partners and of which nothing is awaited: one of
-	// them each time, so that the number of nodes does not matter. They show each other's clocks, and find cuts between
-	// two nodes that no partner of either has noticed.
+	// them each time, so that the number of nodes does not matter. They show each other's clocks, and find network
+	// partitions between two nodes that no partner of either has noticed.
 	farInterval = 240 * time.Millisecond
 	// pauseLimit is the time between two Ticks from which the process assumes that it was paused, and restarts all
 	// timeouts. A busy machine delays ticks by less than that.
@@ -39,8 +41,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Timeout is how long a node may be silent before it is suspected; zero means the default.
 	Timeout time.Duration
-	// Firm says that leases rest on this node's promises. A promise then lasts for at least FirmPromise, unless the
-	// process that it was given to ends.
+	// Firm says that leases rely on this node's grants. A grant then lasts for at least FirmGrant, unless the process
+	// that it was given to ends.
 	Firm bool
 }
 
@@ -56,11 +58,11 @@ type Verdict struct {
 	Suspect bool
 }
 
-// Effects are what the caller must do, in this order: cores must know of a promise before it is sent.
+// Effects are what the caller must do, in this order: cores must know of a lease grant before it is sent.
 type Effects struct {
-	PromiseChanges []PromiseChange
-	Verdicts       []Verdict
-	Frames         []Frame
+	GrantChanges []GrantChange
+	Verdicts     []Verdict
+	Frames       []Frame
 	// SendGossipTo are the nodes to which this node's gossip must be sent.
 	SendGossipTo []katakv.NodeID
 }
@@ -74,12 +76,13 @@ type Watch struct {
 	lastTick, nextProbes, recovered time.Duration
 	resting                         bool // probes may be rare
 	delays                          delays
-	// farTurn is the position in peers of the node that was last probed in its turn, and nextFar when the next one is.
-	farTurn       int
+	// farCursor is the position in peers of the last node that was probed round-robin, and nextFar when the next one
+	// is.
+	farCursor     int
 	nextFar       time.Duration
 	sessions      uint64 // opened so far
 	gossipVersion uint64 // the latest version of this node's gossip; zero: none
-	promises      map[katakv.NodeID]replica.Promise
+	grants        map[katakv.NodeID]replica.Grant
 	out           Effects
 }
 
@@ -96,7 +99,7 @@ type peer struct {
 	// process that has ended, or out of the buffers of an interrupted connection.
 	lostAt  time.Duration
 	suspect bool
-	given   promiseGiven
+	given   grantGiven
 	gossip  gossipState
 	// lastAnswered is when the newest answered probe was sent; zero: none since the current process is known.
 	lastAnswered time.Duration
@@ -110,10 +113,9 @@ func New(cfg Config) *Watch {
 	return &Watch{cfg: cfg}
 }
 
-// SetPeers sets the nodes to watch. New nodes get the whole timeout; verdicts about the others stay. A node that is no
-// longer named stays while there is a promise to it, until the next call after that. Partners are the nodes with which
-// this one shares shards: leases and elections depend on fast probes to them. The others are asked when there is a
-// reason, see [Watch.Ask].
+// SetPeers sets the nodes to watch, after a change of the cluster map. Partners are those with which this node shares
+// shards: leases and elections depend on frequent probes to them. The others are probed only when there is a reason,
+// see [Watch.StartProbing]. New nodes get the whole timeout, and known ones keep their state.
 func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	peers := make([]*peer, 0, len(nodes))
 	for _, id := range nodes {
@@ -125,6 +127,8 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 		w.setPartner(now, p, slices.Contains(partners, id))
 		peers = append(peers, p)
 	}
+	// A removed node stays while this node's lease grant to it is in force, so that the grant expires normally and the
+	// cores learn of that. The first call after the expiry drops it.
 	for _, p := range w.peers {
 		if p.given.session != (wire.Session{}) && !slices.Contains(nodes, p.node) {
 			peers = append(peers, p)
@@ -132,9 +136,12 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	}
 	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.node, b.node) })
 	w.peers = peers
-	w.dropPromisesOfRemoved()
+	w.dropGrantsOfRemoved()
 }
 
+// setPartner sets whether a peer is a partner, which is probed in every interval. A new partner's timeout restarts,
+// since it was rarely probed before. A former partner is probed until it answers once more, so that a failure just
+// before the change is still detected.
 func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 	switch {
 	case partner && !p.partner:
@@ -143,22 +150,23 @@ func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 			p.lastAnswered = now // the time without probes is no gap
 		}
 	case !partner && p.partner:
-		w.ask(now, p)
+		w.startProbing(now, p)
 	}
 	p.partner = partner
 }
 
-// Ask probes nodes until they answer, because somebody suspects them or one that they watch. If they do not answer,
-// they are suspected here, too.
-func (w *Watch) Ask(now time.Duration, nodes []katakv.NodeID) {
+// StartProbing starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt
+// them: another node suspects them, or one of their partners has failed. Those that do not answer within the timeout
+// are suspected.
+func (w *Watch) StartProbing(now time.Duration, nodes []katakv.NodeID) {
 	for _, id := range nodes {
 		if p := w.peer(id); p != nil {
-			w.ask(now, p)
+			w.startProbing(now, p)
 		}
 	}
 }
 
-func (w *Watch) ask(now time.Duration, p *peer) {
+func (w *Watch) startProbing(now time.Duration, p *peer) {
 	if !p.partner && !p.asked {
 		p.asked, p.lastHeard = true, now
 	}
@@ -176,19 +184,21 @@ func (w *Watch) peer(id katakv.NodeID) *peer {
 	return w.peers[at]
 }
 
-// SetResting says whether nobody needs this node's leases, so that probes may be rare.
+// SetResting sets whether no client reads from this node's replicas. Leases are not needed then, so probes may be less
+// frequent.
 func (w *Watch) SetResting(resting bool) { w.resting = resting }
 
-// Tick ends promises whose time is over, suspects nodes that have been silent for too long, and sends probes when they
-// are due. It must be called again at the time that Next returns. now must never decrease.
+// Tick ends expired lease grants, suspects nodes that have been silent for too long, and sends probes when they are
+// due. It must be called again at the time that Next returns. now must never decrease.
 func (w *Watch) Tick(now time.Duration) {
-	w.noteOwnPause(now)
+	w.detectOwnPause(now)
 	w.delays.record(now)
 	w.lastTick = now
+	// The next Tick measures against this time how late it runs.
 	defer func() { w.delays.due = w.Next() }()
 	timeout := w.timeout()
 	for _, p := range w.peers {
-		w.checkPromiseEnd(now, p)
+		w.checkGrantExpiry(now, p)
 		if !p.suspect && p.probed() && now-p.lastHeard > timeout {
 			p.lostAt = now
 			w.setSuspect(p, true)
@@ -198,7 +208,7 @@ func (w *Watch) Tick(now time.Duration) {
 		return
 	}
 	w.nextProbes = now + w.interval()
-	w.askNextInTurn(now)
+	w.probeNextRoundRobin(now)
 	for _, p := range w.peers {
 		if p.probed() {
 			w.out.Frames = append(w.out.Frames, Frame{To: p.node, Message: &wire.Probe{Boot: w.cfg.Boot, Sent: now}})
@@ -206,7 +216,8 @@ func (w *Watch) Tick(now time.Duration) {
 	}
 }
 
-// interval returns the time between two probes to a partner.
+// interval returns the time between two probes to a partner. It is short while clients read, since the answers renew
+// the leaders' leases. Otherwise it is longer, and grows with the number of partners to bound an idle node's traffic.
 func (w *Watch) interval() time.Duration {
 	if !w.resting {
 		return ProbeInterval
@@ -220,23 +231,27 @@ func (w *Watch) interval() time.Duration {
 	return min(max(RestInterval, partners*restForPartner), longestRest)
 }
 
-// askNextInTurn asks the next node of which nothing is awaited.
-func (w *Watch) askNextInTurn(now time.Duration) {
+// probeNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs
+// of nodes eventually compare clocks and detect a partition between them, at a cost that does not grow with the
+// cluster.
+func (w *Watch) probeNextRoundRobin(now time.Duration) {
 	if now < w.nextFar {
 		return
 	}
 	w.nextFar = now + farInterval
 	for range w.peers {
-		w.farTurn = (w.farTurn + 1) % len(w.peers)
-		if p := w.peers[w.farTurn]; !p.probed() {
-			w.ask(now, p)
+		w.farCursor = (w.farCursor + 1) % len(w.peers)
+		if p := w.peers[w.farCursor]; !p.probed() {
+			w.startProbing(now, p)
 			return
 		}
 	}
 }
 
-// noteOwnPause checks whether this process was delayed or paused since the last Tick.
-func (w *Watch) noteOwnPause(now time.Duration) {
+// detectOwnPause checks whether this process was delayed or paused since the last Tick. Peers that were silent
+// meanwhile are not to blame: it postpones their suspicion, and after a long pause restarts their timeouts.
+func (w *Watch) detectOwnPause(now time.Duration) {
+	// The second term leaves out time that was planned: a longer probe interval, or an excused delay.
 	gap := min(now-w.lastTick, now-w.delays.due+ProbeInterval)
 	if w.lastTick == 0 || gap <= lateTick {
 		return
@@ -250,7 +265,7 @@ func (w *Watch) noteOwnPause(now time.Duration) {
 	}
 }
 
-// Next returns when Tick has something to do: to send probes, or to end a promise.
+// Next returns when Tick has something to do: to send probes, or to end a lease grant.
 func (w *Watch) Next() time.Duration {
 	next := w.nextProbes
 	for _, p := range w.peers {
@@ -264,33 +279,38 @@ func (w *Watch) Next() time.Duration {
 	return next
 }
 
-// Probe answers a peer's probe. It ignores probes of an earlier process of the peer.
+// Probe answers a peer's probe. The answer confirms the version of the peer's gossip that this node has. For a partner,
+// a peer that is probed regularly, it also renews the lease grant: this node will not vote against leaders there for a
+// while. Probes from before the peer's last restart are ignored.
 func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 	p := w.peer(from)
 	if p == nil || m.Boot < p.boot {
 		return
 	}
 	if m.Boot > p.boot || p.suspect {
-		w.ask(now, p) // a new process has no gossip yet, and a suspected node lives
+		w.startProbing(now, p) // a new process has no gossip yet, and a suspected node lives
 	}
-	w.noteBoot(p, m.Boot)
+	w.recordBoot(p, m.Boot)
 	answer := &wire.ProbeAnswer{
 		Session: wire.Session{Boot: w.cfg.Boot}, Boot: m.Boot, Sent: m.Sent, GossipVersion: p.gossip.received,
 	}
 	if p.partner { // the others lead nothing on which this node votes
-		w.renewPromise(now, p)
-		answer.Session, answer.Promise = p.given.session, LongestFirm(w.cfg.Firm)
+		w.renewGrant(now, p)
+		answer.Session, answer.Grant = p.given.session, LongestFirm(w.cfg.Firm)
 	}
 	w.out.Frames = append(w.out.Frames, Frame{To: from, Message: answer})
 }
 
-// Answer handles a peer's answer to one of our probes.
+// Answer handles a peer's answer to a probe of this node. The answer proves the peer alive, and may carry a lease grant
+// and confirm this node's gossip.
 func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswer) {
 	p := w.peer(from)
+	// Stale answers prove nothing: those to or from an earlier process, and those to a probe that was sent before the
+	// peer was last suspected or refused a connection.
 	if p == nil || m.Boot != w.cfg.Boot || m.Sent < p.lostAt || m.Sent > now || m.Session.Boot < p.boot {
 		return
 	}
-	w.noteBoot(p, m.Session.Boot)
+	w.recordBoot(p, m.Session.Boot)
 	p.lastHeard = now
 	if p.partner && p.lastAnswered != 0 && m.Sent > p.lastAnswered {
 		p.gaps.add(now - p.lastAnswered)
@@ -298,27 +318,30 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	p.lastAnswered = max(p.lastAnswered, m.Sent)
 	p.trips.add(now - m.Sent)
 	w.setSuspect(p, false)
-	w.acceptPromise(p, m)
+	w.acceptGrant(p, m)
+	// A peer without regular probes is probed until it has confirmed the latest gossip.
 	p.asked = !w.gossipConfirmed(now, p, m.GossipVersion)
 }
 
-// noteBoot records a peer's boot id. A new one proves that the previous process has ended and leads nothing any more,
-// so the promise to it ends.
-func (w *Watch) noteBoot(p *peer, boot katakv.BootID) {
+// recordBoot records a peer's boot id. A new one proves that the previous process has ended and leads nothing any more,
+// so the lease grant to it ends, even within its firm period.
+func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 	if p.boot != 0 && boot > p.boot {
 		p.lastAnswered = 0
 		p.gossip.confirmed = 0
-		w.endPromise(p, true)
+		w.endGrant(p, true)
 		w.setSuspect(p, true)
 	}
 	p.boot = boot
 }
 
-// Refused says that a node refuses connections at its address. The node may be unknown here.
+// Refused reports that a TCP connection to a node was refused, which usually means that its process has ended. The node
+// is suspected at once, without the timeout, and the lease grant to it ends as early as is safe. Unknown nodes are
+// ignored.
 func (w *Watch) Refused(now time.Duration, node katakv.NodeID) {
 	if p := w.peer(node); p != nil {
 		p.lostAt, p.lastAnswered = now, 0
-		w.endLoosePromise(now, p)
+		w.endGrantEarly(now, p)
 		w.setSuspect(p, true)
 	}
 }
@@ -330,7 +353,8 @@ func (w *Watch) setSuspect(p *peer, suspect bool) {
 	}
 }
 
-// PeerStates returns the suspected nodes, and those of the others that have answered a probe.
+// PeerStates returns the nodes that are suspected to be dead, and the unsuspected ones that have answered a probe. A
+// node that is new and has not answered yet is in neither list.
 func (w *Watch) PeerStates() (suspects, heard []katakv.NodeID) {
 	for _, p := range w.peers {
 		switch {

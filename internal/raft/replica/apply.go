@@ -29,7 +29,8 @@ type committed struct {
 	large     largeEntry
 }
 
-// add adds a message with entries, and reports whether everything must be applied now.
+// add buffers a Raft message with committed entries, which a follower applies in batches. It reports whether the buffer
+// must be applied now: it is large enough, or has a membership change or a split.
 func (c *committed) add(m *raftpb.Message) bool {
 	urgent := false
 	c.messages = append(c.messages, m)
@@ -48,8 +49,9 @@ func (c *committed) take() []*raftpb.Message {
 	return messages
 }
 
-// handleApply takes committed entries from Raft. It applies them to w, or lets them wait if this replica follows and
-// nobody needs them.
+// handleApply receives committed entries from Raft. A follower buffers them, since applying several at a time is
+// cheaper. They are applied to w at once if this replica leads, if clients wait for the outcome of its own proposals,
+// or if a read waits for a later index.
 func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 	if r.committed.add(m) || r.raft.leads || len(r.writes.proposals.numbered) > 0 ||
 		r.reads.pending.waiting(r.raft.applied()) {
@@ -58,11 +60,15 @@ func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 	return nil
 }
 
-// applyWaiting applies all committed entries to w. Callers are answered by Finish, after the engine has committed.
+// applyWaiting applies all buffered committed entries to w. Requests are answered only by Finish, after the engine has
+// committed w.
 func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
-		r.Lease.withdrawTicket()
+		// Readers outside the core use no engine snapshot. They detect a concurrent change only by the read lease, so
+		// it must be gone before the engine can show any of these entries. Finish publishes the next one.
+		r.Lease.withdrawReadLease()
+		// Clients read from the leader, so only there is it worth caching the new values.
 		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)
 	}
 	for _, m := range messages {
@@ -76,12 +82,16 @@ func (r *Replica) applyWaiting(w *kv.Writer) error {
 	return nil
 }
 
-// applyEntry applies one entry to w, and prepares the answers of the proposals whose fate it decides.
+// applyEntry applies one committed Raft entry to w. It also resolves this replica's own proposals up to that entry: the
+// one that is this entry gets its replies, and those that were overwritten get an error. Splits, audits and clock steps
+// are entries too, and take effect here.
 func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	index, term := katakv.Index(e.GetIndex()), katakv.Term(e.GetTerm())
 	if e.GetType() != raftpb.EntryNormal {
 		return r.members.applyConf(e, w)
 	}
+	// Index and term identify an entry (Raft's log matching). So a proposal has taken effect exactly if both match,
+	// even if this replica has lost the leadership since.
 	var mine *proposal
 	for p, ok := r.writes.proposals.take(index, term); ok; p, ok = r.writes.proposals.take(index, term) {
 		if p.index == index && p.term == term {
@@ -91,14 +101,15 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		// Another leader's entry has replaced this proposal in the log, so it never takes effect.
 		r.writes.answered = p.refuse(r.raft.notLeader(), r.writes.answered)
 	}
-	r.noteSize(e)
+	r.markBusyIfLarge(e)
 	slots := r.raft.slots()
 	effective, err := w.Apply(r.raft.state, index, term, e.GetData())
 	if err != nil {
 		return err
 	}
+	// The entry was a split. Blocked clients retry, since their keys may be in the new shard now.
 	if r.raft.slots() != slots {
-		r.Lease.RenewTicket() // the old ticket would allow reads of slots that another shard has now
+		r.Lease.ResetReadLease() // the old read lease would allow reads of slots that another shard has now
 		r.writes.answered = r.writes.refuseWaits(
 			katakv.Errorf(katakv.CodeTryAgain,
 				"%v was split while the command was blocked: retry", r.raft.shard), r.writes.answered)
@@ -109,9 +120,9 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 			return err
 		}
 	}
-	r.noteWritten(e)
+	r.recordWritten(e)
 	if len(e.GetData()) > 0 { // an empty entry has no stamp and stores no request ids
-		r.noteClocks()
+		r.recordClocks()
 	}
 	if effective && layout.IsClockStep(e.GetData()) {
 		r.writes.steppedClock(index)
@@ -123,14 +134,16 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 			"%v was split; nothing was changed: retry", r.raft.shard), r.writes.answered)
 	default:
 		r.trace.applied(mine)
+		// The replies were computed when the entry was proposed. They stay in answered until the engine has committed.
 		r.writes.answered = mine.complete(r.writes.answered)
 		r.events = append(r.events, mine.events...)
 	}
 	return nil
 }
 
-// Finish ends a pass; the core calls it after it has committed the writer. It answers callers, runs reads, tells Raft
-// what was applied and drops old log entries from memory.
+// Finish ends a pass; the core calls it after it has committed the writer, so the engine shows all applied entries. It
+// releases the replies to writes, runs the reads that are ready, reports the applied entries to Raft, drops old log
+// entries from memory and publishes the read lease.
 func (r *Replica) Finish(out *Output) {
 	out.Completions = append(out.Completions, r.writes.answered...)
 	clear(r.writes.answered)
@@ -139,7 +152,7 @@ func (r *Replica) Finish(out *Output) {
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()
 		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
-		r.writes.evaluator.EndTurn()
+		r.writes.evaluator.EndPass()
 	}
 	if r.clocks.stepped != nil {
 		out.ClockStep, r.clocks.stepped = r.clocks.stepped, nil
@@ -150,8 +163,8 @@ func (r *Replica) Finish(out *Output) {
 	}
 	r.committed.responses = r.committed.responses[:0]
 	r.writes.beginEvaluating()
-	r.writes.followLimits(out)
-	// During an installation nobody can say what the engine holds, so reads wait.
+	r.writes.updateLimits(out)
+	// While a Raft snapshot is being installed, the engine may hold the old state or the new one, so reads wait.
 	if !r.Snapshots.installing {
 		r.reads.run(out)
 	}
@@ -159,14 +172,17 @@ func (r *Replica) Finish(out *Output) {
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	}
 	out.Reconfigured = append(out.Reconfigured, takeAll(&r.members.reconfigured)...)
-	r.Audit.handOut(out)
+	r.Audit.emitResults(out)
 	r.trimWindow()
 	r.trace.endPass(out)
-	r.Lease.putTicket(&r.clocks.keys)
+	// The read lease is published before the core hands out this pass's replies. So a client that reads after its write
+	// finds one that includes the write, or none.
+	r.Lease.publishReadLease(&r.clocks.keys)
 }
 
-// trimWindow keeps the window within its budget. It keeps the entries after snapshots a little longer, so that their
-// receivers can continue with the log. Entries that all members have may take only a small part of the budget.
+// trimWindow drops applied entries from the window, the part of the log that is kept in memory for followers, to keep
+// it within its budget. Entries that the receiver of a snapshot needs next may stay up to windowSlack times the budget,
+// or it would need another snapshot. Entries that all members already have may take only a small part of the budget.
 func (r *Replica) trimWindow() {
 	limit := r.raft.applied()
 	if needed := r.Snapshots.neededAfter(); r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {
@@ -174,7 +190,7 @@ func (r *Replica) trimWindow() {
 	}
 	r.raft.window.trim(uint64(limit), max(r.cfg.WindowBytes, r.windowLimit))
 	if budget := r.cfg.WindowBytes / commonShare; r.raft.window.bytes > budget {
-		r.raft.noteCommon()
+		r.raft.updateCommonIndex()
 		r.raft.window.trimCommon(uint64(limit), budget)
 	}
 }

@@ -23,8 +23,8 @@ const (
 	maxHeldReplyBytes = 16 << 20
 )
 
-// writePath takes writes from the queue to their log entry. It also keeps those that wait for locked keys or for
-// elements.
+// writePath evaluates queued writes and proposes their effects as log entries. It also keeps the requests that wait for
+// locked keys, and those of blocked clients (BLPOP and the like).
 type writePath struct {
 	cfg    *Config
 	raft   *raftNode
@@ -55,21 +55,25 @@ func (w *writePath) refuse(req *Request, err *katakv.Error) {
 
 // hasWork reports whether propose would do something.
 func (w *writePath) hasWork() bool {
-	return w.hasAdmitted() && !w.raft.stalled && w.mayEvaluate() || w.expires() || w.claimsDue() || w.stepDue()
+	return w.hasAdmitted() && !w.raft.refusing && w.mayEvaluate() || w.deletionDue() || w.claimsDue() || w.stepDue()
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
-// have committed, no split or clock step is about to be applied, writes are not held back for a moment of all shards,
-// no very large entry waits to be applied, and there is room for more replies.
+// have committed, no split or clock step is about to be applied, writes are not paused for a restore point or a
+// consistent snapshot, no very large entry waits to be applied, and the replies that it holds are below
+// maxHeldReplyBytes.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
 		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
 }
 
-// beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
-// evaluator how far the engine's state is.
+// beginEvaluating decides whether this replica may evaluate writes, and creates the evaluator of a new leader. It runs
+// at the end of each pass, after the engine has committed, and passes the applied index to the evaluator.
 func (w *writePath) beginEvaluating() {
-	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitWalls || w.knowsWalls())
+	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
+	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
+	// applied, all of those are, and everything after it is this evaluator's own.
+	w.evaluable = w.raft.leads && w.raft.termApplied() && (!w.cfg.AwaitClocks || w.comparedClocks())
 	if !w.evaluable {
 		return
 	}
@@ -78,22 +82,24 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, w.cfg.Busy
 		w.evaluator.Subscribers = w.cfg.Subscribers
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
-		w.evaluator.CacheParts(w.cfg.PartCache)
+		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)
 	}
+	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
+	// command read the old values.
 	w.evaluator.Applied(w.raft.applied())
 }
 
-// knowsWalls reports whether this node has compared its wall clock with others. If the shard has other voters, it is
-// not enough that no other node has answered: the leader is about to hear from them.
-func (w *writePath) knowsWalls() bool {
-	walls := w.cfg.now().Walls
-	return walls != WallsUnknown && (walls != WallsAlone || len(w.raft.voters()) == 1)
+// comparedClocks reports whether this node has compared its wall clock with others. If the shard has other voters, it
+// is not enough that no other node has answered: the leader is about to hear from them.
+func (w *writePath) comparedClocks() bool {
+	agreement := w.cfg.now().Agreement
+	return agreement != ClocksUnknown && (agreement != ClocksAlone || len(w.raft.voters()) == 1)
 }
 
-// expires reports whether this leader should propose an entry just to delete expired keys, or to evict some, since
+// deletionDue reports whether this leader should propose an entry just to delete expired keys, or to evict some, since
 // there are no requests whose entry could do that.
-func (w *writePath) expires() bool {
-	return w.mayEvaluate() && !w.raft.stalled && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
+func (w *writePath) deletionDue() bool {
+	return w.mayEvaluate() && !w.raft.refusing && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
 		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && !w.throttle.exhausted() &&
 		w.raft.hearsMajority(w.cfg.silent)
 }
@@ -106,17 +112,19 @@ func (w *writePath) endEvaluating() {
 	w.unblock()
 }
 
-// propose evaluates the queued requests and proposes their effects, until Raft accepts no more. If there are none, it
-// may propose what is due by time: the deletion of expired keys, and claims of idle stream entries.
+// propose evaluates the queued requests on the leader and proposes their effects as Raft entries, until the queue is
+// empty or Raft accepts no more. Without requests, it may still propose what is due by time: a clock step, the deletion
+// of expired keys, and claims of idle stream entries.
 func (w *writePath) propose() error {
 	w.proposeStep()
-	p, due := &w.proposals, w.expires() || w.claimsDue()
+	p, due := &w.proposals, w.deletionDue() || w.claimsDue()
 	if len(p.queue) == 0 && !due || !w.mayEvaluate() {
 		return nil
 	}
 	w.refuseMisplaced()
 	w.refuseOverdue()
-	w.refuseUnheard()
+	w.refuseWithoutQuorum()
+	// The evaluator gets the current settings from the cluster map.
 	w.evaluator.MaxValueBytes = cmp.Or(w.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
 	if w.target.Voters != nil { // it knows the cluster map
 		w.evaluator.FeatureLevel = w.target.FeatureLevel
@@ -128,22 +136,30 @@ func (w *writePath) propose() error {
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}
-	for (w.hasAdmitted() || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
+	for (w.hasAdmitted() || due) && !w.raft.refusing && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
+		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
+		// may be proposed between here and Propose; proposals.number checks that.
 		index := w.raft.nextIndex()
 		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%v: evaluate the commands of entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
+			// The replies may reflect earlier proposals that are not committed yet, so they wait for those.
 			w.answerWithoutEntry(requests, index-1)
-		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:
-			// Too much is uncommitted, or a transfer of leadership is under way: the requests wait.
-			w.raft.stalled = true
+		case !w.hasCapacityFor(data) || w.raft.Propose(data) != nil:
+			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
+			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
+			// effects.
+			w.raft.refusing = true
 			w.waits.undo()
 			w.blocked.tried = nil
 			return nil
 		default:
+			// From here on, later commands see these effects although they are not committed. That is safe because
+			// their entries follow in the same term: none can commit unless this one does. The replies are held until
+			// the entry is applied.
 			w.raft.unlogged++
 			w.throttle.charge(data)
 			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
@@ -158,9 +174,12 @@ func (w *writePath) propose() error {
 	return nil
 }
 
-// evaluate executes as many requests from the front of the queue as fit into one entry, and returns how many it took.
-// It returns the requests that now have replies, including those of clients that had waited for elements, and the
-// entry's payload, which is nil if they change nothing.
+// evaluate executes as many requests from the front of the queue as fit into the Raft entry at index. After each, it
+// serves the blocked clients that the request has given elements to, in the same entry.
+//
+// It returns the requests that now have replies, including those of the blocked clients, and the entry's payload, which
+// is nil if they change nothing. taken is how many requests to remove from the queue, including those that now wait for
+// a lock or for elements.
 func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken int, data []byte, err error) {
 	e := w.evaluator
 	stamp, queue := w.planEntry()
@@ -188,7 +207,7 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		}
 		taken++
 		if w.mayWait(req, replies) {
-			e.Changed() // a consumer of a stream may be new, but nobody else gets anything by that
+			e.Changed() // discards the changes: at most a new stream consumer, which wakes no client
 			continue
 		}
 		done := evaluated{Request: req, replies: replies}
@@ -208,8 +227,9 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	return requests, taken, data, err
 }
 
-// answerWithoutEntry answers requests that change nothing, and so need no entry. As for any read, this replica first
-// makes sure that it still leads. The replies also depend on all entries up to last, which must be applied before.
+// answerWithoutEntry queues the replies of evaluated requests that change nothing, and so need no entry, with the
+// reads. As for any strong read, this replica first confirms that it still leads. The replies may also reflect pending
+// writes up to the index last, so they are held until that is applied.
 func (w *writePath) answerWithoutEntry(requests []evaluated, last katakv.Index) {
 	for _, done := range requests {
 		w.reads.preparedBytes += done.bytes
@@ -229,7 +249,7 @@ type evaluated struct {
 // all returns one reply for each operation. Operations that were not executed get an error.
 func (e *evaluated) all() []command.Reply {
 	for len(e.replies) < len(e.Operations) {
-		e.replies = append(e.replies, kv.NoRoom())
+		e.replies = append(e.replies, kv.NoCapacity())
 	}
 	return e.replies
 }
@@ -242,8 +262,9 @@ type prepared struct {
 	index   katakv.Index
 }
 
-// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
-// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
-func (w *writePath) hasRoomFor(entry []byte) bool {
+// hasCapacityFor reports whether an entry may be proposed within maxUncommittedBytes. A very large entry counts as half
+// of that limit. Otherwise any small entry before it would have it discarded, and its commands evaluated again and
+// again.
+func (w *writePath) hasCapacityFor(entry []byte) bool {
 	return w.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // FuzzStream reads any bytes as a connection is read: the handshake, then frames. However they arrive, the same comes
@@ -26,13 +26,13 @@ func FuzzStream(f *testing.F) {
 	}
 	batch := &wire.RaftBatch{Items: []wire.RaftItem{{Shard: 1, Message: &raftpb.Message{Type: raftpb.MsgApp.Enum()}}}}
 	messages := []wire.Message{batch, &wire.Gossip{Epoch: 1}, &wire.MapReply{Map: []byte("map")}, &wire.SnapshotAck{Stream: 9}}
-	stream, cut := seed.Bytes(), appendPiece(nil, wire.Append(nil, hello))
+	stream, cut := seed.Bytes(), appendPayload(nil, wire.Append(nil, hello))
 	for _, m := range messages {
 		var err error
 		if stream, err = wire.AppendFrames(stream, m); err != nil {
 			f.Fatal(err)
 		}
-		cut = appendPiece(cut, wire.Append(nil, m))
+		cut = appendPayload(cut, wire.Append(nil, m))
 	}
 	f.Add(stream, false)
 	f.Add(stream[:len(stream)-1], false)
@@ -76,8 +76,8 @@ func readStream(t *testing.T, r io.Reader) string {
 	}
 }
 
-// appendPiece appends what framed takes off again.
-func appendPiece(dst, payload []byte) []byte {
+// appendPayload appends a payload with the length prefix that framed removes.
+func appendPayload(dst, payload []byte) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(payload)))
 	return append(dst, payload...)
 }

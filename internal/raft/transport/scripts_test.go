@@ -39,7 +39,7 @@ func TestScriptsArrive(t *testing.T) {
 			t.Fatal(err)
 		}
 		if random.IntN(200) == 0 && !errors.Is(q.enqueue(forwardScripts(0, 201, 202, 203, 204, 205, 206)), errFull) {
-			t.Fatal("the queue took more than it has room for")
+			t.Fatal("the queue took more than its capacity")
 		}
 		batch := q.take()
 		conn.Write(batch)
@@ -81,7 +81,7 @@ func TestUnknownScriptEntryIsMalformed(t *testing.T) {
 func TestInvalidForwardFailsAlone(t *testing.T) {
 	for name, spoil := range map[string]func(ops []command.Operation){
 		"unknown command": func(ops []command.Operation) { ops[0].Args[0] = []byte("future") },
-		"id on a read":    func(ops []command.Operation) { ops[0].Once = &command.Once{ID: []byte("id")} },
+		"id on a read":    func(ops []command.Operation) { ops[0].Idempotent = &command.Idempotent{ID: []byte("id")} },
 		"long key":        func(ops []command.Operation) { ops[0].Args[1] = make([]byte, 1<<20) },
 		"invalid script":  func(ops []command.Operation) { ops[1].Args[2] = []byte("9") },
 	} {

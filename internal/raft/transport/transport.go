@@ -33,14 +33,15 @@ type Transport struct {
 		stopping bool
 		conns    map[net.Conn]struct{} // all open connections, which Stop closes
 		inbound  int                   // accepted and not yet closed
-		senders  map[lane]*sender
-		// receivers has the receiving connection of each lane. Elements are never removed, because they have counters.
-		receivers map[lane]*receiver
+		senders  map[peerClass]*sender
+		// receivers has the inbound connection of each peer and class. Elements are never removed, because they have
+		// counters.
+		receivers map[peerClass]*receiver
 	}
 }
 
-// lane identifies the connection of one class in one direction between this node and another.
-type lane struct {
+// peerClass identifies the connection of one class in one direction between this node and another.
+type peerClass struct {
 	node  katakv.NodeID
 	class wire.Class
 }
@@ -61,8 +62,8 @@ func New(cfg Config) *Transport {
 	identity := cfg.Identity
 	t.identity.Store(&identity)
 	t.mu.conns = map[net.Conn]struct{}{}
-	t.mu.senders = map[lane]*sender{}
-	t.mu.receivers = map[lane]*receiver{}
+	t.mu.senders = map[peerClass]*sender{}
+	t.mu.receivers = map[peerClass]*receiver{}
 	return t
 }
 
@@ -105,7 +106,7 @@ func (t *Transport) SetIdentity(next Identity) {
 // returns false if the message will not arrive: there is no connection, the queue is full, or m is too large. After
 // true the message will be written unless the connection breaks.
 func (t *Transport) Send(to katakv.NodeID, m wire.Message) bool {
-	s := t.sender(lane{to, m.Class()})
+	s := t.sender(peerClass{to, m.Class()})
 	if s == nil {
 		return false
 	}
@@ -117,9 +118,10 @@ func (t *Transport) Send(to katakv.NodeID, m wire.Message) bool {
 	return err == nil
 }
 
-// sender returns the sender of a lane, and starts it if there is none. It returns nil if there can be none, such as for
-// an unknown node.
-func (t *Transport) sender(l lane) *sender {
+// sender returns the sender for a peer and class of messages, and starts it on first use. It returns nil if this node
+// may not connect yet or is in no cluster, if the peer is unknown or this node itself, or if the transport is not
+// running.
+func (t *Transport) sender(l peerClass) *sender {
 	t.mu.RLock()
 	s := t.mu.senders[l]
 	t.mu.RUnlock()
@@ -137,6 +139,7 @@ func (t *Transport) sender(l lane) *sender {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The callbacks above run without the lock, so another goroutine may have started the sender meanwhile.
 	if s := t.mu.senders[l]; s != nil {
 		return s
 	}
@@ -171,12 +174,13 @@ func (t *Transport) Refresh(node katakv.NodeID) {
 	}
 }
 
+// sendersOf returns the running senders to a node, at most one for each class of messages.
 func (t *Transport) sendersOf(node katakv.NodeID) []*sender {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	var found []*sender
 	for class := range wire.ClassCount {
-		if s := t.mu.senders[lane{node, class}]; s != nil {
+		if s := t.mu.senders[peerClass{node, class}]; s != nil {
 			found = append(found, s)
 		}
 	}
@@ -187,8 +191,8 @@ func (t *Transport) sendersOf(node katakv.NodeID) []*sender {
 func (t *Transport) removeSender(s *sender) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.senders[s.lane] == s {
-		delete(t.mu.senders, s.lane)
+	if t.mu.senders[s.peerClass] == s {
+		delete(t.mu.senders, s.peerClass)
 	}
 }
 

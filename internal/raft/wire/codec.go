@@ -12,44 +12,44 @@ import (
 type kind byte
 
 const (
-	kindHello             kind = 1
-	kindRaftBatch         kind = 2
-	kindForward           kind = 3
-	kindForwardReply      kind = 4
-	kindGossip            kind = 5
-	kindMapRequest        kind = 6
-	kindMapReply          kind = 7
-	kindSnapshotChunk     kind = 8
-	kindSnapshotAck       kind = 9
-	kindProbe             kind = 10
-	kindProbeAnswer       kind = 11
-	kindPublication       kind = 12
-	kindSubscriptionsAsk  kind = 13
-	kindSubscriptions     kind = 14
-	kindWrittenRequest    kind = 15
-	kindWrittenReports    kind = 16
-	kindTracesRequest     kind = 17
-	kindTracesPage        kind = 18
-	kindActivity          kind = 20
-	kindSubscriberCounts  kind = 24
-	kindSubscriberAck     kind = 25
-	kindIndexTransfer     kind = 26
-	kindNodeStatusRequest kind = 32
-	kindNodeStatus        kind = 33
-	kindBootstrapRequest  kind = 34
-	kindBootstrapReply    kind = 35
-	kindAdminError        kind = 36
-	kindJoinRequest       kind = 37
-	kindJoinReply         kind = 38
+	kindHello              kind = 1
+	kindRaftBatch          kind = 2
+	kindForward            kind = 3
+	kindForwardReply       kind = 4
+	kindGossip             kind = 5
+	kindMapRequest         kind = 6
+	kindMapReply           kind = 7
+	kindSnapshotChunk      kind = 8
+	kindSnapshotAck        kind = 9
+	kindProbe              kind = 10
+	kindProbeAnswer        kind = 11
+	kindPublication        kind = 12
+	kindSubscriptionsAsk   kind = 13
+	kindSubscriptions      kind = 14
+	kindWrittenRequest     kind = 15
+	kindWrittenReports     kind = 16
+	kindAccessStatsRequest kind = 17
+	kindAccessStatsPage    kind = 18
+	kindActivity           kind = 20
+	kindSubscriberCounts   kind = 24
+	kindSubscriberAck      kind = 25
+	kindIndexTransfer      kind = 26
+	kindNodeStatusRequest  kind = 32
+	kindNodeStatus         kind = 33
+	kindBootstrapRequest   kind = 34
+	kindBootstrapReply     kind = 35
+	kindAdminError         kind = 36
+	kindJoinRequest        kind = 37
+	kindJoinReply          kind = 38
 )
 
 // Append appends the payload of m, its kind and its body, to dst and returns the longer slice. It keeps no reference to
 // m. It does not check the limits of this package, which receivers do: [AppendFrames] checks them.
 func Append(dst []byte, m Message) []byte { return m.appendTo(dst) }
 
-// Decode decodes one payload. The byte slices of Forward, ForwardReply, MapReply, SnapshotChunk, NodeStatus,
-// BootstrapRequest and JoinReply share memory with payload (see [Aliases]); every other message is a copy. It ignores
-// bytes after the last known field, which a later version has added. Errors wrap [ErrMalformed].
+// Decode decodes one payload. If [Aliases] is true of payload, as for a Forward or a SnapshotChunk, the message's byte
+// slices may share memory with it; every other message is a copy. It ignores bytes after the last known field, which a
+// later version has added. Errors wrap [ErrMalformed].
 func Decode(payload []byte) (Message, error) {
 	if len(payload) == 0 {
 		return nil, malformed("empty")
@@ -69,7 +69,8 @@ func Decode(payload []byte) (Message, error) {
 	return m, nil
 }
 
-// Aliases reports whether the message decoded from payload may share its memory, so that payload must not be reused.
+// Aliases reports whether the message decoded from payload may share its memory, so that payload must not be reused. It
+// needs only the first byte. Kinds that are not listed as copies are assumed to share memory, which is the safe choice.
 func Aliases(payload []byte) bool {
 	if len(payload) == 0 {
 		return false
@@ -83,30 +84,30 @@ func Aliases(payload []byte) bool {
 }
 
 var decoders = [256]func(*decoder) Message{
-	kindHello:             decodeHello,
-	kindRaftBatch:         decodeBatch,
-	kindForward:           decodeForward,
-	kindForwardReply:      decodeForwardReply,
-	kindGossip:            decodeGossip,
-	kindMapRequest:        decodeMapRequest,
-	kindMapReply:          decodeMapReply,
-	kindSnapshotChunk:     decodeSnapshotChunk,
-	kindSnapshotAck:       decodeSnapshotAck,
-	kindProbe:             decodeProbe,
-	kindProbeAnswer:       decodeProbeAnswer,
-	kindActivity:          decodeActivity,
-	kindIndexTransfer:     decodeIndexTransfer,
-	kindPublication:       decodePublication,
-	kindSubscriptionsAsk:  decodeSubscriptionsRequest,
-	kindSubscriptions:     decodeSubscriptions,
-	kindSubscriberCounts:  decodeSubscriberCounts,
-	kindSubscriberAck:     decodeSubscriberCountsAck,
-	kindWrittenRequest:    func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
-	kindWrittenReports:    decodeWrittenReports,
-	kindTracesRequest:     decodeTracesRequest,
-	kindTracesPage:        decodeTracesPage,
-	kindNodeStatusRequest: func(*decoder) Message { return &NodeStatusRequest{} },
-	kindNodeStatus:        decodeNodeStatus,
+	kindHello:              decodeHello,
+	kindRaftBatch:          decodeBatch,
+	kindForward:            decodeForward,
+	kindForwardReply:       decodeForwardReply,
+	kindGossip:             decodeGossip,
+	kindMapRequest:         decodeMapRequest,
+	kindMapReply:           decodeMapReply,
+	kindSnapshotChunk:      decodeSnapshotChunk,
+	kindSnapshotAck:        decodeSnapshotAck,
+	kindProbe:              decodeProbe,
+	kindProbeAnswer:        decodeProbeAnswer,
+	kindActivity:           decodeActivity,
+	kindIndexTransfer:      decodeIndexTransfer,
+	kindPublication:        decodePublication,
+	kindSubscriptionsAsk:   decodeSubscriptionsRequest,
+	kindSubscriptions:      decodeSubscriptions,
+	kindSubscriberCounts:   decodeSubscriberCounts,
+	kindSubscriberAck:      decodeSubscriberCountsAck,
+	kindWrittenRequest:     func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
+	kindWrittenReports:     decodeWrittenReports,
+	kindAccessStatsRequest: decodeAccessStatsRequest,
+	kindAccessStatsPage:    decodeAccessStatsPage,
+	kindNodeStatusRequest:  func(*decoder) Message { return &NodeStatusRequest{} },
+	kindNodeStatus:         decodeNodeStatus,
 	kindBootstrapRequest: func(d *decoder) Message {
 		return &BootstrapRequest{
 			Node: katakv.NodeID(d.uvarint()), Activate: d.bool(), Map: d.bytes(placement.MaxMapBytes),

@@ -22,9 +22,9 @@ const (
 	// maxBatchItems bounds the Raft messages of one frame. It is more than fit into softPayloadBytes.
 	maxBatchItems = 1 << 18
 
-	// maxRaftParts bounds the entries and nested messages of one Raft message, each of which takes some fifty times its
-	// smallest encoding when it is decoded.
-	maxRaftParts = 1 << 18
+	// maxRaftElements bounds the entries and nested messages of one Raft message, each of which takes some fifty times
+	// its smallest encoding when it is decoded.
+	maxRaftElements = 1 << 18
 
 	// maxRaftDepth bounds nested protobuf messages: a message in a message, its snapshot, the snapshot's
 	// metadata, their configuration, and one to spare.

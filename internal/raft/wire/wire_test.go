@@ -16,7 +16,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/placement"
@@ -24,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/space"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // fillProto sets every field of m, lists and nested messages included, to drawn values.
@@ -121,16 +121,16 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.Probe{Boot: katakv.BootID(number()), Sent: time.Duration(number() >> 1)},
 		&wire.ProbeAnswer{
 			Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
-			Sent: time.Duration(number() >> 1), Promise: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
+			Sent: time.Duration(number() >> 1), Grant: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
 			ClockSteps: wire.ClockSteps{Held: time.Hour, Recent: -time.Duration(number() >> 1)},
 		},
 		&wire.SubscriberCounts{Boot: 2, Sequence: number(), Reset: true, Complete: true, Counts: []wire.TopicCount{
 			{Topic: wire.Topic{Channel: number() | 1}, Subscribers: 3}, {Topic: wire.Topic{Pattern: "news.*"}},
 		}},
 		&wire.SubscriberCountsAck{Boot: 2, Sequence: number()},
-		&wire.TracesRequest{Shard: 3, Cursor: number()},
+		&wire.AccessStatsRequest{Shard: 3, Cursor: number()},
 		&wire.IndexTransfer{ID: number(), Response: true, Body: []byte("chunk")},
-		&wire.TracesPage{Shard: 3, Next: number(), Page: []byte("page")},
+		&wire.AccessStatsPage{Shard: 3, Next: number(), Page: []byte("page")},
 		&wire.Gossip{Indexes: wire.Indexes{Stamp: number(), Building: 2, Percent: 40}, Busy: true, Reindexing: []katakv.ShardID{2, 300}, FullDatabases: 5, Latency: wire.Latency{Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, Postponed: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{
 			Usages: []wire.Usage{{Shard: 7, Bytes: number(), Writes: number()}, {Shard: 9, Reads: 1, HalfBytes: 5, HalfLoad: 16383}},
 			Copies: []wire.Copy{{Shard: 7, Sent: number(), Left: 9, Behind: number()}}, CopyRate: number(),

@@ -7,32 +7,37 @@ type Changed struct {
 	Deleted  bool
 }
 
-// ElementParts reads the parts of a structure that has one for each element.
-type ElementParts interface {
-	// HasParts reports whether a head leaves the elements to parts.
-	HasParts(head []byte) bool
-	// ChangedBy returns the element to which a part belongs that was written, or deleted if value is nil. counts is
-	// false for a part that only orders others. ok is false if the part does not say which element it is: if a long
-	// name was deleted, only a hash of it is left.
-	ChangedBy(part, value []byte) (e Changed, counts, ok bool)
+// ElementSubkeys decodes the subkeys of a type that stores one for each element, so that CDC can report changes of
+// single elements.
+type ElementSubkeys interface {
+	// HasSubkeys reports whether the collection with this head stores its elements in subkeys, rather than in the head.
+	HasSubkeys(head []byte) bool
+	// ChangedBy returns the element that the write of a subkey changes; a nil value is a deletion. counts is false for
+	// a subkey that only indexes elements. ok is false if the element cannot be identified: the deletion of a long name
+	// contains only its prefix and hash.
+	ChangedBy(subkey, value []byte) (e Changed, counts, ok bool)
 }
 
-// MapParts reads the parts of a [Map]. Expiring is set for a hash, whose fields have expiry times.
-type MapParts struct{ Expiring bool }
+// MapSubkeys decodes the subkeys of a [Map]. Expiring is set for a hash, whose fields have expiry times.
+type MapSubkeys struct{ Expiring bool }
 
-// HasParts implements [ElementParts].
-func (MapParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagParts != 0 }
+// HasSubkeys implements [ElementSubkeys].
+func (MapSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && head[0]&flagSubkeys != 0 }
 
-// ChangedBy implements [ElementParts].
-func (p MapParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
-	if len(part) > 0 && part[0]&OrderFirst != 0 { // of times or of a sequence
+// ChangedBy implements [ElementSubkeys]. It decodes a written or deleted subkey (a nil value) into the hash field or
+// set member that CDC reports. counts is false for a subkey that only indexes elements, and ok is false if the element
+// cannot be identified.
+func (p MapSubkeys) ChangedBy(subkey, value []byte) (e Changed, counts, ok bool) {
+	if len(subkey) > 0 && subkey[0]&OrderFirst != 0 { // in the expiry index, or in a sorted set's tree
 		return e, false, true
 	}
-	if len(part) < HashBytes {
+	if len(subkey) < HashBytes {
 		return e, true, false
 	}
-	isLong := len(part) > HashBytes+MaxShortName
-	if e.Name, e.Deleted = part[HashBytes:], value == nil; e.Deleted {
+	// The subkey of a long name holds only its prefix and digest. The full name is in the value, which a deletion
+	// lacks.
+	isLong := len(subkey) > HashBytes+MaxShortName
+	if e.Name, e.Deleted = subkey[HashBytes:], value == nil; e.Deleted {
 		return e, true, !isLong
 	}
 	at, ok := 0, true

@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// Fill adds count elements to an empty sequence, which is cheaper than to insert them one by one. element returns the
-// i-th one; keys must ascend.
+// Fill bulk loads count elements into an empty B-tree, which is cheaper than inserting them one by one. element returns
+// the i-th one; keys must ascend.
 func (c *Counted) Fill(count int, element func(i int) (key, value []byte)) {
 	nodes, weight, name := make([]node, count), 0, []byte(nil)
 	for i := range nodes {
 		key, value := element(i)
 		name = append(append(name[:0], c.firstByte), key...)
-		c.store.SetPart(name, value)
+		c.store.SetSubkey(name, value)
 		nodes[i] = node{from: key, weight: weightOf(key, value), elements: 1}
 		weight += nodes[i].weight
 	}
+	// Bulk load from the bottom up, until the top level fits under the root.
 	for weight > c.maxWeight {
 		c.levels++
 		nodes = c.buildLevel(nodes)
@@ -44,9 +45,12 @@ func (c *Counted) buildLevel(below []node) (nodes []node) {
 	return nodes
 }
 
-// addLevel adds a level between the root and its children. child is the one that the last change added.
+// addLevel makes the B-tree one level taller when the root has become too heavy: it adds a level between the root and
+// its children. child is the key of the child that the last change added.
 func (c *Counted) addLevel(child []byte) {
 	c.levels++
+	// The new level begins as one node with the empty key and all children of the root, and is then split like any
+	// other.
 	all, _ := c.children(c.levels, &node{weight: c.weight})
 	top := node{weight: c.weight}
 	for i := range all {
@@ -59,8 +63,9 @@ func (c *Counted) addLevel(child []byte) {
 	c.setNode(c.levels, &top)
 }
 
-// split moves about half of a node's children to a new node, writes that and returns its key. The caller writes the old
-// node. A single child is not split. child is the one that the last change added.
+// split moves about half of the children of an overweight B-tree node to a new right sibling, writes the sibling and
+// returns its key. The caller writes n. A node with a single child is not split. child is the key of the child that the
+// last change added: at either end of the level, it indicates sequential inserts.
 func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool) {
 	all, last := c.children(level, n)
 	if len(all) < 2 {
@@ -69,9 +74,9 @@ func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool)
 	at := 0
 	switch {
 	case last && bytes.Equal(all[len(all)-1].from, child):
-		at = len(all) - 1 // elements are being appended: keep the nodes before full
+		at = len(all) - 1 // appending: leave the old node full, since later appends will not reach it
 	case len(n.from) == 0 && (bytes.Equal(all[0].from, child) || bytes.Equal(all[1].from, child)):
-		at = 1
+		at = 1 // prepending: the same, mirrored
 	default:
 		at = splitPoint(level, all, n.weight)
 	}
@@ -86,13 +91,15 @@ func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool)
 	return right.from, true
 }
 
-// splitPoint returns the index of the child at which the new node begins. It chooses the shortest key that leaves a
-// quarter of the weight on each side. If there is none, it chooses the key that is closest to the middle.
+// splitPoint returns the index of the child at which the right half of a split B-tree node begins. Among the splits
+// that leave at least a quarter of the weight on each side, it chooses the one with the shortest separator key, because
+// that key is stored in the new node's name. If there is no such split, it chooses the one closest to the middle.
 func splitPoint(level int, all []node, weight int) int {
 	best, shortest, nearest := 0, 0, 0
 	before := 0
 	for at := 1; at < len(all); at++ {
 		before += all[at-1].weight
+		// distance is zero for every split that leaves a quarter to three quarters of the weight on the left.
 		distance := max(0, max(2*before-weight, weight-2*before)-weight/2)
 		length := len(separator(level, all, at))
 		if best == 0 || distance < nearest || distance == nearest && length < shortest {
@@ -102,8 +109,9 @@ func splitPoint(level int, all []node, weight int) int {
 	return best
 }
 
-// separator returns the key of a node whose first child is at an index. For elements, the shortest prefix that is above
-// the previous element is enough.
+// separator returns the key for a new node on a level whose first child is all[at]. A leaf takes the shortest prefix of
+// its first element's key that sorts after the previous element. A higher node must take its first child's whole key,
+// because each key must also exist on the level below.
 func separator(level int, all []node, at int) []byte {
 	key := all[at].from
 	if level > 1 {
@@ -116,8 +124,11 @@ func separator(level int, all []node, at int) []byte {
 	return key[:n+1]
 }
 
-// children returns the children of a node, and whether the node is the last one of its level.
+// children reads the children of a B-tree node, for a split. last reports whether the node is the last one of its
+// level.
 func (c *Counted) children(level int, n *node) (all []node, last bool) {
+	// A node does not store where it ends. Its children are those from its key on whose weights add up to its own, so
+	// n.weight must match what is stored on the level below.
 	last = true
 	weight := 0
 	c.ascend(level-1, n.from, nil, func(name, value []byte) bool {

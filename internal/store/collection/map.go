@@ -11,7 +11,7 @@ package collection
 //	+-------+--------------------+  +--------------+-----------------------------+--------------------+
 //
 // The times are there only if some element expires. A larger map has only flags and the first time in the head, and a
-// part for each element (see map_parts.go).
+// subkey for each element (see map_subkeys.go).
 //
 // Expired elements are not returned, but stay stored until they are overwritten or [Map.Purge] deletes them.
 type Map struct {
@@ -24,19 +24,19 @@ type Map struct {
 	changed  bool
 }
 
-// What the flags say, beside the [Encoding] in their last bits.
+// The flags in the first byte of a map's head.
 const (
 	// The last bits of the flags are the [Encoding].
 	flagEncoding   = 1<<2 - 1
-	flagParts      = 1 << 2 // each element has a part
+	flagSubkeys    = 1 << 2 // each element has a subkey
 	flagTimes      = 1 << 3 // some element expires
 	flagTimeOffset = 1 << 4 // see map_shift.go
 )
 
 const (
 	// maxPackedBytes and maxPacked bound a packed map: each change writes all of it, and each read searches through it.
-	// To change a field of 30 bytes logs 110 bytes in a map with parts, however many fields there are. In a packed map
-	// it logs up to 1.1 KiB, which is still less than the block that a disk writes.
+	// To change a field of 30 bytes logs 110 bytes in a map with subkeys, however many fields there are. In a packed
+	// map it logs up to 1.1 KiB, which is still less than the block that a disk writes.
 	maxPackedBytes = 1 << 10
 	maxPacked      = 128
 )
@@ -47,10 +47,12 @@ func OpenMap(s Store) *Map { return openMap(s, false) }
 // OpenSet returns the set in a store: a map without values.
 func OpenSet(s Store) *Map { return openMap(s, true) }
 
+// openMap opens the hash or set in a store. An absent key gives an empty map in Redis's initial encoding. So does a
+// corrupt head, after it was reported: the command is then refused, and can run to its end without further checks.
 func openMap(s Store, isSet bool) *Map {
 	m := &Map{store: s, isSet: isSet, size: s.Size(), head: HeadOf(s)}
 	if len(m.head) > 0 && !m.headValid() {
-		s.Damaged("its head says nothing of elements")
+		s.Damaged("corrupt head: invalid flags, length or element count")
 		m.head = nil
 	}
 	if len(m.head) == 0 {
@@ -63,16 +65,18 @@ func openMap(s Store, isSet bool) *Map {
 	return m
 }
 
-// headValid checks the head without its elements.
+// headValid checks the flags and length of the head, and that the element count is plausible, without decoding
+// elements. A time offset is valid only in a map with subkeys and expiry times, and a packed element takes at least one
+// byte.
 func (m *Map) headValid() bool {
-	const withOffset = flagTimeOffset | flagTimes | flagParts
+	const withOffset = flagTimeOffset | flagTimes | flagSubkeys
 	flags := m.head[0] &^ flagEncoding
 	return (flags < flagTimeOffset || flags == withOffset && TimeOffset(m.head) != 0) &&
 		m.Encoding() <= Hashtable && m.elementsStart() <= len(m.head) &&
-		m.size > 0 && (m.inParts() || m.size <= len(m.head)-m.elementsStart())
+		m.size > 0 && (m.hasSubkeys() || m.size <= len(m.head)-m.elementsStart())
 }
 
-func (m *Map) inParts() bool { return m.head[0]&flagParts != 0 }
+func (m *Map) hasSubkeys() bool { return m.head[0]&flagSubkeys != 0 }
 
 // Len returns the number of elements.
 func (m *Map) Len() int { return max(m.size-m.countExpired(), 0) }
@@ -94,8 +98,8 @@ func (m *Map) Has(name []byte) bool {
 
 // lookup returns an element, even if it has expired.
 func (m *Map) lookup(name []byte) (e element, found bool) {
-	if m.inParts() {
-		return m.part(name)
+	if m.hasSubkeys() {
+		return m.subkey(name)
 	}
 	_, _, e, found = m.find(name)
 	return e, found
@@ -105,11 +109,14 @@ func (m *Map) lookup(name []byte) (e element, found bool) {
 // nothing if the name exists.
 func (m *Map) Set(name, value []byte) (added bool) { return m.set(element{Element{name, value}, 0}) }
 
+// set adds or overwrites a hash field or set member, with its expiry time, and reports whether the name is new. An
+// expired element that is still stored counts as new to the caller, but is already included in m.size. A packed map
+// (all elements in the head) that would outgrow its limits is first converted to one subkey for each element.
 func (m *Map) set(e element) (added bool) {
 	if e.expireAt != 0 {
 		m.setHasTimes(true)
 	}
-	if !m.inParts() {
+	if !m.hasSubkeys() {
 		at, end, old, found := m.find(e.Name)
 		if found && m.isSet {
 			return false
@@ -117,34 +124,36 @@ func (m *Map) set(e element) (added bool) {
 		if bytes := len(m.head) - (end - at) + len(e.Name) + len(e.Value); bytes <= maxPackedBytes &&
 			(found || m.size < maxPacked) {
 			m.splice(at, end, m.appendElement(nil, e))
-			m.count(&e, !found)
+			m.recordWrite(&e, !found)
 			return !found || m.isExpired(old.expireAt)
 		}
 		m.unpack()
 	}
-	old, found := m.part(e.Name)
+	old, found := m.subkey(e.Name)
 	if !found || !m.isSet {
-		m.setPart(&e, old.expireAt)
-		m.count(&e, !found)
+		m.setSubkey(&e, old.expireAt)
+		m.recordWrite(&e, !found)
 	}
 	return !found || m.isExpired(old.expireAt)
 }
 
-// Fill adds names, which must all differ, to an empty set. That is cheaper than to add them one by one.
+// Fill adds names, which must all differ, to an empty set. That is cheaper than adding them one by one: once the set
+// has subkeys, it skips the lookup of each name.
 func (m *Map) Fill(names [][]byte) {
 	for _, name := range names {
-		if !m.inParts() {
+		if !m.hasSubkeys() {
 			m.Set(name, nil)
 			continue
 		}
 		e := element{Element{Name: name}, 0}
-		m.setPart(&e, 0)
-		m.count(&e, true)
+		m.setSubkey(&e, 0)
+		m.recordWrite(&e, true)
 	}
 }
 
-// count updates size and encoding after an element was written.
-func (m *Map) count(e *element, added bool) {
+// recordWrite does the bookkeeping after an element was written: it updates the size, and the Redis encoding that
+// OBJECT ENCODING reports. added is false if a stored element was overwritten.
+func (m *Map) recordWrite(e *element, added bool) {
 	m.changed = true
 	if added {
 		m.size++
@@ -155,9 +164,10 @@ func (m *Map) count(e *element, added bool) {
 	}
 }
 
-// Delete deletes an element and reports whether it existed.
+// Delete deletes a hash field or set member, and reports whether it existed and had not expired. A map that has become
+// small is packed into its head again.
 func (m *Map) Delete(name []byte) bool {
-	if !m.inParts() {
+	if !m.hasSubkeys() {
 		at, end, old, found := m.find(name)
 		if found {
 			m.splice(at, end, nil)
@@ -166,12 +176,13 @@ func (m *Map) Delete(name []byte) bool {
 		}
 		return found && !m.isExpired(old.expireAt)
 	}
-	old, found := m.part(name)
+	old, found := m.subkey(name)
 	if !found {
 		return false
 	}
-	m.deletePart(PartName(name), old.expireAt)
-	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 { // seldom: large values may prevent packing
+	m.deleteSubkey(SubkeyName(name), old.expireAt)
+	// Packing reads the elements, and fails if they are too large. So it is tried only when the size is a power of two.
+	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 {
 		m.pack()
 	}
 	return !m.isExpired(old.expireAt)
@@ -190,9 +201,10 @@ func (m *Map) All(visit func(name, value []byte) bool) {
 	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value) })
 }
 
-// each visits all elements, also expired ones.
+// each visits all stored elements, including expired ones, until visit returns false. They come in hash order if they
+// are in subkeys, and otherwise in their order in the head.
 func (m *Map) each(visit func(e element) bool) {
-	if m.inParts() {
+	if m.hasSubkeys() {
 		m.ascend(0, func(_ uint32, e element) bool { return visit(e) })
 		return
 	}
@@ -205,7 +217,8 @@ func (m *Map) each(visit func(e element) bool) {
 	}
 }
 
-// Save writes the changes to the store as one change of the key. It does nothing if there are none.
+// Save ends a change of the hash or set: it writes the size and the head, with the next expiry time, to the store as
+// one change of the key. A map without elements deletes its key. Save does nothing if nothing has changed.
 func (m *Map) Save() {
 	if !m.changed {
 		return
@@ -213,9 +226,10 @@ func (m *Map) Save() {
 	switch {
 	case m.size > 0:
 		m.updateNextExpiry()
-	case !m.inParts() && len(m.head) > m.elementsStart():
-		m.store.Damaged("it has more elements than its head says")
+	case !m.hasSubkeys() && len(m.head) > m.elementsStart():
+		m.store.Damaged("corrupt head: more packed elements than the stored count")
 	}
+	// The store keeps the head until the Raft entry is built, so a later change must work on a copy.
 	m.changed, m.ownsHead = false, false
 	if m.size == 0 {
 		m.store.Set(0, nil)

@@ -6,7 +6,7 @@ import (
 )
 
 // When a shard's clock steps, the expiry times of all elements move by the same amount. A packed map is rewritten. A
-// map with parts may be too large for that, so its head gets an offset, which is added to the times in its parts:
+// map with subkeys may be too large for that, so its head gets an offset, which is added to the times in its subkeys:
 //
 //	+-----------------+--------------------+------------+
 //	| flags, with     | u64 when the first | i64 offset |
@@ -21,7 +21,8 @@ const offsetHeadBytes = 1 + 2*timeBytes
 // minShiftedTime is the lowest result of a shift. The times below it have special meanings.
 const minShiftedTime = 2
 
-// ShiftTime moves an expiry time by delta milliseconds. Zero, which means never, stays zero.
+// ShiftTime moves an expiry time by delta milliseconds, as a step of the shard's clock requires. Zero, which means
+// never, stays zero. Other results are clamped, so that they neither overflow nor reach a value with a special meaning.
 func ShiftTime(at, delta int64) int64 {
 	switch {
 	case at == 0 || delta == 0:
@@ -32,7 +33,7 @@ func ShiftTime(at, delta int64) int64 {
 	return max(at+delta, minShiftedTime)
 }
 
-// TimeOffset returns what must be added to the expiry times in the parts of a map with this head.
+// TimeOffset returns what must be added to the expiry times in the subkeys of a map with this head.
 func TimeOffset(head []byte) int64 {
 	if len(head) != offsetHeadBytes || head[0]&flagTimeOffset == 0 {
 		return 0
@@ -40,12 +41,14 @@ func TimeOffset(head []byte) int64 {
 	return int64(binary.BigEndian.Uint64(head[1+timeBytes:]))
 }
 
-// ShiftHead returns a copy of a hash's head in which every element expires delta milliseconds later. [NextExpiry] of
-// head must not be zero. A damaged head is left for the next command to report.
+// ShiftHead returns a copy of a hash's head in which every field expires delta milliseconds later, for a step of the
+// shard's clock. Packed fields are rewritten. A hash with subkeys may be too large for that, so its head gets an offset
+// that readers add to the stored times. [NextExpiry] of head must not be zero. A corrupt head is returned unchanged,
+// for the next command to report.
 func ShiftHead(head []byte, delta int64) []byte {
 	next := ShiftTime(NextExpiry(head), delta)
-	if head[0]&flagParts != 0 {
-		return partsHead(head[0], next, TimeOffset(head)+delta)
+	if head[0]&flagSubkeys != 0 {
+		return headWithSubkeys(head[0], next, TimeOffset(head)+delta)
 	}
 	shifted := binary.BigEndian.AppendUint64([]byte{head[0]}, uint64(next))
 	for at := 1 + timeBytes; at < len(head); {
@@ -59,8 +62,9 @@ func ShiftHead(head []byte, delta int64) []byte {
 	return shifted
 }
 
-// partsHead returns the head of a map with parts, of which some expire.
-func partsHead(flags byte, next, offset int64) []byte {
+// headWithSubkeys returns the head of a map with subkeys in which some element expires. next is the earliest expiry
+// time.
+func headWithSubkeys(flags byte, next, offset int64) []byte {
 	head := binary.BigEndian.AppendUint64([]byte{flags &^ flagTimeOffset}, uint64(next))
 	if offset != 0 {
 		head[0] |= flagTimeOffset
@@ -69,15 +73,16 @@ func partsHead(flags byte, next, offset int64) []byte {
 	return head
 }
 
-// HeadWithoutOffset returns the head that goes with parts that [ShiftPart] has moved by the [TimeOffset] of head,
-// which must not be zero.
-func HeadWithoutOffset(head []byte) []byte { return partsHead(head[0], NextExpiry(head), 0) }
+// HeadWithoutOffset returns head without its [TimeOffset], which must not be zero. The caller must add that offset to
+// each subkey with [ShiftSubkey].
+func HeadWithoutOffset(head []byte) []byte { return headWithSubkeys(head[0], NextExpiry(head), 0) }
 
-// ShiftPart returns the name and value of a hash's part with its expiry time moved by delta. The order of names is
+// ShiftSubkey returns the name and value of a hash's subkey with its expiry time moved by delta milliseconds. An entry
+// of the expiry index has the time in its name, and a field has it at the start of its value. The order of names is
 // preserved.
-func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
-	if len(name) >= 1+timeBytes && name[0] == firstTimePart {
-		return timePart(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
+func ShiftSubkey(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
+	if len(name) >= 1+timeBytes && name[0] == expiryPrefix {
+		return expirySubkey(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
 	}
 	at, end, ok := readTime(value, 0)
 	if !ok || at == 0 {
@@ -86,7 +91,7 @@ func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byt
 	return name, append(binary.AppendUvarint(nil, uint64(ShiftTime(at, delta))), value[end:]...)
 }
 
-// storedTime converts an expiry time to the form in which the map's parts hold it.
+// storedTime converts an expiry time to the form in which the map's subkeys hold it.
 func (m *Map) storedTime(at int64) int64 { return ShiftTime(at, -TimeOffset(m.head)) }
 
 // actualTime is the inverse of storedTime.

@@ -4,16 +4,17 @@ import "encoding/binary"
 
 const (
 	timeBytes = 8
-	// firstTimePart is the first byte of the names of parts that hold expiry times.
-	firstTimePart = 0x80
+	// expiryPrefix is the first byte of the subkey names in the expiry index.
+	expiryPrefix = 0x80
 )
 
-// timePart returns the name of the part that holds the expiry time of another part's element.
-func timePart(at int64, part []byte) []byte { return append(timeBound(at), part...) }
+// expirySubkey returns the name of the entry in the expiry index for an element, given the name of the element's
+// subkey.
+func expirySubkey(at int64, subkey []byte) []byte { return append(timeBound(at), subkey...) }
 
 func timeBound(at int64) []byte {
 	return binary.BigEndian.AppendUint64(
-		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), firstTimePart), uint64(at))
+		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), expiryPrefix), uint64(at))
 }
 
 func (m *Map) isExpired(at int64) bool { return at != 0 && m.store.Expired(at) }
@@ -26,8 +27,9 @@ func NextExpiry(head []byte) int64 {
 	return int64(binary.BigEndian.Uint64(head[1:]))
 }
 
-// setHasTimes converts the head to a form with or without expiry times. With times, the new head says that no
-// element expires, until Save calls updateNextExpiry.
+// setHasTimes converts the head of a hash to the format with or without expiry times, when the first field gets a TTL
+// or the last TTL is gone. Packed fields are encoded again, because only one format has a time in each. With times, the
+// new head says that no field expires, until Save calls updateNextExpiry.
 func (m *Map) setHasTimes(hasTimes bool) {
 	if hasTimes == (m.head[0]&flagTimes != 0) {
 		return
@@ -37,7 +39,7 @@ func (m *Map) setHasTimes(hasTimes bool) {
 	if hasTimes {
 		m.head = append(m.head, make([]byte, timeBytes)...)
 	}
-	if !old.inParts() {
+	if !old.hasSubkeys() {
 		old.each(func(e element) bool {
 			m.head = m.appendElement(m.head, e)
 			return true
@@ -45,7 +47,8 @@ func (m *Map) setHasTimes(hasTimes bool) {
 	}
 }
 
-// updateNextExpiry writes to the head when the next element expires.
+// updateNextExpiry writes the earliest expiry time of the hash's fields to the head, so that [NextExpiry] needs no
+// scan. If no field has a TTL any more, it removes the times from the head.
 func (m *Map) updateNextExpiry() {
 	if m.head[0]&flagTimes == 0 {
 		return
@@ -55,7 +58,7 @@ func (m *Map) updateNextExpiry() {
 		if next == 0 || at < next {
 			next = at
 		}
-		return !m.inParts()
+		return !m.hasSubkeys()
 	})
 	if next == 0 {
 		m.setHasTimes(false)
@@ -65,23 +68,25 @@ func (m *Map) updateNextExpiry() {
 	binary.BigEndian.PutUint64(m.head[1:], uint64(next))
 }
 
-// visitExpiring visits the elements that have an expiry time until visit returns false. In a map with parts they come
-// in order of time, and name is that of the element's part.
+// visitExpiring visits the elements that have an expiry time until visit returns false. In a map with subkeys they come
+// in order of time, and name is that of the element's subkey.
 func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
-	if m.inParts() {
-		m.store.Ascend([]byte{firstTimePart}, nil, func(part, _ []byte) bool {
-			if len(part) < 1+timeBytes {
-				m.store.Damaged("when an element expires is cut short")
+	if m.hasSubkeys() {
+		m.store.Ascend([]byte{expiryPrefix}, nil, func(subkey, _ []byte) bool {
+			if len(subkey) < 1+timeBytes {
+				m.store.Damaged("corrupt expiry index: truncated time")
 				return false
 			}
-			return visit(m.actualTime(int64(binary.BigEndian.Uint64(part[1:]))), part[1+timeBytes:])
+			return visit(m.actualTime(int64(binary.BigEndian.Uint64(subkey[1:]))), subkey[1+timeBytes:])
 		})
 		return
 	}
 	m.each(func(e element) bool { return e.expireAt == 0 || visit(e.expireAt, e.Name) })
 }
 
-// countExpired returns how many expired elements are still stored.
+// countExpired returns how many expired elements are still stored, so that Len can leave them out. The expiry index of
+// a map with subkeys is ordered by time, so its scan ends at the first live element. Packed elements must all be
+// checked.
 func (m *Map) countExpired() (n int) {
 	if !m.isExpired(NextExpiry(m.head)) {
 		return 0
@@ -91,7 +96,7 @@ func (m *Map) countExpired() (n int) {
 			n++
 			return true
 		}
-		return !m.inParts()
+		return !m.hasSubkeys()
 	})
 	return n
 }
@@ -101,24 +106,26 @@ func (m *Map) AllWithExpiry(visit func(name, value []byte, expireAt int64) bool)
 	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value, e.expireAt) })
 }
 
-// Purge deletes up to limit expired elements, and no further one once their names have so many bytes. It returns how
-// many it deleted.
+// Purge deletes expired fields that are still stored, for the shard's background expiry, and returns how many it
+// deleted. It stops after limit fields, or once their names add up to the given number of bytes.
 func (m *Map) Purge(limit, bytes int) int {
 	type due struct {
 		at   int64
 		name []byte
 	}
+	// Collect first and delete afterwards: a scan of the store must not write. The expiry index of a map with subkeys
+	// is ordered by time, so its scan ends at the first live field.
 	var all []due
 	m.visitExpiring(func(at int64, name []byte) bool {
 		if m.isExpired(at) {
 			all = append(all, due{at, append([]byte{}, name...)})
 			bytes -= len(name)
 		}
-		return len(all) < limit && bytes > 0 && (!m.inParts() || m.isExpired(at))
+		return len(all) < limit && bytes > 0 && (!m.hasSubkeys() || m.isExpired(at))
 	})
 	for _, d := range all {
-		if m.inParts() {
-			m.deletePart(d.name, d.at)
+		if m.hasSubkeys() {
+			m.deleteSubkey(d.name, d.at)
 		} else {
 			m.Delete(d.name)
 		}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
@@ -16,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/syntax"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestTableIsWellFormed(t *testing.T) {
@@ -130,8 +130,8 @@ func TestKeysOfOperations(t *testing.T) {
 			if spec.Join == command.JoinNone {
 				continue
 			}
-			if whole := op.Part(all); !commandtest.SameOperation(&whole, &op) {
-				t.Fatalf("%q: got %q from all its parts", op.Args, whole.Args)
+			if whole := op.Fragment(all); !commandtest.SameOperation(&whole, &op) {
+				t.Fatalf("%q: got %q from a fragment with all its keys", op.Args, whole.Args)
 			}
 		}
 		if drawn == 0 {

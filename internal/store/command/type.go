@@ -29,8 +29,8 @@ const (
 const maxType = 15
 
 // DataType is the interface between a data type and the rest of the store. Every type but the string is a collection:
-// a head and parts in a [collection.Store], which the store copies, replicates and backs up without interpreting them.
-// The string only has the first group of fields.
+// a head and subkeys in a [collection.Store], which the store copies, replicates and backs up without interpreting
+// them. The string only has the first group of fields.
 type DataType struct {
 	ID Type
 	// Name is what TYPE returns.
@@ -61,15 +61,16 @@ type DataType struct {
 	Items *Items
 	// Elements lets CDC report the changed elements of a large value, and needs Items. Alternatively, Journaled says
 	// that commands record their changes in a [collection.Journal]. With neither, consumers read the whole value.
-	Elements  collection.ElementParts
+	Elements  collection.ElementSubkeys
 	Journaled bool
 	// Text lets CDC report a value that its head holds completely. It returns false for any other.
 	Text func(head []byte) ([]byte, bool)
 	// MayBeEmpty is set if a key can exist without elements.
 	MayBeEmpty bool
-	// SharesParts is set if a part holds many elements. CDC includes the dump of such a value only if it has a Text.
-	SharesParts bool
-	// AppendOnly is set if the names in a deleted range of parts are never used again.
+	// PacksElements is set if a subkey holds many elements. CDC includes the dump of such a value only if it has a
+	// Text.
+	PacksElements bool
+	// AppendOnly is set if the names in a deleted range of subkeys are never used again.
 	AppendOnly bool
 	// Grew reports, from two heads of a value, whether blocked readers may find something new; nil means always.
 	Grew func(before, after []byte) bool
@@ -77,6 +78,8 @@ type DataType struct {
 
 var dataTypes [maxType + 1]*DataType
 
+// install registers the data type under its stored number, at startup. It panics if a required field is missing, or if
+// another type has the same number, name or RDB type: records, filters and RESTORE identify a type by those.
 func (d *DataType) install() {
 	invariant.Check(d.ID != TypeNone && d.ID <= maxType && dataTypes[d.ID] == nil,
 		"data type %s needs an unused number from 1 to %d", d.Name, maxType)
@@ -140,11 +143,11 @@ func IsCollection(number int64) bool {
 	return number > int64(TypeString) && number <= maxType && Type(number).DataType() != nil
 }
 
-// HeadLevel returns the feature level that is needed to store a value with a head; zero if every level with
-// collections will do.
+// HeadLevel returns the feature level that a cluster needs to store a value of a type with this head: that of the type,
+// or a higher one if the head uses newer features. It returns zero if every level with collections will do.
 func HeadLevel(of Type, head []byte) (level katakv.FeatureLevel) {
 	d := of.DataType()
-	if d != nil && d.FeatureLevel() > feature.Level4 {
+	if d != nil && d.FeatureLevel() > feature.Collections {
 		level = d.FeatureLevel()
 	}
 	if d != nil && d.HeadLevel != nil {

@@ -30,7 +30,9 @@ func TestTypedReplies(t *testing.T) {
 		}
 	}
 	want := internode.Page{Next: 99, Start: []byte("s"), Records: []kata.Record{
-		{Key: []byte("a"), Revision: 1, Value: []byte("x")}, {Key: []byte{}, Revision: 2, Value: []byte{}},
+		{Key: []byte("a"), Revision: 1, Value: []byte("x")},
+		{Key: []byte{}, Revision: 2, Value: []byte{}},
+		{Key: []byte("empty stream"), Revision: 3, Type: command.TypeStream},
 	}}
 	page := want.Reply()
 	if got, err := internode.DecodePage(&page); err != nil || !reflect.DeepEqual(got, want) {
@@ -38,7 +40,7 @@ func TestTypedReplies(t *testing.T) {
 	}
 }
 
-// asked is a state that notes which page it is asked for.
+// asked is a state that records which page it is asked for.
 type asked struct {
 	internode.Shard
 	command.Tx

@@ -34,7 +34,7 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 	if err := d.SetIdentity(want); err != nil {
 		t.Fatal(err)
 	}
-	quiets := []time.Duration{0, 5, 5} // of the longest promise so far
+	quiets := []time.Duration{0, 5, 5} // of the longest lease grant so far
 	for boot := 1; boot <= 3; boot++ {
 		got, quiet, err := d.NextBoot([]time.Duration{5, 0, 9}[boot-1])
 		if err != nil || int(got) != boot || quiet != quiets[boot-1] {
@@ -46,7 +46,7 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 		d = open(t, path)
 	}
 	got := d.Identity()
-	want.Format, want.Boot, want.Promise, want.Marks = got.Format, 3, 9, got.Marks
+	want.Format, want.Boot, want.LeaseGrant, want.Marks = got.Format, 3, 9, got.Marks
 	if got != want || len(got.Marks) != 3*8 {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
@@ -295,7 +295,7 @@ func writeFile(t *testing.T, path, text string) {
 
 // TestSized: a node keeps the size that it was created with, so one of an earlier release does not grow by an upgrade.
 func TestSized(t *testing.T) {
-	if !datadir.Sized(filepath.Join(t.TempDir(), "absent")) {
+	if !datadir.AutoMemory(filepath.Join(t.TempDir(), "absent")) {
 		t.Error("a new node does not follow the machine")
 	}
 	for _, sized := range []bool{false, true} {
@@ -304,11 +304,11 @@ func TestSized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		id := datadir.Identity{Cluster: 7, Node: 3, Cores: 1, Stage: datadir.Prepared, Sized: sized}
+		id := datadir.Identity{Cluster: 7, Node: 3, Cores: 1, Stage: datadir.Prepared, AutoMemory: sized}
 		if err := errors.Join(dir.Prepare(id), dir.SetIdentity(id), dir.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if got := datadir.Sized(path); got != sized {
+		if got := datadir.AutoMemory(path); got != sized {
 			t.Errorf("got %v of a node that was created with %v", got, sized)
 		}
 	}

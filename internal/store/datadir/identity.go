@@ -6,7 +6,7 @@ package datadir
 //	| {\n  "checksum": "        |   "format": 2,\n  "cluster": ... ,\n  "node": ... \n}\n            |
 //	| 8 hexadecimal digits ",\n |                                                                  |
 //	+-------------------------+------------------------------------------------------------------+
-//	| identityHeadBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
+//	| checksumLineBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
 //	+-------------------------+------------------------------------------------------------------+
 //
 // Every format after the first begins like this, so that damage can be told from a newer format.
@@ -28,7 +28,7 @@ const (
 	uncheckedFormat = 1
 
 	checksumFormat    = "{\n  \"checksum\": \"%08x\",\n"
-	checksumHeadBytes = len(checksumFormat) - len("%08x") + 8
+	checksumLineBytes = len(checksumFormat) - len("%08x") + 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -56,15 +56,17 @@ type Identity struct {
 	// Cores is the number of logs. Earlier releases had one for each core, and refuse another number of cores.
 	Cores int   `json:"cores"`
 	Stage Stage `json:"stage"`
-	// Sized means that the node's memory follows the machine's, unless it is set. Earlier releases did not write it.
-	Sized bool          `json:"sized,omitempty"`
-	Boot  katakv.BootID `json:"boot"`
+	// AutoMemory means that the node's default memory settings are derived from the machine's memory. Earlier releases
+	// did not write it.
+	AutoMemory bool          `json:"sized,omitempty"`
+	Boot       katakv.BootID `json:"boot"`
 	// Single means that the node created its cluster with 'katakv serve --single'.
 	Single bool `json:"single,omitempty"`
 	// Logs is set when the node has created its logs. From then on none may be missing.
 	Logs bool `json:"logs,omitempty"`
-	// Promise is the longest time for which any process that used the directory has promised not to vote.
-	Promise time.Duration `json:"promise,omitempty"`
+	// LeaseGrant is the longest lease that any process using the directory has granted. A node does not vote against a
+	// leader while its grant lasts.
+	LeaseGrant time.Duration `json:"promise,omitempty"`
 	// Marks are the random marks of the last starts, the newest first, each of eight hexadecimal digits. See [Start].
 	Marks string `json:"marks,omitempty"`
 }
@@ -84,8 +86,8 @@ func (id *Identity) validate() error {
 		return errors.New("missing node id")
 	case id.Cores < 1:
 		return fmt.Errorf("invalid number of cores %d", id.Cores)
-	case id.Promise < 0:
-		return fmt.Errorf("invalid lease duration %v", id.Promise)
+	case id.LeaseGrant < 0:
+		return fmt.Errorf("invalid lease duration %v", id.LeaseGrant)
 	case id.Stage != preparing && id.Stage != Prepared && id.Stage != Active && id.Stage != recovering:
 		return fmt.Errorf("unknown stage %q", id.Stage)
 	default:
@@ -93,7 +95,7 @@ func (id *Identity) validate() error {
 	}
 }
 
-// encode returns the contents of IDENTITY.
+// encode returns the contents of the file IDENTITY: indented JSON whose first field is a checksum of the rest.
 func (id *Identity) encode() ([]byte, error) {
 	if err := id.validate(); err != nil {
 		return nil, err
@@ -102,12 +104,13 @@ func (id *Identity) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The checksum line has its own opening brace, so the file remains one valid JSON object.
 	rest := append(text[len("{\n"):], '\n')
-	return append(checksumHead(rest), rest...), nil
+	return append(checksumLine(rest), rest...), nil
 }
 
-// checksumHead returns the first line of a file, with the checksum of the rest.
-func checksumHead(rest []byte) []byte {
+// checksumLine returns the first line of a file, with the checksum of the rest.
+func checksumLine(rest []byte) []byte {
 	return fmt.Appendf(nil, checksumFormat, crc32.Checksum(rest, castagnoli))
 }
 
@@ -122,18 +125,21 @@ func (f formatError) Error() string {
 	return fmt.Sprintf("has format %d, this program reads %d: use the program that wrote it", int(f), formatVersion)
 }
 
-// decodeIdentity is the reverse of encode. The error is a formatError, or says what is damaged.
+// decodeIdentity verifies the checksum of the file IDENTITY, then parses and validates it. The error is a formatError
+// if the file is intact but has a format that this release does not read. Any other error describes corruption.
 func decodeIdentity(data []byte) (Identity, error) {
 	var version struct {
 		Format int `json:"format"`
 	}
-	if len(data) < checksumHeadBytes ||
-		string(data[:checksumHeadBytes]) != string(checksumHead(data[checksumHeadBytes:])) {
+	if len(data) < checksumLineBytes ||
+		string(data[:checksumLineBytes]) != string(checksumLine(data[checksumLineBytes:])) {
+		// The first format had no checksum, so such a file is old rather than corrupt.
 		if json.Unmarshal(data, &version) == nil && version.Format == uncheckedFormat {
 			return Identity{}, formatError(uncheckedFormat)
 		}
 		return Identity{}, errors.New("its checksum does not match")
 	}
+	// The format is decoded alone first, because the other fields of another format may not fit Identity.
 	if err := json.Unmarshal(data, &version); err != nil {
 		return Identity{}, err
 	}

@@ -1,9 +1,10 @@
 package geo
 
-// maxCuts is the number of cuts in each direction for which a cell is a score.
+// maxCuts is the highest geohash precision, in bits for each axis. The number of a cell of that precision is a score.
 const maxCuts = 26
 
-// cell is a cell of the map after the given number of cuts in each direction.
+// cell is a geohash cell: a rectangle of the grid that results from halving the map a number of times in each
+// direction.
 type cell struct {
 	column, row uint32
 	cuts        int
@@ -22,9 +23,9 @@ func (c cell) bounds() (west, south, east, north float64) {
 	return at(c.column, MaxLongitude), at(c.row, MaxLatitude), at(c.column+1, MaxLongitude), at(c.row+1, MaxLatitude)
 }
 
-// beside returns the cell that is the given number of columns to the east and rows to the north. It wraps around the
+// neighbor returns the cell that is the given number of columns to the east and rows to the north. It wraps around the
 // map.
-func (c cell) beside(columns, rows int) cell {
+func (c cell) neighbor(columns, rows int) cell {
 	last := uint32(1)<<c.cuts - 1
 	if columns != 0 {
 		c.column = (c.column + uint32(columns)) & last

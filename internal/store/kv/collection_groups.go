@@ -9,27 +9,31 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// The engine keeps a group of parts in memory, as derived data under the key at which its parts begin:
+// The engine keeps a group of subkeys in memory, as derived data under the key at which its subkeys begin:
 //
-//	revision of the collection(u64)  how often it was asked for(1 B)  the packed parts, once that was often enough
+//	revision of the collection(u64)  how often it was asked for(1 B)  the packed subkeys, once that was often enough
 //
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
-const groupReadsAt, groupPartsAt = 8, 9
+const groupReadsAt, groupSubkeysAt = 8, 9
 
-// Kept implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that the
-// engine does not have yet.
-func (c *elements) Kept(g collection.Group) []byte {
+// CachedGroup implements [collection.Store]. It returns the children of one tree node packed into one value from the
+// engine's cache, so that a read can search them in memory. It returns nil if the caller must scan the subkeys itself.
+// A group is packed only after g.Reads reads at the same revision, so a collection that changes all the time is never
+// packed. Nothing is cached for commands that may write: they also see changes that the engine does not have yet.
+func (c *elements) CachedGroup(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.view.reader.(engine.Keeper)
-	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {
+	if !ok || t.eval != nil || r.Written == 0 || t.refusal != nil {
 		return nil
 	}
-	t.key = append(append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
+	t.key = append(append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
 	t.key[0] |= engine.DerivedBit
 	reads := 1
+	// The cached value is the collection's revision, a read counter, and the packed subkeys if there are any yet. A
+	// write changes the revision, which invalidates the value.
 	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
-		if len(kept) > groupPartsAt {
-			return kept[groupPartsAt:]
+		if len(kept) > groupSubkeysAt {
+			return kept[groupSubkeysAt:]
 		}
 		reads += int(kept[groupReadsAt])
 	}
@@ -37,13 +41,14 @@ func (c *elements) Kept(g collection.Group) []byte {
 	if reads >= g.Reads {
 		packed, reads = c.pack(g), 0
 	}
-	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupPartsAt+len(packed)), uint64(r.Revision))
+	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupSubkeysAt+len(packed)), uint64(r.Revision))
 	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
 	return packed
 }
 
-// pack reads the parts of a group and returns them packed, or nil. They count as one part: the state is checked once,
-// after all were read.
+// pack reads the children of one tree node from the engine and returns them packed into one value for the cache, or
+// nil. They count as one subkey toward the read limits. That one check comes after the scan, and also verifies that the
+// shard's state has not changed meanwhile.
 func (c *elements) pack(g collection.Group) []byte {
 	span, prefixBytes := c.spanOf(g.Bounds())
 	if string(span.Start) >= string(span.End) {

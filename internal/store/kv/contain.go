@@ -14,15 +14,16 @@ var ErrPanicked = katakv.Errorf(katakv.CodeInternal,
 // errAbandoned is ErrPanicked for a command that was rolled back. Its code is final, so that nodes do not retry it.
 var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.Message}
 
-// call runs the function of a command. If that panics, the command is refused, together with the transaction or script
-// that contains it: its writes are only in the draft, from which they are rolled back.
+// call runs the function of a command, and recovers from a panic in it if that is safe. The command is then refused,
+// together with the transaction or script that contains it: its writes are only in the pending entry, from which they
+// are rolled back. If they cannot be rolled back, the panic continues.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
-	if t.writer != nil {
-		changes = t.writer.draft.changes
+	if t.eval != nil {
+		changes = t.eval.pending.changes
 	}
 	defer func() {
-		if returned || t.writer != nil && !t.writer.mayAbandon(op, changes) {
+		if returned || t.eval != nil && !t.eval.mayAbandon(op, changes) {
 			return
 		}
 		if cause := recover(); cause != nil {
@@ -35,18 +36,19 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	return reply
 }
 
-// mayAbandon reports whether refusing a half-executed command leaves no trace of it. changes is the draft's count of
-// writes when the command began.
+// mayAbandon reports whether a command that has panicked can be refused without any lasting effect. That holds if it
+// has written nothing, or if a savepoint precedes all its writes. changes is the pending entry's count of writes when
+// the command began.
 func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 	switch {
-	case e.draft.trial != nil: // its transaction is committed, and other shards apply their parts
+	case e.pending.trial != nil: // its transaction is committed, and the other participants apply it too
 		return false
 	case op.Spec.Group == "" && txn.Of(op) == nil: // commands between nodes also change locks and clocks
 		return false
 	case e.undoable:
 		return e.before.changes <= changes
 	}
-	return e.draft.changes == changes
+	return e.pending.changes == changes
 }
 
 // refuseDamaged refuses the current command because the data of its key cannot be decoded. The node continues: if it
@@ -55,8 +57,8 @@ func (t *tx) refuseDamaged(key []byte, err error) {
 	t.refuse(katakv.Errorf(katakv.CodeDamagedValue,
 		"%v holds damaged data under key %.100q (%v), and nothing was changed: run katakv audit to compare "+
 			"the replicas, or DEL to delete the key on all of them", t.shard.shard, key, err))
-	if t.writer != nil {
-		t.writer.auditDamage()
+	if t.eval != nil {
+		t.eval.auditDamage()
 	}
 }
 
@@ -64,6 +66,6 @@ func (t *tx) refuseDamaged(key []byte, err error) {
 // finds that, and the replica is replaced.
 func (e *Evaluator) auditDamage() {
 	if !e.damageAudited {
-		e.draft.audit, e.draft.auditsDamage = true, true
+		e.pending.audit, e.pending.auditsDamage = true, true
 	}
 }

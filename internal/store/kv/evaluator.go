@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -31,13 +31,13 @@ import (
 type Evaluator struct {
 	shard       *ShardState
 	overlay     overlay
-	draft       draft
+	pending     pendingEntry
 	tx          tx
 	records     recordWriter
 	requests    requestTable
 	participant participant
 	expiries    expiries
-	// limited is nil unless the shard has databases with a limit: see [Evaluator.SetLimits].
+	// limited is nil unless the shard has databases with a size limit: see [Evaluator.SetLimits].
 	limited   *limited
 	elsewhere elsewhere
 	allLimits *placement.DatabaseLimits
@@ -83,15 +83,17 @@ type Evaluator struct {
 	Busy func()
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
-	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.
-	RefuseParts bool
-	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No part may lock keys from there
-	// on.
+	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
+	// locks to be released.
+	RefuseParticipants bool
+	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
+	// there on.
 	SplitAt katakv.Slot
 }
 
-// draft is the entry that is being made.
-type draft struct {
+// pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
+// Once proposed, it becomes a layer of the overlay.
+type pendingEntry struct {
 	writes
 	index katakv.Index
 	// state is the shard's state besides its keys after the entry, and before is that state before the entry.
@@ -100,25 +102,26 @@ type draft struct {
 	operations          int
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
-	clocked             bool // a reply depends on the entry's time, so the entry must be made even without effects
-	// expiring are the expiry notes among the writes. expired are the records that the entry deletes because they have
-	// expired.
+	logsTime            bool // a reply depends on the entry's time, so the entry must be made even without effects
+	// expiring are the expiry markers among the writes. expired are the records that the entry deletes because they
+	// have expired.
 	expiring []expiring
 	expired  layout.Expired
 	growth   *growth // of the databases with a limit; nil if there are none
-	// trial is set while a part of a transaction is applied: its writes get the revisions of its trial.
+	// trial is set while a committed transaction participant is applied: its writes get the revisions of its trial run.
 	trial *locks.Trial
 }
 
-// needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
-// not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
-func (t *tx) needs(r *layout.Record) (ok bool) {
-	level := max(feature.Level4, command.HeadLevel(r.ValueType(), r.Payload))
-	if level > t.writer.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))
+// requireLevel raises the entry's feature level to the one that a collection's record needs, and refuses the command if
+// the cluster has not reached that level. The server's own check is not enough: it sees only the command, not what a
+// script calls or what the payload of a RESTORE contains.
+func (t *tx) requireLevel(r *layout.Record) (ok bool) {
+	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
+	if level > t.eval.FeatureLevel {
+		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.FeatureLevel))
 		return false
 	}
-	t.writer.draft.level = max(t.writer.draft.level, byte(level))
+	t.eval.pending.level = max(t.eval.pending.level, byte(level))
 	return true
 }
 
@@ -135,26 +138,28 @@ type state struct {
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	e := &Evaluator{shard: m, MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel}
 	e.tx = tx{
-		writer: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
+		eval: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
 		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
-	e.tx.bind(m, &m.recent, &e.draft)
-	e.draft.view = &e.tx.view
+	e.tx.bind(m, &m.recent, &e.pending)
+	e.pending.view = &e.tx.view
 	e.records = recordWriter{view: &e.tx.view, shard: m}
 	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
 	return e
 }
 
-// CacheParts makes the evaluator cache parts of collections in a pool; nil: it caches none.
-func (e *Evaluator) CacheParts(pool *partcache.Pool) {
-	e.draft.cache = pool.NewCache()
+// CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
+func (e *Evaluator) CacheSubkeys(pool *subkeycache.Pool) {
+	e.pending.cache = pool.NewCache()
 }
 
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
-	d := &e.draft
+	d := &e.pending
+	// Proposed clears the pending entry, so any writes that are left will never reach the log. The subkey cache is
+	// write-through and has them already: later commands would read values that no replica has.
 	if !d.empty() {
 		d.cache.Clear()
 	}
@@ -164,15 +169,18 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	if e.limited != nil {
 		e.limited.beginEntry()
 	}
+	// The entry continues from the last proposed one, not from the applied state. It holds absolute values of counters
+	// such as Remembered, so starting from an older state would undo the entries in between.
 	before := e.latest()
-	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.clocked =
+	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.logsTime =
 		index, before, before, 0, 0, 0, false, false, false
 	d.expiring, d.awaited, d.growth, d.locks = nil, e.Awaited, nil, before.locks
 	d.state.Clock, d.state.Time = max(before.Clock, stamp.Clock), max(before.Time, stamp.Time)
 	e.tx.begin()
 }
 
-// latest returns the state after all proposed entries.
+// latest returns the shard's clocks, counters and locks after all proposed entries: those of the last unapplied entry,
+// or else the applied ones.
 func (e *Evaluator) latest() state {
 	if last, ok := e.overlay.last(); ok {
 		return last.state
@@ -194,28 +202,31 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
-		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
+		// These limits never stop the first operation, so that a request makes progress.
+		if i > 0 && (e.Full() || e.pending.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
 		var reply command.Reply
-		if ops[i].Once != nil {
-			reply = e.once(&ops[i])
+		if ops[i].Idempotent != nil {
+			reply = e.executeIdempotent(&ops[i])
 		} else {
 			reply = e.tx.execute(&ops[i])
 		}
 		if e.Shortage != nil {
-			e.draft.footprint = footprint{}
+			e.pending.footprint = footprint{}
 			e.refusedForSpace = e.refusedForSpace || reply.Err != nil && reply.Err.Code == katakv.CodeReadOnly
 		}
 		if e.tx.failure != nil {
 			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
 		}
-		if reply.Kind == command.ReplyError && (reply.Err == errNoRoom || reply.Err == errLocked) {
+		// These two refusals are not replies: the operation has changed nothing, and is executed again later. The rest
+		// of the request must wait with it, or a pipeline would take effect out of order.
+		if reply.Kind == command.ReplyError && (reply.Err == errNoCapacity || reply.Err == errLocked) {
 			e.blocked = reply.Err == errLocked
 			break
 		}
 		replies = append(replies, reply)
-		e.draft.operations++
+		e.pending.operations++
 		if reply.LacksSlots() { // it is repeated across shards, and later operations must not overtake it
 			break
 		}
@@ -232,26 +243,28 @@ func (e *Evaluator) TakeExpired() int {
 }
 
 // Bytes returns the approximate size of the entry so far.
-func (e *Evaluator) Bytes() int { return e.draft.bytes }
+func (e *Evaluator) Bytes() int { return e.pending.bytes }
 
 // Full reports whether the entry has so many writes that it should take no further command.
-func (e *Evaluator) Full() bool { return e.draft.position > fullPosition }
+func (e *Evaluator) Full() bool { return e.pending.position > fullPosition }
 
-// maxOverlaidWrites is the size of the largest unapplied entry behind which further commands are executed.
+// maxOverlaidWrites is the size of the largest unapplied entry after which further commands are executed.
 const maxOverlaidWrites = 1 << 16
 
-// Congested reports whether further requests should wait until the last proposed entry is applied. Indexing its
-// effects for them would take longer than that, and their entries cannot be applied before it anyway.
+// Congested reports whether further requests should wait until the last proposed entry is applied, because that entry
+// is very large. Indexing its effects for their reads would take longer than the wait, and their entries cannot be
+// applied before it anyway.
 func (e *Evaluator) Congested() bool {
 	layers := e.overlay.layers
 	return len(layers) > 0 && layers[len(layers)-1].writes > maxOverlaidWrites
 }
 
-// Entry returns the payload of the entry, or nil if no entry is needed. It first adds the deletion of some expired
-// records and forgotten requests. An error means that the node must stop.
+// Entry finishes the pending Raft entry and returns its encoded payload, or nil if no entry is needed. If the entry is
+// not too large, Entry first adds background work: it deletes some expired keys, evicts keys from databases over their
+// limit, and deletes request ids whose retention has ended. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
-	d := &e.draft
-	sweeps := d.bytes <= maxSweptBytes && d.deletedParts <= maxSummedParts
+	d := &e.pending
+	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
 	}
@@ -259,6 +272,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		e.evict()
 	}
 	empty := d.empty() && d.expired.Empty()
+	// Old requests are only deleted by entries that are needed anyway, so an idle shard logs nothing for them.
 	if sweeps && !empty && e.requests.sweepDue() {
 		e.tx.begin()
 		e.requests.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
@@ -266,10 +280,14 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if e.tx.failure != nil {
 		return nil, e.tx.failure
 	}
-	if empty && !d.audit && !d.clocked && len(d.events) == 0 {
+	// Without effects an entry may still be needed. If a reply has treated a key as expired, the time must reach the
+	// log, or a new leader with a slower clock would show the key again.
+	if empty && !d.audit && !d.logsTime && len(d.events) == 0 {
 		e.expiries.settle()
 		return nil, nil
 	}
+	// The effects are valid only for the slots for which they were evaluated. Replicas skip the entry if a split has
+	// changed the slots in the meantime.
 	head := layout.Entry{Level: d.level, Stamp: d.state.Stamp, Slots: e.shard.meta.Slots, Memory: d.state.Memory}
 	if head.Slots != nil {
 		head.Flags |= layout.EntrySlots
@@ -294,7 +312,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		}
 	}
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
-		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
+		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Annotations))
 	}
 	size := len(head.Annotations) + d.bytes + d.expired.Size() + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)
@@ -309,9 +327,13 @@ const entryHeadBytes = 48
 func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	head, err := layout.DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
-	d := &e.draft
+	d := &e.pending
+	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
+	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
+	// come last: those records count as absent either way. With size limits they stay visible, or a later write of such
+	// a key would subtract the size of the old record a second time.
 	effects := head.Data
-	if e.limited == nil { // else the old size of a key must be known that is written again
+	if e.limited == nil {
 		effects = effects[:len(effects)-d.expired.Bytes]
 	}
 	events := d.events
@@ -333,10 +355,12 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 // Applied must be called when the reader holds everything up to index. The effects of those entries are then read from
 // the engine.
 func (e *Evaluator) Applied(index katakv.Index) {
+	// The expiry sweep scans only the engine, so it learns of a marker no earlier than now. Otherwise it could find the
+	// place empty and never return to it.
 	for i := range e.overlay.layers {
 		if l := &e.overlay.layers[i]; l.index <= index {
 			for _, n := range l.expiring {
-				e.expiries.note(e.shard, n)
+				e.expiries.record(e.shard, n)
 			}
 		}
 	}
@@ -349,14 +373,18 @@ func (e *Evaluator) revision() katakv.Revision {
 	return revision
 }
 
-// nextRevision returns the revision for the next record, and one for its parts, which nobody else has had. They only
-// differ while a part of a transaction is applied: then the record gets the revision that was in the reply.
+// nextRevision returns the revision for the next record, and a unique creation revision for the engine keys of its
+// subkeys. They differ only while a transaction participant is applied: the record then gets the revision of the trial
+// run, which the client has seen in the reply.
 func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
-	creation = katakv.NewRevision(e.draft.index, e.draft.position)
-	if e.draft.position < layout.MaxPosition {
-		e.draft.position++
+	// Revisions contain the index that the leader has predicted for the entry. They stay unique because the node stops
+	// if Raft assigns another one. Records beyond MaxPosition share a revision, so mayCreate refuses values with
+	// subkeys there: two of them would have the same engine keys.
+	creation = katakv.NewRevision(e.pending.index, e.pending.position)
+	if e.pending.position < layout.MaxPosition {
+		e.pending.position++
 	}
-	if t := e.draft.trial; t != nil {
+	if t := e.pending.trial; t != nil {
 		revision = katakv.NewRevision(t.Index, t.Position)
 		t.Position = min(t.Position+1, layout.MaxPosition)
 		return creation, revision
@@ -368,40 +396,44 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 // others have written. Few entries have a thousand writes.
 const fullPosition = layout.MaxPosition / 16
 
-// deleteParts deletes the parts of a long string or a collection in the command's database. r is its record, which is
-// being deleted or replaced, so that nobody reads the parts any more. It does nothing for other records.
-func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
-	var parts [][]byte
+// deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
+// is being deleted or replaced, so that nobody reads the subkeys any more. A few small subkeys are deleted one by one,
+// which is cheaper in Pebble; otherwise one range deletion covers them all. It does nothing for other records.
+func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
+	var subkeys [][]byte
 	size := 0
-	end := layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation+1)
+	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
 	switch {
-	case !r.MayHaveParts(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
+	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return
 	case r.Kind == layout.KindLong:
-		count := r.Parts()
-		end = layout.AppendPartKey(nil, e.tx.database, s, r.Creation, count)
-		for n := range min(count, layout.ManyParts) {
-			parts = append(parts, layout.AppendPartKey(nil, e.tx.database, s, r.Creation, n))
+		count := r.Chunks()
+		end = layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, count)
+		for n := range min(count, layout.ManySubkeys) {
+			subkeys = append(subkeys, layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, n))
 		}
-	case r.Written < layout.ManyParts:
-		span := engine.Span{Start: layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), End: end}
+	case r.Written < layout.ManySubkeys:
+		span := engine.Span{Start: layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), End: end}
 		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
-			parts = append(parts, bytes.Clone(key))
+			subkeys = append(subkeys, bytes.Clone(key))
 			size += len(key)
 			return size <= maxSingleDeleteBytes
 		}), "delete a collection")
 	}
-	if len(parts) == layout.ManyParts || r.Written == layout.ManyParts || size > maxSingleDeleteBytes {
+	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
+	// into it, and reads of subkeys need not check it.
+	if len(subkeys) == layout.ManySubkeys || r.Written == layout.ManySubkeys || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
-			e.limited.noteFew(r.ValueID(e.tx.database, s))
+			e.limited.markSmall(r.ValueID(e.tx.database, s))
 		}
-		e.draft.deleteRange(layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), end)
+		e.pending.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
 		return
 	}
-	for _, key := range parts {
-		e.draft.delete(key)
+	for _, key := range subkeys {
+		e.pending.delete(key)
 	}
 }
 
-// maxSingleDeleteBytes limits their keys, which contain the elements of a set: an entry has no room for large ones.
+// maxSingleDeleteBytes limits the engine keys of the subkeys that are deleted one by one. They contain the elements of
+// a set, which may be too large for an entry.
 const maxSingleDeleteBytes = 64 << 10

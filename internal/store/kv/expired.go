@@ -4,8 +4,8 @@ import "github.com/katakv/katakv/internal/store/kv/layout"
 
 // expiryClock decides whether keys and fields have expired for a command.
 type expiryClock struct {
-	meta  *layout.Meta
-	draft *draft // nil outside an evaluator
+	meta    *layout.Meta
+	pending *pendingEntry // nil outside an evaluator
 	// latest is the highest time that the shard's leader may have reached by now; zero means that the command is
 	// answered by the time in the state. needsLater is set once the command has met a key that expires between the
 	// two: then only the leader can answer.
@@ -22,8 +22,8 @@ func (e *Evaluator) SetLoadTime(at int64) { e.tx.clock.loadTime = at }
 
 // time returns the shard's time, which decides whether keys have expired.
 func (c *expiryClock) time() int64 {
-	if c.draft != nil {
-		return c.draft.state.Time
+	if c.pending != nil {
+		return c.pending.state.Time
 	}
 	return c.meta.Time
 }
@@ -31,14 +31,16 @@ func (c *expiryClock) time() int64 {
 // expired reports whether a record has expired by the shard's time.
 func (c *expiryClock) expired(r *layout.Record) bool { return r.ExpireAt != 0 && c.reached(r.ExpireAt) }
 
-// reached reports whether the shard's time has reached at, when something expires.
+// reached reports whether the shard's time has reached the expiry time at. It also records when the answer depends on a
+// time that is not in the Raft log yet: the pending entry must then be proposed, or the read referred to the leader.
 func (c *expiryClock) reached(at int64) bool {
 	over := at <= c.time()
-	if over && c.draft != nil && at > c.draft.before.Time {
+	if over && c.pending != nil && at > c.pending.before.Time {
 		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if
 		// the entry has no effects.
-		c.draft.clocked = true
+		c.pending.logsTime = true
 	}
+	// By the leader's clock the key may have expired already, so only the leader can answer.
 	c.needsLater = c.needsLater || !over && at <= c.latest
 	return over
 }

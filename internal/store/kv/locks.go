@@ -12,9 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
-// Between the log entry of a transaction's part and its decision, other commands must neither read nor write the part's
-// keys: the client may have its reply already. On the leader such commands wait: see [Evaluator.Blocked]. Everybody
-// else refers reads to the leader. A shard without transactions over several slots looks for no locks.
+// From the log entry that prepares a transaction participant until the one that applies or drops it, other commands
+// must neither read nor write its keys: the client may have its reply already, while the engine still has the old
+// values. On the leader such commands wait: see [Evaluator.Blocked]. Other replicas refer reads to the leader. A shard
+// without prepared participants checks no locks.
 
 // errLocked refuses a command that uses a locked key. Nothing has happened then.
 var errLocked = &katakv.Error{
@@ -26,32 +27,33 @@ var errLocked = &katakv.Error{
 type lockGuard struct {
 	*verdict
 	recent       *Recent
-	draft        *draft // nil outside an evaluator, like reservations
+	pending      *pendingEntry // nil outside an evaluator, like reservations
 	reservations *reservations
 
-	// inPart is set while the commands of a part are executed. The limits of databases were looked at before its trial,
-	// and must make no difference when it is applied.
-	inPart bool
-	// taking collects the keys that a part uses, while it is executed on trial; nil at other times.
-	taking *locks.Lock
+	// inParticipant is set while the commands of a transaction participant are executed, on trial or for good. Database
+	// limits were checked before the trial, and must make no difference when it is applied.
+	inParticipant bool
+	// acquiring collects the keys that a participant uses during its trial run; nil at other times.
+	acquiring *locks.Lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
 	passed txn.Reservation
-	// met is the lock because of which the last command was refused, and key the key that it wanted.
-	met *locks.Lock
-	key UsedKey
-	// scheduledAt is the time for which the last command waits instead, if met is nil.
+	// blocker is the lock because of which the last command was refused, and key the key that it wanted.
+	blocker *locks.Lock
+	key     UsedKey
+	// scheduledAt is the time for which the last command waits instead, if blocker is nil.
 	scheduledAt int64
 }
 
-// held returns the locks that the present command must not pass.
+// held returns the locks of cross-shard transactions that block the current command. Outside an evaluator they are
+// those of the applied state. In an evaluator they include the proposed and pending entries.
 func (g *lockGuard) held() locks.Table {
 	switch {
-	case g.draft == nil:
+	case g.pending == nil:
 		return g.recent.locks
-	case g.draft.trial != nil:
-		return nil // a part is being applied, and its keys are its own
+	case g.pending.trial != nil:
+		return nil // a participant is being applied, and its keys are its own
 	}
-	return g.draft.locks
+	return g.pending.locks
 }
 
 // mayUse must be called before a key is read or written. It refuses the command if the shard does not have the key's
@@ -60,9 +62,11 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	if !t.ownsSlot(s) {
 		return false
 	}
-	if slot.Internal(t.database) { // scripts, which parts only read
+	if slot.Internal(t.database) { // scripts, which participants only read
 		return true
 	}
+	// Reads wait as well as writes. A locked key may belong to a transaction that is acknowledged and not applied yet,
+	// so its stored value may be stale. Absent keys are locked too: the transaction may depend on their absence.
 	if held := t.locks.held(); len(held) > 0 {
 		if l := held.OfKey(t.database, key); l != nil {
 			t.locks.block(t.database, key, l)
@@ -72,8 +76,9 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	switch {
 	case t.locks.reserved(t.database, key, t.op):
 		return false
-	case t.locks.taking != nil:
-		t.locks.taking.Add(s, t.database, key)
+	case t.locks.acquiring != nil:
+		// Every access to a single key passes here, so the trial locks all keys on which its results depend.
+		t.locks.acquiring.Add(s, t.database, key)
 	case t.sandbox != nil:
 		t.sandbox.host.KeyUsed(t.database, key)
 	}
@@ -81,69 +86,71 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 }
 
 func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
-	g.met, g.key = l, UsedKey{database, string(key)}
+	g.blocker, g.key = l, UsedKey{database, string(key)}
 	g.refuse(errLocked)
 }
 
-// awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
-// outside the log have waited before: only those of the replica know when they came.
-func (t *tx) awaitsParts(slots slot.Range) bool {
+// awaitsTransactions reports whether a command that needs all keys of some slots has to wait for transactions there,
+// and refuses it if so. Reads outside an evaluator never wait here: the replica, which knows when they arrived, has
+// already held them back for the transactions that were prepared before.
+func (t *tx) awaitsTransactions(slots slot.Range) bool {
 	if t.sandbox != nil {
 		t.refuse(errOnlyCopies)
 		return true
 	}
-	if t.writer == nil {
+	if t.eval == nil {
 		return false
 	}
 	if l := t.locks.held().InSlots(slots); l != nil {
 		t.locks.block(t.database, nil, l)
 		return true
 	}
-	if t.locks.taking != nil && t.database != 0 {
-		t.locks.taking.AddDatabase(t.database)
+	if t.locks.acquiring != nil && t.database != 0 {
+		t.locks.acquiring.AddDatabase(t.database)
 	}
 	return false
 }
 
-// HasParts reports whether the shard has parts of transactions that were logged up to an index.
-func (m *ShardState) HasParts(upTo katakv.Index) bool {
+// HasPrepared reports whether the shard still has participants that were prepared at or before an index.
+func (m *ShardState) HasPrepared(upTo katakv.Index) bool {
 	return slices.ContainsFunc(m.recent.locks, func(l *locks.Lock) bool { return l.Index <= upTo })
 }
 
 // LocksFrom reports whether transactions have locked keys in a slot or a higher one. Then the shard must not be split
-// there: a part is applied by one shard.
+// there: a participant is applied by one shard.
 func (m *ShardState) LocksFrom(s katakv.Slot) bool { return m.recent.locks.From(s) }
 
 // LocksFrom is [ShardState.LocksFrom] for the state after all proposed entries.
 func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From(s) }
 
-// Transaction names a transaction over several slots of which a shard has a part or the decision.
+// Transaction names a transaction over several slots of which a shard has a prepared participant or the decision.
 type Transaction struct {
-	ID     txn.ID
-	Anchor katakv.Slot // the slot that decides it
-	// Slots are those of the shard that have a part, an applied record or the decision.
+	ID      txn.ID
+	Primary katakv.Slot // the slot that decides it
+	// Slots are those of the shard that have a prepared participant, an applied record or the decision.
 	Slots []katakv.Slot
-	// Locks is set if it locks keys here. After the decision, the anchor's keys are free again.
+	// Locks is set if it locks keys here. After the decision, the primary participant's keys are free again.
 	Locks bool
 }
 
-// Transactions returns all transactions over several slots that the shard has anything of, by the order of their
-// records.
+// Transactions lists the cross-shard transactions of which the shard stores a prepared participant, an applied record
+// or the decision, in the order of their records. Callers use it to finish transactions that their coordinator has left
+// unfinished. The records of one transaction in several slots are merged into one element.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
 	known := make(map[txn.ID]int)
 	span := layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots)
 	err = layout.ScanAll(r, span, func(key, value []byte) (failure error) {
 		sub := key[layout.SlotKeyBytes]
 		s, id := locks.SplitTransactionKey(key)
-		t := Transaction{ID: id, Anchor: s}
-		if sub == locks.SubPart {
+		t := Transaction{ID: id, Primary: s}
+		if sub == locks.SubPrepared {
 			var p locks.Prepared
 			p, failure = locks.DecodePrepared(key, value)
-			t.Anchor = p.Anchor
+			t.Primary = p.Primary
 		} else {
 			var d locks.Decision
 			d, failure = locks.DecodeDecision(value)
-			t.Anchor = d.Anchor(s)
+			t.Primary = d.Primary(s)
 		}
 		at, found := known[t.ID]
 		if !found {
@@ -151,7 +158,7 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 			known[t.ID], all = at, append(all, t)
 		}
 		all[at].Slots = append(all[at].Slots, s)
-		all[at].Locks = all[at].Locks || sub == locks.SubPart
+		all[at].Locks = all[at].Locks || sub == locks.SubPrepared
 		return failure
 	})
 	return all, err

@@ -8,29 +8,29 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// maxSkimmedParts and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM. Other
-// writes wait meanwhile, and must not reach the request timeout.
-const maxSkimmedParts, maxSkimmedBytes = 1 << 23, 1 << 30
+// maxSkimmedSubkeys and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM.
+// Other writes wait meanwhile, and must not reach the request timeout.
+const maxSkimmedSubkeys, maxSkimmedBytes = 1 << 23, 1 << 30
 
 var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 	"the command scans more than %d elements or %d MiB: nothing was changed; remove fewer elements at a time",
-	maxSkimmedParts, maxSkimmedBytes>>20)}
+	maxSkimmedSubkeys, maxSkimmedBytes>>20)}
 
 // meter enforces the limits on what commands read and return.
 type meter struct {
 	*verdict
 	replySize
 	work
-	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
-	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
-	// command is for; nil means that it always does.
-	partsLeft  int
-	stateCheck StateCheck
+	// subkeysLeft is how much the commands of a request may still read of collections, in subkeys, before they would
+	// delay others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that
+	// the command is for; nil means that it always does.
+	subkeysLeft int
+	stateCheck  StateCheck
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	busy *func() // [Evaluator.Busy]; nil outside an evaluator
-	// turnSteps are the steps of all operations since [Evaluator.EndTurn].
-	turnSteps int
+	// passSteps are the steps of all operations since [Evaluator.EndPass].
+	passSteps int
 }
 
 // replySize counts the bytes of replies. own is what the current command has read for its reply, and used what the
@@ -42,12 +42,12 @@ type replySize struct {
 
 // work counts the current operation's work on collections.
 type work struct {
-	steps          int // reads and writes of parts
-	parts, visited int // reads, and their bytes
-	budget         collection.Budget
-	// skimming is set during [elements.Skim]. Reads are then counted in skimmedParts and skimmedBytes instead.
-	skimming                   bool
-	skimmedParts, skimmedBytes int
+	steps            int // reads and writes of subkeys
+	subkeys, visited int // reads, and their bytes
+	budget           collection.Budget
+	// skimming is set during [elements.Skim]. Reads are then counted in skimmedSubkeys and skimmedBytes instead.
+	skimming                     bool
+	skimmedSubkeys, skimmedBytes int
 }
 
 // removalBudget is a variable so that tests can lower it.
@@ -62,29 +62,29 @@ func (m *meter) begin() {
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
 const busySteps = 1 << 13
 
-// maxTurnSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
-const maxTurnSteps = 4 * busySteps
+// maxPassSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
+const maxPassSteps = 4 * busySteps
 
 // Exhausted reports whether further operations should wait until the core has handled its other events.
-func (e *Evaluator) Exhausted() bool { return e.tx.meter.turnSteps >= maxTurnSteps }
+func (e *Evaluator) Exhausted() bool { return e.tx.meter.passSteps >= maxPassSteps }
 
-// EndTurn renews the budget of Exhausted.
-func (e *Evaluator) EndTurn() { e.tx.meter.turnSteps = 0 }
+// EndPass renews the budget of Exhausted.
+func (e *Evaluator) EndPass() { e.tx.meter.passSteps = 0 }
 
-// step counts a read or write of a part.
+// step counts a read or write of a subkey.
 func (m *meter) step() {
-	m.turnSteps++
+	m.passSteps++
 	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
 		(*m.busy)()
 	}
 }
 
 // CanRead implements [collection.Meter].
-func (c *elements) CanRead(parts int) bool { return c.tx.meter.canRead(parts) }
+func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
 
-func (m *meter) canRead(parts int) bool {
-	if m.parts+parts > maxVisitedParts {
-		m.refuse(errManyParts)
+func (m *meter) canRead(subkeys int) bool {
+	if m.subkeys+subkeys > maxVisitedSubkeys {
+		m.refuse(errManySubkeys)
 	}
 	return m.refusal == nil
 }
@@ -98,57 +98,61 @@ func (c *elements) CanReturn(values, bytes int) bool {
 }
 
 // Skim implements [collection.Meter]. Below feature level 12 the usual limits apply, because an older leader may have
-// to repeat the part of a transaction that this one has accepted.
+// to execute a transaction participant again that this one has prepared.
 func (c *elements) Skim(read func()) {
 	m := &c.tx.meter
 	before := m.skimming
-	m.skimming = c.tx.writer == nil || c.Budget() != nil
+	m.skimming = c.tx.eval == nil || c.Budget() != nil
 	read()
 	m.skimming = before
 }
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.writer; e == nil || e.FeatureLevel < feature.Level12 {
+	if e := c.tx.eval; e == nil || e.FeatureLevel < feature.RangeDeletions {
 		return nil
 	}
 	return &c.tx.meter.budget
 }
 
-// addToReply adds n bytes to the size of the reply, and reports whether there is room for them.
+// addToReply adds n bytes to the size of the current command's reply, and reports whether they fit. A reply that is too
+// large by itself refuses the command for good. One that only exceeds the limit together with the request's earlier
+// replies gets errNoCapacity, and the command is executed again later.
 func (m *meter) addToReply(n int) bool {
 	m.own += n
 	switch {
 	case m.own > m.most:
 		m.refuse(m.tooMuch)
 	case m.used > 0 && m.used+m.own > katakv.MaxReplyBytes:
-		m.refuse(errNoRoom)
+		m.refuse(errNoCapacity)
 	}
 	return m.refusal == nil
 }
 
-// mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
-// it takes too long. It reports whether the command may read on.
+// mayReadMore counts one subkey of n bytes that a command has read, and reports whether the command may continue. It
+// refuses the command if that has exceeded a read limit, would delay other requests for too long, was canceled, or
+// reads a state that has changed meanwhile.
 func (m *meter) mayReadMore(n int) bool {
 	if m.step(); m.skimming {
-		m.skimmedParts, m.skimmedBytes = m.skimmedParts+1, m.skimmedBytes+n
+		m.skimmedSubkeys, m.skimmedBytes = m.skimmedSubkeys+1, m.skimmedBytes+n
 	} else {
-		m.visited, m.parts = m.visited+n, m.parts+1
+		m.visited, m.subkeys = m.visited+n, m.subkeys+1
 	}
-	if m.partsLeft > 0 {
-		m.partsLeft = max(m.partsLeft-1-n/briefPartBytes, 1)
+	if m.subkeysLeft > 0 {
+		// Zero means no limit, so 1 stands for an exhausted budget.
+		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
 	switch {
 	case m.refusal != nil:
-	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all parts must come from one state
+	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all subkeys must come from one state
 		m.refuse(errChanged)
-	case m.partsLeft == 1:
+	case m.subkeysLeft == 1:
 		m.refuse(errTakesTooLong)
 	case m.visited > maxOperationReplyBytes:
 		m.refuse(errTooMuch)
-	case m.parts > maxVisitedParts:
-		m.refuse(errManyParts)
-	case m.skimmedParts > maxSkimmedParts || m.skimmedBytes > maxSkimmedBytes:
+	case m.subkeys > maxVisitedSubkeys:
+		m.refuse(errManySubkeys)
+	case m.skimmedSubkeys > maxSkimmedSubkeys || m.skimmedBytes > maxSkimmedBytes:
 		m.refuse(errLongScan)
 	case m.steps%visitedAtOnce == 0 && m.goOn != nil && !m.goOn():
 		m.fail(errUnwanted, "read a collection")

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// model is a shard as a plain map. It knows the commands by their documentation, and nothing of entries and parts.
+// model is a shard as a plain map. It knows the commands by their documentation, and nothing of entries and subkeys.
 type model map[modelKey]modelRecord
 
 type modelKey struct {
@@ -26,7 +26,7 @@ type modelRecord struct {
 	expireAt int64
 }
 
-// modelLimit is the limit on values: three parts and a piece.
+// modelLimit is the limit on values: three chunks and the start of a fourth.
 const modelLimit = 100_000
 
 // modelEntry is what the requests of one entry make of a model.
@@ -111,7 +111,7 @@ func (m *modelEntry) execute(op *command.Operation) string {
 		}
 		return m.write(key, number(args[1]), args[2])
 	case "getrange":
-		return quoted(part(old.value, number(args[1]), number(args[2])))
+		return quoted(substring(old.value, number(args[1]), number(args[2])))
 	case "incr":
 		return m.add(key, 1)
 	case "decr":
@@ -297,8 +297,8 @@ func number(text string) int {
 	return n
 }
 
-// part is GETRANGE: both ends are included, and count from the end of the value if they are below zero.
-func part(value string, first, last int) string {
+// substring is GETRANGE: both ends are included, and count from the end of the value if they are below zero.
+func substring(value string, first, last int) string {
 	switch {
 	case first < 0 && last < 0 && first > last:
 		return ""

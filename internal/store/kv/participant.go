@@ -12,66 +12,74 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
-// participant is a shard's side of the commit protocol: it logs and ends parts, and stores decisions.
+// participant is a shard's side of the commit protocol: it prepares, applies and drops the shard's share of cross-shard
+// transactions, and stores decisions.
 type participant struct {
 	*view
 	requests *requestTable
-	executor partExecutor
-	// releases counts the parts that have ended.
+	executor participantExecutor
+	// releases counts how often a prepared participant has released its locks.
 	releases int
 }
 
-// partExecutor executes the commands of parts.
-type partExecutor interface {
+// participantExecutor executes the commands of participants.
+type participantExecutor interface {
 	// ownsSlot refuses the current operation if it returns false.
 	ownsSlot(s katakv.Slot) bool
-	replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply
+	replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply
 	sequenceOf(id []byte) sequence
 }
 
-var errNotAnchor = &katakv.Error{
+var errNotPrimary = &katakv.Error{
 	Code: katakv.CodeInvalid, Message: "invalid transaction step: the anchor slot decides, other slots only follow",
 }
 
+// step executes one step of the two-phase commit for transaction id in slot s, and returns the transaction's state
+// there. The primary participant commits or aborts. The others apply or drop their prepared commands. Other steps only
+// query the state, or delete the stored decision once it is no longer needed.
 func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+	// Steps may be repeated, and come from the coordinator and from nodes that take over. They all get the same outcome
+	// because a stored commit is looked at first, and only the primary participant decides.
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
-		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
-		// An anchor that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
-		anchorDecided := made.Anchor(s) != s && (step == txn.StepApply || step == txn.StepDrop)
-		if step == txn.StepForget || step == txn.StepForgetOld && old || anchorDecided {
-			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
-			x.draft.transactions--
+		old := x.pending.state.Clock >= made.Clock+txn.Retention.Milliseconds()
+		// A primary that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
+		primaryDecided := made.Primary(s) != s && (step == txn.StepApply || step == txn.StepDrop)
+		if step == txn.StepForget || step == txn.StepForgetOld && old || primaryDecided {
+			x.pending.delete(locks.TransactionKey(locks.SubDecision, s, id))
+			x.pending.transactions--
 			return txn.State{}
 		}
 		return txn.State{Outcome: txn.Committed, Slots: made.Slots}
 	}
-	key := locks.TransactionKey(locks.SubPart, s, id)
+	key := locks.TransactionKey(locks.SubPrepared, s, id)
 	data, found := x.raw(key)
 	if !found {
-		return x.stepWithoutPart(id, s, step)
+		return x.stepUnprepared(id, s, step)
 	}
 	logged, err := locks.DecodePrepared(key, data)
 	if err != nil {
-		x.fail(err, fmt.Sprintf("read the part of transaction %v", id))
+		x.fail(err, fmt.Sprintf("read prepared transaction %v", id))
 		return txn.State{}
 	}
-	isAnchor := logged.Anchor == s
+	isPrimary := logged.Primary == s
 	switch step {
 	case txn.StepCommit, txn.StepAbort:
-		if isAnchor {
+		if isPrimary {
 			return x.decide(id, s, &logged, step == txn.StepCommit)
 		}
-		x.refuse(errNotAnchor)
+		x.refuse(errNotPrimary)
 	case txn.StepApply, txn.StepApplyEarly, txn.StepDrop:
-		if isAnchor {
-			x.refuse(errNotAnchor)
+		if isPrimary {
+			x.refuse(errNotPrimary)
 			break
 		}
 		commit := step != txn.StepDrop
-		x.endPart(s, id, &logged, commit)
+		x.endPrepared(s, id, &logged, commit)
+		// The primary may not have decided yet. Without an applied record, a node that takes over would find nothing
+		// here, and abort a transaction that is acknowledged and partly applied.
 		if step == txn.StepApplyEarly {
-			x.recordCommit(id, s, []katakv.Slot{logged.Anchor})
+			x.recordCommit(id, s, []katakv.Slot{logged.Primary})
 		}
 		if commit {
 			return txn.State{Outcome: txn.Committed}
@@ -81,26 +89,30 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	return txn.State{Outcome: txn.Logged, Slots: x.slotsOf(&logged)}
 }
 
-// stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
-func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+// stepUnprepared answers a step of the two-phase commit for a transaction of which the slot has neither a prepared
+// participant nor a commit record. StepAsk and StepAbort abort the transaction here for good. Other steps only report
+// an earlier abort.
+func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
-	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.draft.state.Clock < r.Until {
+	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.pending.state.Clock < r.Until {
 		return aborted
 	}
 	if step != txn.StepAsk && step != txn.StepAbort {
 		return txn.State{}
 	}
-	x.refusePart(id, s)
+	// The caller will abort because of this answer, so it must stay true: the request to prepare may still be on its
+	// way.
+	x.refusePrepare(id, s)
 	return aborted
 }
 
-// decide logs the decision at the anchor, which applies or drops its part in the same entry.
-func (x *participant) decide(
-	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
-) txn.State {
-	x.endPart(s, id, logged, commit)
+// decide logs the decision at the primary participant, and applies or drops that participant in the same entry.
+func (x *participant) decide(id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool) txn.State {
+	// The decision replaces the prepared participant in one entry. If the primary had neither for a moment, a node that
+	// asked then would treat a committed transaction as aborted.
+	x.endPrepared(s, id, logged, commit)
 	if !commit {
-		x.refusePart(id, s)
+		x.refusePrepare(id, s)
 		return txn.State{Outcome: txn.Aborted}
 	}
 	slots := x.slotsOf(logged)
@@ -108,24 +120,26 @@ func (x *participant) decide(
 	return txn.State{Outcome: txn.Committed, Slots: slots}
 }
 
-// recordCommit stores the anchor's decision, or the applied record of another shard.
+// recordCommit stores the primary participant's decision, or the applied record of another participant.
 func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot) {
-	made := locks.Decision{Clock: x.draft.state.Clock, Slots: slots}
-	x.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
-	x.draft.transactions++
+	made := locks.Decision{Clock: x.pending.state.Clock, Slots: slots}
+	x.pending.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
+	x.pending.transactions++
 }
 
-// refusePart remembers that the transaction was aborted, or that its part is not accepted any more.
-func (x *participant) refusePart(transaction txn.ID, s katakv.Slot) {
+// refusePrepare stores an abort record for a transaction, so that the slot rejects a late request to prepare it. The
+// record is kept in the table of request ids, which deletes it after the retention time. If that table is full, the
+// step is refused.
+func (x *participant) refusePrepare(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
-	if x.draft.state.Remembered >= x.requests.budget.forNodes() {
+	if x.pending.state.Remembered >= x.requests.budget.forNodes() {
 		x.refuse(errFull)
 		return
 	}
-	now := x.draft.state.Clock
+	now := x.pending.state.Clock
 	x.requests.remember(id, &layout.Request{
-		Made: now, Until: now + txn.Retention.Milliseconds(), Index: x.draft.index,
+		Made: now, Until: now + txn.Retention.Milliseconds(), Index: x.pending.index,
 	})
 }
 
@@ -140,9 +154,10 @@ func (x *participant) decision(id txn.ID, s katakv.Slot) (d locks.Decision, foun
 	return d, true
 }
 
-// slotsOf returns the first slots of all shards of the transaction, if the part is the anchor's.
+// slotsOf returns the first slots of all shards of the transaction, if logged is the primary participant. For others it
+// returns none.
 func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
-	_, p, err := logged.Part()
+	_, p, err := logged.Participant()
 	if err != nil {
 		x.fail(err, "read the slots of a transaction")
 		return nil
@@ -150,63 +165,71 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 	return p.Slots
 }
 
-// logPart writes the part, which locks its keys. changed is about how much its commands change.
-func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.Prepared, changed int) {
-	d := x.draft
-	if p.Once != nil {
+// logPrepared adds the record of a prepared participant to the pending Raft entry, and locks the participant's keys.
+// changed is about how many bytes its commands write. The participant is refused if those would not fit into one entry.
+func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
+	d := x.pending
+	// At commit, a participant without Changes is not executed again. These two cases need that even without writes.
+	if p.Idempotent != nil {
 		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
 	if p.Writers > 1 {
-		logged.Changes++ // change feeds count the part, even if it changes nothing
-		d.level = max(d.level, byte(feature.Level11))
+		logged.Changes++ // change feeds count the participant, even if it changes nothing
+		d.level = max(d.level, byte(feature.Annotations))
 	}
-	if changed+partsReserve > maxChangeBytes {
+	// A committed participant cannot be refused, so its effects must be known now to fit into one entry.
+	if changed+commitReserve > maxChangeBytes {
 		x.refuse(errLargeTransaction)
 		return
 	}
 	logged.Lock.Seal()
-	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(op))
+	d.set(locks.TransactionKey(locks.SubPrepared, p.Slot, p.Transaction), logged.Encode(op))
 	d.locks = d.locks.With(logged.Lock)
 	d.transactions++
-	d.level = max(d.level, byte(feature.Level10))
+	d.level = max(d.level, byte(feature.CrossShardTransactions))
 }
 
-// endPart executes a logged part for good, or drops it, and releases its keys.
-func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
+// endPrepared applies a prepared participant if commit is set, and drops it otherwise. Either way it releases the
+// locks.
+func (x *participant) endPrepared(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
 	if commit && logged.Changes > 0 {
-		op, p, err := logged.Part()
+		op, p, err := logged.Participant()
 		if err != nil {
-			x.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
+			x.fail(err, fmt.Sprintf("apply prepared transaction %v", id))
 			return
 		}
-		replies := x.executor.replayPart(op, p, logged)
+		replies := x.executor.replayPrepared(op, p, logged)
 		if x.refusal != nil {
+			// For instance, the entry is full. The step is rolled back and the keys stay locked until it is repeated.
 			return
 		}
-		if p.Once != nil {
-			x.rememberPart(p, replies)
+		if p.Idempotent != nil {
+			x.rememberReplies(p, replies)
 		}
 	}
-	x.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
-	x.draft.locks = x.draft.locks.Without(s, id)
-	x.draft.transactions--
+	// The locks go in the entry that has the writes, so no command sees the keys unlocked with their old values.
+	x.pending.delete(locks.TransactionKey(locks.SubPrepared, s, id))
+	x.pending.locks = x.pending.locks.Without(s, id)
+	x.pending.transactions--
 	x.releases++
 }
 
 // If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if
 // the shard was split meanwhile. The coordinator divides commands by slot for that.
 
-// slotShare is what one slot has of a part.
+// slotShare is one slot's share of a participant.
 type slotShare struct {
 	slot katakv.Slot
-	// commands are positions in the part's commands. There are none if the slot only has watched keys.
+	// commands are positions in the participant's commands. There are none if the slot only has watched keys.
 	commands    []int
 	fingerprint uint64
 }
 
-// sharesOf divides a part by slots.
-func sharesOf(p *txn.Part) []slotShare {
+// sharesOf groups the commands of a transaction participant by slot, and computes a fingerprint of each group. Each
+// slot stores the replies to its own commands under the request id, so that a retry finds them even after a shard
+// split. A slot that has only watched keys gets a group without commands.
+func sharesOf(p *txn.Participant) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
 	of := func(s katakv.Slot) *slotShare {
@@ -227,12 +250,13 @@ func sharesOf(p *txn.Part) []slotShare {
 	return shares
 }
 
-// recallPart returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
-// had all of them in one part, since shards are never merged.
-func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
+// recallReplies checks whether a cross-shard transaction with a request id is a retry. If so, it reassembles the
+// participant's answer from the replies that each slot has stored. It refuses the operation if the id was used for
+// other commands or is superseded, or if the request is new and the table of request ids is full.
+func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
-	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
-	seq := x.executor.sequenceOf(p.Once.ID)
+	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	seq := x.executor.sequenceOf(p.Idempotent.ID)
 	if seq.released() {
 		x.refuse(command.ErrReleasedRequest)
 		return answer, false
@@ -241,15 +265,16 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 		if !x.executor.ownsSlot(share.slot) {
 			return answer, false
 		}
-		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Once.ID})
+		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})
 		switch {
-		case !found || x.draft.state.Clock >= r.Until:
+		case !found || x.pending.state.Clock >= r.Until:
 			continue
 		case r.Fingerprint != share.fingerprint:
 			x.refuse(errOtherRequest)
 			return answer, false
 		case r.Reply.Kind == command.ReplyNil:
-			return txn.PartAnswer{Outcome: txn.PartChanged}, true
+			// A stored nil means that the earlier attempt found a watched key changed.
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		}
 		known++
 		for i := range min(len(r.Reply.Array), len(share.commands)) {
@@ -257,17 +282,20 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 		}
 	}
 	switch {
+	// Shards are never merged, so an earlier attempt had all these slots in one participant, and stored all their
+	// replies together. If only some slots know the id, it belongs to another request.
 	case known > 0 && known < len(shares):
 		x.refuse(errOtherRequest)
-	case known == 0 && x.draft.state.Remembered >= x.requests.budget.forClient(&seq):
+	case known == 0 && x.pending.state.Remembered >= x.requests.budget.forClient(&seq):
 		x.refuse(errFull)
 	}
 	return answer, known > 0 && x.refusal == nil
 }
 
-// rememberPart stores the replies to a part under the request id of its transaction. nil means that a watched key has
-// changed.
-func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
+// rememberReplies stores a participant's replies under the request id of its transaction, for retries. Each slot stores
+// the replies to its own commands, so that they follow the slot in a shard split. Nil replies record that a watched key
+// has changed.
+func (x *participant) rememberReplies(p *txn.Participant, replies []command.Reply) {
 	shares := sharesOf(p)
 	kept := make([]layout.SlotReply, 0, len(shares))
 	for _, share := range shares {
@@ -278,10 +306,10 @@ func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
 				reply.Array = append(reply.Array, replies[i])
 			}
 		}
-		id := layout.RequestID{Slot: share.slot, ID: p.Once.ID}
+		id := layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID}
 		x.requests.discard(id)
 		kept = append(kept, slotReply(id, share.fingerprint, &reply))
 	}
-	seq := x.executor.sequenceOf(p.Once.ID)
-	x.requests.store(&seq, p.Once, kept...)
+	seq := x.executor.sequenceOf(p.Idempotent.ID)
+	x.requests.store(&seq, p.Idempotent, kept...)
 }

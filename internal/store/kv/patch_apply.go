@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// ApplyPatch implements [command.Tx].
+// ApplyPatch implements [command.Tx]. It applies a change that was computed elsewhere, by a cross-shard executor or a
+// primary cluster, and emits the patch's keyspace events. It returns the key's new revision, or zero if there is none.
 func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 	t.allowRollback()
 	defer t.useDatabase(t.useDatabase(p.DB))
@@ -26,10 +27,12 @@ func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 		revision = t.renameAll(p.Renames)
 	case p.Kind == patch.KindDelete:
 		old := *t.lookupEvenDamaged(p.Key)
-		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
+		// The executor has set the key without reading it, and then deleted it. Only the shard knows that the key was
+		// new.
+		if !old.present && startsWithSet(p.Events) {
 			t.Event(keyevent.New, "new", p.Key)
 		}
-		t.writer.records.forgetFields(t.database, p.Key, &old.record)
+		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		t.Delete(p.Key)
 	default:
 		revision = t.patchValue(p)
@@ -46,16 +49,18 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 	return previous
 }
 
-// patchValue applies a [patch.KindReplace] or [patch.KindUpdate].
+// patchValue writes a key's record and subkeys from a patch, and returns the new revision. A [patch.KindReplace]
+// discards the old value. A [patch.KindUpdate] changes some subkeys of the stored value, and is refused if that is
+// missing or of another kind.
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.IsCollection() && !t.needs(&r) {
+	if r.IsCollection() && !t.requireLevel(&r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
 		t.Event(keyevent.New, "new", p.Key)
 	}
-	was := layout.Record{} // the record whose expiry notes remain valid
+	was := layout.Record{} // the record whose expiry markers remain valid
 	if p.Kind == patch.KindUpdate {
 		if !old.stored || old.record.Kind != r.Kind {
 			t.refuse(patch.ErrMismatch)
@@ -63,28 +68,29 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		}
 		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
-		t.writer.records.forgetFields(t.database, p.Key, &old.record)
+		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		if t.clear(p.Key, &old); r.Kind != layout.KindString {
 			r.Creation = t.creation()
 		}
 	}
 	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: r, changing: true}
-	if c.applyChanges(p.Parts); r.IsCollection() {
+	if c.applyChanges(p.Subkeys); r.IsCollection() {
 		r.Written = c.record.Written
 	}
-	if r.Revision = t.writer.revision(); r.Kind == layout.KindLong {
+	if r.Revision = t.eval.revision(); r.Kind == layout.KindLong {
 		r.Payload = layout.LongRecord(r.Revision, r.Creation, r.Size).Payload
 	}
 	t.last = found{}
-	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
-	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() &&
+	t.eval.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
+	// The expiry markers are rewritten only if something that they encode has changed.
+	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
-		t.writer.draft.setRecord(t.database, p.Key, r)
+		t.eval.pending.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}
-	t.writer.records.forgetExpiry(t.database, p.Key, was.ExpireAt)
-	t.writer.records.forgetFields(t.database, p.Key, &was)
-	t.writer.records.put(t.database, p.Key, r)
+	t.eval.records.deleteExpiryMarker(t.database, p.Key, was.ExpireAt)
+	t.eval.records.deleteFieldsMarker(t.database, p.Key, &was)
+	t.eval.records.put(t.database, p.Key, r)
 	return r.Revision
 }
 
@@ -116,21 +122,22 @@ func recordOfPatch(p *patch.Patch) layout.Record {
 	return r
 }
 
-// applyChanges applies a patch's changes to the parts.
-func (c *elements) applyChanges(changes []patch.PartChange) {
+// applyChanges applies a patch's changes to the subkeys.
+func (c *elements) applyChanges(changes []patch.SubkeyChange) {
 	for i := range changes {
 		switch change := &changes[i]; change.Kind {
-		case patch.PartSet:
-			c.SetPart(change.Name, change.Value)
-		case patch.PartDelete:
-			c.DeletePart(change.Name)
-		case patch.PartDeleteRange:
-			c.DeleteParts(change.Name, change.Value)
+		case patch.SubkeySet:
+			c.SetSubkey(change.Name, change.Value)
+		case patch.SubkeyDelete:
+			c.DeleteSubkey(change.Name)
+		case patch.SubkeyDeleteRange:
+			c.DeleteSubkeys(change.Name, change.Value)
 		}
 	}
 }
 
-// renameAll applies a [patch.KindRename], and returns the new revision of the first target.
+// renameAll applies the renames of a [patch.KindRename], and returns the new revision of the first target. It detaches
+// all sources before it writes any target, because one rename's target may be another's source, as in a swap.
 func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	records := make([]layout.Record, len(renames))
 	for i, r := range renames {
@@ -140,11 +147,11 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 			return 0
 		}
 		records[i] = f.record
-		t.writer.records.forgetFields(t.database, r.From, &records[i])
+		t.eval.records.deleteFieldsMarker(t.database, r.From, &records[i])
 		t.detach(r.From, &records[i])
 	}
 	for i, r := range renames {
-		t.writer.records.forgetFields(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
+		t.eval.records.deleteFieldsMarker(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
 		if revision := t.attach(r.To, records[i]); i == 0 {
 			first = revision
 		}
@@ -152,8 +159,10 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	return first
 }
 
-// AddPiece implements [command.Tx].
-func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
+// AddChunk implements [command.Tx]. It writes one chunk of a collection that is being restored from a backup. The first
+// chunk replaces any value of the key. Until the last chunk, the record has the expiry time [layout.Unfinished], so
+// clients see the key as absent. A later chunk is ignored unless the key still holds the same unfinished collection.
+func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 	if !t.mayWrite(key) {
 		return
 	}
@@ -168,20 +177,20 @@ func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
 		return
 	}
 	t.last = found{}
-	r.Revision, r.ExpireAt = t.writer.revision(), layout.Unfinished
+	r.Revision, r.ExpireAt = t.eval.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
-		t.writer.draft.set(append(layout.AppendPartPrefix(nil, t.database, s, r.Creation), name...), value)
-		r.Written = min(r.Written+1, layout.ManyParts)
+		t.eval.pending.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
+		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
-	t.writer.records.addsExtraKeys(s)
-	if !t.needs(&r) {
+	t.eval.records.addsExtraKeys(s)
+	if !t.requireLevel(&r) {
 		return
 	}
 	if p.Last {
 		r.ExpireAt = expireAt
-		t.writer.annotateEdits(t.database, key, &r, nil)
-		t.writer.records.put(t.database, key, r)
+		t.eval.annotateEdits(t.database, key, &r, nil)
+		t.eval.records.put(t.database, key, r)
 		return
 	}
-	t.writer.draft.setRecord(t.database, key, r)
+	t.eval.pending.setRecord(t.database, key, r)
 }

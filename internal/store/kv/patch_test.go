@@ -95,7 +95,7 @@ func countEngineKeys(r engine.Reader, prefixes string) (n int) {
 	return n
 }
 
-// A shard that gets a copy of another and then the patches of its entries holds the same records and parts.
+// A shard that gets a copy of another and then the patches of its entries holds the same records and subkeys.
 func TestPatchesRepeatAShard(t *testing.T) {
 	limits := limit(1<<60, placement.NoEviction, 0, 3)
 	kinds := map[patch.Kind]int{}
@@ -195,7 +195,7 @@ func TestMismatchedPatchRefusesItsTransaction(t *testing.T) {
 
 func TestRenameBeforePatchLevelHasNoSource(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = feature.Level11 - 1
+	l.evaluator.FeatureLevel = feature.KeyPatches - 1
 	data, _ := l.propose(t, noon, manyElements("sadd", "{k}a", 0, 1000))
 	l.apply(t, data)
 	data, _ = l.propose(t, noon, do("rename", "{k}a", "{k}b"))
@@ -237,10 +237,10 @@ func TestAnySlotOfOneShard(t *testing.T) {
 		t.Errorf("a later operation has overtaken: %s", texts(replies))
 	}
 
-	p.want("with a request id", lacks, once("id", 1e10, anySlot(do("rename", a, foreign))))
+	p.want("with a request id", lacks, idempotent("id", 1e10, anySlot(do("rename", a, foreign))))
 	p.do(do("del", a), manyElements("sadd", a, 0, 1000))
 	for range 2 {
-		p.want("a rename with a request id", "OK", once("id", 1e10, anySlot(do("rename", a, b))))
+		p.want("a rename with a request id", "OK", idempotent("id", 1e10, anySlot(do("rename", a, b))))
 	}
 	p.want("the parts have moved", "0; 1000; 1", do("exists", a), do("scard", b), do("sismember", b, "element-999"))
 	p.do(do("sadd", b, strings.Repeat("x", 3<<20)))

@@ -9,12 +9,12 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// recordWriter adds records to the draft, together with their parts and expiry notes.
+// recordWriter adds records to the pending entry, together with their subkeys and expiry markers.
 type recordWriter struct {
 	*view
 	shard *ShardState
-	// extraKeys caches for each slot whether there may be parts or expiry notes, which have to be deleted with their
-	// records. In other slots, a record is replaced without reading the old one.
+	// extraKeys caches for each slot whether there may be subkeys or expiry markers, which have to be deleted with
+	// their records. In other slots, a record is replaced without reading the old one.
 	extraKeys []uint8
 }
 
@@ -29,7 +29,9 @@ const (
 // many writes. A larger block would pass too many deleted keys in one step.
 const extraKeysBlock = 64
 
-// mayHaveExtraKeys reports whether there may be parts or expiry notes in a slot.
+// mayHaveExtraKeys reports whether a slot may have subkeys or expiry markers. If it has none, SET can overwrite a
+// record without reading the old one. The answer is cached. Searches are expensive, so the first one covers a block of
+// adjacent slots, and a single slot is searched only if its block has such keys.
 func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	at := w.extraKeysAt(s)
 	if *at == extraKeysUnknown {
@@ -43,23 +45,24 @@ func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	return *at == extraKeysSome
 }
 
-// searchExtraKeys marks slots with ifFound if the engine has extra keys in any of them, else with extraKeysNone.
+// searchExtraKeys searches the engine for subkeys and expiry markers in a range of slots, in all databases, and caches
+// the result for each slot: ifFound if there are any, else extraKeysNone.
 func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 	result := uint8(extraKeysNone)
-	for _, prefix := range []byte{layout.PrefixPart, layout.PrefixExpiry} {
+	for _, prefix := range []byte{layout.PrefixSubkey, layout.PrefixExpiry} {
 		if w.storesAny(layout.SlotSpan(prefix, slots)) || w.storesAny(layout.SlotSpan(prefix-layout.Capital, slots)) {
 			result = ifFound
 			break
 		}
 	}
 	for s := slots.First; s <= slots.Last; s++ {
-		if at := w.extraKeysAt(s); *at != extraKeysSome { // the engine lacks what is not applied yet
+		if at := w.extraKeysAt(s); *at != extraKeysSome { // keep it: the engine lacks unapplied writes
 			*at = result
 		}
 	}
 }
 
-// addsExtraKeys must be called when a part or expiry note is written in a slot.
+// addsExtraKeys must be called when a subkey or expiry marker is written in a slot.
 func (w *recordWriter) addsExtraKeys(s katakv.Slot) { *w.extraKeysAt(s) = extraKeysSome }
 
 func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
@@ -69,82 +72,83 @@ func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
 	return &w.extraKeys[s-w.meta.Slots.First]
 }
 
-// put writes a record and its expiry notes.
+// put writes a record and its expiry markers, by which the expiry sweep finds the key and the fields of a hash. A
+// partly restored collection gets no marker: it only looks expired, and must not be deleted.
 func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
-	if w.draft.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
+	if w.pending.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
 		return
 	}
 	if r.ExpireAt != 0 {
 		w.addsExtraKeys(slot.In(database, key))
-		w.expires(database, key, &r)
+		w.putExpiryMarker(database, key, &r)
 	}
-	w.noteFields(database, key, &r)
+	w.putFieldsMarker(database, key, &r)
 }
 
-// noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
-func (w *recordWriter) noteFields(database uint8, key []byte, r *layout.Record) {
+// putFieldsMarker writes an expiry marker for the next field that expires, unless the whole record expires before.
+func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Record) {
 	at := layout.NextFieldExpiry(r)
-	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
+	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its subkeys may be incomplete
 		return
 	}
-	w.draft.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsNote})
-	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), at})
+	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsMarker})
+	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at})
 }
 
-// forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.
-func (w *recordWriter) forgetExpiry(database uint8, key []byte, expireAt int64) {
+// deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
+func (w *recordWriter) deleteExpiryMarker(database uint8, key []byte, expireAt int64) {
 	if expireAt != 0 {
-		w.draft.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
+		w.pending.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
 	}
 }
 
-// forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
-// a standby has no sweep.
-func (w *recordWriter) forgetFields(database uint8, key []byte, r *layout.Record) {
+// deleteFieldsMarker deletes the expiry marker for the next field of a hash. Commands leave such markers to the expiry
+// sweep, but a standby has no sweep.
+func (w *recordWriter) deleteFieldsMarker(database uint8, key []byte, r *layout.Record) {
 	if at := layout.NextFieldExpiry(r); r.ExpireAt == 0 || at < r.ExpireAt {
-		w.forgetExpiry(database, key, at)
+		w.deleteExpiryMarker(database, key, at)
 	}
 }
 
-// writeParts writes whole parts of a long string. value begins at the position at, the start of a part. The entry keeps
-// value, which must not change.
-func (w *recordWriter) writeParts(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
+// writeChunks writes whole chunks of a long string. value begins at the position at, the start of a chunk. The entry
+// keeps value, which must not change.
+func (w *recordWriter) writeChunks(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
 	w.addsExtraKeys(s)
 	for len(value) > 0 {
-		n := min(layout.PartBytes, len(value))
-		w.draft.set(layout.AppendPartKey(nil, database, s, creation, uint32(at/layout.PartBytes)), value[:n:n])
+		n := min(layout.ChunkBytes, len(value))
+		w.pending.set(layout.AppendChunkKey(nil, database, s, creation, uint32(at/layout.ChunkBytes)), value[:n:n])
 		value, at = value[n:], at+n
 	}
 }
 
 // clearDamaged deletes what belongs to a damaged record that is being replaced or deleted. It has to search for the
-// expiry note, which would otherwise delete the next record of the key. Parts stay until the database is flushed: only
-// the record says which they are, and following a damaged one might delete the parts of another key.
+// expiry marker, which would otherwise delete the next record of the key. Subkeys stay until the database is flushed:
+// only the record says which they are, and following a damaged one might delete the subkeys of another key.
 func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 	span := w.shard.expirySpan(w.shard.expiryPlace(database, key), 0)
-	w.fail(w.reader.Scan(span, func(note, value []byte) bool {
-		_, at, of, err := layout.SplitExpiryKey(note)
+	w.fail(w.reader.Scan(span, func(marker, value []byte) bool {
+		_, at, of, err := layout.SplitExpiryKey(marker)
 		w.fail(err, "look for when a damaged record expires")
-		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsNote}) {
-			w.forgetExpiry(database, key, at)
+		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsMarker}) {
+			w.deleteExpiryMarker(database, key, at)
 		}
 		return err == nil
 	}), "look for when a damaged record expires")
 }
 
-// expires writes the expiry note of a record.
-func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
+// putExpiryMarker writes the expiry marker of a record.
+func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
-	if r.MayHaveParts() {
-		n.Value = []byte{besideNote}
+	if r.MayHaveSubkeys() {
+		n.Value = []byte{subkeysMarker}
 	}
-	w.draft.put(n)
-	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
+	w.pending.put(n)
+	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
 }
 
 // mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.
 func (w *recordWriter) mayCreate() bool {
-	if w.draft.position >= layout.MaxPosition {
+	if w.pending.position >= layout.MaxPosition {
 		w.refuse(errManyWrites)
 	}
 	return w.refusal == nil

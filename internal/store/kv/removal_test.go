@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -18,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // drawRemoval returns a command that fills, trims or reads a list or a sorted set of up to some thousand elements.
@@ -50,7 +50,7 @@ func drawRemoval(rng *rand.Rand) command.Operation {
 }
 
 // Removals by range give the same replies as the removals one by one of feature level 11: within an entry, behind
-// unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same parts.
+// unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same subkeys.
 func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	require.Integration(t) // a long randomized comparison
 	kv.SetRemovalBudget(t, 0)
@@ -58,7 +58,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	for seed := range uint64(2) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
 		h := newHost(t, katakv.MaxFeatureLevel)
-		old.evaluator.FeatureLevel = feature.Level12 - 1
+		old.evaluator.FeatureLevel = feature.RangeDeletions - 1
 		l.evaluator.SetLimits(limits)
 		l.measure(t)
 		var waiting [][]byte
@@ -108,7 +108,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.Level12 }
+func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.RangeDeletions }
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {

@@ -16,8 +16,8 @@ func (e *Evaluator) SetRequestBudget(b RequestBudget) { e.requests.budget = b }
 
 func shareBytes(shares int) int64 { return int64(max(shares, 1)) * katakv.MaxRememberedBytes }
 
-// forClient returns the size from which the shard refuses a client's request. Known sequences hardly grow, so they
-// continue for longer.
+// forClient returns the size of the table of request ids from which the shard refuses a client's new request. A request
+// of a known sequence replaces that sequence's record and hardly grows the table, so it gets a higher limit.
 func (b RequestBudget) forClient(seq *sequence) int64 {
 	if seq.found {
 		return shareBytes(b.InheritedShares) * 5 / 4
@@ -30,7 +30,9 @@ func (b RequestBudget) forClient(seq *sequence) int64 {
 func (b RequestBudget) forNodes() int64 { return shareBytes(b.InheritedShares) * 3 / 2 }
 
 // forTimeouts returns the size up to which the shard remembers that a blocked client has timed out.
-func (b RequestBudget) forTimeouts() int64 { return shareBytes(b.InheritedShares)*2 - vainBytes }
+func (b RequestBudget) forTimeouts() int64 {
+	return shareBytes(b.InheritedShares)*2 - timeoutReplyBytes
+}
 
 // forOwnReplies returns the size from which replies over smallReplyBytes are only stored if the client gave the id.
 func (b RequestBudget) forOwnReplies() int64 { return shareBytes(b.Shares) / 2 }

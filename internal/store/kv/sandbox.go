@@ -76,7 +76,8 @@ func (d *Demands) add(op *command.Operation) {
 	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
 }
 
-// NewSandbox returns a sandbox. Call Begin first.
+// NewSandbox returns a sandbox, in which a cross-shard executor runs commands on data that host supplies. It is an
+// evaluator for an imaginary shard that owns all slots. Call Begin first.
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}})
 	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
@@ -93,12 +94,13 @@ func (s *Sandbox) Begin(index katakv.Index) {
 	s.e.Begin(index, layout.Stamp{})
 }
 
-// Run calls do, which executes commands at a time, and rolls their changes back if they are refused. Runs with the same
-// seed and number make the same random choices.
+// Run calls do, which executes commands as of the time now. If they are refused, it rolls back their changes and their
+// Demands, and returns the refusal. Runs with the same seed and number make the same random choices, so that a run can
+// be repeated.
 func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katakv.Error) {
 	t, demands := &s.e.tx, s.Demands
 	t.begin()
-	s.e.draft.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
+	s.e.pending.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
 	t.allowRollback()
 	do()
 	t.endSavepoint()
@@ -126,28 +128,32 @@ func (s *Sandbox) Revision(database uint8, key []byte) katakv.Revision {
 }
 
 // Written reports whether a key was written or deleted since Begin.
-func (s *Sandbox) Written(database uint8, key []byte) bool { return s.e.draft.hasRecord(database, key) }
+func (s *Sandbox) Written(database uint8, key []byte) bool {
+	return s.e.pending.hasRecord(database, key)
+}
 
 // Bytes returns the approximate size of the changes.
 func (s *Sandbox) Bytes() int { return s.e.Bytes() }
 
-// Patches returns the changes as [logical.DraftPatches] does, and their key events.
+// Patches returns the changes as [logical.PendingPatches] does, and their key events.
 func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.Event, error) {
-	patches, records, err := logical.DraftPatches(s.e.draft.index, s.e.draft.list, s.e.finalAnnotations())
-	return patches, records, s.e.draft.events, err
+	patches, records, err := logical.PendingPatches(s.e.pending.index, s.e.pending.list, s.e.finalAnnotations())
+	return patches, records, s.e.pending.events, err
 }
 
 var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
 	"a cross-slot transaction cannot iterate over the keyspace: run that command outside the transaction")
 
-// nextOrGuess is [tx.next], except that the host of a sandbox may guess the reply to a command that lacks data.
+// nextOrGuess executes one command of a transaction or script. In a sandbox, the command may need data that has not
+// been fetched from its shard yet. The host may then supply a guessed reply, so that the script continues and reveals
+// what else it needs. Such a run is refused at its end, and repeated with the data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
-		return t.next(t.mayExecute(op), op)
+		return t.runNested(t.mayExecute(op), op)
 	}
-	before := t.writer.draft.mark()
-	reply, ok := t.next(t.mayExecute(op), op)
-	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
+	before := t.eval.pending.beginSavepoint()
+	reply, ok := t.runNested(t.mayExecute(op), op)
+	t.eval.pending.endSavepoint(before, ok || !op.Writes()) // later commands must not see half a write
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
 		t.refusal, t.failure = nil, nil // the host refuses the run at its end
 		return guess, true
@@ -155,7 +161,9 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	return reply, ok
 }
 
-// Ask implements [command.Tx].
+// Ask implements [command.Tx]. In a sandbox, it returns another shard's reply to a read, or false if the reply must be
+// fetched first. A shard cannot send such a request, and always returns false. If the operation may use several slots,
+// it is refused with ErrLacksSlots, so that the node repeats it in the cross-shard executor.
 func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
 	if t.sandbox != nil {
 		reply, ok, err := t.sandbox.host.Ask(op)
@@ -176,18 +184,21 @@ func (t *tx) DatabaseZero() uint8 {
 	return 0
 }
 
-// WrittenKeys implements [command.Tx].
+// WrittenKeys implements [command.Tx]. It visits each key of the command's database that the sandbox has written, with
+// whether the key existed before and what it holds now. Commands such as KEYS and DBSIZE use it to correct the replies
+// of the shards, which lack those writes. Outside a sandbox it visits nothing.
 func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInfo)) {
 	if t.sandbox == nil {
 		return
 	}
-	d := &t.writer.draft
+	d := &t.eval.pending
 	for i := range d.list {
 		engineKey := d.list[i].Key
 		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {
 			continue
 		}
 		key := bytes.Clone(layout.ClientKey(engineKey))
+		// A key may be in the list several times. It is visited once, at its last write.
 		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
 			continue
 		}

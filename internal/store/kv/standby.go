@@ -36,7 +36,8 @@ func (s *standbyRecord) encode() []byte {
 	return append(data, s.sweep...)
 }
 
-// standby returns the shard's record, including writes that are not applied yet.
+// standby returns the shard's replication state as a standby, including writes that are not applied yet. It returns the
+// zero value if the shard has never replicated from a primary cluster.
 func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	data, found := v.raw(layout.MetaKey(shard, layout.SubStandby))
 	if !found {
@@ -48,35 +49,40 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	s.position = internode.StandbyPosition{Batch: r.Uvarint(most), Step: r.Uvarint(most)}
 	s.stale = katakv.Index(r.Uvarint(most))
 	if s.sweep = bytes.Clone(r.Data); r.Failed {
-		v.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
+		v.fail(fmt.Errorf("corrupt standby record of %d bytes", len(data)), "read the replication position")
 	}
 	return s
 }
 
-// hideExpired takes the place of the expiry sweep in a standby. It only advances the shard's time, by which KEYS and
-// DBSIZE leave out expired keys.
+// hideExpired replaces the expiry sweep in a standby, which must not delete expired keys because the primary cluster
+// may have extended their TTLs. If a key is due, it only forces a Raft entry that advances the shard's time, by which
+// KEYS and DBSIZE leave out expired keys.
 func (e *Evaluator) hideExpired() {
-	x, now := &e.expiries, e.draft.state.Time
+	x, now := &e.expiries, e.pending.state.Time
 	look := expireSteps
 	e.findExpiries(&look)
 	for i := range x.places {
-		e.draft.clocked = e.draft.clocked || x.places[i].first != 0 && x.places[i].first <= now
+		e.pending.logsTime = e.pending.logsTime || x.places[i].first != 0 && x.places[i].first <= now
 	}
 	if x.unseen == e.shard.meta.Slots.Len() {
 		x.rest, x.alone = now+expireInterval, now+expireInterval
 	}
 }
 
-// ApplyStandby implements [internode.StandbyShard].
+// ApplyStandby implements [internode.StandbyShard]. It applies the shard's share of a batch of changes from the primary
+// cluster, and replies with the position that the shard has reached. The position is stored in the same Raft entry as
+// the changes, and steps up to it are skipped, so a request may be repeated. It stops early if the entry gets large;
+// the sender then continues from the position.
 func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
-	e, s := t.writer, t.view.standby(t.shard.shard)
+	e, s := t.eval, t.view.standby(t.shard.shard)
+	// Batch 0 only queries the position. An old batch, or one that was made for other slots, changes nothing either.
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	if e.FeatureLevel < feature.Level11 {
+	if e.FeatureLevel < feature.PatchStandby {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the shard's leader has an old cluster map: retry"))
 	}
@@ -96,12 +102,12 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		if !applier.applyStep(&step, &s) {
 			break
 		}
-		if s.position.Step = number; e.Full() || e.draft.bytes > largeEntryBytes {
+		if s.position.Step = number; e.Full() || e.pending.bytes > largeEntryBytes {
 			break
 		}
 	}
-	e.draft.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
-	e.draft.level = max(e.draft.level, byte(feature.Level11))
+	e.pending.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
+	e.pending.level = max(e.pending.level, byte(feature.PatchStandby))
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 
@@ -116,7 +122,8 @@ type standbyApplier struct {
 	notifies bool // clients may have subscribed to key events
 }
 
-// applyStep applies the shard's share of a step, and reports whether it is finished.
+// applyStep applies one replication step from the primary cluster, as far as it concerns the shard's slots. A step is a
+// patch, or the beginning or end of a base copy. It returns false if the step is unfinished, and must be sent again.
 func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord) (finished bool) {
 	own := *a.meta.Slots
 	slots := slot.Range{First: max(step.Slots.First, own.First), Last: min(step.Slots.Last, own.Last)}
@@ -125,10 +132,13 @@ func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord
 	case step.Kind == internode.StandbyPatch:
 		a.applyPatch(step.Data, slots)
 	case step.Kind == internode.StandbyBeginCopy:
+		// Existing keys count as stale until the copy overwrites them, which gives them a revision after this index.
 		if s.stale, s.sweep = 0, nil; a.hasRecords(slots) {
-			s.stale = a.draft.index
+			s.stale = a.pending.index
 		}
 	case s.stale != 0:
+		// The copy has ended, so keys that are still stale do not exist on the primary. Data[0] is the highest database
+		// that was copied.
 		s.sweep = a.deleteStale(slots, s, step.Data[0])
 		return s.sweep == nil
 	}
@@ -142,8 +152,9 @@ func (a *standbyApplier) hasRecords(slots slot.Range) (found bool) {
 	return found
 }
 
-// deleteStale deletes a portion of the keys in some slots that a base copy has not written. It returns the engine key
-// from which to continue, or nil at the end. Loaded scripts, and streams that this cluster fills itself, stay.
+// deleteStale runs after a base copy from the primary cluster. It deletes a bounded batch of the keys that the copy has
+// not written, which it recognizes by a revision at or before the index s.stale. It returns the engine key from which
+// to continue, or nil at the end. Loaded scripts, and CDC streams that this cluster fills itself, stay.
 func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
 	keys, size := 0, 0
 	for _, span := range layout.RecordSpans(slots) {
@@ -154,7 +165,7 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 			continue
 		}
 		a.fail(a.reader.Scan(span, func(at, value []byte) bool {
-			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && a.draft.bytes > largeEntryBytes {
+			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && a.pending.bytes > largeEntryBytes {
 				next = bytes.Clone(at)
 				return false
 			}
@@ -168,21 +179,26 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 	return next
 }
 
+// deleteIfStale deletes the record under the engine key at if a base copy from the primary cluster has not written it:
+// its revision is at or before the index stale, or it is damaged. It spares what the copy does not cover: loaded
+// scripts, this cluster's own CDC streams, and the databases above lastDatabase except that of the index definitions.
 func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase && database != slot.Indexes || database == slot.Scripts ||
-		cdc.FeedStreamOf(t.writer.Feeds, database, key) != nil {
+		cdc.FeedStreamOf(t.eval.Feeds, database, key) != nil {
 		return
 	}
 	t.database, t.last = database, found{}
+	// The caller has scanned only the engine. This lookup also sees writes of the copy that are not applied yet.
 	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.Revision.Index() <= stale {
 		t.Delete(key)
 	}
 }
 
-// applyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
-// fills with its own changes stays as it is.
+// applyPatch applies an encoded patch from the primary cluster. A flush is limited to the given slots. A CDC stream
+// that this cluster fills with its own changes stays as it is. If clients subscribe to keyspace events, the change is
+// reported as a generic del or restore.
 func (a *standbyApplier) applyPatch(data []byte, slots slot.Range) {
 	p, err := patch.Parse(data)
 	switch {

@@ -20,7 +20,7 @@ import (
 // write.
 type tx struct {
 	shard   *ShardState
-	writer  *Evaluator // nil if commands may only read
+	eval    *Evaluator // nil if commands may only read
 	sandbox *Sandbox   // nil in a shard
 
 	verdict
@@ -34,7 +34,8 @@ type tx struct {
 	op       *command.Operation // the one that is being executed
 	// last caches the last record that was looked up: commands ask what a key holds, and then for its bytes.
 	last found
-	// opened is set if the command has opened a collection. Then the meter counts its whole reply.
+	// opened is set if the command has opened a collection. The meter then counts its whole reply at the end, whereas
+	// the bytes of strings are counted as they are read.
 	opened bool
 	// limitsReply is set if the command is refused unless its reply can be remembered.
 	limitsReply bool
@@ -50,8 +51,8 @@ type tx struct {
 }
 
 // found is the result of looking up a client's key. stored is set if there is a record, and present if it has not
-// expired either. borrowed is set if the payload belongs to a write of the entry that is being made, and must be copied
-// for a reply.
+// expired either. borrowed is set if the payload belongs to a write of the pending entry, and must be copied for a
+// reply.
 type found struct {
 	key             []byte
 	record          layout.Record
@@ -69,7 +70,7 @@ var (
 	// errTooMuch refuses an operation that reads more than one reply may hold.
 	errTooMuch = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the reply would exceed %d MiB: read fewer keys at a time", maxOperationReplyBytes>>20)}
-	errNoRoom = &katakv.Error{
+	errNoCapacity = &katakv.Error{
 		Code: katakv.CodeNoRoom, Message: "not executed because its batch reached the size limit: retry it",
 	}
 	errLaterClock = &katakv.Error{
@@ -83,12 +84,12 @@ var (
 )
 
 // bind connects the components of t for a shard. t must not be copied afterwards. d is nil if commands may only read.
-func (t *tx) bind(m *ShardState, recent *Recent, d *draft) {
+func (t *tx) bind(m *ShardState, recent *Recent, d *pendingEntry) {
 	t.shard, t.meter.verdict = m, &t.verdict
-	t.view.verdict, t.view.meta, t.view.draft = &t.verdict, &m.meta, d
-	t.clock.meta, t.clock.draft, t.clock.needsLater = &m.meta, d, false
-	t.locks.verdict, t.locks.recent, t.locks.draft = &t.verdict, recent, d
-	t.dating.clock, t.dating.recent, t.dating.draft = &t.clock, recent, d
+	t.view.verdict, t.view.meta, t.view.pending = &t.verdict, &m.meta, d
+	t.clock.meta, t.clock.pending, t.clock.needsLater = &m.meta, d, false
+	t.locks.verdict, t.locks.recent, t.locks.pending = &t.verdict, recent, d
+	t.dating.clock, t.dating.recent, t.dating.pending = &t.clock, recent, d
 }
 
 // begin resets what belongs to the previous command.
@@ -104,38 +105,42 @@ func (t *tx) execute(op *command.Operation) command.Reply {
 	return t.run(op)
 }
 
-// run is execute for a caller that has called begin.
+// run executes one operation and returns its reply: it checks admission, calls the command's function, and enforces the
+// size limits. If the operation is refused at any point, its writes are rolled back and the refusal is the reply. The
+// caller must have called begin.
 func (t *tx) run(op *command.Operation) command.Reply {
 	if op.AsksLeader() {
 		return command.ErrorReply(errNoLeader)
 	}
 	t.database, t.op = op.DB, op
-	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
-	// more than the largest value, for which a small entry has room.
-	if e := t.writer; e != nil &&
-		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
+	// A savepoint has a cost, so it is made only if the command may be refused after a write: one of several keys may
+	// be damaged, the entry may overflow, or a key may be locked or reserved. Other commands on strings change little
+	// more than the largest value, which always fits into a small entry.
+	if e := t.eval; e != nil &&
+		(op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
 	if reply.Err == nil {
 		reply = t.call(op)
 	}
-	t.trace(op)
+	t.recordAccess(op)
 	t.op = nil // so that its memory can be freed before the next command
 	t.addMissEvents(op)
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	}
-	if t.limitsReply && (!fitsRequest(&reply) || t.opened && bytesOf(&reply) > katakv.MaxRememberedReplyBytes) {
+	if t.limitsReply && (!fitsStoredReply(&reply) || t.opened && bytesOf(&reply) > katakv.MaxRememberedReplyBytes) {
 		t.refuse(errLargeReply)
 	}
-	if t.writer != nil && t.writer.undoable {
+	if t.eval != nil && t.eval.undoable {
 		t.endSavepoint()
 	}
 	t.meter.used += t.meter.own
 	if t.refusal != nil {
 		return command.ErrorReply(t.refusal)
 	}
+	// A read of several shards also needs the range of versions in which this reply is valid.
 	if op.Dated {
 		return command.DatedReply(reply, t.dating.since, t.dating.settled())
 	}
@@ -144,21 +149,23 @@ func (t *tx) run(op *command.Operation) command.Reply {
 
 // allowRollback prepares to roll back what the current command writes from now on, in case it is refused.
 func (t *tx) allowRollback() {
-	if e := t.writer; e != nil && !e.undoable {
-		e.undoable, e.before, e.memoryBefore = true, e.draft.mark(), e.draft.state.Memory
+	if e := t.eval; e != nil && !e.undoable {
+		e.undoable, e.before, e.memoryBefore = true, e.pending.beginSavepoint(), e.pending.state.Memory
 	}
 }
 
 // endSavepoint ends the current command's savepoint: its writes are kept, or rolled back if it was refused.
 func (t *tx) endSavepoint() {
-	e := t.writer
+	e := t.eval
 	t.mustFit(errLargeChange)
+	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
+	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {
 		t.last = found{}
-		e.draft.decide(e.before, false)
-		e.draft.state.Memory = e.memoryBefore
+		e.pending.endSavepoint(e.before, false)
+		e.pending.state.Memory = e.memoryBefore
 	}
-	e.draft.settle()
+	e.pending.releaseSavepoints()
 	e.undoable, e.before = false, savepoint{}
 }
 
@@ -172,13 +179,17 @@ func (t *tx) lookup(key []byte) *found {
 	return f
 }
 
-// lookupEvenDamaged is lookup for commands that delete or replace the record: a damaged one does not make them fail.
+// lookupEvenDamaged returns the record under a client's key, after checking the key's slot and locks. Unlike lookup, it
+// does not refuse the command if the record is corrupt, so that a command can delete or replace such a key. The result
+// is cached, and valid until the next lookup or write.
 func (t *tx) lookupEvenDamaged(key []byte) *found {
 	if t.last.key != nil && bytes.Equal(t.last.key, key) {
 		return &t.last
 	}
 	t.last = found{key: key}
 	s := slot.In(t.database, key)
+	// A refused command runs on to its end and finds every key absent. That is harmless: mayWrite rejects its writes,
+	// and the refusal replaces its reply.
 	if t.refusal != nil || !t.mayUse(s, key) {
 		return &t.last
 	}
@@ -189,14 +200,17 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	return &t.last
 }
 
-// readRecord fills in t.last.
+// readRecord reads the current record of a client's key in slot s into t.last, including writes that are not applied
+// yet. It checks no locks.
 func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
-	if t.writer != nil {
-		if at, ok := t.writer.draft.find(t.key); ok {
-			w := &t.writer.draft.list[at]
+	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
+	// layer would lose updates, as of two INCRs in one entry.
+	if t.eval != nil {
+		if at, ok := t.eval.pending.find(t.key); ok {
+			w := &t.eval.pending.list[at]
 			if t.last.borrowed = true; w.Record != nil {
-				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.gone(key, s, w.Record)
+				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.isExpired(key, s, w.Record)
 			}
 			return
 		}
@@ -204,9 +218,10 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.readStored(s, key, t.key)
 }
 
-// readStored fills in t.last with the record under an engine key before the entry that is being made.
+// readStored reads the record under an engine key into t.last, as it was before the pending entry. An expired record is
+// marked as stored but not present. A corrupt one only sets t.last.damage.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
-	data, present := t.view.readBeforeDraft(engineKey, engine.Reader.GetShared)
+	data, present := t.view.readBeforePending(engineKey, engine.Reader.GetShared)
 	if !present {
 		return
 	}
@@ -216,7 +231,8 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 		return
 	}
 	t.last.record, t.last.stored = r, true
-	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.sandbox != nil {
+	// A sandbox's host must learn that the result depends on the key having expired.
+	if t.last.present = !t.isExpired(key, s, &r); !t.last.present && t.sandbox != nil {
 		t.sandbox.host.KeyExpired(t.database, key)
 	}
 }
@@ -232,17 +248,19 @@ func (t *tx) Now() int64 {
 // Present implements [command.Tx].
 func (t *tx) Present() int64 { return max(t.Now(), t.clock.loadTime) }
 
-// gone reports whether a stored record counts as absent, because it or all fields of its hash have expired.
-func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
+// isExpired reports whether a stored record counts as absent, because it or all fields of its hash have expired.
+func (t *tx) isExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
 	return t.clock.expired(r) || t.allFieldsExpired(key, s, r)
 }
 
-// ownsSlot reports whether the shard has the slot, and refuses the command if not.
+// ownsSlot reports whether the shard owns slot s, and refuses the command if not.
 func (t *tx) ownsSlot(s katakv.Slot) bool {
 	err := t.shard.checkSlot(s)
 	if err == nil {
 		return true
 	}
+	// The operation was routed correctly, but also needs a key of another shard. ErrLacksSlots makes the node repeat it
+	// across shards, instead of refreshing its cluster map.
 	if t.Reach() == command.OwnShard && t.shard.checkSlot(t.op.Slot()) == nil {
 		err = command.ErrLacksSlots
 	}
@@ -283,7 +301,8 @@ func valueOf(r *layout.Record) command.KeyInfo {
 	return command.KeyInfo{Type: r.ValueType(), Size: r.Size, Revision: r.Revision, ExpireAt: r.ExpireAt}
 }
 
-// Read implements [command.Tx].
+// Read implements [command.Tx]. It returns the bytes [from, to) of a string, and counts them toward the size limit of
+// the reply. Of a long string it reads only the chunks in that range.
 func (t *tx) Read(key []byte, from, to int) []byte {
 	f := t.lookup(key)
 	if !t.meter.addToReply(to - from) {
@@ -296,6 +315,7 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 	case f.record.Kind == layout.KindLong:
 		return t.readLong(key, slot.In(t.database, key), &f.record, from, to)
 	}
+	// The payload belongs to a write of the pending entry, which a reply must not share.
 	if f.borrowed {
 		return append([]byte{}, f.record.Payload[from:to]...)
 	}
@@ -304,49 +324,56 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 
 // mayWrite must be called before each write of a key. It reports whether the current command may write it.
 func (t *tx) mayWrite(key []byte) bool {
-	if t.writer == nil {
+	if t.eval == nil {
 		invariant.Check(false, "a command that reads writes %q", key)
 	}
 	t.changes++
 	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) {
 		return false
 	}
+	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
+	// Without converting them first, it would delete the wrong marker, and the old one would outlive its record.
 	if t.shard.meta.Step.Pending {
-		t.writer.rebaseKey(t.database, key)
+		t.eval.rebaseKey(t.database, key)
 	}
 	return true
 }
 
-// Set implements [command.Tx].
+// Set implements [command.Tx]. It stores a string under a key in place of any value, and returns the new revision. A
+// long string is stored in chunks. If expireAt has passed already, the key is deleted instead.
 func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
 	}
-	e, s := t.writer, slot.In(t.database, key)
-	if len(value) > layout.PartBytes && !t.writer.records.mayCreate() {
+	e, s := t.eval, slot.In(t.database, key)
+	if len(value) > layout.ChunkBytes && !t.eval.records.mayCreate() {
 		return 0
 	}
 	creation, revision := e.nextRevision()
+	// The old record is read only to delete its subkeys and its expiry marker. A marker that stayed would delete the
+	// new value at the old expiry time. In a slot without either, the write is blind.
 	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
 	t.addNewEvent(key)
 	t.last = found{}
 	if expireAt != 0 && expireAt <= t.Now() {
-		e.draft.deleteRecord(t.database, key)
+		e.pending.deleteRecord(t.database, key)
 		return revision
 	}
 	r := layout.StringRecord(revision, value)
-	if len(value) > layout.PartBytes {
+	if len(value) > layout.ChunkBytes {
 		r = layout.LongRecord(revision, creation, len(value))
-		t.writer.records.writeParts(t.database, s, creation, 0, value)
+		t.eval.records.writeChunks(t.database, s, creation, 0, value)
 	}
 	r.ExpireAt = expireAt
-	t.writer.records.put(t.database, key, r)
+	t.eval.records.put(t.database, key, r)
 	return revision
 }
 
-// Expire implements [command.Tx].
+// Expire implements [command.Tx]. It sets the expiry time of an existing key, or removes the TTL if expireAt is zero.
+// It rewrites the record with a new revision, and moves the expiry marker by which the expiry sweep finds the key. A
+// time that has passed deletes the key.
 func (t *tx) Expire(key []byte, expireAt int64) {
 	if !t.mayWrite(key) {
 		return
@@ -357,12 +384,13 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	r := t.lookup(key).record
 	t.last = found{}
-	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
-	r.Revision, r.ExpireAt = t.writer.revision(), expireAt
-	t.writer.records.put(t.database, key, r)
+	t.eval.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
+	r.Revision, r.ExpireAt = t.eval.revision(), expireAt
+	t.eval.records.put(t.database, key, r)
 }
 
-// Delete implements [command.Tx].
+// Delete implements [command.Tx]. It deletes a key with its subkeys and its expiry marker, even if the record is
+// corrupt.
 func (t *tx) Delete(key []byte) {
 	if !t.mayWrite(key) {
 		return
@@ -372,34 +400,34 @@ func (t *tx) Delete(key []byte) {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, t.deleted, t.deletes = found{}, key, true
-	t.writer.draft.deleteRecord(t.database, key)
+	t.eval.pending.deleteRecord(t.database, key)
 }
 
-// clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
-// replaces the record.
+// clear deletes what belongs to the old record of a key, such as subkeys and the expiry marker. The caller then deletes
+// or replaces the record.
 func (t *tx) clear(key []byte, old *found) {
 	if t.sandbox != nil { // the shard that applies the patch does it
 		return
 	}
 	if old.damage != nil {
-		t.writer.auditDamage()
-		t.writer.records.clearDamaged(t.database, key)
+		t.eval.auditDamage()
+		t.eval.records.clearDamaged(t.database, key)
 		return
 	}
 	if old.stored {
 		if !old.present {
 			t.addExpiredEvent(key, &old.record)
 		}
-		t.writer.deleteParts(slot.In(t.database, key), &old.record)
-		t.writer.records.forgetExpiry(t.database, key, old.record.ExpireAt)
+		t.eval.deleteSubkeys(slot.In(t.database, key), &old.record)
+		t.eval.records.deleteExpiryMarker(t.database, key, old.record.ExpireAt)
 	}
 }
 
 // BeginAudit implements [command.Tx].
-func (t *tx) BeginAudit() { t.writer.draft.audit = true }
+func (t *tx) BeginAudit() { t.eval.pending.audit = true }
 
 // MaxValueBytes implements [command.Tx].
-func (t *tx) MaxValueBytes() int { return t.writer.MaxValueBytes }
+func (t *tx) MaxValueBytes() int { return t.eval.MaxValueBytes }
 
 // Commands between nodes find these interfaces by type assertions.
 var _ interface {

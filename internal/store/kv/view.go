@@ -31,7 +31,7 @@ func (v *verdict) Refuse(err *katakv.Error) { v.refuse(err) }
 
 // fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
 // counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
-// only reply with it, and go on with the next read.
+// only reply with it, and continue with the next read.
 func (v *verdict) fail(err error, doing string) {
 	if err != nil && v.failure == nil {
 		v.failure = fmt.Errorf("%s: %w", doing, err)
@@ -39,10 +39,10 @@ func (v *verdict) fail(err error, doing string) {
 	}
 }
 
-// view reads engine keys through three layers: the draft, the proposed entries, and the engine.
+// view reads engine keys through three layers: the pending entry, the proposed entries, and the engine.
 type view struct {
 	*verdict
-	draft   *draft // nil outside an evaluator, like overlay
+	pending *pendingEntry // nil outside an evaluator, like overlay
 	overlay *overlay
 	reader  engine.Reader
 	meta    *layout.Meta // of the applied state
@@ -56,14 +56,16 @@ func (v *view) storesAny(span engine.Span) (found bool) {
 
 // raw returns the value under an engine key, including writes that are not applied yet.
 func (v *view) raw(key []byte) (value []byte, present bool) {
-	if p, ok := v.drafted(key); ok {
+	if p, ok := v.pendingWrite(key); ok {
 		return p.value, p.present
 	}
-	return v.readBeforeDraft(key, engine.Reader.Get)
+	return v.readBeforePending(key, engine.Reader.Get)
 }
 
-// readBeforeDraft is raw without the writes of the entry that is being made. get is the method that reads the engine.
-func (v *view) readBeforeDraft(
+// readBeforePending returns the value under an engine key without the pending entry's writes of that key: from the
+// newest proposed entry that changes it, or else from the engine. get is the method that reads the engine. An I/O error
+// fails the command, and the key is reported as absent.
+func (v *view) readBeforePending(
 	key []byte, get func(engine.Reader, []byte) ([]byte, error),
 ) (value []byte, present bool) {
 	if p, ok := v.proposed(key); ok {
@@ -79,56 +81,58 @@ func (v *view) readBeforeDraft(
 	return value, err == nil
 }
 
-// drafted returns what the entry that is being made writes under an engine key, which must not be a record's. It
-// returns false if the entry does not write the key.
-func (v *view) drafted(key []byte) (pending, bool) {
-	if v.draft == nil {
-		return pending{}, false
+// pendingWrite returns what the pending entry writes under an engine key, which must not be a record's. It returns
+// false if the entry does not write the key.
+func (v *view) pendingWrite(key []byte) (keyEffect, bool) {
+	if v.pending == nil {
+		return keyEffect{}, false
 	}
-	d := v.draft
+	d := v.pending
 	if at, ok := d.find(key); ok {
-		return pending{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
+		return keyEffect{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
 	}
-	return pending{}, d.hides(key)
+	return keyEffect{}, d.hides(key)
 }
 
-// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the entry that is
-// being made deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
-func (v *view) proposed(key []byte) (pending, bool) {
-	if v.draft == nil {
-		return pending{}, false
+// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the pending entry
+// deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
+func (v *view) proposed(key []byte) (keyEffect, bool) {
+	if v.pending == nil {
+		return keyEffect{}, false
 	}
-	if v.draft.hides(key) {
-		return pending{}, true
+	if v.pending.hides(key) {
+		return keyEffect{}, true
 	}
 	return v.overlay.find(key)
 }
 
-// partGetter returns the method that reads parts from the engine. What a command only reads may well be read again;
-// what it changes has another value then.
-func (v *view) partGetter() func(engine.Reader, []byte) ([]byte, error) {
-	if v.draft == nil {
+// subkeyGetter returns the method that reads subkeys from the engine. Read-only commands go through the value cache,
+// because what they read is likely to be read again. Commands that write bypass it, because they are about to change
+// the subkey.
+func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
+	if v.pending == nil {
 		return engine.Reader.GetShared
 	}
 	return engine.Reader.Get
 }
 
-// unapplied returns the engine keys in a span that have unapplied writes, ascending.
+// unapplied returns the engine keys in a span that the proposed entries or the pending entry write or delete, sorted
+// and without duplicates. A walk over keys merges them into its scan of the engine.
 func (v *view) unapplied(span engine.Span) []string {
-	if v.draft == nil {
+	if v.pending == nil {
 		return nil
 	}
 	var keys []string
-	note := func(_ layout.Effect, key, _ []byte) {
+	collect := func(_ layout.Effect, key, _ []byte) {
 		if span.Contains(key) {
 			keys = append(keys, string(key))
 		}
 	}
 	for i := range v.overlay.layers {
-		v.overlay.layers[i].each(note)
+		v.overlay.layers[i].each(collect)
 	}
-	for i := range v.draft.list {
-		note(0, v.draft.list[i].Key, nil)
+	for i := range v.pending.list {
+		collect(0, v.pending.list[i].Key, nil)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
@@ -136,7 +140,7 @@ func (v *view) unapplied(span engine.Span) []string {
 
 // cleared reports whether an unapplied range deletion includes a key.
 func (v *view) cleared(key []byte) bool {
-	return v.draft != nil && (within(v.draft.cleared, key) ||
+	return v.pending != nil && (within(v.pending.cleared, key) ||
 		slices.ContainsFunc(v.overlay.cleared, func(c clearing) bool { return within(c.spans, key) }))
 }
 

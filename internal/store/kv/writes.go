@@ -11,33 +11,34 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
-// one in the list once any key has been looked up, so that many increments of a counter become one effect.
+// writes collects the effects of the pending entry, in order. A later write of a key replaces the earlier one in the
+// list once any key has been looked up, so that many increments of a counter become one effect.
 type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []layout.Write
-	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
-	// last of them. See [writes.noteRange].
+	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position after the
+	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
 	afterRanges int
-	// deletedParts counts the deletions of single parts.
-	deletedParts int
-	// parts finds writes of parts, and others all other writes. They are separate because a large collection is often
-	// written before anybody looks for one of its parts.
-	parts, others index
+	// deletedSubkeys counts the deletions of single subkeys.
+	deletedSubkeys int
+	// subkeys finds writes of subkeys, and others all other writes. They are separate because a large collection is
+	// often written before anybody looks for one of its subkeys.
+	subkeys, others index
 	// kept is the length of list at the current savepoint. replaced holds the earlier values of writes below kept that
 	// were replaced since, to roll them back.
 	kept     int
 	replaced []replaced
-	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
-	unapplied *parttree.Tree
+	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
+	// collection.
+	unapplied *subkeytree.Tree
 	inOrder   int
-	gaps      parttree.Gaps // valid as long as unapplied is
+	gaps      subkeytree.Gaps // valid as long as unapplied is
 	bytes     int
 	changes   int             // number of calls that wrote something, even if later ones replaced it
 	keys      []byte          // buffer for engine keys
@@ -51,12 +52,12 @@ type writes struct {
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks.Table
-	// sealed is the length of list after the last annotated part. Records below it are not replaced.
+	// sealed is the length of list after the last annotated transaction participant. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
 	footprint   footprint
 	// cache receives every write. Invariant: it agrees with view, which includes these writes.
-	cache *partcache.Cache
+	cache *subkeycache.Cache
 	view  *view
 }
 
@@ -80,35 +81,38 @@ type replaced struct {
 // maxKeptWrites is the largest capacity of the list that is kept for the next entry. Few entries need more.
 const maxKeptWrites = 1 << 12
 
+// clear empties the writes for the next Raft entry. It reuses their buffers, unless an unusually large entry has grown
+// them: that memory is released.
 func (w *writes) clear() {
 	if cap(w.list) > maxKeptWrites {
 		*w = writes{cache: w.cache, view: w.view}
 		return
 	}
 	clear(w.list)
-	w.parts.clear()
+	w.subkeys.clear()
 	w.others.clear()
 	clear(w.records)
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
-	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedParts = 0, logical.Annotations{}, nil, 0, 0
-	w.settle()
+	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedSubkeys = 0, logical.Annotations{}, nil, 0, 0
+	w.releaseSavepoints()
 }
 
 func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 
-// clearRanges deletes everything in some ranges.
+// clearRanges adds the deletion of whole ranges of engine keys to the pending entry, for FLUSHDB and FLUSHALL. It
+// rewrites the entry's earlier writes in those ranges, and resets the indexes and caches that depend on them.
 func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
 	w.cache.Clear()
 	w.changes++
 	for _, span := range spans {
-		w.noteCleared(span)
+		w.recordCleared(span)
 		if w.footprint.measured {
 			w.weighRange(span)
 		}
 	}
-	if w.kept > 0 { // the list may be restored
+	if w.kept > 0 { // a savepoint shares the list, and needs it unchanged for a rollback
 		w.list, w.kept = slices.Clone(w.list), 0
 	}
 	// The ranges are encoded before the list, so earlier writes in them must go. Writes of records become deletions
@@ -120,7 +124,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
 		}
 	}
-	w.parts.clear()
+	w.subkeys.clear()
 	w.others.clear()
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
 	w.bytes, w.unapplied, w.afterRanges = 0, nil, min(w.afterRanges, len(w.list))
@@ -139,13 +143,14 @@ func within(spans []engine.Span, key []byte) bool {
 	return false
 }
 
-// settle ends all savepoints and keeps the writes.
-func (w *writes) settle() {
+// releaseSavepoints ends all savepoints and keeps the writes.
+func (w *writes) releaseSavepoints() {
 	clear(w.replaced)
 	w.kept, w.replaced = 0, w.replaced[:0]
 }
 
-// putBack restores the writes that were replaced, except for the first so many replacements.
+// putBack undoes the in-place replacements of writes for a rollback, newest first. It leaves the first but of them,
+// which precede the savepoint.
 func (w *writes) putBack(but int) {
 	for _, r := range slices.Backward(w.replaced[but:]) {
 		if r.at < len(w.list) {
@@ -160,37 +165,41 @@ type savepoint struct {
 	replacements int
 }
 
-// mark returns a savepoint. decide must follow.
-func (w *writes) mark() savepoint {
+// beginSavepoint begins a savepoint. [writes.endSavepoint] must follow.
+func (w *writes) beginSavepoint() savepoint {
 	before := savepoint{*w, len(w.replaced)}
 	w.kept = len(w.list)
 	return before
 }
 
-// decide ends a savepoint: the writes since then are kept if counts is set, else rolled back.
-func (w *writes) decide(before savepoint, counts bool) {
+// endSavepoint ends a savepoint: the writes since then are kept if the flag is true, and rolled back otherwise.
+// Savepoints nest, as for a script in a transaction, and must end in reverse order.
+func (w *writes) endSavepoint(before savepoint, keep bool) {
 	switch {
-	case !counts:
+	case !keep:
+		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
+		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
 		undone := w.undoneBy(&before)
-		w.parts.clear()
+		w.subkeys.clear()
 		w.others.clear()
-		before.parts, before.others, before.keys, before.unapplied, before.replaced =
-			w.parts, w.others, w.keys, nil, w.replaced
+		before.subkeys, before.others, before.keys, before.unapplied, before.replaced =
+			w.subkeys, w.others, w.keys, nil, w.replaced
 		*w = before.writes
 		w.putBack(before.replacements)
 		clear(w.replaced[before.replacements:])
 		w.replaced = w.replaced[:before.replacements]
+		// The cache reads the old values through the view, so this must come after the list is restored.
 		for i := range undone {
 			w.cache.Undo(&undone[i], w.view.raw)
 		}
-		w.parts.clear() // which writes are merged must not depend on the cache's look-ups
+		w.subkeys.clear() // which writes are merged must not depend on the cache's look-ups
 	case w.kept > 0: // it is zero if clearRanges has copied the list
 		w.kept = before.kept
 	}
 }
 
-// undoneBy returns the writes that a rollback must undo in the cache. If they are too many, or a flush has rewritten
-// the list, it clears the cache instead.
+// undoneBy returns the writes that a rollback to a savepoint must undo in the subkey cache: those appended since, and
+// those replaced in place. If they are too many, or a flush has rewritten the list, it clears the cache instead.
 func (w *writes) undoneBy(before *savepoint) []layout.Write {
 	if w.cache == nil || len(w.cleared) > len(before.cleared) || len(w.list)-len(before.list) > maxKeptWrites {
 		w.cache.Clear()
@@ -205,28 +214,28 @@ func (w *writes) undoneBy(before *savepoint) []layout.Write {
 
 // recordKey returns the engine key for a client's key, valid until the next clear.
 func (w *writes) recordKey(database uint8, key []byte) []byte {
-	w.makeRoom(layout.DatabaseKeyBytes + len(key))
+	w.reserveKeyBytes(layout.DatabaseKeyBytes + len(key))
 	from := len(w.keys)
 	w.keys = layout.AppendRecordKey(w.keys, database, key)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// partKey returns the engine key for a part of a collection, valid until the next clear.
-func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
-	w.makeRoom(layout.CreationBytes + 1 + len(name))
+// subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
+func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
+	w.reserveKeyBytes(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
-	w.keys = append(layout.AppendPartPrefix(w.keys, database, s, creation), name...)
+	w.keys = append(layout.AppendSubkeyPrefix(w.keys, database, s, creation), name...)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// makeRoom makes sure that the buffer has room for a key of that size. Earlier keys stay valid.
-func (w *writes) makeRoom(size int) {
+// reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
+func (w *writes) reserveKeyBytes(size int) {
 	if cap(w.keys)-len(w.keys) < size {
 		w.keys = make([]byte, 0, max(2*cap(w.keys), size))
 	}
 }
 
-// setRecord writes the record of a client's key, without expiry notes.
+// setRecord writes the record of a client's key, without expiry markers.
 func (w *writes) setRecord(database uint8, key []byte, r layout.Record) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
 		w.records = make([]layout.Record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
@@ -247,29 +256,34 @@ func (w *writes) deleteRange(start, end []byte) {
 	w.put(layout.Write{Effect: layout.EffectDeleteRange, Key: start, Value: end})
 }
 
-// put adds a write. It replaces an earlier write of the same key if keys have been looked up.
+// put adds a write to the pending Raft entry, and passes it to the subkey cache and the tracking of keys with blocked
+// clients. If the lookup index exists already, the write replaces an earlier one of the same key, which keeps the entry
+// small.
 func (w *writes) put(next layout.Write) {
 	if w.footprint.measured {
 		w.weigh(&next)
 	}
 	w.bytes += next.Size()
 	w.changes++
-	w.noteChanged(next.Key)
+	w.recordChanged(next.Key)
 	w.cache.Write(&next)
 	if w.unapplied != nil && next.Effect == layout.EffectPut {
 		w.gaps.Fill(next.Key)
 	}
 	appends := next.Effect == layout.EffectDeleteRange // it must follow the writes in its range
-	if appends && layout.IsPart(next.Key) {
-		w.noteRange(engine.Span{Start: next.Key, End: next.Value})
+	if appends && layout.IsSubkey(next.Key) {
+		w.recordRange(engine.Span{Start: next.Key, End: next.Value})
 	}
-	if next.Effect == layout.EffectDelete && layout.IsPart(next.Key) {
-		w.deletedParts++
-		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
+	if next.Effect == layout.EffectDelete && layout.IsSubkey(next.Key) {
+		w.deletedSubkeys++
+		appends = w.deletedSubkeys > maxKeptWrites // indexing a large removal would take longer than the rest of it
 	}
+	// Invariant: the last write of a key in the list is its state after the entry. Appending always keeps that.
+	// Replacing in place only shortens the entry, and is not worth building an index for.
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			if at < w.kept {
+				// The replaced write is older than the savepoint, so a rollback must restore it.
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}
 			w.bytes -= w.list[at].Size()
@@ -285,19 +299,22 @@ func (w *writes) put(next layout.Write) {
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {
+	// A record of an annotated participant must stay, or CDC would attribute the later write to its transaction. A
+	// subkey must not move in front of a range deletion, which would delete it.
 	key := w.list[at].Key
-	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsPart(key))
+	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsSubkey(key))
 }
 
 // indexOf returns the index that is responsible for a key.
 func (w *writes) indexOf(key []byte) *index {
-	if layout.IsPart(key) {
-		return &w.parts
+	if layout.IsSubkey(key) {
+		return &w.subkeys
 	}
 	return &w.others
 }
 
-// find returns the position of the last write of a key.
+// find returns the position in the list of the last write of an engine key, without range deletions. It builds the
+// lookup index on demand, so that entries whose writes nobody reads do not pay for one.
 func (w *writes) find(key []byte) (int, bool) {
 	x := w.indexOf(key)
 	for ; x.upTo < len(w.list); x.upTo++ {
@@ -308,7 +325,8 @@ func (w *writes) find(key []byte) (int, bool) {
 	return x.byKey.Get(key)
 }
 
-// appendTo appends the encoded effects.
+// appendTo appends the effects to dst in the format of a Raft entry: first the flushed ranges, then the writes in
+// order.
 func (w *writes) appendTo(dst []byte) []byte {
 	for _, span := range w.cleared {
 		dst = layout.AppendEffect(dst, layout.EffectDeleteRange, span.Start, span.End)
@@ -319,6 +337,7 @@ func (w *writes) appendTo(dst []byte) []byte {
 			dst = layout.AppendEffect(dst, next.Effect, next.Key, next.Value)
 			continue
 		}
+		// This is the encoding of AppendEffect, with the record encoded in place to save a copy.
 		dst = binary.AppendUvarint(append(dst, byte(layout.EffectPut)), uint64(len(next.Key)))
 		dst = append(dst, next.Key...)
 		dst = binary.AppendUvarint(dst, uint64(next.Record.Bytes()))

@@ -65,6 +65,8 @@ func Open(dir string, opts Options) (*Log, Recovered, error) {
 	return l, rec, nil
 }
 
+// open recovers the log at startup. It replays and verifies all segment files, deletes obsolete ones, cuts a torn tail,
+// and opens the last segment for appending, or creates the first one. It returns the Raft state of all replicas.
 func (l *Log) open() (Recovered, error) {
 	if err := l.makeDir(); err != nil {
 		return Recovered{}, err
@@ -85,6 +87,9 @@ func (l *Log) open() (Recovered, error) {
 			return Recovered{}, fmt.Errorf("remove %s: %w", segmentName(id), err)
 		}
 	}
+	// Invariant: everything that Open returns is durable. After a crash of the process alone, files and batches may be
+	// only in the page cache. Raft would act on them, and a later power failure would take back a vote or an
+	// acknowledged entry. So the directory, the last seal and the active segment are synced again.
 	if err := l.syncDir(l.dir); err != nil {
 		return Recovered{}, err
 	}
@@ -113,7 +118,8 @@ func (l *Log) open() (Recovered, error) {
 	return rec, nil
 }
 
-// load reads a whole segment into memory. It overwrites buffer if that is large enough.
+// load reads a whole segment file into memory, for recovery. It overwrites buffer if that is large enough, so that one
+// buffer can serve all segments in turn.
 func (l *Log) load(id uint64, buffer []byte) (segmentFile, error) {
 	img := segmentFile{id: id, name: segmentName(id)}
 	f, err := l.opts.FS.Open(l.path(img.name))
@@ -140,7 +146,8 @@ type scan struct {
 	tornBytes int64
 }
 
-// read replays all segments in order and checks them. It changes nothing on disk.
+// read replays the segment files with the given sorted ids into p, for recovery. It returns a DamagedError if a needed
+// segment is missing or damaged. It changes nothing on disk: files that the caller may delete are returned as obsolete.
 func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 	var out scan
 	if len(ids) == 0 {
@@ -155,6 +162,8 @@ func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 	if err != nil {
 		return out, err
 	}
+	// A segment is removed only after a batch in a later one has allowed it. So a lone segment without batches is
+	// either the first of a new log, or proof that its predecessor was lost.
 	if len(needed) == 1 && newest != inUse {
 		if needed[0] != firstSegment {
 			return out, l.damaged(segmentName(needed[0]-1), 0, errMissing)
@@ -168,10 +177,14 @@ func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 			return out, err
 		}
 		if !sealed {
+			// The log ends here. A successor is left over from an interrupted rollover: readSegment has checked that it
+			// has no batches.
 			out.obsolete = append(out.obsolete, needed[i+1:]...)
 			break
 		}
 	}
+	// The last batch names the oldest segment with live records. That tells a lost file from one that was removed on
+	// purpose. Files before a gap are harmless only if they are older than that.
 	if needed[0] > p.oldest {
 		return out, l.damaged(segmentName(needed[0]-1), 0, errMissing)
 	}
@@ -193,7 +206,8 @@ const (
 	inUse                         // at least one batch
 )
 
-// checkNewest returns the state of the newest segment file.
+// checkNewest reports how far the newest segment file was written before the process ended. Recovery needs that to tell
+// an interrupted rollover, which is harmless, from lost data.
 func (l *Log) checkNewest(id uint64) (newestState, error) {
 	img, err := l.load(id, nil)
 	if err != nil {
@@ -204,6 +218,8 @@ func (l *Log) checkNewest(id uint64) (newestState, error) {
 		return unfinished, l.damaged(img.name, 0, headerErr)
 	}
 	_, batches := findBatch(img.data, segmentHeaderBytes, id)
+	// The header is synced before any batch is written. So an invalid header is damage if batches follow it, and
+	// otherwise the trace of a crash while the file was created.
 	switch {
 	case headerErr != nil && batches:
 		return unfinished, l.damaged(img.name, 0, fmt.Errorf("%w: %w", errHeader, headerErr))
@@ -248,6 +264,8 @@ func (l *Log) readSegment(id uint64, successors int, newest newestState, p *repl
 	}
 	// This segment is the tail of the log. The rest of it is torn, unless something shows that it had been synced.
 	if at, ok := findBatch(img.data, end, id); ok {
+		// A later batch is written only after this one is synced. Cutting here would drop acknowledged entries or a
+		// vote, and the node could vote twice in a term.
 		return false, l.damaged(img.name, end,
 			fmt.Errorf("%w, and the batch at offset %d records that it was synced", cause, at))
 	}
@@ -272,9 +290,12 @@ func (l *Log) readBatches(img segmentFile, s *segment, p *replay) (sealed bool, 
 			return false, nil, l.damaged(img.name, end, cause)
 		}
 		if cause != nil {
+			// Not an error yet: the unused rest of a segment, a torn write and damage all look like this. readSegment
+			// tells them apart.
 			return false, cause, nil
 		}
 		if err := p.batch(img.id, b); err != nil {
+			// The checksum was right, so this is no torn write.
 			return false, nil, l.damaged(img.name, end, err)
 		}
 		s.addBatch(s.end)
@@ -321,7 +342,7 @@ func (l *Log) openActive(found scan) error {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	l.file = f
-	// A truncated file has no room for its seal.
+	// A truncated file has no space for its seal.
 	minSize := max(l.opts.SegmentBytes, a.end+sealBytes)
 	tooSmall := a.size < minSize
 	a.size = max(a.size, minSize)

@@ -10,14 +10,14 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// form is a way in which values of a type are written.
+// form is one RDB encoding of a collection type.
 type form struct {
 	of Type
-	// read takes all elements: those of a list or a set, each field of a hash and its value, each member of a sorted
-	// set and its score.
+	// read decodes all elements: those of a list or a set, each field of a hash and its value, each member
+	// of a sorted set and its score.
 	read func(d *decoder) [][]byte
-	// expires says that a time stands behind each value of a hash: when the field expires, in milliseconds since 1970,
-	// 0: never.
+	// expires means that read returns a third element after each field and value of a hash: the field's expiry time as
+	// decimal text, in milliseconds since 1970; 0 means never.
 	expires bool
 }
 
@@ -45,10 +45,10 @@ const (
 	formExpiringHash       = 24
 	formExpiringHashPacked = 25
 
-	// From firstApart on, Redis and Valkey use the same numbers for different forms. What Valkey writes has versions
-	// from valkeyVersion on.
-	firstApart    = 22
-	valkeyVersion = 80
+	// From firstDivergentForm on, Redis and Valkey use the same numbers for different forms. What Valkey writes has
+	// versions from valkeyVersion on.
+	firstDivergentForm = 22
+	valkeyVersion      = 80
 	// valkeyExpiringHash is a hash with fields that expire, of Valkey 9.0.
 	valkeyExpiringHash = 22
 )
@@ -83,18 +83,20 @@ var unreadForms = map[byte]string{
 	6: "value of a module", formArray: "value of the array type",
 }
 
-// formOf returns the form of a collection, by its number and an RDB version.
+// formOf returns the collection type and the read function for an RDB type byte, or an error if the type is unsupported
+// or invalid. It needs the RDB version, because Redis and Valkey assign the numbers from firstDivergentForm on
+// differently, and only the version shows which of them wrote the data.
 func (d *decoder) formOf(number byte, version uint16) (form, *katakv.Error) {
-	apart := number >= firstApart && version >= valkeyVersion
+	divergent := number >= firstDivergentForm && version >= valkeyVersion
 	known, ok := forms[number]
 	switch {
-	case apart && number == valkeyExpiringHash:
+	case divergent && number == valkeyExpiringHash:
 		return form{of: Hash, read: fieldsOfValkey, expires: true}, nil
-	case ok && !apart:
+	case ok && !divergent:
 		return known, nil
-	case unreadForms[number] != "" && !apart:
+	case unreadForms[number] != "" && !divergent:
 		return form{}, d.unsupported(unreadForms[number])
-	case number >= firstApart:
+	case number >= firstDivergentForm:
 		return form{}, d.unsupported(fmt.Sprintf("value of type %d of RDB version %d", number, version))
 	}
 	return form{}, errFormat
@@ -110,7 +112,9 @@ func (d *decoder) unsupported(what string) *katakv.Error {
 
 func (d *decoder) isLong(text []byte) bool { return len(text) > d.maxBytes }
 
-// value takes a value of the form with this number, as an RDB version writes it.
+// value decodes one value of any type, from a DUMP payload or an RDB file. number is its RDB type byte, and version the
+// RDB version, which distinguishes Redis's type numbers from Valkey's. It returns an error if the value is unsupported,
+// malformed, an empty collection, or over the decoder's limits.
 func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error) {
 	wrong, streamVersion := false, streamVersions[number]
 	switch {
@@ -120,7 +124,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 		if v, err = d.moduleValue(); err != nil {
 			return v, err
 		}
-	case streamVersion > 0 && (number < firstApart || version < valkeyVersion):
+	case streamVersion > 0 && (number < firstDivergentForm || version < valkeyVersion):
 		v.Type = StreamType
 		v.Stream, v.Lost = d.stream(streamVersion)
 	default:
@@ -129,10 +133,13 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 			return v, err
 		}
 		v.Type, v.Elements = form.of, form.read(d)
+		// Elements that come from a packed string, such as a listpack, have not been checked against maxBytes yet.
 		d.tooLong = d.tooLong || slices.ContainsFunc(v.Elements, d.isLong)
-		wrong = len(v.Elements) == 0 || form.expires && !v.takeTimes() || len(v.Elements)%elementsTogether[v.Type] != 0
+		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() ||
+			len(v.Elements)%elementsPerItem[v.Type] != 0
 	}
 	switch {
+	// The limits come first: exceeding one can also make the value look malformed.
 	case d.tooMany:
 		return v, katakv.Errorf(katakv.CodeTooLarge, "the payload holds more than %d elements: write them with "+
 			"several commands, as katakv import does", d.maxElements)
@@ -144,7 +151,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 	return v, nil
 }
 
-// texts reads a number, and so many times n strings.
+// texts returns the reader for a count followed by that many items of n strings each.
 func texts(n uint64) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(n); d.nextItem(); {
@@ -156,6 +163,8 @@ func texts(n uint64) func(d *decoder) [][]byte {
 	}
 }
 
+// scored returns the reader for a sorted set that is stored as a count followed by members, each with its score. score
+// decodes one score to text: old encodings store it as text, newer ones as a binary double.
 func scored(score func(d *decoder) []byte) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(2); d.nextItem(); {
@@ -167,7 +176,8 @@ func scored(score func(d *decoder) []byte) func(d *decoder) [][]byte {
 	}
 }
 
-// scoreText takes a score as old versions of Redis wrote it.
+// scoreText reads the score of a sorted set's member as old versions of Redis wrote it: a length byte and decimal text.
+// The lengths 253 to 255 stand for NaN and the infinities.
 func (d *decoder) scoreText() []byte {
 	switch n := d.number(1, binary.BigEndian); n {
 	case 253:
@@ -185,13 +195,16 @@ func (d *decoder) score() []byte {
 	return strconv.AppendFloat(nil, math.Float64frombits(d.number(8, binary.LittleEndian)), 'g', -1, 64)
 }
 
-// packed reads one string that holds all elements.
+// packed returns the reader for a collection that Redis stores as one RDB string with all elements in it, such as a
+// listpack, ziplist or intset. read decodes the contents of that string.
 func packed(read func(d *packedDecoder) [][]byte) func(d *decoder) [][]byte {
 	return func(d *decoder) [][]byte {
+		// maxBytes limits each element, not the string that holds them all.
 		text := d.textUpTo(math.MaxInt32)
 		if d.tooLong {
 			return nil
 		}
+		// The inner decoder continues the count of elements, so that the limit applies to the whole value.
 		p := packedDecoder{decoder{data: text, elements: d.elements, maxElements: d.maxElements}}
 		elements := read(&p)
 		d.failed, d.tooMany, d.elements = d.failed || p.failed, d.tooMany || p.tooMany, p.elements
@@ -199,7 +212,8 @@ func packed(read func(d *packedDecoder) [][]byte) func(d *decoder) [][]byte {
 	}
 }
 
-// nodes reads the pieces of a list, of which some may be a single element.
+// nodes returns the reader for a Redis quicklist, a list stored as a series of nodes. If marked is false, each node is
+// a ziplist. Otherwise each begins with its kind: 1 for a single plain element, 2 for a listpack.
 func nodes(marked bool) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(1); d.nextItem(); {
@@ -224,7 +238,9 @@ func nodes(marked bool) func(d *decoder) [][]byte {
 	}
 }
 
-// expiringFields reads fields with when they expire, as dumpHash writes them.
+// expiringFields reads a hash with expiring fields in Redis's plain encoding, and returns (field, value, expiry time)
+// triples. The earliest time comes first. Each field's time is then stored as its distance from that plus one, since 0
+// means never.
 func expiringFields(d *decoder) (elements [][]byte) {
 	if d.items.left == 0 {
 		d.items.firstExpiry = d.number(8, binary.LittleEndian)
@@ -243,13 +259,15 @@ func expiringFields(d *decoder) (elements [][]byte) {
 	return elements
 }
 
-// expiringListpack reads a listpack of fields, values and when they expire. Before it stands the first such moment.
+// expiringListpack reads a listpack of (field, value, expiry time) triples. It skips the earliest expiry time, which
+// precedes the listpack.
 func expiringListpack(d *decoder) [][]byte {
 	d.take(8)
 	return packed((*packedDecoder).listpack)(d)
 }
 
-// fieldsOfValkey reads fields and values, each with when it expires behind it, -1: never.
+// fieldsOfValkey reads Valkey's encoding of a hash with expiring fields, and returns (field, value, expiry time)
+// triples. Valkey writes -1 for never.
 func fieldsOfValkey(d *decoder) (elements [][]byte) {
 	for d.beginItems(2); d.nextItem(); {
 		field, value := d.text(), d.text()
@@ -261,7 +279,7 @@ func fieldsOfValkey(d *decoder) (elements [][]byte) {
 		case -1:
 			at = 0
 		case 0:
-			at = 1 // it is over
+			at = 1 // expired long ago, but 0 would mean never
 		}
 		elements = append(elements, field, value, strconv.AppendInt(nil, at, 10))
 	}

@@ -1,13 +1,13 @@
 package rdb
 
-// decompressLZF returns what data was before it was compressed with LibLZF, if that has so many bytes. Each piece
-// begins with a byte:
+// decompressLZF decompresses data in the format of LibLZF, and reports whether it was valid and gave exactly size
+// bytes. The data is a series of literal runs and back references, each of which begins with a control byte:
 //
 //	000lllll                      l+1 bytes follow as they are
 //	lllooooo oooooooo             l+2 bytes are those from o+1 bytes before on, which may overlap with what they make
 //	111ooooo llllllll oooooooo    the same of l+9 bytes
 func decompressLZF(data []byte, size int) ([]byte, bool) {
-	value := make([]byte, 0, min(size, len(data)*8)) // who lies about the size does not get the memory
+	value := make([]byte, 0, min(size, len(data)*8)) // size is untrusted, so bound the allocation by the input
 	for len(data) > 0 {
 		control := int(data[0])
 		data = data[1:]
@@ -32,6 +32,7 @@ func decompressLZF(data []byte, size int) ([]byte, bool) {
 		if n += 2; from < 0 || len(value)+n > size {
 			return nil, false
 		}
+		// Byte by byte, because the source may overlap the bytes that this reference produces.
 		for i := range n {
 			value = append(value, value[from+i])
 		}

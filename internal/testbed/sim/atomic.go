@@ -23,8 +23,8 @@ type atomicCommands struct {
 }
 
 // batch returns the transaction as a batch of its own.
-func (a *atomicCommands) batch(once *command.Once) *router.Batch {
-	b := &router.Batch{Atomic: &router.Atomic{Watched: a.watched, Once: once}}
+func (a *atomicCommands) batch(idempotent *command.Idempotent) *router.Batch {
+	b := &router.Batch{Atomic: &router.Atomic{Watched: a.watched, Idempotent: idempotent}}
 	if !a.untraced {
 		b.Journey = journey.New()
 	}
@@ -51,7 +51,7 @@ const (
 // plans, and in all that are [Workload.Contended].
 func newSpreadLedger(c *Cluster, contended bool) *ledger {
 	rng := newRand(c.opts.Seed, "ledger over slots")
-	l := &ledger{load: load{cluster: c, level: feature.Level10}, databases: make(map[string]uint8)}
+	l := &ledger{load: load{cluster: c, level: feature.CrossShardTransactions}, databases: make(map[string]uint8)}
 	if !c.runsLoad("spread-ledger", rng, spreadLedgerShare) && !contended {
 		return l
 	}

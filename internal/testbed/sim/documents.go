@@ -29,7 +29,7 @@ type documentShape struct {
 	padding, ring int
 }
 
-// The first document stays in one record, the second outgrows it, and the third has several parts from the start.
+// The first document stays in one record, the second outgrows it, and the third has several pages from the start.
 var documentShapes = []documentShape{{"document:small", 0, 2}, {"document:growing", 100, 8}, {"document:large", 0, 100}}
 
 const (
@@ -57,7 +57,7 @@ func (s documentShape) ringText(first int) string {
 
 // newDocuments starts the clients in a share of the plans.
 func newDocuments(c *Cluster) *documents {
-	d := &documents{load: load{cluster: c, level: feature.Level12}}
+	d := &documents{load: load{cluster: c, level: feature.JSON}}
 	if c.runsLoad("documents", newRand(c.opts.Seed, "documents"), documentsShare) {
 		for i := range editors {
 			e := d.newEditor(i)

@@ -85,13 +85,13 @@ func (x *expiring) write() {
 		TTL: between(x.rng, 50*time.Millisecond, maxKeyLife).Round(time.Millisecond),
 	}
 	// A single replica has no other clock to correct its own.
-	if c.mostWallsRight() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
+	if c.atMostOneWrongClock() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
 		m.TTL = longKeyLife
 	}
 	set := m.Set()
 	op := commandOn(set[0], set[1:]...)
 	batch, submit := &router.Batch{}, n.submit
-	if n.router.Topology().Map.FeatureLevel >= feature.Level11 && x.keys%2 == 0 { // the executor chooses the time
+	if n.router.Topology().Map.FeatureLevel >= feature.WatchLimits && x.keys%2 == 0 { // the executor chooses the time
 		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", m.Key, set[4])
 		batch.Atomic, submit = &router.Atomic{}, n.submitInStages
 	}

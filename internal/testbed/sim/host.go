@@ -50,7 +50,7 @@ func (h host) Send(to katakv.NodeID, message wire.Message) bool {
 	return true
 }
 
-// Chunk receives a part of a snapshot.
+// Chunk receives a chunk of a snapshot.
 func (h host) Chunk(from katakv.NodeID, chunk *wire.SnapshotChunk) { h.receiveChunk(from, chunk) }
 
 // Acknowledged receives the result of a snapshot stream from its receiver.
@@ -70,11 +70,11 @@ func (h host) Topology() *router.Topology { return h.router.Topology() }
 // Answered returns how many requests the node's replicas have answered.
 func (h host) Answered() uint64 { return h.answers }
 
-// SetPromises stores the promises of the other nodes.
-func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promises = promises }
+// SetGrants stores the lease grants of the other nodes.
+func (h host) SetGrants(grants map[katakv.NodeID]replica.Grant) { h.grants = grants }
 
-// Promises returns the stored promises.
-func (h host) Promises() map[katakv.NodeID]replica.Promise { return h.promises }
+// Grants returns the stored lease grants.
+func (h host) Grants() map[katakv.NodeID]replica.Grant { return h.grants }
 
 // ClockChanged logs a step of the wall clock.
 func (h host) ClockChanged(change machine.ClockChange) {
@@ -112,7 +112,7 @@ func (h host) AdoptMap(m *placement.Map) {
 		n.cluster.witness.mapAdopted(n)
 		n.adoptLater(func() {
 			if m.Epoch > n.router.Topology().Map.Epoch {
-				n.machine.Follow(n.id, m)
+				n.machine.ApplyMap(n.id, m)
 				n.controlSoon()
 			}
 		})
@@ -192,7 +192,7 @@ func (h host) Wake() {
 func (n *Node) runPass() {
 	events := n.events
 	n.events = nil
-	if err := n.machine.Turn(host{n}, n.core, events); err != nil {
+	if err := n.machine.RunPass(host{n}, n.core, events); err != nil {
 		n.cluster.fail(fmt.Errorf("%v: %w", n.id, err))
 		return
 	}
@@ -204,10 +204,10 @@ func (n *Node) runPass() {
 
 // Passed handles the effects of a pass and shows them to the witness.
 func (h host) Passed(fx core.Effects) {
-	h.noted = h.cluster.witness.passed(h.Node, &fx)
+	h.passUpdates = h.cluster.witness.passed(h.Node, &fx)
 	h.cluster.network.catchUps.passed(h.Node, &fx)
 	h.cluster.network.failovers.passed(h.Node, &fx)
-	h.cluster.evicting.note(h.id, fx.Sizes)
+	h.cluster.evicting.recordSizes(h.id, fx.Sizes)
 	h.completed(fx.Completions)
 	h.reportsMade(fx.Written)
 	h.audited(&fx)
@@ -215,15 +215,15 @@ func (h host) Passed(fx core.Effects) {
 
 // Write queues a batch for the log.
 func (h host) Write(batch *raftlog.Batch, seq uint64) {
-	h.waiting = append(h.waiting, pendingBatch{batch: batch, seq: seq, noted: h.noted})
+	h.waiting = append(h.waiting, pendingBatch{batch: batch, seq: seq, updates: h.passUpdates})
 	h.write()
 }
 
 // Stream sends a snapshot.
 func (h host) Stream(s core.SnapshotSend) { h.sendSnapshot(s) }
 
-// Count answers a long read at once: its view of the engine does not change. A search has no view yet.
-func (h host) Count(c *replica.Count) {
+// RunLongRead answers a long read at once: its view of the engine does not change. A search has no view yet.
+func (h host) RunLongRead(c *replica.LongRead) {
 	if c.Request().Searches() {
 		h.search.answerLater(c)
 		return

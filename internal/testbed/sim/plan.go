@@ -22,8 +22,8 @@ type Plan struct {
 	Safety time.Duration
 	// Severed is how one node stays cut off after the faults have ended; empty for none.
 	Severed Severance
-	// Slow is the part of one node that then becomes slow, until the cluster has recovered; empty for none.
-	Slow SlowPart
+	// Slow is the component of one node that then becomes slow, until the cluster has recovered; empty for none.
+	Slow SlowComponent
 }
 
 // Severance is the way in which a node stays cut off.
@@ -75,11 +75,11 @@ func Draw(seed uint64) Plan {
 	p.drawTransactions(newRand(seed, "transactions and databases"))
 	p.drawRetries(newRand(seed, "plan of requests"))
 	p.drawLeases(newRand(seed, "strong reads"))
-	// If patience is no longer than the firm part of a promise, others are elected as soon as leases may have ended:
-	// this tests the rules of leases at their limit.
-	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmPromise, liveness.FirmPromise)
+	// If patience is no longer than the firm period of a lease grant, others are elected as soon as leases may have
+	// ended: this tests the rules of leases at their limit.
+	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmGrant, liveness.FirmGrant)
 	if rng := newRand(seed, "nearly full disks"); chance(rng, nearlyFullShare) {
-		p.Faults = append(p.Faults, drawFaults(rng, roomFaults, 1, slowestFactor)...)
+		p.Faults = append(p.Faults, drawFaults(rng, diskSpaceFaults, 1, slowestFactor)...)
 	}
 	p.Options.History = chance(newRand(seed, "history of changes"), historyShare)
 	if rng := newRand(seed, "idle shards"); chance(rng, idleShare) {
@@ -243,11 +243,11 @@ func (p *Plan) drawTransactions(rng *rand.Rand) {
 
 // drawRetries draws how many clients use request ids and send writes of unknown outcome again.
 func (p *Plan) drawRetries(rng *rand.Rand) {
-	p.Workload.Once = pick(rng, 0, 0.5, 1)
+	p.Workload.Idempotent = pick(rng, 0, 0.5, 1)
 	p.Workload.RetryFor = RunTime // shards remember request ids for longer
 	if p.Options.Pebble && p.Options.WindowBytes == SmallestWindow {
 		// frequent snapshots with all remembered requests, in small chunks, would take Pebble minutes
-		p.Workload.Once = 0
+		p.Workload.Idempotent = 0
 	}
 	if chance(rng, 0.2) {
 		p.forgetRequests(rng)
@@ -263,7 +263,7 @@ func (p *Plan) forgetRequests(rng *rand.Rand) {
 	o, w := &p.Options, &p.Workload
 	o.RequestRetention = between(rng, 18*time.Second, 30*time.Second).Round(time.Millisecond)
 	o.Timeout = between(rng, 300*time.Millisecond, time.Second)
-	w.Once, w.RetryFor = 1, o.RequestRetention/4
+	w.Idempotent, w.RetryFor = 1, o.RequestRetention/4
 	w.Counters, w.Lists = 2, 1
 	forgetting := []string{
 		"kill", "power", "crash-at-sync", "isolate", "cut-pair", "cut-one-way", "deaf", "mute", "partition",
@@ -282,7 +282,7 @@ func (p *Plan) makePrompt() {
 }
 
 // drawLeases draws how leaders confirm that they lead. In some plans with leases, nodes restart soon after they have
-// given a promise, while a node that cannot hear the leader asks them for votes.
+// given a lease grant, while a node that cannot hear the leader asks them for votes.
 func (p *Plan) drawLeases(rng *rand.Rand) {
 	p.Options.StrongReads = pick(rng, placement.StrongReadsLease, placement.StrongReadsIndex)
 	if p.Options.StrongReads == placement.StrongReadsIndex || p.Options.RequestRetention > 0 || !chance(rng, 0.2) {
@@ -293,7 +293,8 @@ func (p *Plan) drawLeases(rng *rand.Rand) {
 	p.Faults = []Fault{{Name: "crash-loop", Mean: 3 * time.Second}, {Name: "cut-pair", Mean: 2 * time.Second}}
 }
 
-// SmallestWindow leaves almost no room beyond what a window must hold: a replica that misses a second needs a snapshot.
+// SmallestWindow has almost no capacity beyond what a window must hold: a replica that misses a second needs a
+// snapshot.
 const SmallestWindow = 1 << 10
 
 // drawOptions draws the size, thresholds and delays of a cluster.
@@ -326,15 +327,15 @@ func drawOptions(rng *rand.Rand) Options {
 	return o
 }
 
-// mostAtOnce bounds the commands in flight, because the checker tries their orders.
-const mostAtOnce = 16
+// maxInFlight bounds the commands in flight, because the checker tries their orders.
+const maxInFlight = 16
 
 // drawWorkload draws what the clients do.
 func drawWorkload(rng *rand.Rand) Workload {
 	pipeline := pick(rng, 1, 1, 2, 5)
 	w := Workload{
 		Pipeline:   pipeline,
-		Clients:    min(3+rng.IntN(8), mostAtOnce/pipeline),
+		Clients:    min(3+rng.IntN(8), maxInFlight/pipeline),
 		Loyal:      pick(rng, 0, 0.5, 1),
 		Think:      pick(rng, 40*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond),
 		Registers:  1 + rng.IntN(6),
@@ -407,9 +408,9 @@ func (p Plan) String() string {
 	if p.Workload.Database > 0 {
 		s += fmt.Sprintf("; also in database %d", p.Workload.Database)
 	}
-	if p.Workload.Once > 0 {
+	if p.Workload.Idempotent > 0 {
 		s += fmt.Sprintf("; requests of %d %% retried for %v",
-			int(100*p.Workload.Once), p.Workload.RetryFor.Round(time.Millisecond))
+			int(100*p.Workload.Idempotent), p.Workload.RetryFor.Round(time.Millisecond))
 	}
 	if o.RequestRetention > 0 {
 		s += fmt.Sprintf(", remembered for %v", o.RequestRetention.Round(time.Millisecond))

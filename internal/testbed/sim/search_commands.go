@@ -26,10 +26,10 @@ const (
 func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(nil, op)[0].Reply }
 
 // followDefinitions refreshes the definitions, and drops those that altered indexes had before. Unlike a real node it
-// does not wait for the rebuild, which only makes searches wait. The next turn repeats what fails.
+// does not wait for the rebuild, which only makes searches wait. The next call retries what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
-		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 && s.refresh() == nil {
+		if s.node.router.Topology().Map.FeatureLevel >= feature.Search && s.refresh() == nil {
 			s.indexer.SetOutdated(false)
 		}
 		for _, ix := range s.catalog.Altered() {
@@ -159,7 +159,7 @@ func (s *searchNode) askShards(limit timeLimit, operations []command.Operation) 
 }
 
 // answerLater starts a task for searches that have passed the read barrier in the core.
-func (s *searchNode) answerLater(c *replica.Count) {
+func (s *searchNode) answerLater(c *replica.LongRead) {
 	s.start(0, func() {
 		done := c.Search(func(op *command.Operation, latest int64) command.Reply {
 			return s.answer(op, c.Request().Shard, latest)

@@ -11,20 +11,20 @@ import (
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
-// SlowPart is the part of one node that is slow after all other faults have ended.
-type SlowPart string
+// SlowComponent is the component of one node that is slow after all other faults have ended.
+type SlowComponent string
 
-// The parts.
+// The components.
 const (
-	SlowNothing SlowPart = ""
-	SlowDisk    SlowPart = "disk"
-	SlowLink    SlowPart = "link"
+	SlowNothing SlowComponent = ""
+	SlowDisk    SlowComponent = "disk"
+	SlowLink    SlowComponent = "link"
 )
 
 const (
-	// slowShare is the share of plans with a slow part, among those that cut no node off.
+	// slowShare is the share of plans with a slow component, among those that cut no node off.
 	slowShare = 0.1
-	// slowLatency is the mean latency of that part: ten times that of the slowest healthy network.
+	// slowLatency is the mean latency of that component: ten times that of the slowest healthy network.
 	slowLatency = 300 * time.Millisecond
 	// avoidTime is how long a slow node may keep its leaders.
 	avoidTime = 30 * time.Second
@@ -44,10 +44,10 @@ func (n *Node) monitorLatency() {
 	})
 }
 
-// slowDown sets the mean latency of a part of the node; zero repairs it.
-func (n *Node) slowDown(part SlowPart, latency time.Duration) {
-	n.cluster.logf("the %s of %v takes %v more", part, n.id, latency)
-	if part == SlowDisk {
+// slowDown sets the mean latency of the node's disk or links; zero repairs it.
+func (n *Node) slowDown(component SlowComponent, latency time.Duration) {
+	n.cluster.logf("the %s of %v takes %v more", component, n.id, latency)
+	if component == SlowDisk {
 		n.disk.slow = 2 * latency
 	} else {
 		n.cluster.network.lag[n.id] = latency
@@ -79,7 +79,7 @@ func (c *Cluster) awaitAvoided(slow *Node) error {
 		if err := c.Run(probeInterval); err != nil {
 			return err
 		}
-		if slow.core.Leading() == 0 && c.allLedBeside(slow) && !slices.ContainsFunc(c.nodes, unaware) {
+		if slow.core.Leading() == 0 && c.allLedExcept(slow) && !slices.ContainsFunc(c.nodes, unaware) {
 			return nil
 		}
 	}

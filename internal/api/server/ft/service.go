@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
@@ -36,7 +36,7 @@ type Settings interface {
 type Service struct {
 	node     Node
 	settings Settings
-	indexes  *searches.Service
+	indexes  *queries.Service
 	hub      *activity.Hub
 	classes  []sizeClass
 	cursors  cursors
@@ -44,12 +44,10 @@ type Service struct {
 
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
 // memoryBytes is the memory of the whole node.
-func New(node Node, settings Settings, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
+func New(node Node, settings Settings, indexes *queries.Service, hub *activity.Hub, memoryBytes int64) *Service {
 	s := &Service{node: node, settings: settings, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
-	hub.ServeCursors(func(ctx context.Context, r activity.CursorRead) activity.CursorPage {
-		return execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(r)
-	})
+	activity.Handle(hub, activity.QueryCursor, s.serveCursor)
 	return s
 }
 
@@ -62,8 +60,8 @@ type Call struct {
 	Protocol int   // of RESP, which determines the shape of the reply
 	User     *access.User
 	Client   router.Client // may be nil
-	// AwaitRoom, if set, is called before documents are read. It waits while unsent replies take too much memory.
-	AwaitRoom func() error
+	// AwaitCapacity, if set, is called before documents are read. It waits while unsent replies take too much memory.
+	AwaitCapacity func() error
 	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
 	// over. It may add options to Args.
 	OnIndex func(*schema.Index) error
@@ -119,11 +117,14 @@ func ReadsDocuments(spec *command.Spec) bool {
 // maxAttempts bounds how often a command starts over because its index was altered or replaced meanwhile.
 const maxAttempts = 8
 
-// Execute checks the user's permissions and runs a command. Errors are replies too.
+// Execute checks the user's permissions and runs an FT.* command. Errors are returned as error replies. If the index is
+// altered or replaced while the command runs, the command starts over, up to maxAttempts times in all.
 func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	if c.Denial = c.User.Check(c.Spec, c.Args); c.Denial.Reason != access.Allowed {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
+	// Each shard parses the arguments itself. The dialect and the version of the aggregation plan are written into them
+	// here, so that all shards use the same ones.
 	c.Args = s.withDialect(c)
 	if m := s.node.Topology().Map; m != nil && c.Spec.Name == "ft.aggregate" {
 		c.Args = search.ForFeatureLevel(c.Args, m.FeatureLevel)
@@ -136,7 +137,8 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	}
 }
 
-// coded returns an error as clients see it.
+// coded converts an error to the [*katakv.Error] that clients see. An error of another type becomes an internal error,
+// and nil stays nil.
 func coded(err error) *katakv.Error {
 	refusal, ok := errors.AsType[*katakv.Error](err)
 	if err != nil && !ok {
@@ -145,11 +147,14 @@ func coded(err error) *katakv.Error {
 	return refusal
 }
 
-// onIndex returns a handler for the index that an argument names. It checks that the user may read the index's keys.
+// onIndex adapts the handler of an FT.* command that works on an existing index. The returned handler looks up the
+// index or alias named by argument nameAt, checks that the user may read the index's keys, and calls the Call's OnIndex
+// hook and then handle.
 func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, error)) handler {
 	return func(x execution) (command.Reply, error) {
 		ix, err := x.indexes.Lookup(x.ctx, x.Database, string(x.Args[nameAt]))
 		if ix == nil {
+			// A failed lookup does not prove that the index is missing.
 			x.NoIndex = err == nil
 			return command.Reply{}, cmp.Or(err, x.unknownIndex(x.Args[nameAt]))
 		}
@@ -165,7 +170,8 @@ func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, e
 	}
 }
 
-// unknownIndex returns the error of Redis Stack, which differs between commands. Frameworks compare the texts.
+// unknownIndex returns the error for an index that does not exist. Redis Stack's text for it differs between commands,
+// even in capitalization. Each is reproduced exactly, because client frameworks compare the texts.
 func (x execution) unknownIndex(name []byte) *katakv.Error {
 	switch x.Spec.Name {
 	case "ft.dropindex", "ft.drop":

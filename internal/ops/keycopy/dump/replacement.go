@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// StagingLife is the time to live of a staging key, which each piece renews: longer than a failover of the target,
+	// StagingLife is the time to live of a staging key, which each chunk renews: longer than a failover of the target,
 	// and short enough that a writer's crash does not leave the key behind for long.
 	StagingLife = time.Minute
 	// discardTimeout bounds the attempt to delete a staging key after an error. If it fails, the key expires.
@@ -43,7 +43,11 @@ type Replacement struct {
 	Parallel int
 }
 
-// Write replaces the key. After an error the key has its old value, or the new one if the outcome is unknown.
+// Write replaces the key atomically by the collection. After an error the key has its old value, or the new one if the
+// outcome is unknown.
+//
+// A lost staging key is not a failure if expiry explains it. If the whole value has expired, the key is deleted, unless
+// KeepExisting is set. If only some hash fields have, the rest is written again.
 func (p *Replacement) Write(ctx context.Context) error {
 	err := p.attempt(ctx)
 	if !errors.Is(err, ErrStagingLost) {
@@ -62,7 +66,9 @@ func (p *Replacement) Write(ctx context.Context) error {
 	return err
 }
 
-// attempt assembles the value under a new staging key and publishes it.
+// attempt assembles the value under a new temporary staging key, and renames that to the real key. After a failure it
+// tries to delete the staging key, even if ctx has ended. It returns [ErrStagingLost] if a RENAME found that the
+// staging key had disappeared.
 func (p *Replacement) attempt(ctx context.Context) error {
 	name := stagingName(p.Key)
 	err := p.stage(ctx, name)
@@ -81,17 +87,19 @@ func (p *Replacement) attempt(ctx context.Context) error {
 	return err
 }
 
-// stage writes all pieces to the staging key. No piece is in flight when it returns.
+// stage writes all chunks of the collection to the temporary staging key name. Each chunk renews that key's time to
+// live. Chunks of hashes, sets and sorted sets run in parallel, and those of lists and streams in order. No chunk is in
+// flight when it returns.
 func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
 	defer fail(nil)
-	room := make(chan struct{}, p.Parallel)
+	semaphore := make(chan struct{}, p.Parallel)
 	var guard [][]any
-	for piece := range Pieces(name, p.Value) {
-		repeatable := unordered[piece[0][0]]
-		commands := append(append(guard, piece...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
-		room <- struct{}{}
+	for chunk := range Chunks(name, p.Value) {
+		repeatable := unordered[chunk[0][0]]
+		commands := append(append(guard, chunk...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
+		semaphore <- struct{}{}
 		if failure.Err() != nil {
 			break
 		}
@@ -99,13 +107,14 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 			if err := p.Execute(ctx, commands, repeatable); err != nil {
 				fail(err)
 			}
-			<-room
+			<-semaphore
 		})
+		// The first chunk runs alone too: it creates the key that the guard of the others requires.
 		if !repeatable || guard == nil {
 			group.Wait()
 		}
 		// Renaming the staging key to itself fails if it has disappeared, so a collection that lacks its earlier
-		// pieces is never published.
+		// chunks is never published.
 		guard = [][]any{{"RENAME", name, name}}
 	}
 	group.Wait()
@@ -115,7 +124,8 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 // unordered are the commands that may add elements to a collection in any order, and more than once.
 var unordered = map[any]bool{"HSET": true, "SADD": true, "ZADD": true}
 
-// publication returns the commands that turn a complete staging key into the key.
+// publication returns the commands that turn the complete staging key into the real key: they replace its temporary
+// time to live by the value's expiry, and rename it.
 func (p *Replacement) publication(name string) [][]any {
 	expiry, rename := []any{"PERSIST", name}, "RENAME"
 	if p.Expires != 0 {

@@ -16,7 +16,7 @@ type Scan struct {
 	// Slot is where the page begins. The shard that has this slot answers.
 	Slot katakv.Slot
 	// Start is the first key wanted in Slot. Later slots are read from their first key. In databases other than 0,
-	// Start must be a result of [Behind].
+	// Start must be a result of [StartAfter].
 	Start  []byte
 	Prefix []byte
 	// Expiry asks for the expiry of each record.
@@ -26,7 +26,7 @@ type Scan struct {
 // Operation returns the scan as an operation, which keeps its slices. If the cluster's feature level is too low for
 // expiry, pages lack it, and only database 0 can be read.
 func (s *Scan) Operation(level katakv.FeatureLevel) command.Operation {
-	if level < feature.Level2 {
+	if level < feature.RecordExpiry {
 		return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start)
 	}
 	return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start, []byte("expiry"))
@@ -79,7 +79,9 @@ func (p *Page) Reply() command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
-// DecodePage decodes the reply to a [Scan]. Any other reply is an error that wraps [command.ErrMalformed].
+// DecodePage decodes a shard's reply to a [Scan], one page of a key listing. After the header come three elements for
+// each record. One further element, if present, holds the expiry times of all records, in eight bytes each. Any other
+// reply is an error that wraps [command.ErrMalformed].
 func DecodePage(r *command.Reply) (Page, error) {
 	a := r.Array
 	if r.Kind != command.ReplyArray || len(a) < pageHeader || (len(a)-pageHeader)%3 > 1 ||
@@ -109,7 +111,8 @@ func DecodePage(r *command.Reply) (Page, error) {
 	return page, nil
 }
 
-// decodeValue decodes the value of a record in a page into record. It returns false if the reply is no such value.
+// decodeValue decodes the value of one key in a listing into record: a bulk for a string, or an array of type and
+// element count for a collection. It returns false for any other reply.
 func decodeValue(r *command.Reply, record *kata.Record) bool {
 	a := r.Array
 	switch {
@@ -118,7 +121,7 @@ func decodeValue(r *command.Reply, record *kata.Record) bool {
 		return true
 	case r.Kind != command.ReplyArray || len(a) != 2 || a[0].Kind != command.ReplyInt ||
 		a[1].Kind != command.ReplyInt ||
-		!command.IsCollection(a[0].Int) || a[1].Int < 1:
+		!command.IsCollection(a[0].Int) || a[1].Int < 0: // a stream may be empty
 		return false
 	}
 	record.Type, record.Elements = command.Type(a[0].Int), int(a[1].Int)

@@ -20,10 +20,10 @@ type SnapshotRound uint16
 
 // The rounds. The first three are in order. Every reply comes with the shard's applied index.
 const (
-	// RoundDrain makes the leader reject new transaction parts. It replies once no part is open.
+	// RoundDrain makes the leader reject new prepares. It replies once no prepared transaction is left in the shard.
 	RoundDrain SnapshotRound = iota + 1
 	// RoundPin makes the leader hold back all writes and, once its log is applied, pin an engine snapshot. It replies
-	// 1, or 0 if it has pinned nothing because a transaction part is open.
+	// 1, or 0 if it has pinned nothing because a transaction is prepared there.
 	RoundPin
 	// RoundConfirm ends the freeze. It is a strong read of the shard's slots: see [command.Reply.SlotRange].
 	RoundConfirm
@@ -59,6 +59,9 @@ func SnapshotStepOf(op *command.Operation) (SnapshotStep, bool) {
 	return parseSnapshotStep(op.Args)
 }
 
+// parseSnapshotStep decodes and validates the arguments of a [SnapshotStep.Operation], one round of a consistent
+// snapshot of all shards. They follow the command's name and the shard. The freeze is bounded by [MaxFreeze], so that
+// the writes that it delays do not time out.
 func parseSnapshotStep(args [][]byte) (SnapshotStep, bool) {
 	var values [4]int64
 	for i := range values {
@@ -85,7 +88,7 @@ func checkSnapshotStep(args [][]byte) *katakv.Error {
 
 var snapshotSpec = &command.Spec{
 	Name: "snapshotstep", Arity: 6, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkSnapshotStep, FeatureLevel: feature.Level11,
+	Options: checkSnapshotStep, FeatureLevel: feature.ConsistentSnapshots,
 }
 
 var _ = Commands.AddInternal(snapshotSpec)

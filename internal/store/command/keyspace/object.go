@@ -28,6 +28,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the encoding that Redis would use for the value, such as embstr or listpack",
 })
 
+// objectEncoding executes OBJECT ENCODING. It returns the encoding that Redis would use for the value, for
+// compatibility. The result says nothing about how KataKV stores the value.
 func objectEncoding(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	switch {
@@ -58,21 +60,21 @@ func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(1)
 }
 
-// errNoTraces refuses to tell how a key is used.
-var errNoTraces = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
+// errNoAccessStats is the reply of a shard that keeps no access statistics for the key.
+var errNoAccessStats = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
 
 var _ = Commands.Add(&command.Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
-	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectIdleTime,
+	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectIdleTime,
 	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &command.Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "4.0.0",
-	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectFrequency,
+	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectFrequency,
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
 
-// LacksTraces reports whether the reply says that the shard does not record how keys are used.
-func LacksTraces(r *command.Reply) bool {
+// LacksAccessStats reports whether the reply says that the shard keeps no access statistics.
+func LacksAccessStats(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == subcode.NoAccessHistory
 }
 
@@ -84,17 +86,20 @@ func objectIdleTime(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(idle / 1000)
 }
 
+// objectFrequency executes OBJECT FREQ: it returns the key's LFU counter. A shard without access statistics returns an
+// error that the client's node recognizes with [LacksAccessStats].
 func objectFrequency(tx command.Tx, args [][]byte) command.Reply {
 	if !tx.Find(args[2]).Found() {
 		return command.Reply{}
 	}
 	_, frequency, known := tx.Used(args[2])
 	if !known {
-		return command.ErrorReply(errNoTraces)
+		return command.ErrorReply(errNoAccessStats)
 	}
 	return command.IntReply(int64(frequency))
 }
 
+// checkMemoryUsage validates the options of MEMORY USAGE key. SAMPLES may be repeated, and must not be negative.
 func checkMemoryUsage(args [][]byte) *katakv.Error {
 	for i := 3; i < len(args); i += 2 {
 		if !syntax.EqualFold(args[i], "samples") || i+1 == len(args) {
@@ -120,7 +125,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the size of a key and its value in bytes; an estimate for a large collection",
 })
 
-// memoryUsage returns the stored size, because keys take no memory permanently.
+// memoryUsage executes MEMORY USAGE. It returns the stored size of a key and its value, because keys take no memory
+// permanently. The size of a collection is estimated from samples; the last SAMPLES option says how many.
 func memoryUsage(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	if !v.Found() {

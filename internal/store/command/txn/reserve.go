@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// LongReservation is the priority of an executor that copies much data. No transaction passes it.
+	// LongReservation is the priority of an executor that copies much data. No transaction can override it.
 	LongReservation = 255
 	// WholeDatabase is the key whose reservation covers all keys of a database other than 0.
 	WholeDatabase = command.StagingPrefix + "*"
@@ -58,18 +58,22 @@ func IsReservation(op *command.Operation) bool {
 	return op.Spec.Name == reserveName || op.Spec.Name == unreserveName
 }
 
-// Passes reports whether a write may use a key despite its reservation. That holds for the holder's own commit, which
-// contains an [Unreserve], and for a [Part] that has been repeated more often than the reservation's priority.
-func Passes(op *command.Operation, r Reservation) bool {
+// BypassesReservation reports whether the write op may use a key although a cross-shard executor holds the advisory
+// lock r on it. Two kinds of transaction may: the holder's own commit, which contains an [Unreserve] for r, and a
+// [Participant] that has been retried more often than the reservation's priority. So may a [Reserve], whose precedence
+// the shard checks itself.
+func BypassesReservation(op *command.Operation, r Reservation) bool {
 	if !op.Spec.HasCommands {
 		return op.Spec.Name == reserveName // the shard has compared the two reservations
 	}
-	if op.Spec == partSpec {
-		var p Part // the lowest byte of Repeats counts the attempts that it has lost
-		if p.takeHead(op.Args[partHead]); uint64(uint8(p.Repeats)) > r.Priority {
+	if op.Spec == prepareSpec {
+		var p Participant // the lowest byte of Repeats counts the attempts that it has lost
+		if p.decodeHeader(op.Args[prepareHeader]); uint64(uint8(p.Repeats)) > r.Priority {
 			return true
 		}
 	}
+	// Search the flat argument list for the holder's Unreserve instead of parsing the transaction. A false match is
+	// harmless, because correctness never depends on a reservation.
 	for args := op.Args; len(args) >= unreserveArity; args = args[1:] {
 		if string(args[0]) == unreserveName {
 			if own, ok := parseReservation(args[:unreserveArity]); ok && own.Holder == r.Holder {
@@ -85,7 +89,8 @@ const (
 	unreserveArity             = 4
 )
 
-// parseReservation parses the arguments after the key. The priority is optional.
+// parseReservation parses the arguments of [Reserve] or [Unreserve] after the key: the holder's node, its number, and
+// the priority, which only Reserve has.
 func parseReservation(args [][]byte) (r Reservation, ok bool) {
 	var n [3]int64
 	for i, arg := range args[2:] {
@@ -106,7 +111,7 @@ func checkReservation(args [][]byte) *katakv.Error {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: reserveName, Arity: 5, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level11, Options: checkReservation,
+	FeatureLevel: feature.KeyReservations, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		revision := tx.(Shard).Reserve(args[1], r)
@@ -117,7 +122,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 }, &command.Spec{
 	Name: unreserveName, Bookkeeping: true, Arity: unreserveArity, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1,
-	Step: 1, FeatureLevel: feature.Level11, Options: checkReservation,
+	Step: 1, FeatureLevel: feature.KeyReservations, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		tx.(Shard).Unreserve(args[1], r.Holder)

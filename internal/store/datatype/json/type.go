@@ -16,7 +16,7 @@ const ID command.Type = 7
 // Type defines the data type. The size of a value is the length of its canonical text.
 var Type = &command.DataType{
 	ID: ID, Name: rdb.DocumentModule, Noun: "a JSON document", ReadCommand: "JSON.GET",
-	Commands: []*command.Family{&commands}, SharesParts: true,
+	Commands: []*command.Family{&commands}, PacksElements: true,
 	RDB: rdb.ModuleType, Module: rdb.DocumentModule, Dump: dump, Valid: validDump, Restore: restore,
 	Text:     document.Inline,
 	Encoding: func(collection.Store) string { return "raw" },
@@ -24,7 +24,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.Level12,
+	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.JSON,
 	Evidence:     map[string]string{"ok": "json.merge json.set", "positive": "json.clear json.del json.forget"},
 	ReturnValues: "json.arrpop",
 }
@@ -33,7 +33,8 @@ func dump(s collection.Store) *rdb.Encoder {
 	return rdb.NewDocument(document.Text(s))
 }
 
-// validDump also makes the text canonical.
+// validDump reports whether the payload of a RESTORE is valid JSON within the size limit. It also replaces the text in
+// v by its canonical form, which restore relies on.
 func validDump(v *rdb.Value) bool {
 	text, err := value.Compact(v.Elements[0])
 	if err == nil {
@@ -42,6 +43,7 @@ func validDump(v *rdb.Value) bool {
 	return err == nil && len(text) <= katakv.MaxValueBytes
 }
 
+// restore stores a JSON document that was decoded from Redis's RDB format. validDump has made its text canonical.
 func restore(s collection.Store, v *rdb.Value) {
 	d := document.Open(s)
 	d.Root().Set(v.Elements[0])

@@ -10,20 +10,22 @@ import (
 
 // List is a list of elements in a [collection.Store]. Changes are stored by Save.
 //
-// A small list is packed into the head. When it grows, each element gets a part, and the list keeps its parts until it
-// is empty. The parts are a [collection.Counted] sequence, whose keys are positions.
+// A small list is packed into the head. A larger one has a subkey for each element, and stays so until it is empty or a
+// large removal rewrites it. The subkeys form the tree, a [collection.Counted] whose keys are positions.
 //
 //	head, packed    0  { length(uvarint) element }
-//	head            1  position of the first element, and of the last one  state of the sequence
+//	head            1  position of the first element, and of the last one  root of the tree
 type List struct {
 	store collection.Store
-	// packed has the elements of a list without parts.
+	// packed has the elements of a list without subkeys.
 	packed [][]byte
-	parts  *collection.Counted // nil if the list is packed
-	// size is the number of elements, and first and last are their outermost positions, in a list with parts.
+	tree   *collection.Counted // nil if the list is packed
+	// size is the number of elements, and first and last are their outermost positions, in a list with subkeys.
 	size        int
 	first, last position
-	journal     *collection.Journal // nil for a list that was packed: its head has all elements
+	// journal records edits as Redis commands, for CDC and copies of the key. It is nil for a list that was packed,
+	// whose head has all elements.
+	journal *collection.Journal
 }
 
 // End is one of the two ends of a list.
@@ -37,36 +39,38 @@ const (
 
 const (
 	listPacked = 0
-	listParts  = 1
-	// listFirstPart is the first byte of part names.
-	listFirstPart = 0
-	// usualHeadBytes is enough for the head of a list with parts, unless elements were inserted in its middle.
+	listTree   = 1
+	// listTreePrefix is the first byte of the subkey names of elements.
+	listTreePrefix = 0
+	// usualHeadBytes is enough for the head of a list with subkeys, unless elements were inserted in its middle.
 	usualHeadBytes = 32
 
 	// maxPackedElements and maxPackedListBytes bound a packed list. Each push to one logs all elements, where a push to
-	// a list with parts logs some 50 bytes besides the element. But parts must be read with an iterator, and each part
-	// is a write to the engine.
+	// a list with subkeys logs some 50 bytes besides the element. But subkeys must be read with an iterator, and each
+	// subkey is a write to the engine.
 	maxPackedElements  = 128
 	maxPackedListBytes = 1 << 10
 )
 
-// Open returns the list in a store.
+// Open decodes the head of a list; an absent key gives an empty list. The head of a small list has all elements packed
+// into it. That of a large list has the positions of both ends and the root of the tree of subkeys, which are read on
+// demand. Malformed packed elements are reported to the store, which refuses the command.
 func Open(store collection.Store) *List {
 	l := &List{store: store}
 	head := collection.HeadOf(store)
 	if len(head) == 0 {
 		return l
 	}
-	if head[0] == listParts {
+	if head[0] == listTree {
 		head = head[1:]
 		l.first, head = readPosition(head)
 		l.last, head = readPosition(head)
-		l.size, l.parts = store.Size(), collection.NewCounted(store, listFirstPart, head)
-		l.parts.Ends, l.journal = l, collection.JournalOf(store)
+		l.size, l.tree = store.Size(), collection.NewCounted(store, listTreePrefix, head)
+		l.tree.Ends, l.journal = l, collection.JournalOf(store)
 		return l
 	}
 	size := store.Size()
-	l.packed = make([][]byte, 0, min(size, len(head))+1) // with room for a push
+	l.packed = make([][]byte, 0, min(size, len(head))+1) // with capacity for a push
 	ok := head[0] == listPacked
 	for at := 1; ok && at < len(head); {
 		var element []byte
@@ -75,24 +79,25 @@ func Open(store collection.Store) *List {
 		}
 	}
 	if !ok || len(l.packed) != size {
-		store.Damaged("its head does not hold its elements")
+		store.Damaged("corrupt head: malformed packed elements or wrong count")
 		l.packed = nil
 	}
 	return l
 }
 
-// Save writes all changes as one change of the key. Afterwards only Len may be called.
+// Save writes the list's head, which completes all changes as one change of the key. A packed list that has outgrown
+// the head first moves to subkeys, and an empty list deletes the key. Afterwards only Len may be called.
 func (l *List) Save() {
-	if l.parts == nil && !l.small() {
+	if l.tree == nil && !l.small() {
 		l.unpack()
 	}
 	if l.Len() == 0 {
 		l.store.Set(0, nil)
 		return
 	}
-	if l.parts != nil {
-		head := append(make([]byte, 0, usualHeadBytes), listParts)
-		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append(head))))
+	if l.tree != nil {
+		head := append(make([]byte, 0, usualHeadBytes), listTree)
+		l.store.Set(l.size, l.tree.AppendState(l.last.append(l.first.append(head))))
 		return
 	}
 	head := append(make([]byte, 0, 1+l.packedBytes()+8), listPacked) // a few lengths may take two bytes
@@ -117,19 +122,20 @@ func (l *List) packedBytes() (size int) {
 
 // Len returns the number of elements.
 func (l *List) Len() int {
-	if l.parts == nil {
+	if l.tree == nil {
 		return len(l.packed)
 	}
 	return l.size
 }
 
-// Push adds elements at an end, one after the other. They must not change until the Raft entry is made.
+// Push adds elements one by one at an end, so a push at the left reverses their order, as LPUSH does. The list keeps
+// the slices, which must not change until the Raft entry is built.
 func (l *List) Push(at End, elements ...[]byte) {
 	switch {
-	case l.parts != nil:
+	case l.tree != nil:
 		recordPushed(l.journal, at, elements)
 		for _, element := range elements {
-			l.pushPart(at, element)
+			l.pushToTree(at, element)
 		}
 	case at == Right:
 		l.packed = append(l.packed, elements...)
@@ -144,9 +150,9 @@ func (l *List) Pop(at End, n int) [][]byte {
 	if n = min(n, l.Len()); n <= 0 {
 		return nil
 	}
-	if l.parts != nil {
+	if l.tree != nil {
 		recordPopped(l.journal, at, n)
-		return l.popParts(at, n)
+		return l.popFromTree(at, n)
 	}
 	if at == Left {
 		popped := l.packed[:n:n]
@@ -164,27 +170,29 @@ func (l *List) At(index int) (element []byte, found bool) {
 	switch {
 	case index < 0 || index >= l.Len():
 		return nil, false
-	case l.parts == nil:
+	case l.tree == nil:
 		return l.packed[index], true
 	}
-	key, element := l.partAt(index)
+	key, element := l.treeElementAt(index)
 	return element, key != nil
 }
 
 // Set replaces the element at an index, which must exist.
 func (l *List) Set(index int, element []byte) {
-	if l.parts == nil {
+	if l.tree == nil {
 		l.packed[index] = element
 		return
 	}
-	if key, old := l.partAt(index); key != nil {
+	if key, old := l.treeElementAt(index); key != nil {
 		recordReplaced(l.journal, index, element)
-		l.parts.Replace(key, old, element)
+		l.tree.Replace(key, old, element)
 	}
 }
 
-// InsertBeside adds an element on one side of the first one that equals pivot, and reports whether there is one.
+// InsertBeside inserts an element before (Left) or after (Right) the first one that equals pivot, for LINSERT. It
+// reports whether the pivot was found.
 func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
+	// index counts the elements that will precede the new one, which includes the pivot for Right.
 	index := 0
 	l.Ascend(0, func(other []byte) bool {
 		if found = bytes.Equal(other, pivot); !found || side == Right {
@@ -202,25 +210,25 @@ func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
 // Insert adds an element before the one at an index, or at the end if index is Len.
 func (l *List) Insert(index int, element []byte) {
 	switch {
-	case l.parts == nil:
+	case l.tree == nil:
 		l.packed = slices.Insert(l.packed, index, element)
 	case index == 0:
-		l.pushPart(Left, element)
+		l.pushToTree(Left, element)
 	case index == l.size:
-		l.pushPart(Right, element)
+		l.pushToTree(Right, element)
 	default:
-		l.insertPart(index, element)
+		l.insertIntoTree(index, element)
 	}
 }
 
-// Ascend visits the elements from an index to the end until visit returns false. Descend visits them from an index to
-// the start. element is valid during the call of visit, which must not change the list.
+// Ascend visits the elements from an index to the end of the list until visit returns false. element is valid only
+// during the call of visit, which must not change the list.
 func (l *List) Ascend(index int, visit func(element []byte) bool) {
 	if index >= l.Len() {
 		return
 	}
-	if l.parts != nil {
-		l.parts.Ascend(l.keyAt(index), l.BehindLastKey(), func(_, element []byte) bool { return visit(element) })
+	if l.tree != nil {
+		l.tree.Ascend(l.keyAt(index), l.AfterLastKey(), func(_, element []byte) bool { return visit(element) })
 		return
 	}
 	for _, element := range l.packed[index:] {
@@ -230,13 +238,14 @@ func (l *List) Ascend(index int, visit func(element []byte) bool) {
 	}
 }
 
-// Descend is described at Ascend.
+// Descend visits the elements from an index back to the start of the list until visit returns false. element is valid
+// only during the call of visit, which must not change the list.
 func (l *List) Descend(index int, visit func(element []byte) bool) {
 	if index < 0 || index >= l.Len() {
 		return
 	}
-	if l.parts != nil {
-		l.parts.Descend(l.FirstKey(), collection.Successor(l.keyAt(index)),
+	if l.tree != nil {
+		l.tree.Descend(l.FirstKey(), collection.Successor(l.keyAt(index)),
 			func(_, element []byte) bool { return visit(element) })
 		return
 	}
@@ -247,10 +256,10 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 	}
 }
 
-// Remove removes up to n elements that equal element, starting at an end, and returns how many it removed.
+// Remove removes up to n elements that equal element, starting at an end, for LREM. It returns how many it removed.
 func (l *List) Remove(from End, element []byte, n int) int {
-	if l.parts != nil {
-		n = l.removeParts(from, element, n)
+	if l.tree != nil {
+		n = l.removeFromTree(from, element, n)
 		recordRemoved(l.journal, from, element, n)
 		return n
 	}
@@ -262,6 +271,7 @@ func (l *List) Remove(from End, element []byte, n int) int {
 		n--
 		return true
 	}
+	// DeleteFunc works from the left, so a removal from the right reverses the list before and after.
 	l.packed = slices.Clone(l.packed)
 	if from == Right {
 		slices.Reverse(l.packed)
@@ -275,16 +285,17 @@ func (l *List) Remove(from End, element []byte, n int) int {
 
 // Trim keeps n elements from an index on and removes the others.
 func (l *List) Trim(index, n int) {
-	if l.parts == nil {
+	if l.tree == nil {
 		l.packed = l.packed[index : index+n]
 		return
 	}
-	l.trimParts(index, n)
+	l.trimTree(index, n)
 }
 
-// Elements returns up to n elements from an index on.
+// Elements returns up to n elements from an index on, for LRANGE. If they exceed the read limit, it returns nil and the
+// store refuses the command.
 func (l *List) Elements(index, n int) [][]byte {
-	if l.parts == nil {
+	if l.tree == nil {
 		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]
 	}
 	if n = min(n, l.size-index); n <= 0 || !l.store.CanRead(n) {

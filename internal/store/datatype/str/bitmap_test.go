@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestBitsAsInRedis sets, counts and finds bits at random, in strings that are there and in such that are not.
@@ -51,7 +51,7 @@ func TestBitsAsInRedis(t *testing.T) {
 	commandtest.CompareWithRedis(t, calls)
 }
 
-// TestLongBits works on a string that is read in several pieces.
+// TestLongBits works on a string that is read in several chunks.
 func TestLongBits(t *testing.T) {
 	s := commandtest.NewStore(t)
 	s.MaxBytes = 1 << 20

@@ -1,23 +1,25 @@
 package stream
 
 const (
-	// maxSamples and maxSampledBytes bound what Bytes reads, and maxCountedParts the parts of groups that it counts.
-	maxSamples      = 10_000
-	maxSampledBytes = 1 << 20
-	maxCountedParts = 10_000
+	// maxSamples and maxSampledBytes bound what Bytes reads, and maxCountedSubkeys the subkeys of groups that it
+	// counts.
+	maxSamples        = 10_000
+	maxSampledBytes   = 1 << 20
+	maxCountedSubkeys = 10_000
 )
 
-// Bytes returns about how many bytes the stream takes. It reads up to samples blocks and as many parts of groups, and
-// assumes that the others are like them. If samples is 0, it reads as many as maxSamples allows.
+// Bytes estimates the size of the stream, for MEMORY USAGE. It reads up to samples blocks of entries, and if there
+// are more, extrapolates from their bytes per entry. It samples as many subkeys of groups. If samples is 0, it reads
+// as many as maxSamples allows.
 func (s *Stream) Bytes(samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples
 	}
-	entries, parts, blocks, all := 0, 0, 0, true
-	s.store.Ascend(partName(s.first), []byte(entriesEnd), func(name, block []byte) bool {
-		if all = parts < samples && blocks < maxSampledBytes; all {
+	entries, sampled, blocks, all := 0, 0, 0, true
+	s.store.Ascend(blockLowerBound(s.first), []byte(entriesEnd), func(name, block []byte) bool {
+		if all = sampled < samples && blocks < maxSampledBytes; all {
 			n, _ := readBlockName(name)
-			blocks, entries, parts = blocks+len(name)+len(block), entries+n, parts+1
+			blocks, entries, sampled = blocks+len(name)+len(block), entries+n, sampled+1
 		}
 		return all
 	})
@@ -27,20 +29,22 @@ func (s *Stream) Bytes(samples int) int {
 	return len(s.store.Head()) + blocks + s.groupBytes(samples)
 }
 
-// groupBytes returns about how many bytes the parts of groups and idempotency ids take.
+// groupBytes estimates the size of the subkeys of consumer groups and idempotency ids, which all sort after the
+// blocks of entries. It counts their names, which is cheap, and multiplies by the average size of up to samples of
+// them.
 func (s *Stream) groupBytes(samples int) int {
 	if s.groups == 0 && !s.extended {
 		return 0
 	}
-	parts, bytes, read := 0, 0, 0
+	subkeys, bytes, read := 0, 0, 0
 	from := []byte(entriesEnd)
 	s.store.Names(from, nil, func([]byte) bool {
-		parts++
-		return parts < maxCountedParts
+		subkeys++
+		return subkeys < maxCountedSubkeys
 	})
 	s.store.Ascend(from, nil, func(name, value []byte) bool {
 		bytes, read = bytes+len(name)+len(value), read+1
 		return read < samples && bytes < maxSampledBytes
 	})
-	return int(float64(bytes) / float64(max(read, 1)) * float64(parts))
+	return int(float64(bytes) / float64(max(read, 1)) * float64(subkeys))
 }

@@ -7,21 +7,22 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// A large removal deletes its elements from the sequence as one range. The parts of their members are ordered by hash,
-// so they stay behind as stale members. While a set may have any, a member counts only if the sequence has its element,
-// and each change of the set sweeps a few members' parts.
+// A large removal deletes its elements from the tree as one range. The member index is ordered by hash, so their
+// entries there are scattered, and stay behind as stale members. While a set may have any, a member counts only if the
+// tree has its element, and each change of the set sweeps a few entries of the member index.
 
 const (
-	// sweptPerChange is how many parts are checked for each member that is added or removed. If a set is refilled and
-	// trimmed in turn, about a quarter of the members' parts are then stale.
+	// sweptPerChange is how many entries of the member index are checked for each member that is added or removed. If a
+	// set is alternately refilled and trimmed, about a quarter of the entries are then stale.
 	sweptPerChange = 4
-	// maxExtraSwept bounds what one command checks beyond one part for each change: some tens of milliseconds.
+	// maxExtraSwept bounds what one command checks beyond one entry for each change: some tens of milliseconds.
 	maxExtraSwept = 1 << 13
 	// maxScannedStale is how many stale members end a page of a scan.
 	maxScannedStale = 1024
 )
 
-// staleMembers says which hashes are not swept yet: left of them from next on, wrapping around.
+// staleMembers is the progress of the sweep that deletes stale entries from the member index. They can exist only in
+// the range of hashes that begins at next and has the length left, wrapping around.
 type staleMembers struct {
 	next, left uint32
 	// changes counts the members that were added or removed since the last sweep. It is not stored.
@@ -33,7 +34,8 @@ func HasStaleMembers(head []byte) bool { return len(head) > 0 && head[0]&flagSta
 
 func (m *staleMembers) any() bool { return m.left > 0 }
 
-// restart keeps the position, or frequent removals would let the sweep see only the first hashes.
+// restart marks all hashes as unswept. It keeps the position, or frequent removals would let the sweep see only the
+// first hashes.
 func (m *staleMembers) restart() { m.left = collection.Hashes }
 
 func (m *staleMembers) append(dst []byte) []byte {
@@ -49,12 +51,13 @@ func (m *staleMembers) read(data []byte) (rest []byte, ok bool) {
 	return data[2*collection.HashBytes:], m.next < collection.Hashes && m.left <= collection.Hashes
 }
 
-// isStale reports whether the part of a member belongs to an element that was removed.
+// isStale reports whether an entry of the member index was left behind by a range deletion: the tree has no such
+// element.
 func (s *SortedSet) isStale(e Scored) bool {
 	if !s.stale.any() {
 		return false
 	}
-	_, found := s.parts.Get(sortKeyOf(e.Member, e.Score).key)
+	_, found := s.tree.Get(sortKeyOf(e.Member, e.Score).key)
 	return !found
 }
 
@@ -67,13 +70,18 @@ func (s *SortedSet) sweep() {
 	}
 }
 
-// sweepSteps is apart from sweep because its variables escape to the heap, also if it returns at once.
+// sweepSteps does one increment of garbage collection in the member index, the hash-ordered subkeys that map members
+// to scores. A large range removal deletes elements only from the score-ordered tree, and leaves stale entries in
+// that index. sweepSteps checks about steps entries, deletes the stale ones, and advances the stored cursor.
+//
+// It is separate from sweep because its variables escape to the heap, even if it returns at once.
 func (s *SortedSet) sweepSteps(steps int) {
 	m := &s.stale
 	var stale [][]byte
 	end, last := min(m.next+m.left, collection.Hashes), uint32(0)
 	s.store.Skim(func() {
 		s.ascendMembers(m.next, end, func(name []byte, hash uint32, e Scored) bool {
+			// The sweep position is only a hash, so a sweep must not stop between two members with the same hash.
 			if steps <= 0 && hash != last {
 				end = hash
 				return false
@@ -85,7 +93,7 @@ func (s *SortedSet) sweepSteps(steps int) {
 		})
 	})
 	for _, name := range stale {
-		s.store.DeletePart(name)
+		s.store.DeleteSubkey(name)
 	}
 	m.next, m.left = end%collection.Hashes, m.left-(end-m.next)
 }

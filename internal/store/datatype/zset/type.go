@@ -14,10 +14,10 @@ var Type = &command.DataType{
 	ID: command.TypeSortedSet, Name: "zset", Noun: "a sorted set", ReadCommand: "ZRANGE",
 	Commands: []*command.Family{&commands, &geoCommands},
 	RDB:      rdb.SortedSet, Dump: dumpSortedSet, Restore: restoreSortedSet, Valid: validSortedSet,
-	Bytes: collection.Bytes, Elements: elementParts{},
+	Bytes: collection.Bytes, Elements: elementSubkeys{},
 	Encoding: func(s collection.Store) string { return Open(s).Encoding() },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(HasStaleMembers(head), feature.Level12)
+		return command.LevelIf(HasStaleMembers(head), feature.RangeDeletions)
 	},
 	Items: &command.Items{
 		SizeCommand: "zcard", ReadCommand: "zrange", Options: []string{"WITHSCORES"}, Start: command.AtIndex,
@@ -26,7 +26,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Level4,
+	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":                  "zcard",
 		"RW delete":           "zrem zremrangebylex zremrangebyrank zremrangebyscore",
@@ -47,12 +47,14 @@ var commands = command.Family{
 	ReturnValues: "bzmpop bzpopmax bzpopmin georadius georadiusbymember zmpop zpopmax zpopmin",
 }
 
-var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Level6}
+var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Geo}
 
+// dumpSortedSet encodes a sorted set in Redis's RDB format, as for DUMP. It writes the highest score first, because
+// Redis loads that order faster.
 func dumpSortedSet(s collection.Store) *rdb.Encoder {
 	z := Open(s)
 	e := rdb.NewSortedSet(z.Len())
-	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool { // which Redis inserts faster
+	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool {
 		e.Text(m.Member)
 		e.Score(m.Score)
 		return true
@@ -69,6 +71,8 @@ func restoreSortedSet(s collection.Store, v *rdb.Value) {
 	z.Save()
 }
 
+// validSortedSet reports whether a decoded RDB value, in which members and scores alternate, may be restored as a
+// sorted set: all scores must be numbers, and no member may repeat.
 func validSortedSet(v *rdb.Value) bool {
 	for i := 1; i < len(v.Elements); i += 2 {
 		if _, ok := syntax.ParseDouble(v.Elements[i]); !ok {

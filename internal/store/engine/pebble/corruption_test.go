@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestFlippedBit flips one durable bit in some file of an engine and opens it again. It must be refused, or met while
@@ -57,7 +57,7 @@ func TestFlippedBit(t *testing.T) {
 func flipSource(t *testing.T, rng *rand.Rand) (*crashfs.FS, []map[string]string) {
 	t.Helper()
 	r := &runner{set: 0, disk: crashfs.New(), state: map[string]string{}, digest: nil}
-	r.promised.Store(&promise{state: map[string]string{}})
+	r.guaranteed.Store(&guarantee{state: map[string]string{}})
 	if err := r.open(); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestTableReadsWithAndWithoutTheKernelsCache writes a table in small pieces, and reads parts of it of which the kernel
+// TestTableReadsWithAndWithoutTheKernelsCache writes a table in small chunks, and reads parts of it of which the kernel
 // has nothing, the first page, or all in memory.
 func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	must := func(err error) {
@@ -28,8 +28,8 @@ func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "000001.sst")
 	w, err := fs.Create(name, vfs.WriteCategoryUnspecified)
 	must(err)
-	for piece := range slices.Chunk(want, blockBytes+5) {
-		_, err = w.Write(piece)
+	for chunk := range slices.Chunk(want, blockBytes+5) {
+		_, err = w.Write(chunk)
 		must(err)
 	}
 	must(w.SyncData())

@@ -27,8 +27,8 @@ const (
 	// longGapManual replaces [memtable.LongGap] with ManualCompaction.
 	longGapManual = 3
 
-	// leisureMemTables is a limit of Pebble's memtables. Above it, writes to Pebble and flushes run without pauses.
-	leisureMemTables = 4
+	// backlogMemTables is a limit of Pebble's memtables. Above it, writes to Pebble and flushes run without pauses.
+	backlogMemTables = 4
 
 	// manualShare makes memtables small with ManualCompaction: a 64th of Pebble's memtable, which holds everything that
 	// is written between two flushes.
@@ -53,16 +53,19 @@ type tableWriter struct {
 	// cancelManual ends the wait for the last compaction that Reclaim has asked for.
 	cancelManual atomic.Pointer[context.CancelCauseFunc]
 
-	// slots has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
-	slots      chan struct{}
+	// sealTokens has an element for each sealed memtable; sending blocks while maxSealed are not written yet.
+	sealTokens chan struct{}
 	writeMu    sync.Mutex // held while memtables are written to Pebble
 	background sync.WaitGroup
 }
 
+// newTableWriter returns the state with which an engine writes its memtables to Pebble and throttles background work.
+// With ManualCompaction, which is for reproducible tests, throttling is off because it depends on the clock, and the
+// limits are small so that little data reaches them.
 func newTableWriter(o *Options) *tableWriter {
 	w := &tableWriter{
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
-		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), slots: make(chan struct{}, maxSealed),
+		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 	}
 	w.bulk.usage, w.budget.pace = &w.pace.usage, &w.pace
 	if w.onFlush = o.OnFlush; w.onFlush == nil {
@@ -70,7 +73,7 @@ func newTableWriter(o *Options) *tableWriter {
 	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
-		w.pace.hurry()
+		w.pace.unthrottle()
 		w.budget.unlimited.Store(true)
 	}
 	return w
@@ -81,9 +84,12 @@ func (w *tableWriter) admitsCompaction(running int) bool {
 	return !w.suspended.Load() && !w.bulk.postponesCompactions() && w.budget.admits(running)
 }
 
-// sealIfFull seals the newest memtable if it is full. It waits if maxSealed others are not written yet. It also seals a
-// memtable with range deletions, if it need not wait for that: scans would step through the hidden keys again and
-// again.
+// sealIfFull runs after each commit. If the newest memtable is full, it seals the memtable: a new one takes the
+// commits, and the sealed one is written to Pebble. If maxSealed others are still unwritten, it blocks, which is the
+// engine's write stall.
+//
+// It also seals a memtable that is not full but has range deletions, if that needs no wait. Until Pebble has those
+// deletions, every scan has to step over the deleted keys.
 func (e *Engine) sealIfFull() error {
 	w := e.writer
 	fill := e.memtables.Newest()
@@ -92,46 +98,51 @@ func (e *Engine) sealIfFull() error {
 		return nil
 	}
 	select {
-	case w.slots <- struct{}{}:
+	case w.sealTokens <- struct{}{}:
 	default:
 		if !full {
 			return nil
 		}
 		e.counters.writeStalls.Add(1)
 		w.log.Warn("write stall: waiting for the state engine's disk")
-		w.slots <- struct{}{}
+		w.sealTokens <- struct{}{}
 	}
+	// The minimum size keeps this call from sealing a fresh memtable if a concurrent commit has sealed the full one.
 	return e.seal(min(fill.Committed, w.tableBytes))
 }
 
-// sealBeforeDeleting seals the newest memtable if the batch deletes ranges with many of its records, and if it need not
-// wait for that. The new memtable then only hides the ranges, which is faster than removing the records.
+// sealBeforeDeleting seals the newest memtable before a batch whose range deletion covers many of its records. The
+// commit would have to remove those records one by one, whereas a new, empty memtable only records the range. This is
+// just an optimization, so it does nothing if sealing would have to wait for earlier memtables to be written.
 func (e *Engine) sealBeforeDeleting(b *memtable.Batch) error {
 	w := e.writer
 	if !e.memtables.DeletesMoreThan(b, w.maxCleared) {
 		return nil
 	}
 	select {
-	case w.slots <- struct{}{}:
+	case w.sealTokens <- struct{}{}:
 		return e.seal(0)
 	default:
 		return nil
 	}
 }
 
-// seal seals the newest memtable if at least minBytes were committed to it, and starts writing it to Pebble. The caller
-// has taken one of the slots.
+// seal makes the newest memtable immutable, if at least minBytes were committed to it, and starts writing it to
+// Pebble in the background. With ManualCompaction it writes inline.
+//
+// The caller has sent a token to the channel that limits the number of sealed memtables. The token is released once
+// the memtable is written, or at once if nothing was sealed.
 func (e *Engine) seal(minBytes int64) error {
 	w := e.writer
 	if !e.memtables.Seal(minBytes) { // a concurrent commit has sealed it
-		<-w.slots
+		<-w.sealTokens
 		return nil
 	}
 	if w.manual {
 		return e.writeSealed(maxSealed)
 	}
 	w.background.Go(func() {
-		e.choosePace()
+		e.updatePacing()
 		if err := e.writeSealed(1); err != nil {
 			w.fatal(err)
 		}
@@ -139,9 +150,10 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// choosePace decides whether writing to Pebble keeps up with commits, so that it may pause for other goroutines, and
-// whether compactions may wait.
-func (e *Engine) choosePace() {
+// updatePacing updates two throttling decisions from Pebble's current metrics, before and after a memtable is written.
+// One is whether level 0 may grow further, so that a bulk load may postpone compactions. The other is whether flushes
+// have a backlog, in which case a busy engine stops throttling them so that commits do not stall.
+func (e *Engine) updatePacing() {
 	w, m := e.writer, e.db.Metrics()
 	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
 	s := sizes{
@@ -151,21 +163,24 @@ func (e *Engine) choosePace() {
 	for level := 1; level < len(m.Levels); level++ {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
-	w.bulk.noteRoom(s)
-	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables)
+	w.bulk.updateMayGrow(s)
+	w.pace.backlog.Store(len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables)
 }
 
-// writeAll writes to Pebble everything that was committed.
+// writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing
+// takes a token, which limits the number of sealed memtables. If the memtable is empty, the token is returned at
+// once.
 func (e *Engine) writeAll() error {
-	e.writer.slots <- struct{}{}
+	e.writer.sealTokens <- struct{}{}
 	if !e.memtables.Seal(0) {
-		<-e.writer.slots
+		<-e.writer.sealTokens
 	}
 	return e.writeSealed(maxSealed)
 }
 
-// writeSealed writes up to limit sealed memtables to Pebble, the oldest first; maxSealed covers all that are sealed
-// now. Without a limit, it would never return while commits seal them faster than they are written.
+// writeSealed writes up to limit sealed memtables to Pebble, oldest first, so that Pebble always holds a prefix of
+// the commits. A limit of maxSealed covers all that are sealed now. Without a limit, it would never return while
+// commits seal memtables faster than they are written.
 func (e *Engine) writeSealed(limit int) error {
 	e.writer.writeMu.Lock()
 	defer e.writer.writeMu.Unlock()
@@ -174,9 +189,9 @@ func (e *Engine) writeSealed(limit int) error {
 		if !written || err != nil {
 			return err
 		}
-		<-e.writer.slots
+		<-e.writer.sealTokens
 		if !e.writer.manual {
-			e.choosePace()
+			e.updatePacing()
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 // The keys of an engine. The first byte says what a key holds. In all but 'h', 'm' and 'n' keys the slot comes next, so
 // a shard's data lies in a few spans, and a split moves no bytes. Numbers are big endian, so that they sort.
 //
-//	'c' slot(u16) creation(u64) name         a part of a collection, or of a long string, whose parts have numbers(u32)
+//	'c' slot(u16) creation(u64) name         a subkey of a collection, or a chunk of a long string, named by number(u32)
 //	'd' slot(u16) request id                 a remembered request
 //	'e' slot(u16) until(u64) request id      when to forget that request
 //	'h' shard(u64) index(u64)                a block of the shard's history of changes
@@ -25,24 +25,24 @@ import (
 //	'm' shard(u64) 1                         the cluster map, in the meta shard only
 //	'm' shard(u64) 2                         the shard's Timelines
 //	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see package kv
-//	'n' shard(u64) ...                       changed keys, for this node's search indexes; see package notes
+//	'n' shard(u64) ...                       dirty keys, for this node's search indexes; see package dirtykeys
 //	't' slot(u16) ...                        transactions over several slots; see package locks
-//	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
+//	'x' slot(u16) expireAt(u64) key          an expiry marker: when the key expires, or fields of its hash
 //
-// The value of an expiry note is empty for a record without parts, 1 for a record that may have parts, and 2 if only
-// fields of the hash expire.
+// The value of an expiry marker is empty for a record without subkeys, 1 for a record that may have subkeys, and 2 if
+// only fields of the hash expire.
 //
 // Keys of the other databases begin with the capital letter, and have the number of the database (one byte) after the
 // slot, so that a few ranges hold a whole database. Their records also have the CRC-32C of the client's key before that
 // key, so that a walk over all keys can continue from a number.
 const (
-	PrefixPart        = 'c'
+	PrefixSubkey      = 'c'
 	PrefixRequest     = 'd'
 	PrefixForget      = 'e'
 	PrefixHistory     = 'h'
 	PrefixRecord      = 'k'
 	PrefixMeta        = 'm'
-	PrefixNote        = 'n'
+	PrefixDirtyKey    = 'n'
 	PrefixTransaction = 't'
 	PrefixExpiry      = 'x'
 
@@ -60,14 +60,14 @@ const (
 	// DatabaseKeyBytes is the length of what precedes the client's key in a record's key, in databases other than 0: a
 	// prefix, a slot, the database and a CRC-32C.
 	DatabaseKeyBytes = SlotKeyBytes + 1 + crc32.Size
-	CreationBytes    = SlotKeyBytes + 8 // length before the name in a part's key, in database 0; one more in others
+	CreationBytes    = SlotKeyBytes + 8 // length before the name in a subkey's key, in database 0; one more in others
 )
 
 // slotPrefixes are all prefixes that are followed by a slot, ascending.
 var slotPrefixes = []byte{
-	PrefixPart - Capital, PrefixRequest - Capital, PrefixForget - Capital, PrefixRecord - Capital,
+	PrefixSubkey - Capital, PrefixRequest - Capital, PrefixForget - Capital, PrefixRecord - Capital,
 	PrefixExpiry - Capital,
-	PrefixPart, PrefixRequest, PrefixForget, PrefixRecord, PrefixTransaction, PrefixExpiry,
+	PrefixSubkey, PrefixRequest, PrefixForget, PrefixRecord, PrefixTransaction, PrefixExpiry,
 }
 
 // AppendSlotKey appends the common beginning of all keys with a prefix, a database and a slot. prefix is that of
@@ -84,7 +84,8 @@ func AppendRecordKey(dst []byte, database byte, key []byte) []byte {
 	return AppendRecordKeyAt(dst, database, slot.In(database, key), key)
 }
 
-// AppendRecordKeyAt is AppendRecordKey for a key whose slot the caller already knows.
+// AppendRecordKeyAt is AppendRecordKey for a key whose slot the caller already knows. In databases other than 0, a CRC
+// of the client's key precedes that key. Their records thus sort by a number, which can serve as the cursor of a scan.
 func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []byte {
 	dst = AppendSlotKey(dst, PrefixRecord, database, s)
 	if database != 0 {
@@ -96,15 +97,17 @@ func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []b
 // Castagnoli is the table for the CRC-32C of keys.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendExpiryKey appends the engine key of an expiry note.
+// AppendExpiryKey appends the engine key of an expiry marker.
 func AppendExpiryKey(dst []byte, database byte, expireAt int64, key []byte) []byte {
 	dst = AppendSlotKey(dst, PrefixExpiry, database, slot.In(database, key))
 	return append(binary.BigEndian.AppendUint64(dst, uint64(expireAt)), key...)
 }
 
-// SplitExpiryKey decodes the engine key of an expiry note. The returned client's key aliases it.
+// SplitExpiryKey decodes the engine key of an expiry marker, which is an entry of the index that finds keys by their
+// expiry time. The returned client's key aliases key.
 func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, err error) {
 	head := SlotKeyBytes
+	// Databases other than 0 have the capital prefix, and their number after the slot.
 	if len(key) > head && key[0] != PrefixExpiry {
 		database = key[head]
 		head++
@@ -115,15 +118,15 @@ func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, e
 	return database, int64(binary.BigEndian.Uint64(key[head:])), key[head+8:], nil
 }
 
-// AppendPartPrefix appends the common beginning of the keys of all parts of one string or collection, which was created
-// at the revision creation.
-func AppendPartPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
-	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixPart, database, s), uint64(creation))
+// AppendSubkeyPrefix appends the common beginning of the keys of all subkeys of one string or collection, which was
+// created at the revision creation.
+func AppendSubkeyPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
+	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixSubkey, database, s), uint64(creation))
 }
 
-// AppendPartKey appends the engine key of one part of the long string that was created at the revision creation.
-func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
+// AppendChunkKey appends the engine key of one chunk of the long string that was created at the revision creation.
+func AppendChunkKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
+	return binary.BigEndian.AppendUint32(AppendSubkeyPrefix(dst, database, s, creation), number)
 }
 
 // MetaKey returns the engine key of one of a shard's own records, such as [SubMeta].
@@ -142,8 +145,8 @@ func PrefixOf(key []byte) byte { return key[0] | Capital }
 // IsRecordKey reports whether an engine key is that of a record.
 func IsRecordKey(key []byte) bool { return PrefixOf(key) == PrefixRecord }
 
-// IsPart reports whether an engine key is that of a part of a collection or long string.
-func IsPart(key []byte) bool { return PrefixOf(key) == PrefixPart }
+// IsSubkey reports whether an engine key is that of a subkey of a collection or long string.
+func IsSubkey(key []byte) bool { return PrefixOf(key) == PrefixSubkey }
 
 // ClientKey returns the client's key from a valid engine key of a record.
 func ClientKey(key []byte) []byte { return key[recordKeyHeadBytes(key):] }
@@ -177,30 +180,30 @@ func DatabaseOf(key []byte) uint8 {
 // SlotOf returns the slot in an engine key.
 func SlotOf(key []byte) katakv.Slot { return katakv.Slot(binary.BigEndian.Uint16(key[1:])) }
 
-// ValueID names a long string or collection, as the keys of its parts do.
+// ValueID names a long string or collection, as the keys of its subkeys do.
 type ValueID struct {
 	Database uint8
 	Slot     katakv.Slot
 	Creation katakv.Revision
 }
 
-// Span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
+// Span returns the span of the subkeys of a collection or long string. Its start is the prefix of their keys.
 func (of ValueID) Span() engine.Span {
 	return engine.Span{
-		Start: AppendPartPrefix(nil, of.Database, of.Slot, of.Creation),
-		End:   AppendPartPrefix(nil, of.Database, of.Slot, of.Creation+1),
+		Start: AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation),
+		End:   AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation+1),
 	}
 }
 
-// SplitPartKey returns to which string or collection a part belongs, and the rest of its key.
-func SplitPartKey(key []byte) (of ValueID, name []byte) {
-	head := PartPrefixBytes(key)
+// SplitSubkey returns to which string or collection a subkey belongs, and the rest of its key.
+func SplitSubkey(key []byte) (of ValueID, name []byte) {
+	head := SubkeyPrefixBytes(key)
 	return ValueID{DatabaseOf(key), SlotOf(key), katakv.Revision(binary.BigEndian.Uint64(key[head-8:]))}, key[head:]
 }
 
-// PartPrefixBytes returns the length of what precedes the name in the engine key of a part.
-func PartPrefixBytes(key []byte) int {
-	if key[0] == PrefixPart {
+// SubkeyPrefixBytes returns the length of what precedes the name in the engine key of a subkey.
+func SubkeyPrefixBytes(key []byte) int {
+	if key[0] == PrefixSubkey {
 		return CreationBytes
 	}
 	return CreationBytes + 1
@@ -249,14 +252,15 @@ func HistorySpan(shard katakv.ShardID) engine.Span {
 	return engine.Span{Start: HistoryKey(shard, 0), End: HistoryKey(shard, 1<<64-1)}
 }
 
-// NoteSpan returns the span of a shard's search notes. They differ between replicas, so [ShardSpans] leaves them out.
-func NoteSpan(shard katakv.ShardID) engine.Span {
-	start := binary.BigEndian.AppendUint64([]byte{PrefixNote}, uint64(shard))
+// DirtyKeySpan returns the span of a shard's dirty keys. They differ between replicas, so [ShardSpans] leaves them out.
+func DirtyKeySpan(shard katakv.ShardID) engine.Span {
+	start := binary.BigEndian.AppendUint64([]byte{PrefixDirtyKey}, uint64(shard))
 	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}
 }
 
-// ShardSpans returns the spans, ascending, of everything that a replica of shard stores. slots is nil for the meta
-// shard.
+// ShardSpans returns the ranges of engine keys, ascending, that hold the replicated state of a shard: the data of its
+// slots, its change log and its metadata. Snapshots and checksums cover exactly these. slots is nil for the meta shard,
+// which has only metadata.
 func ShardSpans(shard katakv.ShardID, slots *slot.Range) []engine.Span {
 	if slots == nil {
 		return []engine.Span{metaSpan(shard)}
@@ -283,7 +287,7 @@ func SlotSpans(slots slot.Range) []engine.Span {
 // DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
 // the meta shard.
 func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
-	for _, span := range append(ShardSpans(shard, slots), NoteSpan(shard)) {
+	for _, span := range append(ShardSpans(shard, slots), DirtyKeySpan(shard)) {
 		b.DeleteRange(span)
 	}
 }

@@ -12,20 +12,21 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Annotations say what change feeds need to know of an entry, and its effects do not show. Replicas ignore them. All
-// numbers are uvarints:
+// Annotations hold the facts about an entry that CDC needs but cannot derive from the effects. Replicas ignore them.
+// All numbers are uvarints:
 //
-//	number of parts  { node  number  shards  first record  end  first range  end }
+//	number of participants  { node  number  shards  first record  end  first range  end }
 //	journaled (0 or 1)  { database  slot  creation  revision  incomplete (0 or 1)  length  edits }
 type Annotations struct {
-	Parts []AppliedPart
-	// Journaled says that edits has every change of an older list or stream, except those of its expiry.
+	Participants []AppliedParticipant
+	// Journaled says that Edits has every change of the lists and streams that existed before the entry, except changes
+	// of their expiry.
 	Journaled bool
 	Edits     []ValueEdits
 }
 
-// AppliedPart is the part of a cross-shard transaction that has made the effects between two counts.
-type AppliedPart struct {
+// AppliedParticipant is the participant of a cross-shard transaction that has made the effects between two counts.
+type AppliedParticipant struct {
 	cdc.CrossShard
 	From, To EffectCount
 }
@@ -40,13 +41,14 @@ type ValueEdits struct {
 	collection.Journal
 }
 
-// Encode returns nil if the annotations say nothing.
+// Encode returns the annotations as they are stored in the header of a log entry, for CDC: which cross-shard
+// transaction has made which effects, and the edits of lists and streams. It returns nil if there is nothing to store.
 func (a *Annotations) Encode() []byte {
-	if len(a.Parts) == 0 && !a.Journaled {
+	if len(a.Participants) == 0 && !a.Journaled {
 		return nil
 	}
-	data := layout.AppendUvarints(nil, uint64(len(a.Parts)))
-	for _, p := range a.Parts {
+	data := layout.AppendUvarints(nil, uint64(len(a.Participants)))
+	for _, p := range a.Participants {
 		data = layout.AppendUvarints(data, uint64(p.ID.Node), p.ID.Number, uint64(p.Shards),
 			uint64(p.From.Records), uint64(p.To.Records), uint64(p.From.Ranges), uint64(p.To.Ranges))
 	}
@@ -60,7 +62,8 @@ func (a *Annotations) Encode() []byte {
 	return data
 }
 
-// decodeAnnotations returns annotations that alias data.
+// decodeAnnotations decodes the CDC annotations of a log entry, which [Annotations.Encode] has written. The result
+// aliases data. The edits have no count: they continue to the end of data.
 func decodeAnnotations(data []byte) (a Annotations, err error) {
 	if len(data) == 0 {
 		return a, nil
@@ -69,10 +72,10 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	r := codec.Decoder{Data: data}
 	count := func() int { return int(r.Uvarint(katakv.MaxEntryBytes)) }
 	for n := count(); n > 0 && !r.Failed; n-- {
-		var p AppliedPart
+		var p AppliedParticipant
 		p.ID.Node, p.ID.Number, p.Shards = katakv.NodeID(r.Uvarint(any64)), r.Uvarint(any64), count()
 		p.From.Records, p.To.Records, p.From.Ranges, p.To.Ranges = count(), count(), count(), count()
-		a.Parts = append(a.Parts, p)
+		a.Participants = append(a.Participants, p)
 	}
 	for a.Journaled = r.Uvarint(1) == 1; len(r.Data) > 0; {
 		var e ValueEdits
@@ -87,14 +90,16 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	return a, nil
 }
 
-// partOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
-func (a *Annotations) partOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
+// transactionOf returns the cross-shard transaction that has made an effect, for its CDC event, or the zero value. The
+// annotations identify a participant's effects by position, with separate counts for records and range deletions. So it
+// must be called for every effect of the entry, in order: each call advances the counts in at.
+func (a *Annotations) transactionOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
 	if kind == layout.EffectDeleteRange {
 		at.Ranges++
 	} else if layout.IsRecordKey(key) {
 		at.Records++
 	}
-	for _, p := range a.Parts {
+	for _, p := range a.Participants {
 		if kind == layout.EffectDeleteRange && p.From.Ranges < at.Ranges && at.Ranges <= p.To.Ranges ||
 			kind != layout.EffectDeleteRange && p.From.Records < at.Records && at.Records <= p.To.Records {
 			return p.CrossShard
@@ -103,7 +108,8 @@ func (a *Annotations) partOf(at *EffectCount, kind layout.Effect, key []byte) cd
 	return cdc.CrossShard{}
 }
 
-// editsByValue has the edits of an entry that were not taken yet. It is nil unless the entry is journaled.
+// editsByValue has the edits of an entry's lists and streams that no event or patch has consumed yet. It is nil unless
+// the entry is journaled.
 type editsByValue map[layout.ValueID][]ValueEdits
 
 func (a *Annotations) byValue() editsByValue {
@@ -117,7 +123,9 @@ func (a *Annotations) byValue() editsByValue {
 	return all
 }
 
-// take returns the edits that lead to a record of the entry at index. ok is false if they are not known.
+// take removes and returns the journaled edits of a list or stream up to the record r, which the entry at index writes.
+// With them, a CDC consumer can repeat the change without reading the whole value. Later edits stay for the key's next
+// record in the same entry. ok is false if the edits are missing or incomplete, or if the entry has created the value.
 func (all editsByValue) take(
 	index katakv.Index, database uint8, key []byte, r *layout.Record,
 ) (_ collection.Edits, ok bool) {

@@ -14,11 +14,11 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Exported is a key with its value, of any database, or a piece of a large collection.
+// Exported is one item of an [Export]: a key of any database with its value, or with one chunk of a large collection.
 type Exported struct {
 	Database   uint8
 	Key, Value []byte // valid only during the call of visit
-	// Collects is set for a collection: the value is then a [patch.Piece]. The pieces of a collection follow one
+	// Collects is set for a collection: the value is then a [patch.Chunk]. The chunks of a collection follow one
 	// another, and Ends is set for the last one. It is always set for a string.
 	Collects, Ends bool
 	// ExpireAt is when the key expires by the shard's time, in milliseconds since 1970; 0 means never.
@@ -32,7 +32,7 @@ type Export struct {
 	step layout.ClockStep
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
-	// opened is the collection whose remaining pieces come next; nil if there is none.
+	// opened is the collection whose remaining chunks come next; nil if there is none.
 	opened *opened
 	// scripts is set if the export visits only the internal databases, which are left out otherwise.
 	scripts bool
@@ -56,11 +56,12 @@ func NewScriptsExport(view engine.Reader, meta *layout.Meta) *Export {
 	return e
 }
 
-// Next visits keys until visit returns false. The next call continues after that key. more is false at the end. Between
-// two calls, the export holds no other resource than the view.
+// Next visits the shard's unexpired keys with their values, for a backup or export, until visit returns false. A
+// collection with subkeys is visited as a series of chunks. The next call resumes after the last visited key or chunk.
+// more is false at the end. Between two calls, the export holds no other resource than the view.
 func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	for {
-		if goOn, err := e.pieces(visit); err != nil || !goOn {
+		if goOn, err := e.chunks(visit); err != nil || !goOn {
 			return true, err
 		}
 		if len(e.spans) == 0 {
@@ -71,9 +72,10 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 		err := e.view.Scan(e.spans[0], func(key, data []byte) bool {
 			out := Exported{Database: layout.DatabaseOf(key), Key: layout.ClientKey(key), Ends: true}
 			if slot.Internal(out.Database) && !e.scripts {
-				return true // they are in the manifest of a backup
+				return true // a backup stores scripts and functions in its manifest
 			}
 			r, err := layout.DecodeRecord(data)
+			// After a correction of the shard's clock, the stored expiry time may still lack its shift.
 			if e.step.Rebase(&r); err == nil && r.ExpiredAt(e.now) {
 				return true
 			}
@@ -86,16 +88,16 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 				return false
 			}
 			if r.IsCollection() {
-				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
-				if r.MayHaveParts() {
-					// The parts are read after this scan has ended, so nothing may alias its buffers.
-					parts := r.ValueID(out.Database, layout.SlotOf(key)).Span()
-					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
-					e.open(&out, &piece, parts, layout.FieldTimeOffset(&r))
+				chunk := patch.Chunk{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
+				if r.MayHaveSubkeys() {
+					// The subkeys are read after this scan has ended, so nothing may alias its buffers.
+					subkeys := r.ValueID(out.Database, layout.SlotOf(key)).Span()
+					out.Key, chunk.Head = bytes.Clone(out.Key), bytes.Clone(chunk.Head)
+					e.open(&out, &chunk, subkeys, layout.FieldTimeOffset(&r))
 					e.spans[0].Start = append(bytes.Clone(key), 0) // the next possible key
 					return false
 				}
-				out.Value = piece.Append(nil)
+				out.Value = chunk.Append(nil)
 			}
 			if stopped = !visit(&out); stopped {
 				e.spans[0].Start = append(append([]byte{}, key...), 0) // the next possible key
@@ -113,12 +115,13 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	}
 }
 
-// readLong returns the value of a long string.
+// readLong reads all chunks of a long string from the export's view, and returns the whole value. A read error is
+// returned as it is, whereas a missing chunk is left to JoinChunks, which reports it as corruption.
 func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
-	value, err := layout.JoinParts(0, size, func(number int) (part []byte) {
-		part, failure = e.view.Get(layout.AppendPartKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
-		return part
+	value, err := layout.JoinChunks(0, size, func(number int) (chunk []byte) {
+		chunk, failure = e.view.Get(layout.AppendChunkKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
+		return chunk
 	})
 	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
 		return nil, failure
@@ -126,50 +129,54 @@ func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	return value, err
 }
 
-// pieceBytes is the size at which a piece ends. Only a piece with a single large part is larger.
-const pieceBytes = 64 << 10
+// chunkBytes is the size at which a chunk ends. Only a chunk with a single large subkey is larger.
+const chunkBytes = 64 << 10
 
-// opened is a collection of which an export has not visited all pieces yet.
+// opened is a collection of which an export has not visited all chunks yet.
 type opened struct {
-	out   Exported
-	piece patch.Piece
-	parts engine.Span // the parts that are still to be read
-	head  int         // length before the name in the engine key of a part
-	// offset is added to the expiry times in the parts of a hash.
+	out     Exported
+	chunk   patch.Chunk
+	subkeys engine.Span // the subkeys that are still to be read
+	head    int         // length before the name in the engine key of a subkey
+	// offset is added to the expiry times in the subkeys of a hash.
 	offset int64
 }
 
-// open makes the pieces of a collection come next. The time offset of a hash is moved from its head into its parts, so
-// that the backup can be restored at any feature level.
-func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offset int64) {
-	e.opened = &opened{out: *out, piece: *piece, parts: parts, head: len(parts.Start), offset: offset}
+// open prepares the export of a collection with subkeys, whose chunks are visited next. offset is the shift that clock
+// steps have added to the expiry times of a hash's fields. It is moved from the hash's head into its subkeys, so that
+// the backup can be restored at any feature level.
+func (e *Export) open(out *Exported, chunk *patch.Chunk, subkeys engine.Span, offset int64) {
+	e.opened = &opened{out: *out, chunk: *chunk, subkeys: subkeys, head: len(subkeys.Start), offset: offset}
 	if offset != 0 {
-		e.opened.piece.Head = collection.HeadWithoutOffset(piece.Head)
+		e.opened.chunk.Head = collection.HeadWithoutOffset(chunk.Head)
 	}
 }
 
-// pieces visits the remaining pieces of the open collection until visit returns false.
-func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
+// chunks exports the remaining subkeys of the collection in e.opened, if there is one, in chunks of about chunkBytes. A
+// large collection thus never has to fit in memory. It stops when visit returns false, and then returns false too. The
+// next call resumes at the following chunk.
+func (e *Export) chunks(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened
-		o.piece.Parts, o.piece.Last = nil, true
-		err := e.view.Scan(o.parts, func(key, value []byte) bool {
-			if len(o.piece.Parts) > 0 && len(o.piece.Parts)+len(key)+len(value) > pieceBytes {
-				o.piece.Last, o.parts.Start = false, bytes.Clone(key)
+		o.chunk.Subkeys, o.chunk.Last = nil, true
+		err := e.view.Scan(o.subkeys, func(key, value []byte) bool {
+			if len(o.chunk.Subkeys) > 0 && len(o.chunk.Subkeys)+len(key)+len(value) > chunkBytes {
+				o.chunk.Last, o.subkeys.Start = false, bytes.Clone(key)
 				return false
 			}
 			name := key[o.head:]
+			// A clock step shifts a hash's expiry times by an offset in its head. The export has the final times.
 			if o.offset != 0 {
-				name, value = collection.ShiftPart(name, value, o.offset)
+				name, value = collection.ShiftSubkey(name, value, o.offset)
 			}
-			o.piece.Parts = command.AppendBytes(command.AppendBytes(o.piece.Parts, name), value)
+			o.chunk.Subkeys = command.AppendBytes(command.AppendBytes(o.chunk.Subkeys, name), value)
 			return true
 		})
 		if err != nil {
 			return false, err
 		}
-		o.out.Value, o.out.Ends = o.piece.Append(nil), o.piece.Last
-		if o.piece.First = false; o.piece.Last {
+		o.out.Value, o.out.Ends = o.chunk.Append(nil), o.chunk.Last
+		if o.chunk.First = false; o.chunk.Last {
 			e.opened = nil
 		}
 		goOn = visit(&o.out)

@@ -36,7 +36,9 @@ type Outcome struct {
 	Expiry int64
 }
 
-// Seal ends the open group. The workspace continues as if the writes had taken effect. If there are any, call
+// Seal ends the open group of cross-shard commands, and returns what its transaction must validate and write: the
+// revisions of the keys that were read, and the changes as key patches. The workspace caches the new states as if the
+// writes had taken effect, so the next group can run during the commit. If there are any writes, call
 // [Workspace.Committed] or [Workspace.Reset] before the next Requests or Seal. After an error, call Reset.
 func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	g := &w.group
@@ -55,7 +57,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	defer w.beginGroup()
 	w.needs.copies = slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.done })
-	if w.limits.FeatureLevel < feature.Level11 {
+	if w.limits.FeatureLevel < feature.KeyPatches {
 		return w.rewrites(o, patches[len(patches)-len(records):])
 	}
 	o.Writes = slices.Grow(o.Writes, len(patches))
@@ -63,6 +65,8 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 		patches[i].Key, patches[i].AllowOOM = bytes.Clone(patches[i].Key), !o.Demands.DenyOOM
 		o.Writes = append(o.Writes, patches[i].Operation())
 	}
+	// Committed matches w.sealed with the replies by position. The leading patches, such as renames, write no record,
+	// and get nil entries.
 	w.sealed = make([]*cachedKey, len(patches)-len(records), len(patches))
 	for i, p := range patches[len(w.sealed):] {
 		r := records[i].Record
@@ -77,6 +81,8 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 // firstExpiry returns the earlier of two times, of which zero means never.
 func firstExpiry(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
+// watched returns the condition by which the commit validates a read: the key must still be absent, or have the same
+// revision. from and until also limit the commit's time, because hash fields expire without a new revision.
 func (r *keyRead) watched() txn.WatchedIn {
 	watched := txn.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
 	if r.present() {
@@ -85,7 +91,8 @@ func (r *keyRead) watched() txn.WatchedIn {
 	return txn.WatchedIn{DB: r.key.id.DB, Watched: watched}
 }
 
-// patches returns the changes of the open group with their events. The last ones belong to the records.
+// patches returns the writes of the open group as key patches, each with its key's keyspace events, which the key's
+// shard publishes when it applies the patch. The last patches correspond one to one to the returned records.
 func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	patches, records, events, err := w.sandbox.Patches()
 	if err != nil {
@@ -99,6 +106,8 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	for _, e := range events {
 		key := keyOf(e.Database, e.Key)
 		p := byKey[key]
+		// An event without a write, as of an LTRIM that removes nothing, gets a patch that only notifies. Reads cause
+		// expiry and miss events, so those get none.
 		if p == nil && e.Class&(keyevent.Expired|keyevent.Miss) == 0 { // a read must not become a write
 			p = &patch.Patch{Kind: patch.KindNotify, DB: e.Database, Key: e.Key}
 			byKey[key], notices = p, append(notices, p)
@@ -117,8 +126,13 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	return append(all, patches...), records, nil
 }
 
-// stateAfter returns the pending state of a key after a patch, which writes the record r.
+// stateAfter returns what the workspace caches for a key once the patch p is applied, so that the next group can run
+// before any replica has the change. r is the record that p writes, or nil if p deletes the key. The result is pending
+// until [Workspace.Committed] supplies its revision. It takes over the cached subkeys of the old state and changes them
+// in place, so the old state must not be used again.
 func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
+	// A local replica may supply uncached subkeys only if its revision is between base and revision. MaxRevision rules
+	// out all replicas. The shard has not assigned the new revision yet, so the old one stays for now.
 	k := &cachedKey{id: keyOf(p.DB, p.Key), pending: true, base: katakv.MaxRevision}
 	if old := w.cache.keys[k.id]; old != nil {
 		k.revision = old.revision
@@ -127,25 +141,30 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 		return k
 	}
 	k.setRecord(*r)
-	if !r.MayHaveParts() {
+	if !r.MayHaveSubkeys() {
 		return k
 	}
 	all := k.value().Span()
 	if old := w.cache.owners[k.value()]; p.Kind == patch.KindReplace || old == nil {
+		// The value is new, so the patch has all its subkeys: any other name is absent, and needs no fetch.
 		k.covered = []engine.Span{all}
 	} else {
-		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
-		if !old.record.MayHaveParts() {
+		// The patch has only the changed subkeys. The others are in the cache, or else unchanged since old.base, so the
+		// replicas that could supply them before still can. After a rename they cannot: they have the value under
+		// another key.
+		k.subkeys, k.covered, k.subkeyBytes = old.subkeys, old.covered, old.subkeyBytes
+		if !old.record.MayHaveSubkeys() {
 			k.covered = []engine.Span{all}
 		} else if old.id == k.id {
 			k.base = old.base
 		}
 	}
-	for _, c := range p.Parts {
-		if c.Kind == patch.PartDeleteRange {
+	// Deleted subkeys are cached as absent. Otherwise a replica that lags would bring them back.
+	for _, c := range p.Subkeys {
+		if c.Kind == patch.SubkeyDeleteRange {
 			k.forgetRange(engine.Span{Start: slices.Concat(all.Start, c.Name), End: slices.Concat(all.Start, c.Value)})
 		} else {
-			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == patch.PartSet)
+			k.putSubkey(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == patch.SubkeySet)
 		}
 	}
 	return k
@@ -158,7 +177,9 @@ func (k *cachedKey) setRecord(r layout.Record) {
 	k.record = &r
 }
 
-// updateCache stores the states of the sealed group, and drops those that are not worth keeping.
+// updateCache caches the states that the sealed group has written, for the next group. It drops the states that were
+// only read from a local replica, which can be read again. From time to time it also drops the keys that no group has
+// used for keptFor.
 func (w *Workspace) updateCache(now int64) {
 	for _, k := range w.sealed {
 		if k != nil {
@@ -177,12 +198,15 @@ func (w *Workspace) updateCache(now int64) {
 		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
 		return k.local || now-k.keptAt > keptFor
 	})
-	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptPartBytes {
+	// A cache of many small keys is swept again only after it has grown by a quarter, which amortizes the cost.
+	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptSubkeyBytes {
 		w.cache.sweepAt = len(w.cache.keys) * 5 / 4
 	}
 }
 
-// Committed takes the replies to the writes of the sealed group, which has taken effect.
+// Committed reports that the transaction of the sealed group has committed. replies has one reply for each of its
+// writes, with the revision that the shard has assigned. The cached keys get these revisions, which the next group's
+// commit validates. The workspace thus need not read its own writes back.
 func (w *Workspace) Committed(replies []command.Reply) {
 	for i, k := range w.sealed {
 		if k == nil {
@@ -199,8 +223,10 @@ func (w *Workspace) Committed(replies []command.Reply) {
 		r.Revision = katakv.Revision(replies[i].Int)
 		k.setRecord(r)
 		k.revision, k.base = r.Revision, min(k.base, r.Revision)
-		if k.parts != nil && k.parts.Len() > maxKeptParts || k.partBytes > maxKeptPartBytes {
-			k.parts, k.covered, k.partBytes, k.base = nil, nil, 0, k.revision
+		// A busy queue would collect deleted subkeys without end. Once the cached changes are dropped, only a replica
+		// at the new revision may supply subkeys.
+		if k.subkeys != nil && k.subkeys.Len() > maxKeptSubkeys || k.subkeyBytes > maxKeptSubkeyBytes {
+			k.subkeys, k.covered, k.subkeyBytes, k.base = nil, nil, 0, k.revision
 		}
 	}
 	w.sealed = nil

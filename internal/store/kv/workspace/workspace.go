@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Workspace executes commands whose keys are in several shards. It runs a [kv.Sandbox] over the records and parts that
-// the commands touch, which it reads from local replicas or has the caller fetch from the leaders. Nothing that it
+// Workspace executes commands whose keys are in several shards. It runs a [kv.Sandbox] over the records and subkeys
+// that the commands touch, which it reads from local replicas or has the caller fetch from the leaders. Nothing that it
 // reads needs to be current: the caller validates the revisions of all keys when it commits the changes.
 //
 // Members, each a command or transaction, form a group that commits as one transaction:
@@ -36,9 +36,10 @@ type Workspace struct {
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
 	staged []*stagedCopy
-	// index is that of the open group's draft. foreign is the last index given to a value that a shard has created.
-	index, foreign katakv.Index
-	finished       uint64 // members
+	// index is that of the open group's pending entry. [Workspace.remoteIndex] is the last stand-in index given to a
+	// value that a shard has created, and whose real creation revision is not known.
+	index, remoteIndex katakv.Index
+	finished           uint64 // members
 }
 
 // Source returns a snapshot of a local replica that holds a slot, however stale, or nil if there is none.
@@ -77,20 +78,20 @@ type group struct {
 // keyRead is a key whose state before the group matters.
 type keyRead struct {
 	key *cachedKey
-	// hidden is set if the stored record has counted as absent.
-	hidden      bool
+	// expired is set if the stored record had expired, and so has counted as absent.
+	expired     bool
 	from, until int64
 	absentSince katakv.Index
 }
 
-func (r *keyRead) present() bool { return r.key.record != nil && !r.hidden }
+func (r *keyRead) present() bool { return r.key.record != nil && !r.expired }
 
 // memberRun is the state of one call of Execute.
 type memberRun struct {
 	local      Source
 	now        int64
 	incomplete bool
-	missed     bool // the running command has read a record or part that has to be fetched
+	missed     bool // the running command has read a record or subkey that has to be fetched
 	keys       []kv.UsedKey
 	used       map[kv.UsedKey]bool
 }
@@ -109,7 +110,7 @@ var errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data
 
 // New returns an empty workspace. seed makes the random choices of commands differ from those on others.
 func New(seed uint64, limits kv.SandboxLimits) *Workspace {
-	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, foreign: firstWorkspaceIndex}
+	w := &Workspace{limits: limits, seed: seed, index: firstWorkspaceIndex, remoteIndex: firstWorkspaceIndex}
 	w.sandbox = kv.NewSandbox(host{w}, limits)
 	w.Reset()
 	return w
@@ -142,12 +143,18 @@ func (w *Workspace) Explore(commands []command.Operation, now int64, local Sourc
 	w.execute(Member{Commands: commands}, now, local, true)
 }
 
+// execute runs one member (a cross-shard command, script or transaction) in the sandbox, on the data that is cached or
+// in local replicas. If data is missing, the run is rolled back, fetches are queued, and the result is Incomplete: the
+// caller fetches and executes the member again. With discard set, the run is always rolled back, and serves only to
+// find the data to fetch.
 func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Result {
 	g := &w.group
+	// A repeated run keeps its time for a while, because a script may derive key names from the time, and would
+	// otherwise never find the keys that were fetched for it.
 	if g.members == 0 && (!g.retrying || now-g.time > maxRetryAge) {
 		g.time = now
 	}
-	if w.limits.FeatureLevel < feature.Level11 {
+	if w.limits.FeatureLevel < feature.KeyPatches {
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}
@@ -157,11 +164,12 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	// Only finished members count, so a repeated run makes the same random choices.
 	refusal := w.sandbox.Run(g.time, w.seed, w.finished, func() {
 		result = w.executeMember(&m)
+		// A key that KEYS or SCAN has listed turned out to be absent. The run is repeated with such keys filtered out.
 		if !w.needs.filtersListings && w.readAbsentListedKey() {
 			w.needs.filtersListings, w.run.incomplete = true, true
 		}
 		if w.run.incomplete {
-			w.stop()
+			w.abortRun()
 		}
 	})
 	if refusal != nil {
@@ -182,6 +190,9 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	return result
 }
 
+// executeMember checks the WATCHed keys of a cross-shard command or transaction, and runs its commands in the sandbox
+// unless one has changed. A write by an earlier member of the same group counts as a change. It stops at the first
+// command after which the run is refused, for instance because data is missing.
 func (w *Workspace) executeMember(m *Member) (result Result) {
 	for _, watched := range m.Watched {
 		if w.sandbox.Revision(watched.DB, watched.Key) != watched.Revision ||
@@ -193,6 +204,8 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 		return result
 	}
 	for _, watched := range m.Watched {
+		// Only the shard can tell whether a key that WATCH found absent has existed since. So the commit validates
+		// that, from the earliest index of all members.
 		if r := w.group.byKey[keyOf(watched.DB, watched.Key)]; r != nil && watched.AbsentSince != 0 {
 			r.absentSince = min(cmp.Or(r.absentSince, watched.AbsentSince), watched.AbsentSince)
 		}
@@ -231,11 +244,13 @@ func (w host) HasRead(database uint8, key []byte) bool {
 // KeyExpired implements [kv.SandboxHost].
 func (w host) KeyExpired(database uint8, key []byte) {
 	if r := w.group.byKey[keyOf(database, key)]; r != nil {
-		r.hidden = true
+		r.expired = true
 	}
 }
 
-// FieldChecked implements [kv.SandboxHost].
+// FieldChecked implements [kv.SandboxHost]. It records that a command depends on whether a hash field with the expiry
+// time at has expired. Fields expire without a new revision, so validating the revision is not enough. The commit must
+// also happen within [from, until), in which every checked field is still expired or live as the command saw it.
 func (w host) FieldChecked(of layout.ValueID, at int64, expired bool) {
 	owner := w.cache.owners[of]
 	if owner == nil { // the group has created the hash

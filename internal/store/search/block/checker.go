@@ -42,7 +42,9 @@ type Checker struct {
 	verified []atomic.Uint32
 }
 
-// NewChecker reads all data, and calls poll after each MiB. The caller must verify [Checker.Checksum].
+// NewChecker returns a Checker for the contents of a mapped index file. It reads all data once to record a running
+// CRC-32C at each block, against which later reads are verified. It calls poll after each MiB and at the end. The
+// caller must compare [Checker.Checksum] with the stored checksum, which validates the recorded ones.
 func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
 	blocks := (len(data) + Bytes - 1) / Bytes
 	c := &Checker{data: data, epoch: epoch, sums: make([]uint32, blocks+1), verified: make([]atomic.Uint32, blocks+1)}
@@ -58,31 +60,35 @@ func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
 // Checksum returns the CRC-32C of the data as NewChecker has read it.
 func (c *Checker) Checksum() uint32 { return c.sums[len(c.sums)-1] }
 
-// Check verifies the blocks that a part of the data overlaps, unless that was done in the current epoch. It returns
-// the distance from the start of the part to the end of those blocks. The part is located by its capacity, so it must
-// have been sliced from the data without limiting that.
+// Check verifies the blocks that a subslice of the data overlaps, unless that was done in the current epoch. It returns
+// the distance from the start of the subslice to the end of those blocks. The subslice is located by its capacity, so
+// it must not have been cut with a capacity limit.
 //
 // Check panics with a [Mismatch], as reading a mapped file can fault: readers have no error path for either.
-func (c *Checker) Check(part []byte) (verifiedBytes int) {
+func (c *Checker) Check(subslice []byte) (verifiedBytes int) {
 	if c == nil {
 		return math.MaxInt32
 	}
-	return c.check(cap(c.data)-cap(part), len(part))
+	return c.check(cap(c.data)-cap(subslice), len(subslice))
 }
 
-// Verified is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the
-// caller must call that.
-func (c *Checker) Verified(part []byte) bool {
+// Verified reports whether a short subslice of the mapped data lies in blocks that were verified in the current epoch.
+// It is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the caller
+// must call Check. The subslice is located by its capacity.
+func (c *Checker) Verified(subslice []byte) bool {
 	if c == nil {
 		return true
 	}
-	// A part of up to one block lies in the blocks of its start and its end. Both are always tested, because a branch
-	// on whether they differ would often be mispredicted.
-	start, epoch := uint(cap(c.data)-cap(part)), c.epoch.number.Load()
-	return len(part) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
-		c.verified[(start+uint(len(part)))/Bytes].Load() == epoch
+	// A subslice of up to one block lies in the blocks of its start and its end. Both are always tested, because a
+	// branch on whether they differ would often be mispredicted.
+	start, epoch := uint(cap(c.data)-cap(subslice)), c.epoch.number.Load()
+	return len(subslice) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
+		c.verified[(start+uint(len(subslice)))/Bytes].Load() == epoch
 }
 
+// check verifies the checksums of the blocks of a mapped file that overlap size bytes at start, and panics with a
+// [Mismatch] if one is wrong. The kernel may read a page from the disk again without notice, so a block is verified
+// once in each [Epoch]. check returns the distance from start to the end of those blocks.
 func (c *Checker) check(start, size int) (verifiedBytes int) {
 	i, epoch := start/Bytes, c.epoch.number.Load()
 	for ; i*Bytes < start+size; i++ {

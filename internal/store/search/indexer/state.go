@@ -15,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
@@ -36,6 +36,9 @@ type definition struct {
 	graphRowBytes int
 }
 
+// newDefinition precomputes what the indexer needs for an index: the compiled FILTER, the hash fields to read, the key
+// prefixes to scan, and the memory per document for building vector graphs. An invalid FILTER is recorded in the
+// result, and fails each update.
 func newDefinition(ix *schema.Index) *definition {
 	d := &definition{Index: ix}
 	d.analyzers.New = func() any { return schema.NewAnalyzer(ix) }
@@ -48,6 +51,7 @@ func newDefinition(ix *schema.Index) *definition {
 	for _, path := range slices.Compact(paths) {
 		d.hashFields = append(d.hashFields, []byte(path))
 	}
+	// A prefix that extends another one selects no further keys. In sorted order it follows the shorter one.
 	for _, prefix := range slices.Sorted(slices.Values(ix.Prefixes)) {
 		if n := len(d.prefixes); n == 0 || !strings.HasPrefix(prefix, d.prefixes[n-1]) {
 			d.prefixes = append(d.prefixes, prefix)
@@ -82,17 +86,17 @@ func (d *definition) span(slots slot.Range) engine.Span {
 // state is one version of a partition; see the package comment. The zero value has not begun its backfill.
 type state struct {
 	slots    slot.Range
-	position notes.Position
+	position dirtykeys.Position
 	horizon  katakv.Index
 	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
-	cursor []byte
-	pieces []piece
+	cursor   []byte
+	segments []segmentRef
 	// rebuild is set during a backfill that other replicas do not need. stepped is set after the first step of any
 	// backfill, which reads no keys in a rebuild: see [state.awaitsTransfer].
 	rebuild, stepped bool
 	// transferFailed means that the backfill has to continue, because no other replica could provide the index.
 	transferFailed bool
-	// catchingUp is set for a state from the manifest or from another replica, until all its notes have been read.
+	// catchingUp is set for a state from the manifest or from another replica, until all its dirty keys are indexed.
 	catchingUp bool
 }
 
@@ -102,7 +106,9 @@ func (s *state) behindPeers() bool { return s.rebuild && s.building() || s.catch
 func (s *state) started() bool  { return s.horizon != 0 }
 func (s *state) building() bool { return !s.started() || len(s.cursor) > 0 }
 
-// progress estimates the completed fraction of the backfill, from the slot or the key checksum in the cursor.
+// progress estimates the completed fraction of the backfill, from the engine key at which its scan continues. The keys
+// of database 0 are ordered by slot. Other databases have one slot, in which keys are ordered by a 32-bit checksum.
+// Both are uniformly distributed.
 func (s *state) progress(ix *definition) float64 {
 	switch {
 	case !s.building():
@@ -116,11 +122,12 @@ func (s *state) progress(ix *definition) float64 {
 }
 
 func (s *state) buildingError(ix *definition) error {
-	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.pieces).entries}
+	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.segments).entries}
 }
 
-// piece is a segment in a state.
-type piece struct {
+// segmentRef is a state's reference to an immutable segment: where it is stored, and which entries are deleted in that
+// state.
+type segmentRef struct {
 	segment.Live // without a Segment until the first use after a restart
 	// id stays the same when the segment moves to another file.
 	id      uint64
@@ -138,15 +145,17 @@ type piece struct {
 	nextExpiry int64
 }
 
-func (c *piece) set(s *segment.Segment) {
+func (c *segmentRef) set(s *segment.Segment) {
 	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
 }
 
-// open verifies the segment in the piece's file.
-func (c *piece) open(ix *definition, files Files) error {
+// open verifies the checksum of a segment in its mapped file, and makes the segment readable. Every failure is reported
+// as [segment.ErrDamaged], which makes the indexer copy or rebuild the index.
+func (c *segmentRef) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
+	// The file's modification stamp is read before the verification, so that a write during it is noticed later.
 	c.stamp = new(atomic.Int64)
 	c.stamp.Store(files.Stamp(c.file.number))
 	s, err := segment.OpenMapped(ix.Index, c.file.data[c.offset:c.offset+c.bytes], files.Epoch(), files.Poll)
@@ -160,10 +169,11 @@ func (c *piece) open(ix *definition, files Files) error {
 	return nil
 }
 
-func (c *piece) live() int { return c.entries - c.Deletions() }
+func (c *segmentRef) live() int { return c.entries - c.Deletions() }
 
-// delete marks entries, which may be nil, in a copy of the bitmap: earlier states share the old one.
-func (c *piece) delete(entries *roaring.Bitmap) {
+// delete marks entries of the segment as deleted. entries may be nil. The existing bitmap is never modified, because
+// earlier states, which queries may still be reading, share it.
+func (c *segmentRef) delete(entries *roaring.Bitmap) {
 	switch {
 	case entries == nil || entries.IsEmpty():
 	case c.Deleted == nil:
@@ -173,7 +183,7 @@ func (c *piece) delete(entries *roaring.Bitmap) {
 	}
 }
 
-// size sums up pieces.
+// size has the totals of some segments.
 type size struct {
 	entries                           int // live ones
 	bytes, heapBytes, unverifiedBytes int
@@ -182,9 +192,11 @@ type size struct {
 // segmentOverhead is the approximate heap use of an open segment.
 const segmentOverhead = 2 << 10
 
-func sizeOf(pieces []piece) (sum size) {
-	for i := range pieces {
-		c := &pieces[i]
+// sizeOf sums the live entries and the bytes of some segments. heapBytes counts the segments that have no file yet, and
+// unverifiedBytes those that have not been opened since the restart.
+func sizeOf(segments []segmentRef) (sum size) {
+	for i := range segments {
+		c := &segments[i]
 		sum.entries += c.live()
 		if sum.bytes += c.bytes; c.file == nil {
 			sum.heapBytes += c.bytes + segmentOverhead

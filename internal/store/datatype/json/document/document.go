@@ -12,9 +12,9 @@ import (
 const (
 	// maxWork allows a command to visit about two million values, which takes about a second.
 	maxWork = 384 << 20
-	// partWork is how much work counts as one part for the store, which limits whole transactions and scripts, and
-	// moves long reads off the core.
-	partWork = 512
+	// subkeyWork is how much work is charged to the store as the read of one subkey. The store's count limits whole
+	// transactions and scripts, and moves long reads off the core.
+	subkeyWork = 512
 
 	nodeWork, entryWork, pageWork = 80, 16, 192
 )
@@ -42,16 +42,18 @@ type Document struct {
 	pagedBytes int
 
 	changed bool
-	// clears is set if Commit must delete all old parts.
+	// clears is set if Commit must delete all old subkeys.
 	clears bool
 	// dropped has the references in values that were replaced or removed.
 	dropped []reference
-	// head and staged are what Commit writes. A nil part is deleted.
+	// head and staged are what Commit writes. A nil value in staged deletes its subkey.
 	head   []byte
-	staged map[partName][]byte
+	staged map[subkeyName][]byte
 }
 
-// Open returns the document in a store, which may be empty.
+// Open returns the JSON document in a store, which is empty if the key is absent. It reads only the head. That is the
+// whole text of a small document. For a large one it is the mark pagedHead, the last page ID, and a text with
+// references to pages, which are read on demand.
 func Open(store collection.Store) *Document {
 	d := &Document{store: store}
 	head := collection.HeadOf(store)
@@ -59,10 +61,11 @@ func Open(store collection.Store) *Document {
 	if len(head) > 0 && head[0] == pagedHead {
 		id, n := binary.Uvarint(head[1:])
 		if n <= 0 || 1+n == len(head) {
-			d.damaged("its head is truncated")
+			d.damaged("corrupt head: truncated")
 			return d
 		}
 		d.paged, d.lastID, d.root.text = true, pageID(id), head[1+n:]
+		// The store's size is the length of the whole text, so whatever the head does not hold is in pages.
 		d.pagedBytes = store.Size() - textBytes(d.root.text)
 	}
 	return d
@@ -80,12 +83,12 @@ func Text(store collection.Store) []byte {
 	d := Open(store)
 	text := d.root.Text()
 	if d.err != nil || len(text) != store.Size() {
-		store.Damaged("its text is incomplete")
+		store.Damaged("corrupt document: incomplete text")
 	}
 	return text
 }
 
-// Inline returns the text of a document that has no parts.
+// Inline returns the text of a document that has no subkeys.
 func Inline(head []byte) (text []byte, ok bool) {
 	if len(head) == 0 || head[0] == pagedHead {
 		return nil, false
@@ -125,13 +128,16 @@ func (d *Document) damaged(what string) {
 	d.Fail(errUnreadable)
 }
 
-// Spend counts work, and reports whether the command may continue.
+// Spend charges work, in units of about one byte scanned or allocated, and reports whether the command may continue. It
+// records an error once the document's work limit or the store's read limit is exceeded. The store's limit bounds whole
+// transactions and scripts, and moves long reads off the core.
 func (d *Document) Spend(work int) bool {
-	parts := (d.work+work)/partWork - d.work/partWork
+	// Charge the store one read for each multiple of subkeyWork that the total passes, so that small amounts add up.
+	subkeys := (d.work+work)/subkeyWork - d.work/subkeyWork
 	if d.work += work; d.work > maxWork {
 		d.Fail(errTooMuchWork)
 	}
-	for ; parts > 0 && d.err == nil && d.store != nil; parts-- {
+	for ; subkeys > 0 && d.err == nil && d.store != nil; subkeys-- {
 		if !d.store.MayRead(0) {
 			d.err = errUnreadable
 		}
@@ -139,16 +145,18 @@ func (d *Document) Spend(work int) bool {
 	return d.err == nil
 }
 
-// read returns a part that must exist.
-func (d *Document) read(name partName) []byte {
+// read returns a subkey of a large JSON document: a B-tree page or a bucket of a member index. A missing one is
+// reported as corruption. A write that is staged for Commit takes precedence over the stored version.
+func (d *Document) read(name subkeyName) []byte {
 	if data := d.staged[name]; data != nil || d.err != nil {
 		return data
 	}
 	var data []byte
-	// The parts of the largest document exceed the store's usual read limit. Spend bounds them instead.
-	d.store.Skim(func() { data, _ = d.store.Part(name.encode()) })
+	// Skim raises the store's read limit, which the subkeys of the largest document would exceed. Spend bounds them
+	// instead.
+	d.store.Skim(func() { data, _ = d.store.Subkey(name.encode()) })
 	if len(data) == 0 {
-		d.damaged("a part is missing")
+		d.damaged("corrupt document: missing page or index bucket")
 	}
 	d.Spend(pageWork + len(data))
 	return data

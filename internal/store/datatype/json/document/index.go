@@ -42,7 +42,8 @@ func appendSlot(dst []byte, hash uint32, position int) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, hash), uint32(position))
 }
 
-// storedIndex returns the index for a root page that was just read, or nil if it has none.
+// storedIndex returns a handle on the stored name index of a JSON object whose root page was just read. Buckets are
+// read on demand. It returns nil for other values, and for an object with a single leaf, which has no stored index.
 func (d *Document) storedIndex(root *page) *index {
 	if root.kind != value.Object || root.height == 0 {
 		return nil
@@ -53,7 +54,8 @@ func (d *Document) storedIndex(root *page) *index {
 	}
 }
 
-// buildIndex indexes an object that consists of one scanned leaf.
+// buildIndex builds, in memory, the hash index from member names to positions for a JSON object that consists of one
+// scanned leaf. All buckets count as changed, so that [index.stage] would write them.
 func (d *Document) buildIndex(leaf *page) *index {
 	x := &index{doc: d, root: leaf.id, members: len(leaf.entries), changed: map[int][]byte{}}
 	buckets := make([][]byte, bucketsFor(x.members))
@@ -69,9 +71,12 @@ func (d *Document) buildIndex(leaf *page) *index {
 	return x
 }
 
-// parentBucket returns the bucket from which another one is split off.
+// parentBucket returns the bucket from which bucket b is split off: b without its highest bit.
 func parentBucket(b int) int { return b &^ (1 << (bits.Len(uint(b)) - 1)) }
 
+// bucketOf returns the bucket of a JSON object's name index for a hash, by linear hashing. It takes as many low bits of
+// the hash as the last bucket's number has. If that bucket does not exist yet, its entries are still in the bucket from
+// which it will be split. The result depends on x.members.
 func (x *index) bucketOf(hash uint32) int {
 	buckets := bucketsFor(x.members)
 	b := int(hash & (1<<bits.Len(uint(buckets-1)) - 1))
@@ -81,15 +86,18 @@ func (x *index) bucketOf(hash uint32) int {
 	return b
 }
 
+// slots returns the entries in bucket b of a JSON object's name index: a name hash and a position for each member. It
+// prefers this command's changed copy, and reads a stored bucket only once. The caller must not change the result.
 func (x *index) slots(b int) []byte {
 	slots, known := x.changed[b]
 	if !known {
 		slots, known = x.read[b]
 	}
 	if !known {
-		data := x.doc.read(partName{x.root, 1 + b})
+		data := x.doc.read(subkeyName{x.root, 1 + b})
+		// A stored bucket is the byte bucketMark followed by whole entries.
 		if len(data)%slotBytes != 1 {
-			x.doc.damaged("a bucket is truncated")
+			x.doc.damaged("corrupt member index: truncated bucket")
 			return nil
 		}
 		slots, x.read[b] = data[1:], data[1:]
@@ -106,7 +114,8 @@ func (x *index) edit(b int) []byte {
 	return x.changed[b]
 }
 
-// candidates yields the positions of the members whose names have the same hash as name.
+// candidates yields the positions of the JSON object's members whose names have the same hash as name. Hashes may
+// collide, so the caller must compare the names.
 func (x *index) candidates(name []byte) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		hash := hashOf(name)
@@ -116,7 +125,7 @@ func (x *index) candidates(name []byte) iter.Seq[int] {
 			}
 			position := int(binary.BigEndian.Uint32(slots[4:]))
 			if position >= x.members {
-				x.doc.damaged("its index names a missing member")
+				x.doc.damaged("corrupt member index: position out of range")
 			}
 			if !x.doc.Spend(entryWork+len(name)) || !yield(position) {
 				return
@@ -125,13 +134,15 @@ func (x *index) candidates(name []byte) iter.Seq[int] {
 	}
 }
 
-// add indexes a new last member.
+// add adds a member that was appended to a JSON object to the object's name index. By linear hashing, the index gains
+// one bucket for every bucketMembers members.
 func (x *index) add(name []byte) {
 	x.link(name, x.members)
 	if x.members++; x.members%bucketMembers != 0 {
 		return
 	}
 	last := bucketsFor(x.members) - 1
+	// The new count implies one more bucket. Only the slots of its parent can map to it, so only they are rehashed.
 	slots := x.slots(parentBucket(last))
 	x.changed[last], x.changed[parentBucket(last)] = nil, nil
 	for slot := range slices.Chunk(slots, slotBytes) {
@@ -140,12 +151,18 @@ func (x *index) add(name []byte) {
 	}
 }
 
-// remove forgets the member at a position, and gives that position to the last member.
+// remove updates the index for the removal of the member name at a position. The object fills the gap with its last
+// member, lastName, so that no other position changes.
 func (x *index) remove(name []byte, position int, lastName []byte) {
+	// bucketOf depends on x.members, so the slots must be edited before the count drops. If the removed member is the
+	// last one itself, nothing moves.
 	if x.unlink(name, position); position < x.members-1 {
 		x.unlink(lastName, x.members-1)
 		x.link(lastName, position)
 	}
+	// In linear hashing the member count determines the number of buckets. If the lower count implies one bucket less,
+	// undo the split that add made: bucketOf will look for the last bucket's slots in its parent. stage deletes the
+	// stored copy of the last bucket.
 	if x.members%bucketMembers == 0 {
 		last := bucketsFor(x.members) - 1
 		x.changed[parentBucket(last)] = append(x.edit(parentBucket(last)), x.slots(last)...)
@@ -154,12 +171,15 @@ func (x *index) remove(name []byte, position int, lastName []byte) {
 	x.members--
 }
 
+// link adds the slot that maps a name to a position.
 func (x *index) link(name []byte, position int) {
 	hash := hashOf(name)
 	b := x.bucketOf(hash)
 	x.changed[b] = appendSlot(x.edit(b), hash, position)
 }
 
+// unlink removes the entry that maps a member name to a position from a JSON object's name index. Names may share a
+// hash, so the position must match too. A missing entry is reported as corruption.
 func (x *index) unlink(name []byte, position int) {
 	hash := hashOf(name)
 	b := x.bucketOf(hash)
@@ -171,13 +191,14 @@ func (x *index) unlink(name []byte, position int) {
 			return
 		}
 	}
-	x.doc.damaged("its index lacks a member")
+	x.doc.damaged("corrupt member index: missing entry")
 }
 
-// stage stages the changes of the index.
+// stage buffers the writes of a JSON object's name index for Commit: the changed buckets, and the deletion of those
+// that the object no longer needs.
 func (x *index) stage() {
 	for b, slots := range x.changed {
-		x.doc.stage(partName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))
+		x.doc.stage(subkeyName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))
 	}
 	x.deleteFrom(bucketsFor(x.members))
 }
@@ -185,6 +206,6 @@ func (x *index) stage() {
 // deleteFrom stages the deletion of the stored buckets from a number on.
 func (x *index) deleteFrom(first int) {
 	for b := first; b < x.stored; b++ {
-		x.doc.stage(partName{x.root, 1 + b}, nil, nil)
+		x.doc.stage(subkeyName{x.root, 1 + b}, nil, nil)
 	}
 }

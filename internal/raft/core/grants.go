@@ -1,0 +1,76 @@
+package core
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// grants are the lease grants between this node and others. The granting node does not vote against leaders on the
+// other one. A grant covers all shards of a pair of nodes, so all replicas share this struct.
+type grants struct {
+	core *Core
+	// given holds, by node, the session of the grant that this node has given and that still lasts.
+	given map[katakv.NodeID]wire.Session
+	// received holds the grants of other nodes. The map is never changed, only replaced.
+	received map[katakv.NodeID]replica.Grant
+}
+
+// Given returns the session of the grant that this node has given to the node of a member; zero: there is none.
+func (p *grants) Given(member katakv.ReplicaID) wire.Session { return p.given[p.core.nodeOf[member]] }
+
+// Received returns the newest grants of other nodes.
+func (p *grants) Received() map[katakv.NodeID]replica.Grant { return p.received }
+
+// Node returns the node of a member, according to the map.
+func (p *grants) Node(member katakv.ReplicaID) katakv.NodeID { return p.core.nodeOf[member] }
+
+// Suspects reports whether the node of a member is suspected to be dead.
+func (p *grants) Suspects(member katakv.ReplicaID) bool {
+	return len(p.core.suspects) > 0 && p.core.suspects[p.core.nodeOf[member]]
+}
+
+// OldGrantsMayHold reports whether lease grants from an earlier run of this node may still last.
+func (p *grants) OldGrantsMayHold() bool { return p.core.now.Monotonic < p.core.cfg.OldGrantsUntil }
+
+// SetGrants sets the lease grants that other nodes have given to this one. Call it before SetTime. The core keeps the
+// map, which must not change any more.
+//
+// A grant in a new session means that the other node was unreachable or has restarted. Quiesced leaders with a follower
+// on that node are woken, so that they check that follower again.
+func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
+	before := c.grants.received
+	c.grants.received = received
+	for node, p := range received {
+		if p.Session == before[node].Session {
+			continue
+		}
+		for _, r := range c.replicasOn[node] {
+			c.members[r.Shard].Wake()
+		}
+	}
+}
+
+// BeginGrant records that this node has begun a session, an unbroken series of lease grants, to another node. Replicas
+// that follow a leader on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
+func (c *Core) BeginGrant(node katakv.NodeID, session wire.Session) {
+	c.grants.given[node] = session
+}
+
+// EndGrant reports that this node's lease grant to another node has ended, together with its session. Replicas that
+// follow a leader on that node may vote and campaign again. If suspect is set, the node may be dead, and elections for
+// the shards that it led begin at once.
+func (c *Core) EndGrant(node katakv.NodeID, suspect bool) {
+	// Only from here on may replicas vote against that node's leaders. This event may arrive late, which only prolongs
+	// the grant. It must never come while a lease can still rely on the grant.
+	delete(c.grants.given, node)
+	for _, p := range c.replicasOn[node] {
+		m := c.members[p.Shard]
+		followed := m.Election.Release(p.Replica) || m.Leadership().Leader == p.Replica
+		if followed && suspect {
+			m.Election.ForgetLeader()
+			c.campaignAtOnce(m, p.Replica)
+		}
+		c.markDirty(m)
+	}
+}

@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// maxQuickArguments bounds the arguments of reads that the core answers itself, while other requests wait: so many keys
+// take some 5 ms.
+const maxQuickArguments = 2000
+
+// LongRead is a request that counts keys, or reads very many keys or a large collection. That would delay the other
+// requests of the core. So the request leaves the core with a snapshot of the engine, and another goroutine answers it.
+type LongRead struct {
+	done        Completion // without the replies
+	view        engine.Snapshot
+	state       *kv.ShardState
+	reads       bool  // reads keys that it names, and counts none
+	latest      int64 // the highest time that the shard's clock may have reached
+	needsLeader bool  // see NeedsLeader
+}
+
+// Long reports whether reads would occupy the core for too long, and must run on another goroutine: they count keys,
+// like DBSIZE, or have more than maxQuickArguments arguments in total.
+func Long(ops []command.Operation) bool {
+	arguments := 0
+	for i := range ops {
+		arguments += len(ops[i].Args)
+		if ops[i].CountsKeys() {
+			return true
+		}
+	}
+	return arguments > maxQuickArguments
+}
+
+// longRead packages a slow read with a snapshot of the engine and of the shard's state, so that another goroutine can
+// answer it while the core continues. A search needs no snapshot, since it reads its index.
+func (r *readPath) longRead(q read, done Completion) *LongRead {
+	if q.Searches() {
+		return &LongRead{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
+	}
+	c := &LongRead{
+		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
+		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
+	}
+	// A count is too slow to repeat if it meets a key that may have expired since the last entry. So a leader tests
+	// expiry against the lowest time that its next entry would have.
+	if !c.reads && r.writes.evaluable {
+		c.state = r.raft.state.FrozenAt(r.writes.countingTime())
+	}
+	r.raft.state.ShareKeyCounts(c.state, q.Operations)
+	return c
+}
+
+// counts reports whether an operation counts keys.
+func counts(op command.Operation) bool { return op.CountsKeys() }
+
+// Reads reports whether the request reads keys that it names, which takes some seconds at most.
+func (c *LongRead) Reads() bool { return c.reads }
+
+// Request returns the request that is to be answered.
+func (c *LongRead) Request() *Request { return c.done.Request }
+
+// Drop releases the snapshot of a request whose client has disconnected, and returns an error completion. Call it
+// instead of Answer.
+func (c *LongRead) Drop() Completion {
+	_ = c.view.Close() // nothing was read
+	return Completion{
+		Request: c.done.Request,
+		Err:     katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was read"),
+	}
+}
+
+// Answer executes the reads against the engine snapshot, on any goroutine. Call it only once: it closes the snapshot.
+// It is cancelled soon after goOn has returned false. Check [LongRead.NeedsLeader] before using the result.
+func (c *LongRead) Answer(goOn func() bool) Completion {
+	answers := kv.NewAnswers(c.view)
+	answers.While(goOn)
+	if c.reads {
+		answers.SetPresentTime(c.latest)
+		// A strong read must not return a key that may have expired since the last entry: the leader decides that.
+		if c.done.Consistency == katakv.LevelStrong {
+			answers.SetLatestTime(c.latest)
+		}
+	}
+	for i := range c.done.Request.Operations {
+		if !goOn() {
+			break
+		}
+		c.done.Replies = append(c.done.Replies, answers.Read(c.state, &c.done.Request.Operations[i]))
+	}
+	err := c.view.Close()
+	if err != nil || !goOn() {
+		return Completion{
+			Request: c.done.Request,
+			Err:     katakv.Errorf(katakv.CodeNotLeader, "this node is shutting down: use another node"),
+		}
+	}
+	if c.needsLeader = slices.ContainsFunc(c.done.Replies, needsLeader); c.needsLeader {
+		c.done.Request.needsLeader = true
+	}
+	return c.done
+}
+
+// Search takes the place of Answer and Drop for a request that [Request.Searches]. Such a request has passed the read
+// barrier, and holds no snapshot. latest is the highest time that the shard's clock may have reached.
+func (c *LongRead) Search(answer func(op *command.Operation, latest int64) command.Reply) Completion {
+	for i := range c.done.Request.Operations {
+		c.done.Replies = append(c.done.Replies, answer(&c.done.Request.Operations[i], c.latest))
+	}
+	return c.done
+}
+
+// NeedsLeader reports whether the completion that Answer returned must not be used, because a read met a key that may
+// have expired since the last entry, or that a transaction has locked. Submit the request again: the core then
+// evaluates it like a write.
+func (c *LongRead) NeedsLeader() bool { return c.needsLeader }
