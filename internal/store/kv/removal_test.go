@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // drawRemoval returns a command that fills, trims or reads a list or a sorted set of up to some thousand elements.
@@ -51,6 +52,7 @@ func drawRemoval(rng *rand.Rand) command.Operation {
 // Removals by range give the same replies as the removals one by one of feature level 11: within an entry, behind
 // unapplied entries, and on a workspace. Sizes stay exact, and a standby gets the same subkeys.
 func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
+	require.Integration(t) // a long randomized comparison
 	kv.SetRemovalBudget(t, 0)
 	limits, ranges := limit(1<<60, placement.NoEviction, 0), 0
 	for seed := range uint64(2) {

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/logical"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // cacheTwins are two leaders of the same shard. Only the first has a subkey cache.
@@ -225,6 +226,7 @@ func newCacheTwins(t *testing.T, seed uint64, poolBytes int) *cacheTwins {
 
 // A leader with a cache gives the same replies and log entries as one without, byte for byte.
 func TestSubkeyCacheIsNeverStale(t *testing.T) {
+	require.Integration(t) // a long randomized comparison
 	kv.SetRemovalBudget(t, 0)
 	run := func(c *cacheTwins, rounds int, cause func(*cacheTwins)) {
 		c.propose(c.draw(500)...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // masterWriter writes to all shards through the Sentinel master, 20 times per second.
@@ -42,6 +43,7 @@ func (c loadedCluster) startWriter() *masterWriter {
 }
 
 func TestSlowNodeIsAvoided(t *testing.T) {
+	require.Integration(t) // many simulated runs
 	const metaLeader, master = 0, 1
 	for _, tc := range []struct {
 		nodes, victim int
