@@ -108,11 +108,7 @@ func (in *Info) reply(int) command.Reply {
 		with("cursor_stats", record{}.count("global_idle", in.Cursors).count("global_total", in.Cursors).
 			count("index_capacity", in.MaxCursors).count("index_total", in.IndexCursors).reply())
 	if in.index.Stopwords != nil {
-		words := array()
-		for _, word := range in.index.Stopwords {
-			words.Array = append(words.Array, command.BulkReply([]byte(word)))
-		}
-		r = r.with("stopwords_list", words)
+		r = r.with("stopwords_list", definition.Stopwords)
 	}
 	return r.with("Index Errors", record{}.count("indexing failures", in.failures).
 		text("last indexing error", cmp.Or(in.failure, "N/A")).

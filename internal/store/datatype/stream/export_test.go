@@ -6,3 +6,6 @@ func LimitPassedBlocks(n int) (restore func()) {
 	maxPassedBlocks = n
 	return func() { maxPassedBlocks = before }
 }
+
+// GroupCount returns the number of groups.
+func (s *Stream) GroupCount() int { return int(s.groups) }

@@ -125,9 +125,6 @@ func (s *Stream) Group(name []byte) *Group {
 	return g
 }
 
-// GroupCount returns the number of groups.
-func (s *Stream) GroupCount() int { return int(s.groups) }
-
 // Groups returns all consumer groups, ordered by name. It loads those that are not cached yet. A cached group is
 // never replaced by its stored version, because it may have unsaved changes.
 func (s *Stream) Groups() []*Group {

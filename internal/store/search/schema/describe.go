@@ -82,8 +82,9 @@ func appendFlags(words []string, flags []flag) []string {
 	return words
 }
 
-// Info has the values of index_options, index_definition and attributes in FT.INFO. Clients read them by position.
-type Info struct{ Options, Definition, Attributes command.Reply }
+// Info has the values of index_options, index_definition, attributes and stopwords_list in FT.INFO. Clients read them
+// by position.
+type Info struct{ Options, Definition, Attributes, Stopwords command.Reply }
 
 // Info returns the parts of the FT.INFO reply that describe the definition, in Redis's layout. As in Redis, the default
 // language, English, is omitted. Fields have two forms: RESP2 appends their flags to a flat array, and RESP3 lists them
@@ -110,6 +111,7 @@ func (ix *Index) Info() Info {
 		Options:    array(bulks(appendFlags(nil, ix.flags())...)),
 		Definition: command.Reply{Kind: command.ReplyMap, Array: definition},
 		Attributes: command.ProtocolReply(array(resp2), array(resp3)),
+		Stopwords:  array(bulks(ix.Stopwords...)),
 	}
 }
 
@@ -124,7 +126,7 @@ func (ix *Index) DefinitionReply(protocol int) command.Reply {
 		name("attributes"), *info.Attributes.In(protocol),
 	}
 	if ix.Stopwords != nil {
-		pairs = append(pairs, name("stopwords_list"), array(bulks(ix.Stopwords...)))
+		pairs = append(pairs, name("stopwords_list"), info.Stopwords)
 	}
 	pairs = append(pairs, name("text_rules"), command.IntReply(int64(ix.TextRules)))
 	return command.Reply{Kind: command.ReplyMap, Array: pairs}
