@@ -144,7 +144,7 @@ bench-json:
 
 ## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with one Redis 8.8; ten minutes. ARGS selects, as in
 ## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'
-bench-apps:
+bench-apps: peer-servers
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestQueueBenchmark . -bench-apps $(ARGS)
 
 # The baseline of all benchmarks is Redis 8.8. If micromamba cannot install it, bench/compare uses the redis-server in PATH.
@@ -168,7 +168,7 @@ bench-search: build peer-servers
 		-redis $(BIN)/servers/redis/bin/redis-server -rounds 5 -warmup 100ms -duration 800ms $(ARGS)
 
 ## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel 8.8; two minutes
-bench-sentinel:
+bench-sentinel: peer-servers
 	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
 
 ## bench-multi-key: contended commands on several shards, and single-key commands, compared with the katakv binary BASELINE; three minutes
