@@ -225,7 +225,8 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 }
 
 // judge ends phase one of a two-phase commit, once each prepare has an answer or an error. It commits the attempt if
-// all participants have logged their prepares, and otherwise aborts it. A takeover is another node finishing the same
+// all participants have logged their prepares and the client still waits. It aborts if a prepare will never be logged.
+// Otherwise it proposes an abort, and the primary's decision counts. A takeover is another node finishing the same
 // attempt because this coordinator seems lost.
 //
 // Invariant: a takeover commits the attempt if and only if every participant has logged its prepare, unless the primary

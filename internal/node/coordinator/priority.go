@@ -25,9 +25,9 @@ const (
 	immediateRepeats = 3
 )
 
-// priority returns the lock priority of a transaction's next attempt. A prepare waits for a lock only if its priority
-// is higher than the holder's, and is aborted otherwise. So a transaction that has met contention takes the
-// coordinator's next turn, a rising number. The retry count in the low bits breaks ties.
+// priority returns the lock priority of a transaction's next attempt. A prepare waits for a lock only if it outranks
+// the holder, by priority and then by id, and is aborted otherwise. So a transaction that has met contention takes the
+// coordinator's next turn, a rising number. The retry count in the low bits orders equal turns.
 func (c *Coordinator) priority(t *Transaction) uint64 {
 	turn := uint64(0)
 	if c.nextTurn > 0 && (t.contended || t.repeats > 0) {

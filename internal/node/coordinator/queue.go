@@ -134,7 +134,8 @@ func (c *Coordinator) unlocked(a *attempt) {
 }
 
 // dequeue removes a transaction from the per-key queue, and begins the transactions that waited only for it. It does
-// nothing until the transaction is both answered and has released its locks, which can happen in either order.
+// nothing until the transaction is answered and the steps that release its locks are sent or left to a takeover, in
+// either order.
 func (c *Coordinator) dequeue(t *Transaction) {
 	if !t.answered || t.place.locking > 0 {
 		return

@@ -75,7 +75,7 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	return []command.Operation{inDatabase(key.DB, scripting.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
 }
 
-// limitTime makes the commit fail if this node's clock, from which the commands have computed expiry times and stream
+// limitTime makes the commit fail if the group's time, from which the commands have computed expiry times and stream
 // ids, is more than maxTimeError from a shard's time. It attaches that range to one watched key. After a mismatch, the
 // next attempt takes its time from the shards. Below feature.WatchLimits it removes all time ranges instead, because
 // older leaders do not support them.

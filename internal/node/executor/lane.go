@@ -71,8 +71,9 @@ func (l *Lane) Next() *router.Batch {
 	return l.out
 }
 
-// begin starts an attempt to execute the lane's next group of queued requests (members). It drops those whose clients
-// have disconnected, prepares the workspace, and continues with reserving contended keys and looking up request ids.
+// begin starts an attempt to execute the lane's next group of queued requests (members). It drops those that have
+// waited long and whose clients have disconnected, prepares the workspace, and continues with reserving contended keys
+// and looking up request ids.
 func (l *Lane) begin() {
 	l.attempt = attempt{members: l.take()}
 	l.remove(func(m *member) bool {

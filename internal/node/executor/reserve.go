@@ -160,7 +160,7 @@ func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
 }
 
 // adoptShardTime makes the attempt use the shards' time, as reported in the replies to its reservations, instead of
-// this node's clock. Commands run at the earliest reported time, so that they treat no key as expired that its shard
+// Host.ClusterTime. Commands run at the earliest reported time, so that they treat no key as expired that its shard
 // still has.
 func (l *Lane) adoptShardTime(reservations []router.Call) {
 	r := &l.reservation

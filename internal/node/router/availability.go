@@ -66,7 +66,7 @@ func (a *availability) Available() bool {
 }
 
 // SameNodes implements [coordinator.Placement]: it reports whether the shards of two slots have their replicas on the
-// same nodes. Such shards lose their quorum together, so committing their transactions in one group adds no risk.
+// same nodes. Such shards lose their quorum together, but may have different leaders.
 func (a *availability) SameNodes(first, second katakv.Slot) bool {
 	x, _ := a.cluster.topology.ShardAt(first)
 	y, _ := a.cluster.topology.ShardAt(second)

@@ -40,8 +40,8 @@ const (
 type evictionCursor struct {
 	// at is the next engine key; nil: the first one.
 	at []byte
-	// found is set if the current cycle over the database has found evictable keys. The second flag is set after a
-	// whole cycle without any. Sampling then pauses until the time in the next field.
+	// found is set if the current cycle over the database has found evictable keys. noVictims is set after a whole
+	// cycle without any. Sampling then pauses until retryAt.
 	found, noVictims bool
 	retryAt          int64
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.

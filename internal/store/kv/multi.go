@@ -16,8 +16,9 @@ var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.
 	"the transaction changes more than %d MiB: nothing was changed; split it up", maxChangeBytes>>20)}
 
 // Execute implements [command.Tx]. It executes the commands of a MULTI transaction in order, and returns their replies.
-// As in Redis, an ordinary error of one command does not stop the others. If a command is refused or hits a limit that
-// Redis does not have, the whole transaction is refused and rolled back, and the result is nil.
+// As in Redis, an ordinary error of one command does not stop the others. If a command is refused, the whole
+// transaction is refused and rolled back, and the result is nil. The same holds if a transaction that writes hits a
+// limit that Redis does not have.
 func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	t.allowRollback()
 	for i := range commands {

@@ -38,8 +38,9 @@ var errNotPrimary = &katakv.Error{
 // there. The primary participant commits or aborts. The others apply or drop their prepared commands. Other steps only
 // query the state, or delete the stored decision once it is no longer needed.
 func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
-	// Steps may be repeated, and come from the coordinator and from nodes that take over. They all get the same outcome
-	// because a stored commit is looked at first, and only the primary participant decides.
+	// Steps may be repeated, and come from the coordinator and from nodes that take over. Only the primary participant
+	// decides, and a stored commit is looked at first. So all get the same outcome for as long as the decision is
+	// stored.
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
 		old := x.pending.state.Clock >= made.Clock+txn.Retention.Milliseconds()
@@ -90,8 +91,8 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 }
 
 // stepUnprepared answers a step of the two-phase commit for a transaction of which the slot has neither a prepared
-// participant nor a commit record. StepAsk and StepAbort abort the transaction here for good. Other steps only report
-// an earlier abort.
+// participant nor a commit record. StepAsk and StepAbort store an abort record, which rejects a late prepare for
+// at least txn.Retention. Other steps only report an earlier abort.
 func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
 	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.pending.state.Clock < r.Until {
@@ -100,7 +101,7 @@ func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) tx
 	if step != txn.StepAsk && step != txn.StepAbort {
 		return txn.State{}
 	}
-	// The caller will abort because of this answer, so it must stay true: the request to prepare may still be on its
+	// The caller may abort because of this answer, so it must stay true: the request to prepare may still be on its
 	// way.
 	x.refusePrepare(id, s)
 	return aborted

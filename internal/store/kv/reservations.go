@@ -100,8 +100,8 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 	if !found || g.passed == r.Reservation {
 		return false
 	}
-	// The holder's own commit passes, and so does a participant of higher priority. The check reads all arguments of
-	// the operation, so its result is cached.
+	// The holder's own commit passes, and so does a participant that has been retried more often than the reservation's
+	// priority. The check reads all arguments of the operation, so its result is cached.
 	if txn.BypassesReservation(op, r.Reservation) {
 		g.passed = r.Reservation
 		return false

@@ -172,8 +172,8 @@ func (w *writes) beginSavepoint() savepoint {
 	return before
 }
 
-// endSavepoint ends a savepoint: the writes since then are kept if the flag is true, and rolled back otherwise.
-// Savepoints nest, as for a script in a transaction, and must end in reverse order.
+// endSavepoint ends a savepoint: the writes since then are kept if keep is set, and rolled back otherwise. Savepoints
+// nest, as for a script in a transaction, and must end in reverse order.
 func (w *writes) endSavepoint(before savepoint, keep bool) {
 	switch {
 	case !keep:

@@ -176,8 +176,8 @@ type Decision struct {
 }
 
 // Primary returns the slot of the transaction's primary participant. stored is the slot in which d is stored. An
-// applied record lists only the primary's slot. A real decision lists several slots, and is stored by the primary
-// itself.
+// applied record lists only the primary's slot. A decision is stored by the primary itself; if it lists only one slot,
+// that is the primary's too.
 func (d *Decision) Primary(stored katakv.Slot) katakv.Slot {
 	if len(d.Slots) == 1 {
 		return d.Slots[0]

@@ -38,7 +38,7 @@ type Outcome struct {
 
 // Seal ends the open group of cross-shard commands, and returns what its transaction must validate and write: the
 // revisions of the keys that were read, and the changes as key patches. The workspace caches the new states as if the
-// writes had taken effect, so the next group can run during the commit. If there are any writes, call
+// writes had taken effect, so the next group need not read them back. If there are any writes, call
 // [Workspace.Committed] or [Workspace.Reset] before the next Requests or Seal. After an error, call Reset.
 func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	g := &w.group

@@ -85,10 +85,10 @@ func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.
 	}
 }
 
-// Staged implements [kv.SandboxHost]. A collection that is too large for one log entry is first copied to a temporary
-// staging key in the slot of the target key to. Staged returns that key if a copy of the source's current revision is
-// complete, and otherwise nil. stageable is false if no copy can be made: the value is not stored in a shard yet, or
-// the cluster's feature level is too low.
+// Staged implements [kv.SandboxHost]. A collection that would block the shard if one log entry copied it is first
+// copied to a temporary staging key in the slot of the target key to. Staged returns that key if a copy of the source's
+// current revision is complete, and otherwise nil. stageable is false if no copy can be made: the value is not stored
+// in a shard yet, or the cluster's feature level is too low.
 func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, stageable bool) {
 	source := w.cache.owners[of]
 	if source == nil || w.limits.FeatureLevel < feature.KeyPatches {

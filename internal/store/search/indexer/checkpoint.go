@@ -275,8 +275,9 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(d.files)) {
-		// A file is deleted only if no current state, manifest or running reader refers to it. One that only the
-		// manifest or a reader needs will become unused, so another checkpoint is scheduled.
+		// A file is deleted only if no current state, new manifest or running reader refers to it. After a failure
+		// there is no new manifest. A file that only the manifest or a reader needs will become unused, so another
+		// checkpoint is scheduled.
 		switch f := d.files[number]; {
 		case inUse[f]:
 		case inManifest[f] || f.pins > 0:

@@ -213,8 +213,9 @@ func (d *download) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fetch requests the next chunk of an index transfer from the source node, and stores it in d.unread. It retries if no
-// response arrives in time. The first response assigns the transfer ID, which all later ones must repeat.
+// fetch requests the next chunk of an index transfer from the source node, and stores it in d.unread. Except for the
+// first chunk, it retries if no response arrives in time. The first response assigns the transfer ID, which all later
+// ones must repeat.
 func (d *download) fetch() error {
 	attempts := chunkAttempts
 	if d.request.transfer == 0 { // a source that does not even begin is probably down
