@@ -55,9 +55,9 @@ func (n *Node) assemble() error {
 	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
-	// The new boot id, and the longest duration of a lease grant in this run, are synced before the node gives any
-	// grant. Leases on other nodes may still rely on grants of the previous process, and this one does not know who
-	// holds them. So it neither votes nor campaigns until all of those must have expired.
+	// The new boot id, and the firm period of the lease grants of this run, are synced before the node gives any grant.
+	// Leases on other nodes may still rely on grants of the previous process, and this one does not know who holds
+	// them. So it neither votes nor campaigns until the longest firm period of any earlier run has passed.
 	boot, earlierGrant, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ type Metrics struct {
 	// on this node have evicted.
 	Databases [slot.Single + 1]DatabaseSize
 	Evicted   uint64
-	// Gaps has, for each other node, a histogram of the times between its answers to probes.
+	// Gaps has, for each other node, a histogram of how old its last sign of life became.
 	Gaps []liveness.Gaps
 	// Delay is the longest delay of this process in the last ten to twenty seconds.
 	Delay time.Duration

@@ -73,7 +73,7 @@ func (n *Node) markIfUntrustworthy(err error) error {
 	return err
 }
 
-// GiveUp stops the replicas of a node that has failed, so that other nodes lead their shards at once, and answers the
+// GiveUp stops the replicas of a node that has failed, so that other nodes take over their shards, and answers the
 // requests that wait for those replicas. Until Stop, requests are still forwarded to other nodes. Without GiveUp, the
 // shards would accept no writes until all clients of this node have been disconnected.
 func (n *Node) GiveUp() {
@@ -195,9 +195,9 @@ func (n *Node) unsettled() int {
 	return count
 }
 
-// closeCores stops the node's replicas and answers every request that waits for them. It first stops answering probes,
-// so that other nodes elect new leaders at once, and invalidates the read leases. Each core then closes in a pass of
-// its own loop, and the requests that are left in its inbox are rejected.
+// closeCores stops the node's replicas and answers every request that waits for them. It first stops probing, so that
+// the other nodes' lease grants expire and they elect new leaders, and invalidates the read leases. Each core then
+// closes in a pass of its own loop, and the requests that are left in its inbox are rejected.
 func (n *Node) closeCores(m *backend) {
 	n.machine.StopProbing()
 	m.readLeases.closed.Store(true)

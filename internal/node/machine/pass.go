@@ -144,8 +144,7 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 		m.recordUsages(fx.Sizes)
 	}
 	m.recordTroubles(fx.Troubles)
-	// Replies go last. Invalidations, key events and the pins of snapshots, which Passed has handed on, must not come
-	// after the reply that a client acts on.
+	// Replies go last. Passed must have stored the pins of snapshots before their requesters are answered.
 	m.Answered(fx.Leaderships, fx.Completions)
 }
 

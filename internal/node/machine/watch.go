@@ -31,8 +31,8 @@ func (m *Machine) watchAll() {
 	})
 }
 
-// StopProbing ends probes and answers to them, so that the other nodes elect new leaders at once. The node still
-// redirects clients.
+// StopProbing ends probes and answers to them, so that the other nodes elect new leaders once their lease grants have
+// expired. The node still redirects clients.
 func (m *Machine) StopProbing() {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()

@@ -61,8 +61,9 @@ func (c *Core) BeginGrant(node katakv.NodeID, session wire.Session) {
 // follow a leader on that node may vote and campaign again. If suspect is set, the node may be dead, and elections for
 // the shards that it led begin at once.
 func (c *Core) EndGrant(node katakv.NodeID, suspect bool) {
-	// Only from here on may replicas vote against that node's leaders. This event may arrive late, which only prolongs
-	// the grant. It must never come while a lease can still rely on the grant.
+	// Until here, replicas vote against a leader on that node only if it has given up its lease, or a later leader has
+	// replaced it. This event may arrive late, which only prolongs the grant. It must never come while a lease can
+	// still rely on the grant.
 	delete(c.grants.given, node)
 	for _, p := range c.replicasOn[node] {
 		m := c.members[p.Shard]

@@ -38,7 +38,7 @@ func (c *Core) hasFastQuorum(m *member) bool {
 
 // leaveSlowNode makes one attempt to move the leadership of a shard from this slow node to a fast one. After
 // maxSlowTransfers transfers in one term have failed, the leader steps down instead and leaves the choice to an
-// election: a transfer needs the target to catch up completely, which a busy, slow leader may never allow.
+// election.
 func (c *Core) leaveSlowNode(m *member) {
 	// A node whose disk is nearly full would hand the shard back.
 	targets := slices.DeleteFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {

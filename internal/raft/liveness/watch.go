@@ -14,10 +14,10 @@ const (
 	// ProbeInterval is the time between two probes to a node. It is short, so that a few lost probes do not let a lease
 	// grant expire.
 	ProbeInterval = 40 * time.Millisecond
-	// RestInterval replaces ProbeInterval while no client reads from this node's replicas. Leases expire then; the next
-	// read asks a majority instead, and frequent probes resume. More than seven such intervals fit into DefaultTimeout.
+	// RestInterval replaces ProbeInterval while this node gets no requests. Leases expire then; the next read asks a
+	// majority instead, and frequent probes resume. More than seven such intervals fit into DefaultTimeout.
 	RestInterval = 3 * ProbeInterval
-	// restForPartner is by how much each partner lengthens the probe interval of a node without reads, so that such
+	// restForPartner is by how much each partner lengthens the probe interval of a node without requests, so that such
 	// nodes cost little also in large clusters; longestRest is the limit, of which more than three fit into
 	// DefaultTimeout.
 	restForPartner = 8 * time.Millisecond
@@ -113,9 +113,10 @@ func New(cfg Config) *Watch {
 	return &Watch{cfg: cfg}
 }
 
-// SetPeers sets the nodes to watch, after a change of the cluster map. Partners are those with which this node shares
-// shards: leases and elections depend on frequent probes to them. The others are probed only when there is a reason,
-// see [Watch.StartProbing]. New nodes get the whole timeout, and known ones keep their state.
+// SetPeers sets the nodes to watch, after a change of the cluster map. Partners are this node's neighbors by id, and
+// the nodes with which it shares shards: leases and elections depend on frequent probes to those. The others are probed
+// only when there is a reason, see [Watch.StartProbing]. New nodes get the whole timeout, and known ones keep their
+// state.
 func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	peers := make([]*peer, 0, len(nodes))
 	for _, id := range nodes {
@@ -184,7 +185,7 @@ func (w *Watch) peer(id katakv.NodeID) *peer {
 	return w.peers[at]
 }
 
-// SetResting sets whether no client reads from this node's replicas. Leases are not needed then, so probes may be less
+// SetResting sets whether this node has had no requests for a while. Leases are not needed then, so probes may be less
 // frequent.
 func (w *Watch) SetResting(resting bool) { w.resting = resting }
 
@@ -216,8 +217,9 @@ func (w *Watch) Tick(now time.Duration) {
 	}
 }
 
-// interval returns the time between two probes to a partner. It is short while clients read, since the answers renew
-// the leaders' leases. Otherwise it is longer, and grows with the number of partners to bound an idle node's traffic.
+// interval returns the time between two probes to a partner. It is short while the node gets requests, since the
+// answers renew the leaders' leases. Otherwise it is longer, and grows with the number of partners to bound an idle
+// node's traffic.
 func (w *Watch) interval() time.Duration {
 	if !w.resting {
 		return ProbeInterval

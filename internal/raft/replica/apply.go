@@ -65,8 +65,8 @@ func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
-		// Readers outside the core use no engine snapshot. They detect a concurrent change only by the read lease, so
-		// it must be gone before the engine can show any of these entries. Finish publishes the next one.
+		// Readers under a read lease use no engine snapshot. They detect a concurrent change only by that lease, so it
+		// must be gone before the engine can show any of these entries. Finish publishes the next one.
 		r.Lease.withdrawReadLease()
 		// Clients read from the leader, so only there is it worth caching the new values.
 		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)

@@ -185,7 +185,8 @@ func (e *Election) stepTimeoutNow(m *raftpb.Message) {
 	if e.cfg.Grants.OldGrantsMayHold() {
 		return
 	}
-	// The followed leader has given up its lease for the rest of the term, so the grant to it ends.
+	// The followed leader has given up its lease for the rest of the term, so the grant to its node no longer binds
+	// this replica. The grant itself stays, for the other shards.
 	if katakv.ReplicaID(m.GetFrom()) == e.followed.leader && m.GetTerm() == uint64(e.followed.term) {
 		e.stopFollowing()
 	}

@@ -37,7 +37,7 @@ func (r *Replica) updateLeadership(out *Output) {
 	if lost {
 		r.refuseUnproposed(out)
 	}
-	// A read index round that was addressed to the previous leader would never be answered.
+	// A read index round that was addressed to the previous leader may never be answered.
 	r.reads.pending.restart()
 	r.quiescence.wake()
 	r.Audit.sendChecksum()

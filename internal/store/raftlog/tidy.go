@@ -46,7 +46,8 @@ func (l *Log) tidy() error {
 		}
 	}
 	// Only a later batch proves that a batch was synced. Without the empty one, damage to the last records of an idle
-	// log would pass for a torn tail, and be cut silently. The batch also makes the oldest needed segment durable.
+	// log would pass for a torn tail, and be cut silently. The batch also records which segment is the oldest needed,
+	// which allows the removal of those before it.
 	if !l.endsWithEmptyBatch || l.oldestNeeded() > l.durableOldest {
 		if err := l.writeEmpty(); err != nil {
 			return err
