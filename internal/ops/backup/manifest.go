@@ -51,7 +51,7 @@ func formatOfIndexes(all []definitions.Exported) int {
 // format than it needs, so that older releases can restore it.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
-	case level >= feature.JSON:
+	case level >= feature.JSON: // also the level of feature.Search and feature.RangeDeletions
 		return formatBeforeTextRules
 	case level >= feature.Streams:
 		return formatBeforeStaleMembers

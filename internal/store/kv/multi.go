@@ -180,7 +180,7 @@ func overheadBytes(r *command.Reply) int {
 // CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
-	case t.FeatureLevel() < feature.ScriptShardChannels || t.eval.Subscribers == nil:
+	case t.FeatureLevel() < feature.SubscriberCounts || t.eval.Subscribers == nil:
 		return 0
 	case t.locks.inParticipant:
 		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
