@@ -378,7 +378,8 @@ func (d *Dir) writeIdentity(id Identity) (Identity, error) {
 
 // NextBoot durably records a new start of the node, with a random mark by which peers detect an old copy of the
 // directory. It returns the number of the start, and for how long from now the lease grants of earlier starts may still
-// be valid; the node must not vote during that time. grant is the longest lease grant that this start will give.
+// be valid; the node must not vote during that time. grant is the firm period of the grants of this start:
+// the time for which they bind the node even if it crashes.
 func (d *Dir) NextBoot(grant time.Duration) (boot katakv.BootID, earlierGrant time.Duration, err error) {
 	id := d.identity
 	earlierGrant = id.LeaseGrant
