@@ -21,14 +21,19 @@ type suspect struct {
 func (r *run) problems() []KeyProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var refused []KeyProblem
+	refused := r.refusedLocked()
+	return append(refused[:min(len(refused), maxDescribed)], r.mu.differed...)
+}
+
+// refusedLocked returns all keys that the target has rejected, sorted.
+func (r *run) refusedLocked() (refused []KeyProblem) {
 	for key, problem := range r.mu.refused {
 		refused = append(refused, KeyProblem{Database: key.Database, Key: key.Name, Problem: problem})
 	}
 	slices.SortFunc(refused, func(a, b KeyProblem) int {
 		return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Key, b.Key))
 	})
-	return append(refused[:min(len(refused), maxDescribed)], r.mu.differed...)
+	return refused
 }
 
 // recordRefusal handles the error of writing a key. If the target will never accept the value, it records the key for

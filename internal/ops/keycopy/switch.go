@@ -127,20 +127,22 @@ var errLate = fmt.Errorf("the last changes were not copied within %v", maxClosed
 // checkRefused prevents the cutover if the target has rejected keys, which clients would miss afterwards, unless the
 // user has allowed that. The error names the first few keys.
 func (r *run) checkRefused() error {
-	refused := r.progress().Refused
-	if refused == 0 || r.config.Switch.WithoutRefused {
+	r.mu.Lock()
+	refused := r.refusedLocked()
+	r.mu.Unlock()
+	if len(refused) == 0 || r.config.Switch.WithoutRefused {
 		return nil
 	}
 	var names []string
-	problems := r.problems() // refused keys come first; a worker may have cleared some since they were counted
-	for _, p := range problems[:min(int(refused), maxNamed, len(problems))] {
+	for _, p := range refused[:min(len(refused), maxNamed)] {
 		names = append(names, fmt.Sprintf("%.60q in database %d", p.Key, p.Database))
 	}
-	if refused > maxNamed {
+	if len(refused) > maxNamed {
 		names = append(names, "...")
 	}
 	return fmt.Errorf("no cutover, because %s rejected %s: %s. Change or delete them at the source, or skip "+
-		"them with --without-refused", r.config.Target.Name(), english.Count(refused, "key"), strings.Join(names, ", "))
+		"them with --without-refused", r.config.Target.Name(), english.Count(len(refused), "key"),
+		strings.Join(names, ", "))
 }
 
 // finish blocks writes on the source, waits until the target has the last changes, and compares the keys that have
