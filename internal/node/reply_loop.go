@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/socket"
 )
 
 const (
@@ -14,6 +15,9 @@ const (
 	// replyRun is how many consecutive submissions use the same loop. The replies of a log entry then wake few
 	// goroutines, and those of many clients still spread over all loops.
 	replyRun = 16
+	// inputPolls is how often a delivery yields to the connections that have received input. With 50 clients, two polls
+	// put a fifth more writes into each sync. Further ones find too little to pay for their system calls.
+	inputPolls = 2
 )
 
 // replyLoops are the goroutines that deliver the replies to submissions.
@@ -24,8 +28,12 @@ type replyLoops struct {
 
 // start starts the loops, which run until stop is called. Each calls delivered after a round of replies.
 func (l *replyLoops) start(delivered func()) {
-	for range max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1) {
+	count := max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1)
+	for range count {
 		loop := &replyLoop{wake: make(chan struct{}, 1)}
+		if count == 1 { // only then do writes wait for a delivery
+			loop.input, _ = socket.NewYielder() // without it, commit groups are merely smaller
+		}
 		l.loops = append(l.loops, loop)
 		go loop.run(delivered)
 	}
@@ -45,6 +53,9 @@ func (l *replyLoops) stop() {
 		loop.mu.stopped = true
 		loop.mu.Unlock()
 		notify(loop.wake)
+		if loop.input != nil {
+			loop.input.Close()
+		}
 	}
 }
 
@@ -52,6 +63,8 @@ func (l *replyLoops) stop() {
 type replyLoop struct {
 	wake chan struct{} // holds a token when the queue may be non-empty
 	busy atomic.Bool   // submissions are queued, or being delivered; changed under mu
+	// input yields to the connections after a delivery; nil: the loop does not wait for them.
+	input *socket.Yielder
 
 	mu struct {
 		sync.Mutex
@@ -123,8 +136,10 @@ func (l *replyLoop) deliver(spare []*submission) []*submission {
 	for _, s := range answered {
 		s.finish(now)
 	}
-	if len(answered) > 1 {
-		runtime.Gosched() // connections whose next commands have arrived submit them first
+	// The clients that were answered first may have sent their next commands by now. They are read before the commit
+	// group is released, or they would need a sync of their own. On a saturated node a poll can take milliseconds.
+	for i := 0; i < inputPolls && l.input != nil && len(answered) > 1 && clock.Monotonic()-now < maxGroupDelay; i++ {
+		l.input.Yield()
 	}
 	l.mu.Lock()
 	// busy has stayed set until here, so the next writes of the clients just answered have joined one commit group. The
