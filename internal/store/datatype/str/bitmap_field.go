@@ -188,7 +188,7 @@ type bitmap struct {
 	size    int
 	changed map[int]byte // new bytes by position
 	grows   bool
-	notify  bool // report an event: an operation has changed a value. As in Redis, a longer string alone causes none
+	notify  bool // report an event: a SET or INCRBY has succeeded, and it has changed a value or the string grows
 }
 
 // execute executes one GET, SET or INCRBY of a BITFIELD. The reply is nil if the value overflows after OVERFLOW FAIL.

@@ -67,7 +67,7 @@ func readAfter(s *Stream, arg []byte) (ID, *katakv.Error) {
 	case "$":
 		return s.LastID(), nil
 	case "+":
-		id, _ := s.TopID().Prev() // 0-0 if there are no entries: any future entry then qualifies
+		id, _ := s.TopID().Prev() // wraps around to MaxID if there are no entries, so nothing is read
 		return id, nil
 	case ">":
 		return ID{}, errNewForRead

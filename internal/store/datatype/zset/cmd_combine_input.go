@@ -60,8 +60,8 @@ func (in *input) score(member []byte) (score float64, found bool) {
 }
 
 // preloadScores reads a whole input of ZINTER or ZDIFF into a map, if one sequential scan is cheaper than the given
-// number of point lookups and stays within the command's read limit. Otherwise it does nothing, and members are
-// looked up one by one. Members of a plain set have the score 1.
+// number of point lookups. Otherwise it does nothing, and members are looked up one by one. If it chooses the scan and
+// that would exceed the read limit, the command is refused. Members of a plain set have the score 1.
 func (in *input) preloadScores(members int) {
 	if in.size() > lookupCost*members || !in.canRead(in.size()) {
 		return

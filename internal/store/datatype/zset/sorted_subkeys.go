@@ -203,7 +203,8 @@ func (elementSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && hea
 
 // ChangedBy implements [collection.ElementSubkeys]. It decodes a written subkey, or a deleted one if value is nil,
 // into the member and score for a CDC event. counts is false for subkeys outside the member index, such as those of
-// the score-ordered tree, so that each change is reported once. ok is false for corrupt data.
+// the score-ordered tree, so that each change is reported once. ok is false for corrupt data, and for the deletion of
+// a long member, whose subkey name has only its prefix and digest.
 func (elementSubkeys) ChangedBy(subkey, value []byte) (e collection.Changed, counts, ok bool) {
 	// Subkeys are named as in a map, but have other values.
 	e, counts, ok = collection.MapSubkeys{}.ChangedBy(subkey, nil)
