@@ -86,7 +86,7 @@ func newRequest(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func
 }
 
 // parse parses r.args and sets r.task, the part of the request that is specific to its FT.* command. It runs on the
-// client's node and again on each shard. It skips the query text if r.query is set already.
+// client's node and again on each shard. Except for FT.HYBRID, it skips the query text if r.query is set already.
 func (r *Request) parse() (err error) {
 	args, ix := r.args, r.index
 	switch name := strings.ToLower(string(args[0])); {

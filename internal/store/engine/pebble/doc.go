@@ -7,7 +7,7 @@
 // [Engine.Durable] reads exactly that, with IterOptions.OnlyReadGuaranteedDurable.
 //
 // GetShared asks the cache of values (package valuecache), our memtables, the map of tables (package tablemap) and
-// Pebble, in that order. Other reads ask the memtables and Pebble.
+// Pebble, in that order. Other reads ask the memtables and Pebble, and Get also uses the map to rule out absent keys.
 //
 // An ingestion writes sorted tables to a staging directory as records arrive, so its size is not limited by memory.
 // Each table lies within one span and deletes its part of the span with a range deletion. One call of Ingest adds all
