@@ -47,8 +47,8 @@ type Searchable interface {
 }
 
 // checkTarget detects a restart of the target since the last call, which may have lost keys. It then schedules a
-// comparison of all keys for a durable target, and a full copy for any other. The caller holds r.settling, so that a
-// saved state has the new run_ids only together with these jobs.
+// comparison of all keys for a durable target, and a full copy for any other. Once the run has started, the caller
+// holds r.settling, so that a saved state has the new run_ids only together with these jobs.
 func (r *run) checkTarget(ctx context.Context) error {
 	target, ok := r.config.Target.(Restartable)
 	if !ok {

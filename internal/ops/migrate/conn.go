@@ -50,7 +50,8 @@ var (
 
 // Connect opens the connection for a MIGRATE command: it dials the destination, authenticates, and selects the
 // database. An error reply is returned as a [*client.ReplyError]. Network errors hide their cause, so that MIGRATE
-// cannot be used to explore the network. timeout is the longest time without progress.
+// cannot be used to explore the network. timeout bounds the dial, and each later exchange as a whole; see
+// [Conn.exchange] for large values.
 func Connect(ctx context.Context, to Destination, timeout time.Duration) (*Conn, error) {
 	// The address comes from a client. Accept only a host and a numeric port, not a Unix socket or a service name.
 	if port, err := strconv.ParseUint(to.Port, 10, 16); err != nil || port == 0 || strings.HasPrefix(to.Host, "/") {

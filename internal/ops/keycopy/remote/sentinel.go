@@ -99,7 +99,7 @@ func (v *SentinelView) Merge(other SentinelView) {
 	v.FailingOver = v.FailingOver || other.FailingOver
 }
 
-// AskSentinels queries all sentinels in parallel for the master and its replicas, and merges their answers. It needs
+// AskSentinels queries all sentinels in parallel for the master and its replicas, and merges their answers. It asks
 // all, since any one may have missed a failover; the newest configuration epoch wins. It fails only if none answers.
 func (s *Server) AskSentinels(ctx context.Context, sentinels *Sentinels) (view SentinelView, err error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
