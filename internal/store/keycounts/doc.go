@@ -3,7 +3,7 @@
 //
 // A counter would make every SET read the old record first. Instead, a count divides the keys into cells, which are
 // ranges of about 128 adjacent keys, and caches each cell's totals. An [Index] journals the keys that are written
-// afterwards. The next count reads only the cells with a journaled key or a TTL that has run out. The result is always
+// afterwards. The next count reads only the cells with a journaled key or a TTL that has run out. The totals are always
 // exact. Nothing is stored on disk, so a new leader reads all keys once.
 //
 // # Concurrency

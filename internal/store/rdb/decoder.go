@@ -5,8 +5,9 @@ import (
 	"strconv"
 )
 
-// decoder reads RDB data from the front of data. After an error, failed is set and all results are empty, so callers
-// check it only at the end. A string that is too long is skipped and empty, and sets tooLong.
+// decoder reads RDB data from the front of data. After an error, failed stays set, and further reads are safe but
+// their results are meaningless. So callers need to check it only in loops and at the end. A string that is too long is
+// skipped and empty, and sets tooLong.
 type decoder struct {
 	modules bool // decode the values of all modules, not only documents
 	data    []byte

@@ -98,7 +98,7 @@ func payloadLevel(args [][]byte) katakv.FeatureLevel {
 	if d := restoredType(rdb.TypeOf(args[3])); d != nil {
 		return d.FeatureLevel()
 	}
-	return feature.Collections // RESTORE refuses it, at any level that has collections
+	return feature.Collections // a Valkey hash with expiring fields, or a type that RESTORE refuses
 }
 
 // parsePayload decodes a value that has a [restoredType].
