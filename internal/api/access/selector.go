@@ -211,7 +211,7 @@ func (s *selector) String() string {
 }
 
 // compile parses an ACL selector that [selector.String] has stored in the cluster map, perhaps on a node of another
-// release. An unknown rule is skipped if it allows something, or denies a single command. Any other unknown rule might
+// release. An unknown rule is skipped if it begins with "+", or denies a single command. Any other unknown rule might
 // deny commands that this node has, so all commands allowed so far are revoked.
 func compile(rules []byte) selector {
 	s := newSelector()

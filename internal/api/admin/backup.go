@@ -50,8 +50,8 @@ func (b *backups) send(w http.ResponseWriter, r *http.Request) {
 }
 
 // sendShards serves a request for a backup or snapshot stream. It parses the query parameters shards and rate (bytes
-// per second, at least minRate, unlimited by default), and streams what send writes. Once the stream has begun, an
-// error can no longer change the HTTP status, so the connection is aborted instead.
+// per second, at least minRate, by default the node's own limit), and streams what send writes. Once the stream has
+// begun, an error can no longer change the HTTP status, so the connection is aborted instead.
 func sendShards(
 	w http.ResponseWriter, r *http.Request, minRate int,
 	send func(shards []katakv.ShardID, rate int, out io.Writer) error,

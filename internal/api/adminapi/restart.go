@@ -9,8 +9,8 @@ import (
 )
 
 // RestartBlockers returns why a rolling restart must not stop the next node yet, or "" if it may. The reasons are
-// shards without a leader, unreachable nodes, replicas that lack the latest writes or their search indexes, and shards
-// that have no voter to spare because of dead nodes.
+// shards that accept no writes, unreachable nodes, replicas that lack the latest writes or their search indexes, and
+// shards that have no voter to spare because of dead nodes.
 func (v *ClusterView) RestartBlockers() string {
 	var silent, lagging, reindexing, reasons []string
 	dead := map[katakv.NodeID]bool{}

@@ -103,8 +103,8 @@ func parseStep(body map[string]json.RawMessage, level katakv.FeatureLevel) (step
 	return step{}, errVerb
 }
 
-// write writes the result of one operation of a transaction as JSON, or its error. As in Redis, an operation that
-// failed has changed nothing, and the others were still executed.
+// write writes the result of one operation of a transaction as JSON, or its error. An operation that failed has
+// changed nothing, and the others were still executed.
 func (s *step) write(out *bufio.Writer, reply *command.Reply) {
 	failure := reply.Err
 	if reply.Kind != command.ReplyError {

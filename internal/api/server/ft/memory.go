@@ -55,8 +55,8 @@ var errLargeQueries = katakv.Errorf(katakv.CodeTryAgain,
 	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
 
 // admit runs a search query once fewer than the maximum number of queries are running in this memory class, which
-// bounds the memory of all searches. If the timeout passes or ctx ends first, it returns a retryable error. The
-// smallest class has no such limit.
+// bounds the total memory of the class. If the timeout passes or ctx ends first, it returns an error. The smallest
+// class has no such limit.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
 	if c.running == nil {
 		return query()
