@@ -201,7 +201,7 @@ func parse(flags *flag.FlagSet, args []string, stdout io.Writer, names ...string
 			}
 			return nil, usageError{err}
 		}
-		if args = flags.Args(); len(args) > 0 { // flags may follow what they follow elsewhere
+		if args = flags.Args(); len(args) > 0 { // flags may follow a positional argument
 			given, args = append(given, args[0]), args[1:]
 		}
 	}

@@ -214,7 +214,8 @@ func primaryAccess(cfg *Config) (access link.Access, err error) {
 }
 
 // openNode translates the settings into a node.Config, and opens the node on its data directory. It does not start the
-// node. A single node gets no Formation, because prepareSingle creates its cluster before the ports start.
+// node. A node that forms a cluster alone gets no Formation, because prepareSingle creates that cluster before the
+// ports start.
 func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
 	follow, err := primaryAccess(cfg)
 	if err != nil {

@@ -9,5 +9,6 @@
 //
 // # Concurrency
 //
-// A Config does not change after Load, so any goroutine may read it.
+// Package config may override fields of a Config after Load. It does not change once the node starts, so any goroutine
+// may then read it.
 package redisconf

@@ -20,5 +20,6 @@
 // Everything may be used from any goroutine. Accept does not wait for clients: the first Read of an accepted connection
 // detects the protocol and makes the handshake.
 //
-// Locks: the mutexes of conn and listener are never held together with another one.
+// Locks: a conn holds its mutex during the handshake, and while it takes that of its listener to log a refusal. The
+// listener's mutex is never held while another one is taken.
 package tlsconfig
