@@ -233,6 +233,12 @@ func (s *State) RunFunction(globals func() *Table, function Value, arguments fun
 	return s.run(globals, func() []Value { return s.callValue(function, arguments()) })
 }
 
+// Metered calls f, which charges work to the limits after a run. The error is [ErrSteps] or [ErrBytes].
+func (s *State) Metered(f func()) error {
+	_, err := s.run(func() *Table { return s.globals }, func() []Value { f(); return nil })
+	return err
+}
+
 // run executes body as one run of a script, and converts the panics by which the interpreter unwinds into an error: a
 // Lua error that the script has not caught, or an exceeded limit. Any other panic is raised again. globals is called
 // within the run, so that its cost counts towards the limits. Suspended coroutines are ended last, which frees their Go

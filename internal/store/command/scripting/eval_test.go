@@ -280,6 +280,17 @@ func TestScriptHasNoEffectWhenItFails(t *testing.T) {
 	}
 }
 
+func TestResultAboveTheLimitsFailsTheScript(t *testing.T) {
+	s := commandtest.NewStore(t)
+	for _, fill := range []string{`for i = 1, 1e6 do t[i] = 1 end`, `for i = 1, 100 do t[i] = t end`} {
+		source := "redis.call('set', KEYS[1], 'v') local t = {} " + fill + " return t"
+		op := command.New("eval", commandtest.List(source, "1", "k")...)
+		if reply := s.Run(&op); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge || len(s.Records) > 0 {
+			t.Errorf("%s: got %.200s, and %d keys", fill, commandtest.Show(&reply), len(s.Records))
+		}
+	}
+}
+
 // evalText runs a script without keys, and shows its reply.
 func evalText(t *testing.T, source string) string {
 	t.Helper()

@@ -160,11 +160,11 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	p, state := &r.program, r.state
 	r.run = run
 	results, err := p.run(r)
+	if err == nil && len(results) > 0 {
+		err = state.Metered(func() { reply = luaToReply(state, results[0], 0) })
+	}
 	if err != nil {
 		return command.ErrorReply(p.error(state, err)), false
-	}
-	if len(results) > 0 {
-		reply = luaToReply(state, results[0], 0)
 	}
 	if len(r.published) > 0 {
 		reply = command.Reply{Kind: command.ReplyPublishing, Array: append([]command.Reply{reply}, r.published...)}
