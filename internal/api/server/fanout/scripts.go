@@ -55,7 +55,7 @@ func (d Database) scriptExists(r *control.Request) {
 		if len(hash) > katakv.MaxKeyBytes {
 			hash = nil // too long for a key; no script has the empty hash either, so the answer is 0
 		}
-		operations = append(operations, scripting.StoredScripts("exists", hash))
+		operations = append(operations, scripting.StoredScripts("exists", bytes.ToLower(hash)))
 	}
 	calls, ok := d.forwardInternal(r, operations...)
 	if !ok {
