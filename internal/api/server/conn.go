@@ -254,8 +254,10 @@ func (c *conn) answer() bool {
 	defer w.release()
 	defer c.replies.release()
 	for first := true; ; first = false {
-		// A client that has disconnected may have resent the rest of its pipeline to another node.
+		// A client that has disconnected may have resent the rest of its pipeline to another node. One that has
+		// closed only its sending side looks the same, and still reads the replies of the commands that were executed.
 		if !first && c.abandoned() {
+			c.flush(w)
 			return false
 		}
 		// A nil topology means that w holds no batch yet.

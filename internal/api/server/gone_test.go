@@ -3,6 +3,9 @@ package server_test
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,4 +53,34 @@ func TestClientsThatCloseHaveGone(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestHalfClosedClientGetsTheRepliesSoFar has a pipeline whose rest is dropped, because its client seems to have gone.
+func TestHalfClosedClientGetsTheRepliesSoFar(t *testing.T) {
+	b := &watchingBackend{clients: make(chan router.Client, 2), goOn: make(chan struct{})}
+	var seconds atomic.Int64
+	n := startNode(t, router.Forward, func(config *server.Config, fake *fakeBackend) {
+		b.fakeBackend, config.Backend = fake, b
+		config.Now = func() time.Time { return time.Unix(seconds.Load(), 0) }
+	})
+	conn, ok := dial(t, n.address()).(*net.TCPConn)
+	if !ok {
+		t.Fatal("the connection is not over TCP")
+	}
+	_, err := io.WriteString(conn, encode("SET", "k", "1")+encode("PING")+encode("SET", "k", "2"))
+	if err := errors.Join(err, conn.CloseWrite()); err != nil {
+		t.Fatal(err)
+	}
+	client := <-b.clients
+	require.Eventually(t, time.Minute, func() error {
+		if !client.Gone() {
+			return errors.New("the server has not seen the end of the input")
+		}
+		return nil
+	})
+	seconds.Add(1)
+	close(b.goOn)
+	if got, err := io.ReadAll(conn); err != nil || string(got) != "+OK\r\n+PONG\r\n" {
+		t.Errorf("got %q, %v; want the replies of the first two commands", got, err)
+	}
 }
