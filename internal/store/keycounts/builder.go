@@ -30,7 +30,8 @@ func (b *builder) open(next cell) {
 	b.cells = append(b.cells, next)
 }
 
-// joined returns the cell that covers two adjacent cells. Its totals are valid only while those of both are.
+// joined returns the cell (the cached totals of a key range) that covers two adjacent cells, with the biggest keys of
+// both. Its totals are valid only while those of both are.
 func (b *builder) joined(c, next cell) cell {
 	c.records, c.keys, c.expires = c.records+next.records, c.keys+next.keys, c.expires+next.expires
 	c.expireAtSum += next.expireAtSum

@@ -23,7 +23,8 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 		return nil
 	}
 	if t.sandbox != nil {
-		// A sandbox does not know the state of the shards. They repeat these checks when the results are committed.
+		// A sandbox does not know the state of the shards. Demands records which of these checks apply to the command,
+		// and the shards repeat them when the results are committed.
 		t.sandbox.Demands.add(op)
 	}
 	// pending.trial is set while a committed cross-shard transaction is applied, which must not be refused any more.
@@ -74,7 +75,8 @@ func FeedDatabase(m *placement.Map) uint8 {
 	return 0
 }
 
-// FeedStreams returns the streams that the cluster fills with changes.
+// FeedStreams returns the Redis streams that the cluster fills with CDC events, as its setting feed-streams defines
+// them.
 func FeedStreams(m *placement.Map) []cdc.FeedStream {
 	if m.FeatureLevel < feature.ChangeLog {
 		return nil

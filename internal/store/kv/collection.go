@@ -223,13 +223,14 @@ func (c *elements) SetSubkey(name, value []byte) {
 	t.eval.pending.set(c.engineKey(name), value)
 }
 
-// DeleteSubkey implements [collection.Store].
+// DeleteSubkey implements [collection.Store]. It adds the deletion of one subkey to the pending entry, unless the
+// collection has never had subkeys or the command is refused.
 func (c *elements) DeleteSubkey(name []byte) {
 	if r := c.load(); r.Written == 0 || c.tx.refusal != nil {
 		return
 	}
-	c.changing = true
-	c.tx.meter.step()
+	c.changing = true // load keeps the cached record until Set ends the change
+	c.tx.meter.step() // counts toward the work after which the evaluator yields its core
 	c.tx.eval.pending.delete(c.engineKey(name))
 }
 

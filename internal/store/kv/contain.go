@@ -58,7 +58,7 @@ func (t *tx) refuseDamaged(key []byte, err error) {
 		"%v holds damaged data under key %.100q (%v), and nothing was changed: run katakv audit to compare "+
 			"the replicas, or DEL to delete the key on all of them", t.shard.shard, key, err))
 	if t.eval != nil {
-		t.eval.auditDamage()
+		t.eval.auditDamage() // has the replicas' checksums compared, in case only this replica is damaged
 	}
 }
 

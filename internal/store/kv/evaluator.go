@@ -212,6 +212,8 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		} else {
 			reply = e.tx.execute(&ops[i])
 		}
+		// On a nearly full disk, each operation's growth is measured separately, and once a write is refused, so are
+		// the later writes of the request.
 		if e.Shortage != nil {
 			e.pending.footprint = footprint{}
 			e.refusedForSpace = e.refusedForSpace || reply.Err != nil && reply.Err.Code == katakv.CodeReadOnly

@@ -17,7 +17,9 @@ import (
 // expired keys. Redis has the same delay.
 const expiredRest = 100
 
-// Event implements [command.Tx].
+// Event implements [command.Tx]. It adds a keyspace event to the pending entry, to be published once that is applied,
+// if clients may have subscribed to its class. Internal databases and the temporary staging keys of large copies emit
+// none, and neither do reads outside an evaluator.
 func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
 	if t.eval != nil && t.eval.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
 		w := &t.eval.pending.writes

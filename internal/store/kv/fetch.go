@@ -42,7 +42,8 @@ type FetchRange struct {
 	From, To []byte
 }
 
-// EncodeFetch returns the query for some ranges of a key at a revision.
+// EncodeFetch returns the query with which a cross-shard executor reads some ranges of a key's subkeys from the key's
+// leader. The key must still have the given revision. Zero accepts any revision, and also asks for the key's record.
 func EncodeFetch(revision katakv.Revision, ranges []FetchRange) []byte {
 	query := binary.AppendUvarint(nil, uint64(revision))
 	for _, r := range ranges {

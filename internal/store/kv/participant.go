@@ -213,7 +213,7 @@ func (x *participant) endPrepared(s katakv.Slot, id txn.ID, logged *locks.Prepar
 	x.pending.delete(locks.TransactionKey(locks.SubPrepared, s, id))
 	x.pending.locks = x.pending.locks.Without(s, id)
 	x.pending.transactions--
-	x.releases++
+	x.releases++ // makes the replica retry the requests that wait for locks
 }
 
 // If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if

@@ -66,6 +66,9 @@ func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byt
 	return nil
 }
 
+// recordDeletion remembers that an entry has deleted a key of a slot, so that a read of several shards can tell since
+// when a key is absent. A full list drops its older half, and r.forgotten becomes the index up to which deletions are
+// unknown.
 func (r *Recent) recordDeletion(d deletion) {
 	if len(r.deletions) == maxDeletions {
 		const half = maxDeletions / 2

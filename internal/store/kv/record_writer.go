@@ -136,7 +136,9 @@ func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 	}), "look for when a damaged record expires")
 }
 
-// putExpiryMarker writes the expiry marker of a record.
+// putExpiryMarker writes the expiry marker of a record: the index entry by which the expiry sweep finds the key. Its
+// value tells the sweep whether it must delete subkeys too. The marker is also listed in pending.expiring, which
+// schedules the sweep of its slot or database once the entry is applied.
 func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
 	if r.MayHaveSubkeys() {

@@ -65,6 +65,8 @@ func (r *Replay) Install(shard katakv.ShardID, slots slot.Range, stream func(add
 	return r.open(shard)
 }
 
+// open loads the state of a shard that a snapshot or a split has created in the replay's engine, so that archived
+// entries can be applied to it.
 func (r *Replay) open(shard katakv.ShardID) error {
 	m, err := Open(r.engine, shard)
 	if err != nil {

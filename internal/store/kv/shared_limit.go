@@ -53,7 +53,8 @@ func (e *Evaluator) usage(size func(int) int64, pinned func(*evictionCursor) boo
 
 func (l *limited) shared() *placement.DatabaseLimit { return &l.limits[placement.AllDatabases] }
 
-// heldSize is like size, before the pending entry.
+// heldSize returns the bytes of a database, or of [placement.AllDatabases], for the size limit that all databases
+// share. Unlike size, it leaves out the pending entry.
 func (l *limited) heldSize(database int) (size int64) {
 	if database != placement.AllDatabases {
 		return l.held.bytes[database]

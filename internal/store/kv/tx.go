@@ -268,7 +268,8 @@ func (t *tx) ownsSlot(s katakv.Slot) bool {
 	return false
 }
 
-// Reach implements [command.Tx].
+// Reach implements [command.Tx]. It returns which slots the operation may use: all in the sandbox of a cross-shard
+// executor, those of this shard if the operation has AnySlot, and otherwise only its own.
 func (t *tx) Reach() command.Reach {
 	switch {
 	case t.sandbox != nil:
@@ -399,6 +400,7 @@ func (t *tx) Delete(key []byte) {
 		t.allowRollback() // the command may write the key anew, and be refused then
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
+	// Drop the cached lookup, and remember the key: if this command writes it again, it gets no keyspace event "new".
 	t.last, t.deleted, t.deletes = found{}, key, true
 	t.eval.pending.deleteRecord(t.database, key)
 }

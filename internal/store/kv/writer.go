@@ -122,6 +122,7 @@ func (w *Writer) Commit() error {
 		w.touched[i] = nil
 	}
 	w.touched = w.touched[:0]
+	// The batch's cluster map and new shards are now committed, so MapChanged and Splits may report them.
 	if w.openMap != nil {
 		w.newMap, w.openMap = w.openMap, nil
 	}
@@ -226,7 +227,7 @@ func (w *Writer) applyEntry(
 		m.meta.Transactions = e.Transactions
 	}
 	if e.Flags&layout.EntryAudit != 0 {
-		m.audited = index
+		m.audited = index // the replicas' checksums are compared at this index
 	}
 	return true, w.applyEffects(m, index, e.Data)
 }
@@ -247,13 +248,13 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err := m.recent.record(index, kind, key, value); err != nil {
 			return err
 		}
-		m.keyCounts.record(kind, key)
-		m.dirtyKeys.Add(kind, key, value)
+		m.keyCounts.record(kind, key)     // invalidates the cached key counts that the effect changes
+		m.dirtyKeys.Add(kind, key, value) // logs the changed key for search indexes
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)
 			if w.expectReads && layout.IsRecordKey(key) && len(value) <= maxPrecachedBytes {
-				w.batch.ExpectReads()
+				w.batch.ExpectReads() // this node leads the shard, so the value cache keeps the new value
 			}
 			if key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubMap {
 				w.openMap = bytes.Clone(value)
@@ -343,7 +344,8 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 		child.History = layout.History{From: index + 1, Since: meta.History.Since}
 	}
 	layout.WriteMeta(w.batch, s.Child, child)
-	w.openSplits = append(w.openSplits, s.Child)
+	w.openSplits = append(w.openSplits, s.Child) // Splits reports the new replica once the batch is committed
+	// The child gets a copy of the log of changed keys, so that it can continue from the parent's search indexes.
 	return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, child)
 }
 

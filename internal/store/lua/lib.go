@@ -153,6 +153,7 @@ func toInt(x float64) int {
 
 var baseFunctions map[string]Native
 
+// init lists Lua's base functions, which Libraries registers as globals. collectgarbage and gcinfo only return 0.
 func init() {
 	baseFunctions = map[string]Native{
 		"assert": baseAssert, "error": baseError, "pcall": basePCall, "xpcall": baseXPCall,

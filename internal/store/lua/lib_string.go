@@ -71,6 +71,8 @@ func sliceRange(length, from, to int) (int, int) {
 	return max(from, 1), min(to, length)
 }
 
+// stringSub implements Lua's string.sub(text, from, to). Positions are inclusive and begin at 1, and negative ones
+// count from the end.
 func stringSub(s *State, arguments []Value) []Value {
 	text := s.TextArgument(arguments, 1, "sub")
 	from, to := sliceRange(len(text), s.IntArgument(arguments, 2, "sub"), s.OptionalInt(arguments, 3, "sub", -1))

@@ -55,6 +55,8 @@ func Compile(name, source string) (chunk *Chunk, err error) {
 	return &Chunk{main: main, Bytes: len(source) + nodeCost*p.totalNodes}, nil
 }
 
+// advance moves to the next token, which a lookahead may have scanned already. It keeps the line of the previous token,
+// by which the parser rejects a call whose "(" is on a new line as ambiguous.
 func (p *parser) advance() {
 	p.lastLine = p.token.line
 	if p.peeked != nil {
@@ -152,7 +154,7 @@ func (p *parser) scope() (end func()) {
 // statements parses Lua statements up to a token that ends a block, or up to a return or break, which must come last.
 // Each statement gets a cost, which its execution charges to the script's step limit: the number of its syntax nodes.
 func (p *parser) statements() block {
-	p.enter(0)
+	p.enter(0) // rejects a script that nests too deeply
 	defer p.leave()
 	var steps block
 	// The enclosing statement's count is restored at the end, because nested statements are charged when they run.
@@ -371,7 +373,7 @@ func (p *parser) expressionStatement() stmt {
 // implicit first parameter self. A variadic function gets the local variable arg, in which Lua 5.1 still offers the
 // extra arguments as a table.
 func (p *parser) functionBody(name string, method bool, line int) *functionExpr {
-	p.enter(0)
+	p.enter(0) // rejects a script that nests too deeply
 	defer p.leave()
 	f := &funcState{parent: p.function, proto: &proto{chunk: p.chunkName, name: name, line: line}}
 	p.function = f

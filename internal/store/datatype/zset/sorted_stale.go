@@ -76,6 +76,7 @@ func (s *SortedSet) sweep() {
 //
 // It is separate from sweep because its variables escape to the heap, even if it returns at once.
 func (s *SortedSet) sweepSteps(steps int) {
+	// The unswept hashes begin at m.next and number m.left. They wrap around, but one call stops at the highest hash.
 	m := &s.stale
 	var stale [][]byte
 	end, last := min(m.next+m.left, collection.Hashes), uint32(0)

@@ -28,7 +28,8 @@ func (p sortKey) value() []byte {
 	return nil
 }
 
-// unpack moves the elements from packed to unpacked.
+// unpack moves the elements of a set that has outgrown its head from packed to the temporary map unpacked. writeSubkeys
+// later turns that map into subkeys in one pass.
 func (s *SortedSet) unpack() {
 	s.unpacked = make(map[string]float64, 2*len(s.packed))
 	for _, p := range s.packed {

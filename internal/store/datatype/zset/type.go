@@ -62,6 +62,8 @@ func dumpSortedSet(s collection.Store) *rdb.Encoder {
 	return e
 }
 
+// restoreSortedSet stores a decoded RDB value, in which members and scores alternate, as a sorted set, as for RESTORE.
+// validSortedSet has checked the scores.
 func restoreSortedSet(s collection.Store, v *rdb.Value) {
 	z := Open(s)
 	for i := 0; i < len(v.Elements); i += 2 {

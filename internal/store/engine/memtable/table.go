@@ -207,6 +207,8 @@ func (t *table) put(c *change, hash uint32) int {
 	deleted := c.kind == changeDelete
 	old := p.cells.find(key, hash)
 	if old == nil {
+		// The last argument sets deletedFirst: a key that is deleted before it is written here probably exists in older
+		// data, so the flush writes its tombstone without checking that.
 		p.insert(hash, newCell(c.data, c.keyBytes, p.views, deleted, deleted))
 		p.bytes += len(c.data) + changeBytes
 		return len(c.data) + recordBytes
@@ -229,7 +231,8 @@ func (p *partition) insert(hash uint32, c *cell) {
 	p.cells.put(hash, c)
 }
 
-// sortedTree inserts the unsorted records into the tree and returns it. The caller holds the lock for writing.
+// sortedTree inserts the unsorted records into the partition's B-tree and returns it. Commits only append records to
+// p.unsorted, so sorting is put off until the key order is needed, as by a scan. The caller holds the lock for writing.
 func (p *partition) sortedTree() *tree {
 	sortRecords(p.unsorted)
 	for _, r := range p.unsorted {

@@ -53,7 +53,9 @@ func (t *Tables) changedLocked() bool {
 	return t.lastView.layers == nil || t.lastView.version != t.version.Load()
 }
 
-// ViewOf is View for the keys of one span.
+// ViewOf returns a consistent snapshot of the memtables for the keys of one span, as for a scan. Like View, it does
+// most of the sorting first, and then calls openUnderlying while commits are blocked, so that the caller takes a
+// matching snapshot of the underlying engine.
 func (t *Tables) ViewOf(span engine.Span, openUnderlying func()) View {
 	first, last := engine.Partition(span.Start), engine.Partition(span.End)
 	t.sort(first, last)
@@ -209,7 +211,7 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 	for i := newest + 1; i < len(c.layers); i++ {
 		if r := c.layers[i].peek(); r != nil && bytes.Equal(r.key(), key) {
 			c.layers[i].advance()
-			c.noOlder = false
+			c.noOlder = false // a tombstone is still needed, to hide this older record
 		}
 	}
 	return key, value, state

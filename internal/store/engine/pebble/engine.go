@@ -92,7 +92,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return e, nil
 }
 
-// Get implements engine.Reader.
+// Get implements engine.Reader. It reads a key from the memtables or else from Pebble, without the value cache. The
+// table map's filters rule out most absent keys first. Reads are counted, because their rate steers the throttling of
+// flushes and compactions.
 func (e *Engine) Get(key []byte) ([]byte, error) {
 	e.writer.pace.usage.countRead()
 	if value, state := e.memtables.Get(key); state != memtable.Unknown {

@@ -48,7 +48,8 @@ func (e *Engine) NewIngestion(spans []engine.Span) (engine.Ingestion, error) {
 	return &ingestion{engine: e, cursor: cursor, spans: own, tables: stagedTables{engine: e}}, nil
 }
 
-// Set implements engine.Ingestion.
+// Set implements engine.Ingestion. It writes a record to a staged table file, which Commit later adds to Pebble. The
+// cursor checks that keys ascend and lie in the spans that are being replaced, and returns the index of the key's span.
 func (in *ingestion) Set(key, value []byte) error {
 	if in.done {
 		return errIngestionDone

@@ -21,7 +21,8 @@ func (a *areas) has(key []byte) bool { return a.hasArea(engine.Partition(key)) }
 
 func (a *areas) hasArea(area int) bool { return a[area/64].Load()&(1<<(area%64)) != 0 }
 
-// overlap reports whether a key of a span may lie in one of the areas. If not, the cache holds no key of the span.
+// overlap reports whether a key of a span may lie in one of the areas: the key ranges that are read through the cache.
+// If not, the cache holds no key of the span, and can ignore its deletion.
 func (a *areas) overlap(span engine.Span) bool {
 	for area, last := engine.Partition(span.Start), engine.Partition(span.End); area <= last; area++ {
 		if a.hasArea(area) {

@@ -129,7 +129,7 @@ func (c *Cache) Set(key, value []byte, expectReads bool) {
 	if entryBytes(key, value) > c.maxEntryBytes {
 		keep = keepNot
 	} else if expectReads {
-		c.areas.add(key)
+		c.areas.add(key) // change ignores key ranges that are not marked as read through the cache
 		keep = keepAlways
 	}
 	c.change(key, value, keep)

@@ -7,7 +7,7 @@ import "github.com/katakv/katakv/internal/base/prefetch"
 func (c *Cache) Prefetch(keys [][]byte) {
 	places := make([]Place, 0, prefetch.Group)
 	for _, key := range keys {
-		if c.areas.has(key) {
+		if c.areas.has(key) { // else nothing in the key's range was ever read through the cache
 			p := c.place(key)
 			prefetch.At(&p.segment.mu)
 			prefetch.At(&p.segment.chunks) // in the segment's next cache line

@@ -97,7 +97,8 @@ func (t Timelines) Through(id katakv.TimelineID) Timelines {
 	return Timelines{List: t.List[:1+slices.IndexFunc(t.List, func(l Timeline) bool { return l.ID == id })]}
 }
 
-// Encode returns the record.
+// Encode returns the stored record of a shard's timelines, by which readers of the change log detect a rollback: the
+// last index of the newest timeline (zero while it continues), and then the id and first index of each.
 func (t Timelines) Encode() []byte {
 	data := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(t.List)*timelineBytes), uint64(t.End))
 	for _, timeline := range t.List {

@@ -35,7 +35,8 @@ type Split struct {
 // SplitReplica pairs a replica of the parent with the child's replica on the same node.
 type SplitReplica struct{ Parent, Child katakv.ReplicaID }
 
-// Entry returns the payload of the entry that splits a shard with these slots.
+// Entry returns the payload of the Raft entry that splits a shard with these slots. It holds the new shard's id and
+// first slot, the epoch of the cluster map that added it, and the pairs of old and new replicas that share a node.
 func (s *Split) Entry(slots *slot.Range) []byte {
 	b := AppendEntryHead(nil, &Entry{Flags: EntrySlots | EntrySplit, Slots: slots})
 	b = AppendUvarints(b, uint64(s.Child), uint64(s.At), uint64(s.Configured), uint64(len(s.Replicas)))

@@ -112,6 +112,8 @@ func (a *Annotations) transactionOf(at *EffectCount, kind layout.Effect, key []b
 // the entry is journaled.
 type editsByValue map[layout.ValueID][]ValueEdits
 
+// byValue groups the element-level edits of an entry by list or stream, in order, so that each CDC event or patch can
+// take those of its key. It returns nil if the entry does not record edits.
 func (a *Annotations) byValue() editsByValue {
 	if !a.Journaled {
 		return nil

@@ -138,6 +138,8 @@ func (c *converter) addSubkey(w *layout.Write) {
 	}
 }
 
+// value returns the subkey changes and renames collected so far for a collection or long string, and adds an empty set
+// of them on first use.
 func (c *converter) value(of layout.ValueID) *changedValue {
 	v := c.values[of]
 	if v == nil {

@@ -229,6 +229,7 @@ func (m *Map) mapTables(
 	return next, open, allOpen
 }
 
+// openFile opens one of Pebble's SSTables for direct lookups, and loads its Bloom filter, index and range deletions.
 func (m *Map) openFile(info *pebble.SSTableInfo) (*table, error) {
 	fs := m.options.FS
 	file, err := fs.Open(fs.PathJoin(m.dir, fmt.Sprintf("%s.sst", info.BackingSSTNum)), vfs.RandomReadsOption)
