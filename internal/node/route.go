@@ -67,6 +67,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		batch.Refuse(err)
 		return
 	}
+	// A semaphore limits the read-only scripts that run at a time, because each may take much memory.
 	if reading {
 		n.readingScripts <- struct{}{}
 		defer func() { <-n.readingScripts }()
@@ -76,6 +77,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	} else {
 		n.dispatch(ctx, batch)
 	}
+	// Publish the scripts' messages, update the script cache, and record databases that are full.
 	n.afterReplies(batch.Calls, scripted)
 	if batch.Waits() {
 		return // the wait of a blocking command does not count as latency
@@ -150,6 +152,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	w.batch = router.Batch{}
 	waiters.Put(w)
 	if answered {
+		// SCRIPT EXISTS must also find the scripts that are only in this node's cache.
 		n.scripts.Observe(batch.Calls)
 		n.traffic.record(batch.Mode, batch.Calls, clock.Wall().Sub(begun))
 	}

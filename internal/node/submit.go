@@ -116,7 +116,9 @@ func (s *submission) release() {
 	submissions.Put(s)
 }
 
-// releaseDeferredWrites is called after replies were delivered; see [commitGroup].
+// releaseDeferredWrites gives each core its [commitGroup], if that is due. A commit group holds writes back while
+// replies are being delivered, so that the next writes of those clients share a log entry and a sync with them. The
+// reply loops therefore call this function after a delivery.
 func (n *Node) releaseDeferredWrites() {
 	if m := n.backend.Load(); m != nil {
 		now := clock.BootByNow()

@@ -100,6 +100,8 @@ func (n *Node) monitorLatency() {
 	}
 }
 
+// logSlowness logs when a resource of this node, its disk or network, has become slow compared with its peers', or has
+// recovered. before and now are consecutive results of the slow-node detector, so each change is logged once.
 func logSlowness(log *slog.Logger, resource string, before, now wire.Speed) {
 	switch {
 	case now.Slow && !before.Slow:

@@ -159,6 +159,8 @@ func (n *Node) measure() {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
 				n.cfg.Logger.Warn("cannot measure replica sizes; retrying", "error", err)
 			} else {
+				// Withhold the split points for load if more shards would not help, so that the controller does not
+				// split.
 				n.limitLoadSplits(&demand, replicas)
 				n.survey.counted.Store(&replicas)
 				now.Usages = meter.Step(replicas)
@@ -167,6 +169,7 @@ func (n *Node) measure() {
 		if round%int(affinity.MeterInterval/copyInterval) == 0 {
 			n.measureLoad(&load)
 		}
+		// Gossip has a bit for each database that has recently rejected a write with OOM.
 		if bits := n.fullDatabases.bits(); bits != full {
 			full = bits
 			n.machine.GossipSoon()

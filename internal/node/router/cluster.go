@@ -25,7 +25,9 @@ type leader struct {
 	term katakv.Term
 }
 
-// recordLeader records a leader, and reports whether anything has changed. Reports from older terms are ignored.
+// recordLeader records a shard's leader in a Raft term, and reports whether anything has changed. Reports from older
+// terms are ignored. With node zero, no leader is known, but the last one is remembered. A changed shard is listed for
+// the next rebuild of the topology.
 func (c *clusterView) recordLeader(shard katakv.ShardID, node katakv.NodeID, term katakv.Term) bool {
 	l := c.leaders[shard]
 	if term < l.term || (term == l.term && node == l.node) {

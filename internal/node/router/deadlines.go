@@ -82,6 +82,7 @@ func (d *deadlines) expire(overdue func(*group)) {
 	n := 0
 	for ; n < len(d.active) && (d.active[n].state == answered || d.active[n].deadline <= *d.now); n++ {
 		g := d.active[n]
+		// A parked read gets more time only if its leader was busy, or the node that ran it was lost (readsAnew).
 		mayBeRead := g.state != waiting || g.leaderBusy || g.readsAnew
 		switch {
 		case g.state == answered:
@@ -142,7 +143,8 @@ func (d *deadlines) healthy() bool {
 // grantGrace gives a write that has missed its deadline for being proposed another graceTime, and reports whether it
 // did. It does so only in a healthy cluster: there the write has waited for a locked key, a busy leader or a leader
 // transfer, and most applications do not retry an error. The write must have a client connection that can be checked
-// before it is resent. All extensions end before the final deadline, at which the outcome would be unknown.
+// before it is resent, and no earlier attempt of unknown outcome (doubtful). Blocking commands get no grace. All
+// extensions end before the final deadline, at which the outcome would be unknown.
 func (d *deadlines) grantGrace(g *group) bool {
 	extra := max(*d.now-g.sendBy, 0) + graceTime
 	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.allowSendUntil(g, g.sendBy+extra) {
@@ -272,6 +274,7 @@ func (d *deadlines) extendRead(g *group) bool {
 	if gone || time.Duration(g.extended)*d.timeout >= most {
 		return false
 	}
+	// The loss of the node that ran the read justifies only one extension while the request is parked.
 	g.readsAnew = false
 	g.extended++
 	g.deadline = *d.now + d.timeout

@@ -56,6 +56,7 @@ func (a *admission) hold(b *Batch, now time.Duration) bool {
 	}
 	b.held = now
 	l.hold(b)
+	// This keeps admission control on, even if the queues are empty at its next sample.
 	a.loads.used = true
 	a.held++
 	return true

@@ -96,6 +96,7 @@ func (r *Router) PeerDown(node katakv.NodeID) {
 		switch {
 		case g.state == forwarded && g.tried == node:
 			delete(r.forwards, g.forward)
+			// A long read starts over at another node, so its deadline may be extended even while it is parked.
 			g.readsAnew = !g.writes && g.extended > 0
 			r.refused(g, lost)
 		case g.state == submitted && g.batch == nil && g.origin == node && !g.writes && g.mayReadMuch():
@@ -124,6 +125,7 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 		r.endForward(origin{from, m.ID})
 		return
 	}
+	// The count of client traffic keeps the node from going idle.
 	r.countTaken(&m.Operations[0])
 	g := &group{
 		request: replica.Request{Shard: m.Shard, Operations: m.Operations},
@@ -135,6 +137,7 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 		g.anyReplica, g.request.Read, g.request.Index = true, m.Read, m.Index
 	}
 	r.trace.forward(g, m)
+	// Blocking commands and searches are registered in r.waiting, where a cancellation from the peer finds them.
 	r.beginWait(g)
 	if g.request.Searches() {
 		r.waiting[origin{from, m.ID}] = g
@@ -162,11 +165,13 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 		if m.Err.Leader != 0 {
 			r.useLeaderHint(g.request.Shard, m.Err.Leader)
 		}
+		// In a refusal, an index says that the leader had kept a blocking command waiting, which renews its retry time.
 		r.deadlines.recordWaited(g, m.Index)
 		r.refused(g, m.Err)
 	case len(m.Replies) != len(g.request.Operations):
 		r.refused(g, katakv.Errorf(katakv.CodeUnknown, "node %v answered %d of %d operations: look at its log",
 			from, len(m.Replies), len(g.request.Operations)))
+	// The replies were the streams' last ids for an XREAD with $, which learnLastIDs has continued.
 	case r.learnLastIDs(g, m.Replies):
 	case r.endedEarly(g, m.Replies):
 		r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "node %v ended the wait before its timeout: retry", from))

@@ -76,7 +76,8 @@ func (t *tracer) waiting(g *group) {
 	}
 }
 
-// completed adds the steps of the core.
+// completed adds the steps that a local core has recorded for a request to its trace (journey). It labels each with
+// this node, the shard, and the node of the replica that the step names. An untraced request has no leg.
 func (t *tracer) completed(g *group) {
 	if g.request.Leg == nil {
 		return

@@ -98,7 +98,9 @@ func readLeaseFor(op *command.Operation, t *Topology, leases ReadLeases) *replic
 // received.
 func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	r.answers.From(from)
+	// A read of a collection checks that r.current is still published, so that its subkeys come from one state.
 	r.answers.Guard(r)
+	// A peer's forward must not block its connection, so the size of its reads is limited.
 	if r.batch.brief {
 		r.answers.StopLongReads()
 	}

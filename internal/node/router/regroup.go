@@ -56,6 +56,7 @@ func (r *Router) regroup(g *group) {
 	for i, p := range g.fragments {
 		s.addAgain(p, &g.request.Operations[i])
 	}
+	// Reads that any replica could have answered go to the leaders from now on.
 	g.requireLeader()
 	groups := []*group{g}
 	for _, found := range s.groups[1:] {
@@ -73,7 +74,8 @@ func (r *Router) regroup(g *group) {
 	}
 }
 
-// take gives g the shard and the operations of another group.
+// take gives a request to a shard (a group) the shard and the operations of another one, as when a split has divided
+// it. g keeps its deadlines, trace and caller. Its routing starts afresh: it has tried no node, and has had no refusal.
 func (g *group) take(from *group) {
 	g.request = replica.Request{
 		Shard: from.request.Shard, Operations: from.request.Operations, Until: g.request.Until,
@@ -88,7 +90,8 @@ func (g *group) take(from *group) {
 // additional fragments.
 func (s *splitter) addAgain(p fragment, op *command.Operation) {
 	t := s.topology
-	p.settled = command.Version{} // it may be that of another shard
+	// A snapshot read is validated against this version of its shard. After the split, it may be another shard's.
+	p.settled = command.Version{}
 	if shard := t.shardOfKeys(op); shard != nil {
 		s.add(shard.ID, p, *op)
 		return

@@ -183,16 +183,21 @@ func (r *Router) Effects() Effects {
 // overdue requests, retries those that wait for a leader, updates admission control, and ticks the transaction
 // coordinator.
 func (r *Router) Tick(now time.Duration) {
+	// A very late tick, unless idling has excused it, means that the process was paused. For a while, writes are then
+	// executed only if their clients are still connected.
 	r.detectPause(now)
 	r.now, r.ticked, r.excused = now, now, 0
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
 	r.abandonSharedPrepares()
-	r.SendDelayed(r.transactions.delayed) // the core that has the timer may be busy
+	// Send a commit decision that waits to share log entries with the next transaction. The core that has its timer may
+	// be busy.
+	r.SendDelayed(r.transactions.delayed)
 	r.retryParked(func(g *group) bool { return g.retryAt <= now })
 	r.admission.loads.update(now)
 	r.releaseHeld()
 	r.setCoordinatorTime()
+	// While a node reports large work, transactions wait this long after their deadline for an attempt under way.
 	r.transactions.coordinator.Overtime = r.deadlines.allowedOvertime()
 	r.transactions.coordinator.Tick()
 }
@@ -216,6 +221,7 @@ func (r *Router) Refused() uint64 { return r.admission.refused }
 // disconnected are dropped, because those clients may have retried elsewhere.
 func (r *Router) Start(now time.Duration, b *Batch) {
 	r.now = now
+	// The count of client traffic keeps the node from going idle.
 	if len(b.Calls) > 0 {
 		r.countTaken(&b.Calls[0].Operation)
 	}
@@ -407,8 +413,10 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 				Index: c.Index, Consistency: c.Consistency, Age: c.Age, Replies: c.Replies, Err: c.Err,
 			})
 		case c.Err != nil:
+			// Here an index says that the leader had kept a blocking command waiting, which renews its retry time.
 			r.deadlines.recordWaited(g, c.Index)
 			r.refused(g, c.Err)
+		// The replies were the streams' last ids for an XREAD with $, which learnLastIDs has continued.
 		case r.learnLastIDs(g, c.Replies):
 		case !g.writes && r.endedEarly(g, c.Replies): // a blocking read too large to wait in the core is polled
 			r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "%v has no new entries yet: retry", g.request.Shard))
@@ -432,6 +440,8 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 // Invariant: a write takes effect at most once. It is sent again only if every earlier attempt is known to have had no
 // effect, or if it has a request id by which the shard recognizes the duplicate.
 func (r *Router) refused(g *group, err *katakv.Error) {
+	// The leader has not proposed the write by its deadline: it was too slow (overdue), or a cross-shard command had
+	// reserved a key (reserved). Such a write may get more time.
 	overdue, reserved := err.Code == subcode.Overdue, err.Code == subcode.Reserved
 	if overdue || reserved { // only the router acts on these; its callers compare public codes
 		err = &katakv.Error{Code: subcode.Public(err.Code), Message: err.Message}

@@ -19,6 +19,7 @@ func (r *Router) split(b *Batch) []*group {
 	}
 	for i := range calls {
 		op := &b.Calls[i].Operation
+		// Unless the client has said how long shards remember its request id, the cluster's setting applies.
 		if op.Idempotent != nil {
 			r.cluster.topology.CompleteRetention(op.Idempotent)
 		}

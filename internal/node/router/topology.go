@@ -123,7 +123,8 @@ func (t *Topology) Node(id katakv.NodeID) *placement.Node {
 	return t.Map.Node(id)
 }
 
-// SetMap switches to a newer cluster map; an older one is ignored. self is this node's id.
+// SetMap switches to a newer cluster map; an older one is ignored. It publishes a new topology, and retries all parked
+// requests, since the map may name their shard's leader. self is this node's id.
 func (r *Router) SetMap(self katakv.NodeID, m *placement.Map) {
 	if r.cluster.topology.Map != nil && m.Epoch <= r.cluster.topology.Map.Epoch {
 		return

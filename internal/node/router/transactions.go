@@ -65,6 +65,7 @@ func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coor
 // It sets the transaction's deadlines, and enables the protocol features that the cluster's feature level allows.
 func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
+	// The coordinator also needs the time by the clock that runs during suspend. The arrival may advance it.
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
@@ -84,6 +85,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	}
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
+	// With a change log, prepares carry the number of writing shards, by which CDC links a transaction's changes.
 	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Annotations && m.KeptHistoryBytes() > 0
 	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.EarlyApply
 	r.transactions.coordinator.Start(r.cluster.self, t)

@@ -47,6 +47,7 @@ func (r *Router) beginWait(g *group) {
 		r.waiting[origin{g.origin, g.originID}] = g
 		return
 	}
+	// With the client's own request id (named), an earlier attempt may already have popped an element.
 	g.batch.waiting, g.named = g, g.request.Operations[0].Idempotent != nil
 	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
@@ -75,6 +76,7 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	r.admission.loads.end(g, false)
 	g.request.Operations = []command.Operation{stream.WithLastIDs(g.pendingRead, &replies[0])}
 	g.batch.Calls[0].Operation = g.request.Operations[0] // so that the caller can repeat the read
+	// The client counts as blocked from here on, so a later WRONGTYPE does not end its wait.
 	g.began = true
 	if g.pendingRead = nil; g.unblocked {
 		r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})

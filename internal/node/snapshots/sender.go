@@ -140,7 +140,8 @@ func (s *Sender) forget(o *outgoing) {
 	s.mu.rate.end(clock.Monotonic())
 }
 
-// Acknowledged handles a follower's acknowledgement.
+// Acknowledged passes a follower's acknowledgement of snapshot chunks to the goroutine of its stream, which waits for
+// it to send more chunks or to learn the outcome. It is ignored if the stream has ended or goes to another node.
 func (s *Sender) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 	s.mu.Lock()
 	o := s.mu.streams[ack.Stream]

@@ -46,7 +46,9 @@ type Standby struct {
 	replicator *link.Replicator
 }
 
-// New returns the standby component of a node.
+// New returns the standby component of a node, with the replicator that copies a primary cluster's changes while this
+// cluster is a standby. The KeyCopy settings are for key-by-key replication, which older feature levels use: its rate
+// limit, and how long a node may still write after it has lost that task.
 func New(ctx context.Context, cfg Config) *Standby {
 	s := &Standby{ctx: ctx, cfg: cfg}
 	s.replicator = link.New(link.Config{

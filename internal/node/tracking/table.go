@@ -130,6 +130,7 @@ func (t *Table) Remove(c Client) (keys []string) {
 			t.forget(c, at)
 		}
 	}
+	// Without clients, the leaders' reports are ignored, so the shards' positions in them would become stale.
 	if len(t.clients) == 0 {
 		clear(t.shards)
 	}

@@ -132,8 +132,9 @@ func (a *Archive) ReadChanges(
 	return decodeChanges(body, p, visit)
 }
 
-// decodeChanges calls visit with each change in the body of the object p, up to p.Last. A change is encoded as uvarint
-// index delta (the first one from zero), uvarint length, payload.
+// decodeChanges calls visit with each change in the body of the object p, up to p.Last. The object may cover p.beyond
+// more indexes, which a rollback has abandoned and which are not visited. A change is encoded as uvarint index delta
+// (the first one from zero), uvarint length, payload.
 func decodeChanges(body []byte, p ChangeObject, visit func(index katakv.Index, payload []byte) error) error {
 	malformed := func() error { return fmt.Errorf("%s: corrupt change object: invalid index or length", p.name()) }
 	last := katakv.Index(0)

@@ -45,12 +45,14 @@ func (w *CutWriter) Add(ctx context.Context, cut Cut, meta *ClusterMetadata) err
 	}
 	if open := w.open.Cuts; len(open) == 0 || !cut.Time.After(open[len(open)-1].Time) ||
 		cut.Time.Sub(open[0].Time) >= cutsPeriod || w.size >= maxCutsBytes || w.open.Epoch != meta.Epoch {
+		// No merge will rewrite the ended group's first object again, so it can be the next witness.
 		if w.merge(ctx, cut.Time); len(open) > 0 {
 			w.closed = open[0].Time
 		}
 		w.open, w.size = Cuts{ClusterMetadata: *meta}, 0
 	}
 	w.open.Cuts, w.size = append(w.open.Cuts, cut), w.size+size
+	// The witness is the object that Check reads to detect that the store has lost restore points.
 	if w.witness.IsZero() {
 		w.witness = cut.Time
 	}
@@ -78,6 +80,8 @@ func (w *CutWriter) merge(ctx context.Context, next time.Time) {
 	}
 }
 
+// put stores cuts (restore points) as one JSON object that is named after the time of the first, and replaces any
+// object of that name. size is that of the JSON, before compression.
 func (w *CutWriter) put(ctx context.Context, cuts *Cuts) (size int, err error) {
 	body, err := json.Marshal(cuts)
 	if err != nil {
@@ -96,6 +100,7 @@ func (w *CutWriter) Check(ctx context.Context) error {
 	}
 	_, err := w.archive.get(ctx, cutsName(w.witness))
 	switch err = w.archive.asLoss(ctx, err); {
+	// The next witness is the newest object that no merge will rewrite, since a rewrite would hide its loss.
 	case err == nil && !w.closed.IsZero():
 		w.witness = w.closed
 	case errors.Is(err, ErrLost):

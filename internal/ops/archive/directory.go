@@ -141,7 +141,8 @@ func (d *Directory) place(file, path string) error {
 	return nil
 }
 
-// removeOld removes files that were left over. Failures do not matter: the next process tries again.
+// removeOld removes the temporary files that interrupted writes have left in a folder. It spares those younger than
+// unfinishedAge, which another node may still be writing. Failures do not matter: the next process tries again.
 func removeOld(folder string) {
 	entries, _ := os.ReadDir(folder)
 	for _, e := range entries {

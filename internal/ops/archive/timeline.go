@@ -120,7 +120,8 @@ func withTimeline(name string, id katakv.TimelineID) string {
 	return name + "." + id.String()
 }
 
-// cutTimeline reverses withTimeline.
+// cutTimeline reverses withTimeline: it splits the name of an archive object or folder, NAME.TIMELINE, into its two
+// parts. A name without that suffix is on timeline 0. ok is false if the suffix is invalid.
 func cutTimeline(full string) (name string, id katakv.TimelineID, ok bool) {
 	name, suffix, found := strings.Cut(full, ".")
 	if !found {

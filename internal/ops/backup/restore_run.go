@@ -76,6 +76,8 @@ type progress struct {
 	Files map[string]int64 `json:"files"`
 }
 
+// newRestoreRun returns the state of a restore that has not begun: a source, with its read and write positions, for
+// each file of the backup in dir, and the semaphore that bounds the memory of the frames in flight.
 func newRestoreRun(dir string, m *Manifest, target Target, cluster *Cluster, options *RestoreOptions) *restoreRun {
 	f := &restoreRun{
 		dir: dir, manifest: m, target: target, cluster: cluster, options: options,

@@ -233,6 +233,8 @@ func (s *attempt) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	return nil
 }
 
+// addProgress adds the keys and bytes of a received frame to the backup's running totals, and reports these to the
+// user. The streams of all nodes call it concurrently.
 func (s *attempt) addProgress(records, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

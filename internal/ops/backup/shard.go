@@ -151,6 +151,8 @@ func (s *sending) sendJSON(kind byte, body any) error {
 	return s.emit(frame)
 }
 
+// sendShards emits the backup frames of all shards of a node's stream, one shard after the other, each from its engine
+// snapshot. keep, unless nil, filters the keys.
 func (s *sending) sendShards(keep func(database uint8, key []byte) bool) error {
 	for i, v := range s.views {
 		if err := sendShard(v.View, &s.metas[i], &s.heads[i], keep, s.emit); err != nil {

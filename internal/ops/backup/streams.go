@@ -146,6 +146,7 @@ func (s *streams) each(do func(*stream) error) error {
 	return failure
 }
 
+// close closes the backup streams that were opened to the nodes, and cancels the context of their requests.
 func (s *streams) close() {
 	for _, one := range s.all {
 		if one.in != nil {

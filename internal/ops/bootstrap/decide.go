@@ -68,6 +68,8 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if settings.Replicas == 0 {
 		settings.Replicas = min(DefaultReplicas, len(nodes))
 	}
+	// A cluster with shards on demand begins with one shard, and is split as it grows. That is the default for a single
+	// node, which also gets DefaultReplicas once enough nodes have joined, unless a number was asked for.
 	alone := len(nodes) == 1 && nodes[0].FeatureLevel >= feature.SingleNodeGrowth
 	onDemand := options.Shards == AutoShards || options.Shards == 0 && alone
 	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))

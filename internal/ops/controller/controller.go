@@ -76,7 +76,8 @@ func New(limits Limits) *Controller {
 	}
 }
 
-// SetMap gives the controller a new map. It ignores one that is not newer than the last.
+// SetMap gives the controller a new cluster map. It ignores one that is not newer than the last. It records whether
+// quarantined replicas need a rebuild, and updates the set of moving or splitting shards whose leaders it polls.
 func (c *Controller) SetMap(m *placement.Map) {
 	if c.m != nil && m.Epoch <= c.m.Epoch {
 		return
@@ -91,8 +92,10 @@ func (c *Controller) SetMap(m *placement.Map) {
 // caller gets both from [Controller.Effects]. Nothing is planned while a proposal is in flight.
 func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	c.now = now
+	// The first tick starts the pause between splits, since the previous controller may have just split a shard.
 	c.recordStart(now)
 	c.recordSilence(liveness)
+	// Moves are planned anew if the set of nodes with nearly full disks has changed.
 	c.plannedMoves.avoid(liveness.NearlyFull)
 	if c.m == nil || c.proposed {
 		return

@@ -201,6 +201,8 @@ func isForeign(place session.Place, answer *Answer) bool {
 	return err == nil && (page.Foreign || place.Next > answer.Index+1)
 }
 
+// changesIn decodes a shard's reply to a CDC query into a page of changes. It returns the shard's error, or an internal
+// error if the reply is malformed.
 func changesIn(reply *command.Reply) (cdc.Page, *katakv.Error) {
 	if reply.Kind == command.ReplyError {
 		return cdc.Page{}, reply.Err

@@ -114,6 +114,8 @@ func (s *Stream) resume(stored string, cluster katakv.ClusterID) (reason string)
 	if !ok || of != cluster {
 		return gapCluster
 	}
+	// Pages that were read but not appended are dropped. kept is the stored position, against which the reader's
+	// advance is measured to decide when to store it again.
 	s.rest, s.begun, s.reader.Position, s.kept = nil, begun{}, position, maps.Clone(position)
 	if len(words) == 3 {
 		shard, _ := strconv.ParseUint(words[1], 10, 64)

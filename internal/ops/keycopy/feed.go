@@ -38,6 +38,9 @@ type feed struct {
 	}
 }
 
+// newFeed returns the change source that polls the CDC feed of a KataKV cluster over HTTP, after the position from. It
+// makes later connections to the cluster use strong reads, because a stale read could miss a change that the feed has
+// already reported.
 func newFeed(r *run, m *master, from Position) *feed {
 	f := &feed{
 		run: r, master: m, reading: make(chan struct{}, 1),

@@ -188,6 +188,8 @@ func (r *run) scanned(keys int) {
 	r.mu.progress.Done += int64(keys)
 }
 
+// nextJob returns the scan of all keys that is to run next, or false if there is none. The job stays in the list until
+// it has finished, so that it is retried after a failure.
 func (r *run) nextJob() (job, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

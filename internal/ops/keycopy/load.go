@@ -32,6 +32,7 @@ func Load(ctx context.Context, config Config, size int64, records Records) (p Pr
 			break
 		}
 	}
+	// A file does not change, so the suspected differences of the second pass are confirmed and counted here.
 	r.settled(clock.Wall(), r.mu.suspects)
 	p = r.progress()
 	p.Problems, p.Lag = r.problems(), 0

@@ -77,6 +77,7 @@ func (r *run) warnLoss(key Key, what string) {
 	}
 }
 
+// count adds values that were read from the source to the keys and bytes of the progress report.
 func (r *run) count(values []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

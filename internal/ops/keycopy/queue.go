@@ -72,6 +72,10 @@ type queue struct {
 	}
 }
 
+// newQueue returns an empty queue of keys to copy or compare, with one lane for each worker. The seed is for the hash
+// that assigns keys to lanes. A lane's channels signal new entries (added), free capacity (taken), and more capacity
+// for changes (widened). Its maps have the keys that wait to be read (places), and the large keys whose changes are
+// executed on the target (replayed). whole records when a database was last flushed, swapped or copied.
 func newQueue(lanes int) *queue {
 	q := &queue{seed: maphash.MakeSeed()}
 	q.mu.whole = map[int]uint64{}

@@ -27,7 +27,8 @@ type recording struct {
 
 // record starts recording the changes of a key for a paged read, which applies them between its pages. It also raises
 // the capacity of all lanes and wakes blocked producers, since the read waits for those changes; see
-// recordingCapacityFactor. Only the worker of the key's lane may call it, and must call stop.
+// recordingCapacityFactor. replaces says that the value will be written to the target, so the lane may drop the changes
+// that the read applies. Only the worker of the key's lane may call it, and must call stop.
 func (q *queue) record(key Key, replaces bool) *recording {
 	l := q.lane(key)
 	r := &recording{queue: q, lane: l, key: key, replaces: replaces, replayed: l.isReplayed(key)}

@@ -158,6 +158,7 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 		}
 	}
 	f.move(Position{History: history, Offset: at})
+	// The master gets acknowledgements only for the old position for now, or for 0 under a new replication id.
 	f.finished(from)
 	return nil
 }

@@ -124,6 +124,7 @@ func (r *run) restart(ctx context.Context, config Config, why error) (next *run,
 		r.replicas.add(r.masters.all[0].Addr) // it becomes a replica, whose writes the cutover must block too
 	}
 	_, config.State.Replicas = r.replicas.snapshot()
+	// An interrupted cutover starts over, so the duration for which it has blocked writes is reset.
 	if config.Switch != nil {
 		config.Switch.Closed = 0
 	}
@@ -219,6 +220,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 		reader:   dump.Reader{Exact: config.Target.ExactExpiry()},
 		moreJobs: make(chan struct{}, 1), huge: make(hugeSemaphore, hugeAtOnce),
 	}
+	// The CDC feed has transactions. Keys then go to workers by slot or database, so that one worker writes each.
 	r.queue.byScope = config.Method == MethodFeed
 	r.queue.rotateDirty() // starts the tracking of dirty keys
 	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}

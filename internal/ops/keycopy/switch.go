@@ -156,6 +156,7 @@ func (r *run) finish(ctx context.Context) error {
 		if round == 0 && !r.config.Switch.WritersStopped {
 			r.config.OnNote("the source is closed for writes")
 		}
+		// From now on, workers also compare the large replayed keys, and repair a difference at once.
 		r.closed.Store(true)
 		if err := r.waitForJobs(ctx); err != nil { // one of the last writes may have flushed a database
 			return err

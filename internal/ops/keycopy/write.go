@@ -148,6 +148,8 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		if err != nil {
 			return nil, err
 		}
+		// With the CDC feed, a difference may be a transaction in flight, which an early write of one key would tear. A
+		// stream whose settings may have changed without a notification is always written: comparisons ignore those.
 		if text != "" && !r.awaitsChange() || r.mayBeReconfigured(v.value) {
 			left = append(left, v)
 		}

@@ -92,6 +92,8 @@ func FormatID(id rdb.ID) string {
 	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
 }
 
+// countPending returns the number of pending entries in all consumer groups of a stream, including those that XNACK has
+// released. A chunked copy decides by it whether they fit into its first RESTORE.
 func countPending(s *rdb.Stream) (n int) {
 	for _, g := range s.Groups {
 		n += len(g.Released)
