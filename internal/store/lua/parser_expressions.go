@@ -131,7 +131,7 @@ func (p *parser) simpleExpression() expr {
 }
 
 // suffixedExpression parses a Lua name or an expression in parentheses, and the fields, indexes and calls that follow
-// it, as in a.b[c]:d(e).
+// it, as in a.b[c]:d(e). Each of those counts as a node towards the statement's cost in steps.
 func (p *parser) suffixedExpression() expr {
 	var e expr
 	t := p.token
@@ -206,7 +206,8 @@ func (p *parser) call(c *callExpr) expr {
 
 // table parses a Lua table constructor, whose fields are [key] = value, name = value, or a positional value. A name
 // needs one token of lookahead, since it may also begin a positional value. Fields with keys are counted, so that the
-// table can be created with the right sizes.
+// table can be created with the right sizes. The constructor counts towards the nesting limit, and each field towards
+// the statement's cost in steps.
 func (p *parser) table() expr {
 	p.enter(0)
 	defer p.leave()

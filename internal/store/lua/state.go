@@ -283,6 +283,7 @@ func (s *State) protectedCall(function Value, arguments []Value) (results []Valu
 // reserve returns n nil values on the Lua stack, for variables or arguments. The caller frees them by resetting s.top.
 // When a segment is full, the stack continues in another one instead of being reallocated, so the slices that running
 // functions hold stay valid. A new segment has at least twice the size, and is charged to the script's memory limit.
+// s.used is the high-water mark up to which [State.Reset] must clear the first segment.
 func (s *State) reserve(n int) []Value {
 	if s.top.at+n > len(s.segments[s.top.segment]) {
 		s.top = stackPosition{segment: s.top.segment + 1}

@@ -357,6 +357,8 @@ func (t *Table) Freeze() {
 // Protect forbids changes of the table, but not of the tables that it holds.
 func (t *Table) Protect() { t.frozen = true }
 
+// freeze prepares one key or value of a table for sharing between goroutines, for [Table.Freeze]. A table becomes
+// read-only. A string gets its hash now, so that no later lookup writes it in a data race.
 func (v Value) freeze() {
 	switch x := v.ref.(type) {
 	case *str:

@@ -61,7 +61,9 @@ type segmentHeader struct {
 	oldest  uint64
 }
 
-// appendSegmentHeader appends the 64 bytes of h.
+// appendSegmentHeader appends the 64 bytes that begin a segment file: the magic, a checksum of the rest, the format
+// version, the segment's id, and the id of the oldest segment that the log still needs. Recovery detects recycled and
+// missing files by those ids.
 func appendSegmentHeader(b []byte, h segmentHeader) []byte {
 	start := len(b)
 	b = append(b, make([]byte, segmentHeaderBytes)...)

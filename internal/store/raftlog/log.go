@@ -93,6 +93,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Unsynced {
 		o.FS, o.direct = disk.Unsynced(o.FS), false
 	}
+	// The wrapper reports failed syncs as a [disk.SyncError].
 	o.FS = disk.New(o.FS)
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, DefaultSegmentBytes)
 	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, DefaultMaxRecordBytes)
@@ -159,6 +160,7 @@ func (l *Log) Append(batches []*Batch) error {
 	if total == 0 {
 		return nil
 	}
+	// The node's check for a stalled disk reads this size, and allows a large write more time.
 	l.appending.Store(total)
 	defer l.appending.Store(0)
 	activeBefore := l.active().id
@@ -270,7 +272,8 @@ func (l *Log) writeUnlessEmpty() error {
 	return l.write()
 }
 
-// write writes the started batch at the end of the active segment and syncs it.
+// write writes the started batch at the end of the active segment and syncs it. The batch's offset may begin a new
+// block of the segment, the unit in which compaction reads it.
 func (l *Log) write() error {
 	// Invariant: a batch is written only after the previous one is synced, so at most the last one can be torn.
 	// Recovery relies on that to tell a torn tail from damage. Overlapping two writes would break it.

@@ -211,6 +211,8 @@ func (d *decoder) entries(rec *record, first, count uint64) error {
 // maxEntryType is the largest value of the protobuf enumeration.
 const maxEntryType = 1<<31 - 1
 
+// uvarints fills out with the next integers of a log record. A truncated or overflowing one gives an error that wraps
+// errRecord.
 func (d *decoder) uvarints(out []uint64) error {
 	for i := range out {
 		v, n := binary.Uvarint(d.in[d.at:])

@@ -76,6 +76,7 @@ func (l *Log) open() (Recovered, error) {
 		return Recovered{}, err
 	}
 	p := newReplay()
+	// The replay omits the data of entries that the caller has applied already, to save memory.
 	p.applied = l.opts.Applied
 	found, err := l.read(ids, p)
 	if err != nil {
@@ -280,8 +281,8 @@ func (l *Log) readSegment(id uint64, successors int, newest newestState, p *repl
 	return false, nil
 }
 
-// readBatches replays the valid batches of a segment file and updates s. It stops at the seal, or at the first invalid
-// batch and then returns the cause.
+// readBatches replays the valid batches of a segment file into p. It records in s their end, and the blocks in which
+// compaction will read them. It stops at the seal, or at the first invalid batch and then returns the cause.
 func (l *Log) readBatches(img segmentFile, s *segment, p *replay) (sealed bool, cause, err error) {
 	for end := segmentHeaderBytes; ; {
 		s.end = int64(end)

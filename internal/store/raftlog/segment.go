@@ -178,6 +178,7 @@ func (l *Log) rollOver(need int64) error {
 	old := l.file
 	l.file = f
 	l.writer.Use(f)
+	// Resetting tidies marks the log as busy, so that trimSpares keeps its spare files.
 	l.segments, l.tidies = append(l.segments, s), 0
 	if err := old.Close(); err != nil {
 		return fmt.Errorf("close segment %d: %w", s.id-1, err)

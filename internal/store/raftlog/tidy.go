@@ -30,6 +30,7 @@ func (l *Log) Tidy() error {
 	if l.err != nil {
 		return l.err
 	}
+	// Compaction adds the bytes that it moves to this size, by which the check for a stalled disk allows more time.
 	defer l.appending.Store(0)
 	if err := l.trimSpares(); err != nil {
 		return l.fail("remove a spare segment", err)
@@ -89,7 +90,7 @@ func (l *Log) oversized() bool {
 func (l *Log) moveOldest() error {
 	// A copy: moving lowers the segment's live bytes, and a rollover may reallocate l.segments.
 	source := *l.firstLive()
-	l.appending.Add(source.live) // until Append or Tidy returns
+	l.appending.Add(source.live) // until Append or Tidy returns, the check for a stalled disk allows time for these
 	name := segmentName(source.id)
 	f, err := l.opts.FS.Open(l.path(name))
 	if err != nil {
@@ -293,7 +294,7 @@ func (m *mover) reserve(size int) error {
 	return nil
 }
 
-// flush makes the started batch durable.
+// flush writes and syncs the batch of records that compaction has copied so far, if one is started.
 func (m *mover) flush() error {
 	if !m.started {
 		return nil

@@ -77,8 +77,10 @@ func (d *decoder) chunkIsFull() bool {
 // countBytes exceeds the size of the counts that precede the first item, so that every chunk has at least one item.
 const countBytes = 32
 
-// beginChunk sets the file offset at which the decoder ends the next chunk, and remembers the key for the chunks after
-// it. It does nothing for a reader of whole values.
+// beginChunk prepares to read the next chunk of a value, so that a large collection is never in memory as a whole. It
+// sets the file offset at which the decoder ends that chunk (0 means no limit), restarts the counts of decompressed
+// bytes and dropped stream entries, and remembers the key for the chunks after it. It does nothing for a reader of
+// whole values.
 func (r *Reader) beginChunk(form byte, record *Record) {
 	p, d := r.chunks, &r.d
 	if p == nil {

@@ -151,7 +151,9 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 	return v, nil
 }
 
-// texts returns the reader for a count followed by that many items of n strings each.
+// texts returns the reader for an RDB collection that is stored as a count followed by that many items of n strings
+// each, such as a hash's fields and values. If a large value is read in chunks, the reader stops at the end of a chunk,
+// and its next call continues with the remaining items.
 func texts(n uint64) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(n); d.nextItem(); {
@@ -242,6 +244,7 @@ func nodes(marked bool) func(d *decoder) [][]byte {
 // triples. The earliest time comes first. Each field's time is then stored as its distance from that plus one, since 0
 // means never.
 func expiringFields(d *decoder) (elements [][]byte) {
+	// A later chunk of a large hash has items left, and reuses the time that the first chunk has read.
 	if d.items.left == 0 {
 		d.items.firstExpiry = d.number(8, binary.LittleEndian)
 	}

@@ -237,7 +237,9 @@ func (s *searchDecoder) double() string {
 	return strconv.FormatFloat(math.Float64frombits(s.d.number(8, binary.LittleEndian)), 'g', -1, 64)
 }
 
-// text reads a string, and removes the NUL terminator with which most are saved.
+// text reads a string of a search index's definition, and removes the NUL terminator with which most are saved. The
+// string is charged to s.capacity, the memory left for definitions. If it does not fit, or the next value is no string,
+// the decoder is marked as broken and the result is empty.
 func (s *searchDecoder) text() string {
 	if !s.next(moduleText) {
 		return ""
@@ -267,7 +269,8 @@ func wordOf(words []string, n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// wordsOf returns the words of the bits that are set.
+// wordsOf converts a bit mask of RediSearch options from an RDB file to arguments of FT.CREATE. words[i] has the
+// arguments for bit i, separated by spaces.
 func wordsOf(words []string, set uint64) (args []string) {
 	for bit, word := range words {
 		if set>>bit&1 != 0 {

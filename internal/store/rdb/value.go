@@ -78,7 +78,8 @@ func (v *Value) Expire(now int64) bool {
 	return len(pairs) == 0
 }
 
-// HasDistinctNames reports whether a set, hash or sorted set has no member or field twice.
+// HasDistinctNames reports whether a set, hash or sorted set has no member or field twice. RESTORE requires that of a
+// payload. Each item of v.Elements begins with its name.
 func (v *Value) HasDistinctNames() bool {
 	together := elementsPerItem[v.Type]
 	seen := make(map[string]bool, len(v.Elements)/together)

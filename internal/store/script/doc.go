@@ -15,7 +15,8 @@ package script
 
 import "github.com/katakv/katakv/internal/store/lua"
 
-// AddLibraries adds the libraries to globals, as one table each.
+// AddLibraries adds the libraries that Redis offers to Lua scripts (bit, struct, cmsgpack and cjson) to globals, as one
+// table each.
 func AddLibraries(globals *lua.Table) {
 	lua.Library(globals, "bit", bitFunctions)
 	lua.Library(globals, "struct", structFunctions)

@@ -215,6 +215,7 @@ func (d *jsonDecoder) string() jsonToken {
 			}
 			return jsonToken{jsonString, d.state.String(string(append(text, d.text[from:d.at-1]...))), begin}
 		case '\\':
+			// Older nodes charge the rest of the input to the script's memory limit. LegacyCosts does the same.
 			if text == nil && d.state.LegacyCosts {
 				d.state.Alloc(len(d.text) - begin)
 			}

@@ -19,8 +19,9 @@ func (l *Library) Register(s *lua.State) ([]Function, error) {
 	return r.functions, err
 }
 
-// Call executes the function with other globals than those of its library. Globals and arguments are created within the
-// run, so that their cost counts.
+// Call executes the Lua callback of a library's function for FCALL, and passes it the tables of keys and arguments. It
+// runs with other globals than the restricted ones with which its library was loaded. Globals and arguments are created
+// within the run, so that their cost counts toward the script's limits.
 func (f *Function) Call(
 	s *lua.State, globals func() *lua.Table, arguments func() (keys, arguments lua.Value),
 ) ([]lua.Value, error) {

@@ -187,6 +187,7 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 		if option == 0 {
 			return append(values, lua.Int(at+1))
 		}
+		// Each result is charged to the script's memory limit, at twice the size of a Lua value.
 		s.Alloc(48)
 		at += l.padding(at, option, size)
 		// c0 is a length-prefixed string: the previous value is its length, and is not returned.

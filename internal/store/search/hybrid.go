@@ -45,7 +45,8 @@ var scaledScorers = map[string]func(score, best float64) float64{
 
 // subquery returns the text or the vector half of FT.HYBRID, as an ordinary search for the first count matches of q.
 // The two run together, so each gets a copy of the request with half of its memory. Instead of reply fields, shards
-// load the properties that the later steps need.
+// load the properties that the later steps need. guessWindow chooses how many hits each shard lists and loads in the
+// first round.
 func (h *hybrid) subquery(q *query.Query, o match.Options, count int) *search {
 	r := *h.Request
 	r.query, r.match, r.memory.Bytes = q, o, h.memory.Bytes/2

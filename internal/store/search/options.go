@@ -43,6 +43,7 @@ func (p *parser) nextOption() string {
 	return p.option
 }
 
+// take consumes the next n arguments of a search command. If fewer are left, it records an error and returns nil.
 func (p *parser) take(n int) (args [][]byte) {
 	if n > len(p.rest) {
 		p.fail("an argument is missing")

@@ -92,6 +92,7 @@ func (s *search) guessWindow() {
 	to = min(to, s.memory.maxHits())
 	mean := float64(to) / float64(s.shards)
 	share := min(to, int(mean+3*math.Sqrt(mean))+2) // three standard deviations above the mean
+	// Later rounds may deepen the lists up to the end of the page. limitHits sets how many hits a shard ranks.
 	s.maxDepth = to
 	s.limitHits(to)
 	s.window = window{depth: min(to, share+share/4+defaultCount), shardBytes: s.memory.Bytes / s.shards}

@@ -131,6 +131,7 @@ func (r *Request) Next() (message []byte, more bool) {
 		return nil, false
 	}
 	var e encoder
+	// FT.INFO lets a shard that is still building the index answer with its number of keys.
 	e.flag(r.Info() != nil && r.Info().Building)
 	e.list(r.args)
 	if r.Scan != nil {

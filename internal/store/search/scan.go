@@ -134,6 +134,7 @@ func (b *batch) lookUp(keys [][]byte, view View) ([]*match.Row, error) {
 // that yield keys, another round follows to compute their rows.
 func (b *batch) receive(answers [][]byte) (done bool, err error) {
 	s, lists := *b.Scan, b.Scan.NeedsList() // a copy, so that an error changes nothing
+	// The cursor keeps the scoring statistics of its first request, so that scores keep their order between batches.
 	s.Rows, s.statistics = nil, b.match.Statistics
 	if lists {
 		err = b.receiveKeys(&s, answers)

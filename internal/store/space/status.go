@@ -41,7 +41,9 @@ type Usage struct {
 
 // Judge turns a measurement of the node's disk into the status that the node gossips: whether the disk is nearly full,
 // and if so, how much of the reserve is left. before is the previous status, for hysteresis: a disk becomes nearly full
-// below m.Low, and recovers only at [Marks.Resume].
+// below m.Low, and recovers only at [Marks.Resume]. The space that a pending compaction needs does not count as free.
+// The reserve is rounded down to a power of two, so that the status seldom changes. Its Low flag restricts writes to
+// deletions.
 func (m Marks) Judge(before Status, u Usage) Status {
 	if free := u.FreeBytes - u.ExcessBytes; free >= m.Resume() || free >= m.Low && !before.NearlyFull {
 		return Status{}

@@ -121,7 +121,8 @@ func IsLastID(id []byte) bool { return string(id) == "$" }
 
 // Blocking returns the timeout and other blocking parameters of an XREAD or XREADGROUP, or false if the command never
 // blocks. It does not block without BLOCK. Nor does an XREADGROUP with any id other than ">": that reads the consumer's
-// pending entries, and always has an answer.
+// pending entries, and always has an answer. AfterLastID tells the caller to replace each id $ by the stream's last id
+// before it waits.
 func (o *XRead) Blocking(args [][]byte) (Blocking, bool) {
 	asksPending := func(id []byte) bool { return string(id) != ">" }
 	if o.BlockAt == 0 || o.Group != nil && slices.ContainsFunc(o.IDs(args), asksPending) {

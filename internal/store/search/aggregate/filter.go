@@ -45,7 +45,8 @@ func (f *Filter) Paths() []string {
 	return f.paths
 }
 
-// Accepts reports whether a document belongs in the index. It does not if the expression fails.
+// Accepts reports whether a document belongs in the index, by running the index's FILTER expression on it as one row of
+// an aggregation. It does not if the expression fails. A nil filter accepts everything.
 func (f *Filter) Accepts(key []byte, c schema.Content) bool {
 	if f == nil {
 		return true

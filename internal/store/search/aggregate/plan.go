@@ -73,6 +73,7 @@ type output struct {
 // client's node runs the others.
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
+	// Nodes at feature level 12 plan fewer columns, and all nodes must derive the same plan.
 	p.level12 = s.Level12
 	distances := make([]*binding, len(o.Distances))
 	for i, name := range o.Distances {
@@ -95,10 +96,11 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	if len(p.plan.stages) == 0 {
 		p.keepTop(window{count: maxRows})
 	}
+	// Without a SORTBY or LIMIT since the last GROUPBY, the reply's total is the number of rows of the last stage.
 	if s.window == nil {
 		p.plan.counted = len(p.plan.stages)
 	}
-	// A cursor cannot compute such rows in batches, because they depend on other documents.
+	// A cursor cannot compute groups or KNN rows in batches, because they depend on other documents.
 	if p.grouped || o.Nearest != nil {
 		p.plan.streamed = nil
 	}
@@ -108,6 +110,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 			p.plan.outputs = append(p.plan.outputs, output{[]byte(property.name), p.place(property.shown)})
 		}
 	}
+	// LOAD * needs a column with all fields of the hash.
 	if p.allFields && !p.grouped {
 		p.plan.pairs = p.place(&binding{source: pairsSource})
 	}
@@ -219,7 +222,7 @@ func (p *planner) resolve(name string) (int, error) {
 
 // sortAndLimit plans the SORTBY and LIMIT of FT.AGGREGATE. It resolves the sort keys to columns, and ends the current
 // stage with a collector of the top rows. The rows that reach this collector are the reply's total, unless a later step
-// overrides that.
+// overrides that. The first sort key is the one that WITHSORTKEYS returns.
 func (p *planner) sortAndLimit(w window) {
 	// The keys belong to the parsed steps, which planning must not change.
 	w.keys = slices.Clone(w.keys)

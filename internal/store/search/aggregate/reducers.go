@@ -69,6 +69,7 @@ func parseReduction(w *words) (r reduction) {
 		parts = append(parts, strings.TrimLeft(string(arg), "@"))
 	}
 	r.name = w.alias(strings.ToLower("__generated_alias" + function + strings.Join(parts, ",")))
+	// Some reducers return values of their input. The planner runs those twice for a JSON path with several matches.
 	r.picks = pickers[function]
 	property := func() { r.properties = append(r.properties, args.property()) }
 	switch function {
@@ -252,6 +253,8 @@ func (s *sample) add(r *run, columns []int) {
 	}
 }
 
+// result returns the values that RANDOM_SAMPLE has kept, as a list. They are sorted by their random numbers, so that
+// the order does not depend on how rows arrived.
 func (s *sample) result() value {
 	slices.SortFunc(s.rows, func(a, b keptRow) int { return compareRows(s.keys, a.Value, b.Value) })
 	values := make([]value, len(s.rows))

@@ -28,6 +28,8 @@ func keySource(r *run) value { return expression.String(string(r.document.Key)) 
 
 func scoreSource(r *run) value { return expression.Number(r.document.Score) }
 
+// distanceSource returns the source of an aggregation's column with the query's i-th named vector distance. The value
+// is missing if the current document has no such distance, which NaN marks.
 func distanceSource(i int) source {
 	return func(r *run) value {
 		if all := r.document.Distances; i < len(all) && !math.IsNaN(all[i]) {

@@ -29,7 +29,7 @@ type window struct {
 
 // Take parses the step of FT.AGGREGATE at the start of args, such as LOAD, APPLY or GROUPBY, and returns the remaining
 // arguments. ok is false if args begins with something else. The step is only recorded: [Steps.Plan] resolves it later,
-// when the index and options such as PARAMS are known.
+// when the index and options such as PARAMS are known. LIMIT and SORTBY share one step, the window.
 func (s *Steps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 	if len(args) == 0 {
 		return args, false, nil

@@ -12,7 +12,8 @@ import (
 
 const day = 24 * time.Hour
 
-// dateFunction makes a function of a Unix time in seconds. As in Redis, times before 1970 yield null.
+// dateFunction makes an expression function, such as year, that applies f to a Unix time in seconds, in UTC. It takes
+// one argument of any kind ("."). An invalid time yields null, and as in Redis so do times before 1970.
 func dateFunction[N ~int | ~int64](f func(time.Time) N) function {
 	return unary(".", func(v Value) Value {
 		if n, ok := v.Float(); ok && 0 <= n && n <= maxTimestamp {

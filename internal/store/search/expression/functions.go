@@ -94,6 +94,8 @@ func unary(kind string, f func(Value) Value) function {
 	return function{1, 1, kind, func(args []Value) (Value, error) { return f(args[0]), nil }}
 }
 
+// mathFunction makes an expression function, such as sqrt, from f. It takes one argument of any kind ("."), and yields
+// NaN unless that is a number or a numeric string.
 func mathFunction(f func(float64) float64) function {
 	return unary(".", func(v Value) Value {
 		if n, ok := v.Float(); ok {

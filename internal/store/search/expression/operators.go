@@ -47,6 +47,8 @@ var operators = []operator{
 
 var errNotNumeric = syntax.Invalidf("Could not convert value to a number")
 
+// numbers converts the operands of an arithmetic operator or a numeric comparison. Each must be a number or a numeric
+// string.
 func numbers(a, b Value) (x, y float64, err error) {
 	x, okX := a.Float()
 	y, okY := b.Float()

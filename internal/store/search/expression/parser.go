@@ -140,6 +140,8 @@ func (p *parser) operand() Expression {
 	return constant(Null())
 }
 
+// property parses the name after the @ of a property in an expression, and resolves it to the column of the row that
+// holds its value. An error is recorded in the parser.
 func (p *parser) property() (name string, column int) {
 	name = p.name()
 	column, err := p.column(name)

@@ -10,7 +10,7 @@ import (
 
 // caseFunction returns the expression function lower or upper. It maps the 26 ASCII letters that begin at from to those
 // that begin at to, and yields null for a value that is no string. Like all string functions of Redis, it works on
-// bytes.
+// bytes. Its one argument may be of any kind (".").
 func caseFunction(from, to byte) function {
 	return unary(".", func(v Value) Value {
 		if v.kind != KindString {

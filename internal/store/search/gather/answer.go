@@ -32,7 +32,8 @@ type Scheduler interface {
 
 // Answer runs one search on a shard's leader: it brings the shard's index up to date, searches it, and returns an
 // encoded [outcome] for the client's node. If the shard cannot answer yet, the outcome says why, so that the client's
-// node can retry. ix is the definition that the task names, or nil if the cluster has none.
+// node can retry. ix is the definition that the task names, or nil if the cluster has none. s.Run waits until the
+// scheduler gives the search CPU time.
 func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) command.Reply {
 	if ix == nil {
 		return outcome{kind: undefined}.reply()
@@ -54,6 +55,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err
 	})
+	// While the index is being built, the shard reports its progress, or its number of keys if FT.INFO accepts that.
 	if b, ok := errors.AsType[*indexer.BuildingError](err); ok {
 		if !search.AcceptsKeyCount(t.Message) {
 			return outcome{kind: building, a: int64(b.Progress * progressUnits)}.reply()

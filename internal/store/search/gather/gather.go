@@ -206,6 +206,8 @@ func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err e
 	switch covered := o.slotsIn(slotsOf(uint8(g.Index.Database))); {
 	case o.kind == undefined:
 		return false, definitions.ErrChanged
+	// A document expires at o.a, and the shard's clock may have reached o.b. Next sends a barrier with those times,
+	// which makes the shard log its time before the search is repeated.
 	case o.kind == clockBehind:
 		p.behind = []int64{o.a, o.b}
 	case o.kind == unavailable && len(o.answer) > 0:

@@ -137,6 +137,8 @@ func (x *Indexer) publishStep(p *partition, s *state, done int, complete bool) {
 	if p.state.building() {
 		p.changedAt = x.cfg.Now()
 	}
+	// From now on, the partition is stale only if commits report changes to it (tracked). Those accumulate until
+	// updateAt.
 	if complete {
 		p.tracked, p.updateAt, p.lanes[Update].failures = true, x.cfg.Now()+updateDelay, 0
 	}

@@ -178,7 +178,8 @@ func (x *Indexer) checkpoint() {
 
 // pack writes the one segment file of a checkpoint. It contains the segments that are only in memory, and those in
 // files that are more than half unused, so that those files can be deleted. pack then points both the checkpoint's
-// states (all) and the live partitions at the new copies. segments lists all segments of those states.
+// states (all) and the live partitions at the new copies. segments lists all segments of those states. guard resets a
+// partition whose segments turn out to be damaged, and Poll keeps the resident pages of mapped files bounded.
 func (x *Indexer) pack(all []saved, segments []segmentRef) error {
 	used := make(map[*file]int)
 	for _, c := range segments {

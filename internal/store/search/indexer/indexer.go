@@ -131,7 +131,8 @@ type partition struct {
 }
 
 // Open returns an indexer that continues from the manifest in cfg.Files, if there is a valid one. Call it before log
-// entries are replayed.
+// entries are replayed. The limits on one indexing step and on segments in memory follow from cfg.MemoryBytes. A
+// background job then reconciles the indexer with the replicas in the engine.
 func Open(cfg Config) (*Indexer, error) {
 	if cfg.NewStateLock == nil {
 		cfg.NewStateLock = func() StateLock { return &uncontended{} }
@@ -178,6 +179,7 @@ func (x *Indexer) Define(all []*schema.Index) {
 		}
 		for _, d := range next {
 			if r.partitions[d.ID] == nil {
+				// If the replica awaits its first snapshot, rebuild makes it try to copy the index from a peer.
 				x.addLocked(r, d, state{rebuild: r.empty})
 			}
 		}
@@ -229,6 +231,7 @@ func (x *Indexer) listReplicas() error {
 	// partitions stay while the parent still owns their slots: log replay will create the shard again.
 	for _, r := range x.replicasLocked() {
 		if at := slices.IndexFunc(metas, r.belongsTo); at >= 0 {
+			// The holder's log has the dirty keys of r: it is r itself, or its parent until the split is replayed.
 			r.holder = x.replicas[metas[at].Shard]
 		} else {
 			for _, d := range x.definitions {
@@ -315,6 +318,7 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	// A running merge whose input disappears here treats all its entries as deleted: see [state.replace].
 	s.segments = slices.DeleteFunc(slices.Clone(s.segments), func(c segmentRef) bool { return c.live() == 0 })
 	old := p.state
+	// An untracked partition always counts as stale, so a backfill keeps getting updates without new writes.
 	p.state, p.tracked = *s, p.tracked && !s.building()
 	if old.behindPeers() {
 		p.replica.rebuilding--
@@ -360,6 +364,8 @@ func (x *Indexer) stateOf(p *partition) state {
 	return p.state
 }
 
+// partitionOf returns the part of the search index with an ID that covers this node's replica of a shard, or nil if the
+// indexer does not know the replica or the index.
 func (x *Indexer) partitionOf(shard katakv.ShardID, id uint64) *partition {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -459,7 +465,8 @@ type Status struct {
 	Backlog int
 }
 
-// Status returns a row for each index in each replica, by shard.
+// Status returns a row for each search index in each replica, by shard, for monitoring. The backlog is converted from
+// units of indexing work to an estimated number of keys.
 func (x *Indexer) Status() (rows []Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -116,7 +116,8 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 		return x.planTransferLocked(p, now)
 	case lane != Update:
 		return x.planMergeLocked(p, lane, now)
-	// Dirty keys accumulate until updateAt, so that a trickle of writes does not create many tiny segments.
+	// Dirty keys accumulate until updateAt, so that a trickle of writes does not create many tiny segments. An
+	// untracked partition, whose first update or backfill is not complete, does not wait.
 	case p.tracked && now < p.updateAt && !x.urgentLocked(p):
 		return nil, p.updateAt
 	}
@@ -153,6 +154,7 @@ func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
 			x.enqueueLocked(p, LongMerge)
 		}
 	}()
+	// Each check for cancellation also lets the mapped files release resident pages.
 	goOn = x.polling(goOn)
 	err := x.guard(p, func() error { return work(goOn) })
 	// These errors need no backoff: a damaged partition has been reset, a stopped job was canceled, and a full heap

@@ -91,6 +91,7 @@ func (u *update) close() {
 // state, except during log replay.
 func (u *update) begin() (err error) {
 	x, p := u.x, u.p
+	// If a new epoch is due, blocks of mapped files must pass their checksums again before they are used.
 	x.cfg.Files.RenewEpoch()
 	x.mu.Lock()
 	u.state, u.backlog = p.currentLocked(), p.backlog
@@ -113,6 +114,7 @@ func (u *update) begin() (err error) {
 			}
 		}
 	}
+	// The caller later checks whether the files of the opened segments were modified while they were read.
 	if u.opened = u.state.segments; u.state.slots != *u.meta.Slots {
 		err = u.dropLostSlots()
 	}
@@ -148,7 +150,7 @@ func (u *update) restart(rebuild bool) {
 }
 
 // dropLostSlots adapts an index's state after a shard split: it deletes the documents of the slots that now belong to
-// the other shard, and adjusts the cursor of a running backfill.
+// the other shard, and adjusts the cursor of a running backfill. Poll keeps the resident pages of mapped files bounded.
 func (u *update) dropLostSlots() error {
 	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
 	// child would have to rebuild the index.
@@ -193,6 +195,8 @@ func (u *update) step() error {
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, dirtykeys.ErrGap) {
 		u.restart(true)
 	}
+	// done is the part of the backlog that this step has cleared. measureKeys updates the cost per key by which further
+	// backlog is estimated.
 	done := min(u.work, u.backlog)
 	if s.position.Index == u.meta.Applied {
 		done = u.backlog
@@ -228,6 +232,7 @@ func (u *update) step() error {
 	}
 	u.rememberLarge()
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
+	// A restored or copied state leaves searches to other replicas until it has caught up once.
 	s.catchingUp = s.catchingUp && !u.complete
 	u.x.publishStep(u.p, s, done, u.complete)
 	return nil
@@ -282,10 +287,12 @@ func (u *update) applyDirtyKey(key, end []byte, block katakv.Index) bool {
 		u.flushBlock = block
 		return u.applyFlush(key, end)
 	}
-	// A batch must not end between a flush and the later keys of the same block. See the field flushBlock for why.
+	// A batch must not end between a flush and the later keys of the same block, so mustFit lifts its limit. Those keys
+	// may restore flushed entries, and a state saved without them could miss them after a replay of the log.
 	u.mustFit = block == u.flushBlock
 	// The dirty-key log is shared by all indexes, and after a split has keys of the other shard. A key at or after the
-	// cursor is left to the backfill, which does not look for an old entry: a second one would break invariant 1.
+	// cursor is left to the backfill, which does not look for an old entry: the key would get two live entries
+	// (invariant 1).
 	if !u.span.Contains(key) || !u.index.covers(key) ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
@@ -300,7 +307,7 @@ func (u *update) applyDirtyKey(key, end []byte, block katakv.Index) bool {
 
 // applyFlush deletes the index entries of all keys in a range of engine keys that a flush, such as FLUSHDB, has
 // deleted. Any key that exists there now was written after the flush, and so follows in the dirty-key log. It always
-// returns true, to continue reading that log.
+// returns true, to continue reading that log. Poll keeps the resident pages of mapped files bounded.
 func (u *update) applyFlush(start, end []byte) bool {
 	switch {
 	// The range misses the index.
@@ -325,7 +332,9 @@ func (u *update) applyFlush(start, end []byte) bool {
 }
 
 // reindex indexes a changed key again from the engine snapshot, once per batch. It deletes the key's old entry, unless
-// the indexed values are unchanged. It returns false, without handling the key, if the batch is full.
+// the indexed values are unchanged. It returns false, without handling the key, if the batch is full. Keys whose
+// entries stay go into u.kept, since a later flush may drop those entries. Costly keys go into u.large, so that later
+// steps can skip their older dirty-key records.
 func (u *update) reindex(key []byte) bool {
 	if u.seen[string(key)] {
 		return true
@@ -508,6 +517,7 @@ func (u *update) backfill() {
 			s.cursor = bytes.Clone(key)
 			return false
 		}
+		// skipped is the work spent on keys outside the index, which the measured cost per key leaves out.
 		if u.skipped += skipWork; u.index.covers(key) {
 			u.work, u.skipped = u.work+keyWork, u.skipped-skipWork
 			u.add(key, data, location{})

@@ -30,7 +30,8 @@ type upload struct {
 
 // Serve answers a request ([Peers.Ask]) of another node that is copying a search index from this one. It returns a
 // status and the next chunk of the index. Transfer ID zero begins a new transfer. Serve may block on the disk, and
-// gives up soon after goOn has returned false.
+// gives up soon after goOn has returned false. If the index's files turn out to be damaged, guard resets it and the
+// transfer fails. Poll keeps the resident pages of mapped files bounded.
 func (x *Indexer) Serve(request []byte, goOn func() bool) (response []byte) {
 	r, ok := decodeTransferRequest(request)
 	if ok && r.transfer == 0 {

@@ -44,7 +44,8 @@ func (x *Indexer) verify(p *partition, goOn func(bytes int) bool) error {
 }
 
 // verifySegment checks that one segment of a partition still has its file and matches its checksum. It does nothing if
-// the segment has left the partition, or has not been opened since the restart.
+// the segment has left the partition, or has not been opened since the restart. Poll keeps the resident pages of mapped
+// files bounded.
 func (x *Indexer) verifySegment(p *partition, id uint64, goOn func(bytes int) bool) error {
 	x.mu.Lock()
 	pinned := pin(slices.DeleteFunc(slices.Clone(p.state.segments), func(c segmentRef) bool { return c.id != id }))

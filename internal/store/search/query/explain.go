@@ -69,6 +69,7 @@ func (e *explainer) node(n Node) {
 	}
 }
 
+// group writes a query node that has children for FT.EXPLAIN: its title, then the children in braces, one level deeper.
 func (e *explainer) group(title string, children ...Node) {
 	e.line("%s {", title)
 	e.depth++

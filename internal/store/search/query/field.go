@@ -78,7 +78,8 @@ func (p *parser) unknown(f fieldName) {
 }
 
 // fieldClause parses a clause that begins with a field name: a comparison such as `@n>1`, tags `@f:{...}`, a range
-// `@f:[...]`, or text such as `@a|b:words`. The named fields are the parser's scope until the clause ends.
+// `@f:[...]`, or text such as `@a|b:words`. The named fields are the parser's scope until the clause ends. Each further
+// name counts toward the query's limit on clauses.
 func (p *parser) fieldClause() Node {
 	outer, inner := p.scope, &scope{names: []fieldName{p.fieldName()}}
 	if n := p.comparison(inner.names[0]); n != nil {

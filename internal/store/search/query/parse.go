@@ -179,6 +179,7 @@ func (p *parser) expression(operator power) Node {
 		if p.accept('|') {
 			left = or(left, p.expression(next))
 		} else {
+			// pattern is the highest precedence but for the | of dialect 1, so only that can extend the right operand.
 			left = and(left, p.expression(pattern))
 		}
 	}

@@ -26,7 +26,8 @@ func (*attributed) node() {}
 
 type attribute struct{ name, value string } // The name is in lower case.
 
-// attributes parses any number of lists like =>{$name: value; $name: value}.
+// attributes parses any number of lists like =>{$name: value; $name: value}, which modify the query clause before them,
+// as $weight does. The names and values are validated later, when they are applied.
 func (p *parser) attributes() (list []attribute) {
 	for p.acceptArrow(atAttributes) {
 		for more := true; more && p.accept('$'); more = p.accept(';') {

@@ -49,7 +49,8 @@ func (p *parser) knn() *KNN {
 	return k
 }
 
-// vectorRange parses what follows "[VECTOR_RANGE".
+// vectorRange parses what follows `@field:[VECTOR_RANGE`: a radius and the $parameter with the query vector. The clause
+// matches documents with a vector within that distance.
 func (p *parser) vectorRange(name fieldName) Node {
 	n := &VectorRange{Radius: p.number()}
 	if n.Radius < 0 {

@@ -32,7 +32,9 @@ type Analyzer struct {
 	arena    []byte   // holds sort keys and converted vectors
 }
 
-// NewAnalyzer returns an analyzer for an index.
+// NewAnalyzer returns an analyzer, which extracts an index's values from hashes or JSON documents. Its buffers are
+// reused between documents. byPath maps each field of a hash to the schema's fields that index it, of which there may
+// be several.
 func NewAnalyzer(ix *Index) *Analyzer {
 	a := &Analyzer{
 		index: ix, tokenizer: ix.NewTokenizer(), byPath: map[string][]int{},

@@ -73,6 +73,7 @@ func appendOptions(words []string, pairs ...string) []string {
 	return words
 }
 
+// appendFlags appends the names of the valueless options that are set, such as NOSTEM, for FT.CREATE or FT.INFO.
 func appendFlags(words []string, flags []flag) []string {
 	for _, f := range flags {
 		if *f.set {

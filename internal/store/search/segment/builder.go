@@ -28,7 +28,9 @@ type vectorsBuilder struct {
 	rows      [][]byte
 }
 
-// NewBuilder returns an empty builder.
+// NewBuilder returns an empty builder, which collects analyzed documents in memory for a new segment of a search index.
+// A segment has some fixed tables, sorted lists and dictionaries, and then those of each field, so the slices have the
+// fixed number plus those for the fields.
 func NewBuilder(ix *schema.Index) *Builder {
 	fields := len(ix.Fields)
 	return &Builder{

@@ -16,7 +16,8 @@ const (
 	UnicodeRules
 )
 
-// SeparatorLength returns the length of the non-ASCII separator with which text begins, or zero.
+// SeparatorLength returns the length in bytes of the non-ASCII word separator with which text begins, or zero. Only
+// indexes with [UnicodeRules] split words at such spaces and punctuation.
 func SeparatorLength[T string | []byte](r Rules, text T) int {
 	if r < UnicodeRules || len(text) == 0 || text[0] < utf8.RuneSelf {
 		return 0

@@ -24,7 +24,8 @@ func IsEscape[T string | []byte](text T) bool {
 	return b == '_' || '\t' <= b && b <= '\r' || ' ' <= b && b <= '~' && !IsWordByte(b)
 }
 
-// Unescape removes the backslash from each escape.
+// Unescape removes the backslash from each escape in a word or tag of a query. Only punctuation and white space can be
+// escaped, so any other backslash stays.
 func Unescape(text string) string {
 	if !strings.Contains(text, `\`) {
 		return text

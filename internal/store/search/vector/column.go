@@ -69,6 +69,8 @@ func (c *Column) Rows() int { return c.rows }
 // HasGraph reports whether the column supports approximate search.
 func (c *Column) HasGraph() bool { return c.graph != nil }
 
+// vector returns the stored vector of a row, without copying it. In a mapped file, it first verifies the checksums of
+// the blocks that it reads, unless that was done recently. Damage causes a panic with a [block.Mismatch].
 func (c *Column) vector(row uint32) []byte {
 	size := c.spec.Dim * c.spec.Type.Bytes()
 	v := c.vectors[int(row)*size:][:size]
@@ -87,7 +89,8 @@ func (c *Column) verifiedCode(row uint32) code {
 	return code
 }
 
-// Write encodes a column without a graph.
+// Write encodes the vectors of one field as a column of a new segment, without an HNSW graph, which only [Merge]
+// builds. Vectors for Cosine are stored with length 1.
 func Write(w io.Writer, spec Spec, vectors [][]byte) error {
 	for _, v := range vectors {
 		if len(v) != spec.Bytes() {

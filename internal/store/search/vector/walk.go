@@ -99,7 +99,8 @@ func newRowSet(rows int) rowSet { return rowSet{make([]uint64, rows/64+1), make(
 
 func (s *rowSet) has(row uint32) bool { return s.bits[row/64]&(1<<(row%64)) != 0 }
 
-// add reports whether the row is new.
+// add adds a row to the set, such as the nodes that a graph walk has visited, and reports whether it is new. Rows are
+// also listed in order, so that clearing the set takes time in proportion to its size.
 func (s *rowSet) add(row uint32) bool {
 	if s.has(row) {
 		return false
