@@ -159,6 +159,7 @@ func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 		k.args, k.olderArgs = k.olderArgs, nil
 		return stepOlderForm
 	}
+	// A command that was sent with the prefix KATA WITH gets its reply in an envelope, with log indexes and epoch.
 	if v == stepDone && err == nil && set.needsWith(k.writes) && k.onKeys {
 		if value, err = k.unwrap(value); err != nil {
 			// The node reported success, but the envelope of its reply is malformed.

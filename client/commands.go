@@ -58,6 +58,7 @@ func (c Commands) runAll(ctx context.Context, calls []*call) {
 	for _, k := range calls {
 		// A client without routes is connected to plain ports.
 		k.chooseDatabase(&c.set, c.client.routes.Load() == nil)
+		// Only commands that set a key have setArgs: the form of their arguments that accepts an expiry.
 		if k.setArgs != nil && c.set.expiry != "" {
 			k.args = c.set.withExpiry(k.setArgs)
 		}

@@ -272,7 +272,7 @@ func (c *Conn) Receive(ctx context.Context) (Value, error) {
 		value, err = c.parser.Next()
 	}
 	if c.pending--; c.pending == 0 {
-		c.blockFor = 0
+		c.blockFor = 0 // blocking commands no longer extend the reply timeout
 	}
 	if value.Kind == resp.KindError {
 		return Value{}, newReplyError(string(value.Bytes))

@@ -25,6 +25,7 @@ func Dial(ctx context.Context, addr string, options Options) (*Conn, error) {
 	if err != nil {
 		return nil, &ConnError{Addr: addr, Doing: "dial", Unsent: true, Err: err}
 	}
+	// On Linux, direct makes reads and writes cheaper by not notifying Go's scheduler of them.
 	c := &Conn{
 		addr: addr, timeout: timeout, net: direct(socket),
 		parser: resp.NewReplyParser(resp.DefaultReplyLimits()),

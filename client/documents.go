@@ -30,6 +30,7 @@ func (c Commands) JSONSetIf(
 ) (Change, error) {
 	args := append(text("KATA", "JSON.SET", key, path), value)
 	o := writeOperation(asChange, key, append(args, condition.words()...)...)
+	// This lets runAll append the expiry that an option such as ExpireIn has chosen.
 	o.call.setArgs = o.call.args
 	return do(ctx, c, o)
 }

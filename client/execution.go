@@ -222,7 +222,7 @@ func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	if blocking {
 		conn.allowBlocking(b.calls[0].blockFor)
 	}
-	token := e.token()
+	token := e.token() // the session token, for read-your-writes; nil without a session
 	var args [][]byte
 	for _, k := range b.calls {
 		args = k.frame(args[:0], &e.set, token)

@@ -114,6 +114,7 @@ func asField(pair []Value) (Field, error) {
 	return Field{Name: pair[0].Text(), Value: value}, err
 }
 
+// asFields decodes the reply to HGETALL, alternating field names and values, into a map.
 func asFields(v Value) (map[string][]byte, error) {
 	list, err := asSeveral(2, asField)(v)
 	fields := make(map[string][]byte, len(list))

@@ -175,6 +175,8 @@ type popped struct {
 	element []byte
 }
 
+// blockingPop builds BLPOP or BRPOP, which waits up to timeout for an element in any of the lists; zero means for ever.
+// The first key routes the call. Without keys, the call fails before it is sent.
 func blockingPop(name string, timeout time.Duration, keys []string) operation[popped] {
 	if len(keys) == 0 {
 		o := blockingOperation(asPopped, "", timeout, text(name)...)
@@ -189,6 +191,8 @@ var (
 	errNegative = errors.New("the timeout is negative: use zero to wait indefinitely")
 )
 
+// asPopped decodes the reply to BLPOP or BRPOP: a list's key and its element. Null, for a timeout, becomes the zero
+// value.
 func asPopped(v Value) (popped, error) {
 	if v.IsNull() {
 		return popped{}, nil

@@ -45,6 +45,9 @@ type idleConn struct {
 	since time.Time
 }
 
+// newNode returns an empty connection pool for addr. Two semaphores each allow MaxConns connections in use: blocking
+// commands have their own, so that they cannot starve other calls. reads and writes are the queues in which quick calls
+// of different goroutines share a round trip.
 func newNode(addr string, config *Config) *node {
 	n := &node{addr: addr, dialTimeout: config.AttemptTimeout, inUse: make(chan struct{}, config.MaxConns)}
 	n.blockingInUse = make(chan struct{}, config.MaxConns)

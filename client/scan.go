@@ -37,6 +37,8 @@ type page[T any] struct {
 	elements []T
 }
 
+// asPage returns the decoder for a reply to a command such as HSCAN: the next cursor, and elements that consist of
+// width values each.
 func asPage[T any](width int, decode func([]Value) (T, error)) func(Value) (page[T], error) {
 	return func(v Value) (page[T], error) {
 		if len(v.Elems) != 2 || v.Elems[0].Kind != KindBulk {

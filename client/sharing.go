@@ -83,7 +83,7 @@ func (e *execution) exchangeShared(ctx context.Context, b *nodeBatch) {
 	s := &sharedCalls{answers: make([]answer, len(b.calls)), done: make(chan struct{}, 1)}
 	s.timeout, s.reliable = e.attemptTimeout(b.calls)
 	var args [][]byte
-	token := e.token()
+	token := e.token() // the session token, for read-your-writes; nil without a session
 	for _, k := range b.calls {
 		args = k.frame(args[:0], &e.set, token)
 		s.out = resp.AppendCommand(s.out, args...)

@@ -101,6 +101,7 @@ func (b *Batch) ZRange(key string, start, stop int64) *Result[[]Z] {
 
 func score(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }
 
+// zAdd builds a ZADD command, whose result is the number of new members.
 func zAdd(key string, members []Z) operation[int64] {
 	args := text("ZADD", key)
 	for _, z := range members {

@@ -75,6 +75,7 @@ func (c Commands) XClaim(
 	if len(ids) == 0 {
 		return nil, nil
 	}
+	// If the reply is too large to be stored for an automatic request id, doLarge sends the command again without one.
 	words := []string{"XCLAIM", key, consumer.Group, consumer.Name, inMilliseconds(minIdle)}
 	return doLarge(ctx, c, func() operation[[]StreamEntry] {
 		return writeOperation(asEntries, key, text(append(words, ids...)...)...)
@@ -87,6 +88,7 @@ func (c Commands) XClaim(
 func (c Commands) XAutoClaim(
 	ctx context.Context, key string, consumer Consumer, minIdle time.Duration, from string, count int64,
 ) (entries []StreamEntry, next string, err error) {
+	// If the reply is too large to be stored for an automatic request id, doLarge sends the command again without one.
 	found, err := doLarge(ctx, c, func() operation[claimed] {
 		return writeOperation(asClaimed, key, text("XAUTOCLAIM", key, consumer.Group, consumer.Name,
 			inMilliseconds(minIdle), from, "COUNT", decimal(count))...)

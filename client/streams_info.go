@@ -62,7 +62,7 @@ func (c Commands) XPending(ctx context.Context, key, group, from, to string, cou
 // attributes are names with their values.
 type attributes map[string]Value
 
-// asAttributes decodes names and values in turn.
+// asAttributes decodes the alternating names and values of a reply to XINFO into a map.
 func asAttributes(v Value) (attributes, error) {
 	if !v.isSequenceOf(2) || len(v.Elems) == 0 {
 		return nil, unexpected(v)

@@ -97,6 +97,7 @@ func (c Commands) transaction(calls []*call, conditions []Unchanged) *call {
 	writes, commands := false, make([][][]byte, len(calls))
 	for i, k := range calls {
 		writes = writes || k.writes
+		// The options' expiry applies to commands that set a key. setArgs is their form that accepts one.
 		if commands[i] = k.args; k.setArgs != nil && c.set.expiry != "" {
 			commands[i] = c.set.withExpiry(k.setArgs)
 		}

@@ -39,6 +39,7 @@ The plan is rejected if the cluster has changed since it was made.`,
 // readPlan reads the output of 'katakv plan --json' from a file, or from stdin if path is "-".
 func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 	if path != "-" {
+		// For Redis's RDB or AOF files, the error points to 'katakv import'.
 		if err := refuseRedisPath(path); err != nil {
 			return nil, err
 		}

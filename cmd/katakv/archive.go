@@ -91,6 +91,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	}
 	say("Rebuilding the archive: %s.", space)
 	display := newCopyDisplay(cmd.ErrOrStderr(), p.CopyBytes+p.ChangeBytes, quiet)
+	// Fatal removes the directory and exits if the engine can no longer write to it.
 	v, err := a.Verify(ctx, p, dir.path, archive.RestoreOptions{
 		OnProgress: func(bytes int64) { display.showAs("", bytes) }, Fatal: dir.fatal(cmd),
 	})

@@ -127,6 +127,7 @@ code is 1 if a file is damaged.`,
 				func(c backup.Counts) { display.show(c.Records, c.Bytes) })
 			display.end()
 			if err != nil {
+				// If the path has Redis's RDB or AOF files, the error points to 'katakv import' instead.
 				return fmt.Errorf("verify: %w", cmp.Or(refuseRedisPath(args[0]), err))
 			}
 			if err := writeVerified(cmd.OutOrStdout(), m, damaged, asJSON); err != nil {

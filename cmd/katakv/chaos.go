@@ -92,6 +92,7 @@ func (f *chaosFlags) runAll(ctx context.Context, scenarios []*chaos.Scenario, st
 	o.Progress = stderr
 	var reporting error
 	if f.report != "" {
+		// The report is rewritten after each scenario, with all results so far.
 		o.Done = func(results []*chaos.Result) { reporting = chaos.WriteReport(f.report, results) }
 	}
 	began := time.Now()

@@ -38,7 +38,8 @@ type copyFlags struct {
 	stdin          io.Reader // answers the question of --overwrite
 }
 
-// register adds the flags whose help is the same.
+// register adds the flags that import and export share and describe alike, including those for TLS and authentication
+// to both Redis and the cluster. cmd.RunE must be set already, because [addAccess] wraps it.
 func (f *copyFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.yes, "yes", "y", false, "with --overwrite: delete keys without a confirmation prompt")

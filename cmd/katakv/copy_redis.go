@@ -32,6 +32,8 @@ type redisFlags struct {
 	passwordFile string
 }
 
+// register adds the flags for TLS and the password of the Redis server of an import or export. The password file can
+// also be named by an environment variable.
 func (f *redisFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.files.CA, "redis-ca", "",
@@ -219,7 +221,8 @@ func (s *importState) remove() error {
 	return nil
 }
 
-// save replaces the file atomically.
+// save atomically replaces the state file with the progress of an import or export. The file also identifies the
+// source, database and cluster, so that only the same copy resumes from it.
 func (s *importState) save(state keycopy.State) error {
 	data, err := json.Marshal(s.file(state))
 	if err != nil {

@@ -143,6 +143,8 @@ func parseShard(text string) (katakv.ShardID, error) {
 	return katakv.ShardID(id), nil
 }
 
+// setOperation describes 'katakv set' and its preview, 'katakv plan set'. The help lists every cluster setting, and the
+// arguments become one change of the cluster map.
 func setOperation() *operation {
 	long := strings.Builder{}
 	long.WriteString("Change settings of the running cluster. Several settings are applied atomically;\n" +

@@ -35,6 +35,8 @@ Stop all nodes first. Only the last of the three steps modifies data:
 	return cmd
 }
 
+// newRecoverInspectCommand builds 'katakv recover inspect', the first step of a recovery from quorum loss. If the
+// engine finds damaged data, the callback from engineDamaged ends the process.
 func newRecoverInspectCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
@@ -117,6 +119,8 @@ omitted node is running.`,
 	return cmd
 }
 
+// newRecoverApplyCommand builds 'katakv recover apply', the last step of a recovery from quorum loss. If the engine
+// finds damaged data, the callback from engineDamaged ends the process.
 func newRecoverApplyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "apply PLAN DIR",
@@ -184,6 +188,7 @@ func readFile(path string, value any) error {
 	return nil
 }
 
+// writeFile saves a recovery report or plan as JSON, which only its owner may read.
 func writeFile(path string, value any) error {
 	data, err := json.MarshalIndent(value, "", " ")
 	if err == nil {

@@ -20,6 +20,9 @@ import (
 // The program runs as `katakv redis-server` if it has one of these names.
 const redisServerName, valkeyServerName = "redis-server", "valkey-server"
 
+// newRedisServerCommand builds 'katakv redis-server', which parses its arguments as Redis does, not as flags. It first
+// raises the kernel's timer slack to save CPU time. If this process was started as a daemon, it reports a failed start
+// to its launcher, the parent process that waits for the result.
 func newRedisServerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     redisServerName + " [FILE] [--directive value ...]",

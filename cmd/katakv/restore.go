@@ -102,6 +102,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	ctx, began := cmd.Context(), time.Now()
 	m, err := backup.ReadManifest(dir)
 	if err != nil {
+		// If dir has Redis's RDB or AOF files, the error points to 'katakv import' instead.
 		return fmt.Errorf("restore: %w", cmp.Or(refuseRedisPath(dir), err))
 	}
 	cluster := adminapi.BackupClient{Address: f.node.address(), Timeout: f.node.timeout}

@@ -87,6 +87,7 @@ func (f *restoreFlags) rebuild(
 		return err
 	}
 	say("Rebuilding the data on this machine: %s.", space)
+	// Fatal removes the directory and exits if the engine can no longer write to it.
 	options := archive.RestoreOptions{Release: versionString(), Fatal: dir.fatal(cmd)}
 	if f.database >= 0 || f.prefix != "" {
 		options.Keep = func(database uint8, key []byte) bool {

@@ -14,6 +14,9 @@ import (
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
+// newServeCommand builds 'katakv serve', with one flag for each node setting. The command first raises the kernel's
+// timer slack to save CPU time, which may execute the program again. Its output goes through queues, so that a stalled
+// reader cannot block the node.
 func newServeCommand() *cobra.Command {
 	values := config.NewValues()
 	var file string

@@ -18,6 +18,8 @@ type settingsFlags struct {
 	maxValue string
 }
 
+// add registers the flags for a new cluster's settings, which 'katakv cluster create', 'katakv up' and the node setting
+// initial-settings share. Zero stands for the default, so [positive] rejects an explicit zero.
 func (f *settingsFlags) add(flags *pflag.FlagSet) {
 	s := &f.settings
 	flags.Var((*shardsValue)(&s.Shards), "shards", "`number` of data shards, or auto: one, split on demand "+

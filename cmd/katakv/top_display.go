@@ -58,6 +58,8 @@ func topLines(s *activity.Summary, rows, width int) []string {
 	return lines
 }
 
+// hotKeysTable builds the list of the most used keys for 'katakv top'. list is the name by which the summary marks it
+// as hidden from this user.
 func hotKeysTable(s *activity.Summary) topTable {
 	rows := [][]string{{"HOT KEYS", "DB", "SHARD", "OPS/S", "SHARE", "WRITES", "CLIENT"}}
 	for _, k := range s.HotKeys {
@@ -82,6 +84,8 @@ func bigKeysTable(s *activity.Summary) topTable {
 	return t
 }
 
+// clientsTable builds the list of the busiest clients for 'katakv top'. list is the name by which the summary marks it
+// as hidden from this user.
 func clientsTable(s *activity.Summary) topTable {
 	rows := [][]string{{"CLIENTS", "USER", "NODE", "OPS/S", "SHARE", "KIB/S", "COMMAND"}}
 	for _, c := range s.Clients {
@@ -93,6 +97,8 @@ func clientsTable(s *activity.Summary) topTable {
 	return topTable{list: "clients", rows: rows}
 }
 
+// slowTable builds the list of slow commands for 'katakv top'. list is the name by which the summary marks it as hidden
+// from this user.
 func slowTable(s *activity.Summary) topTable {
 	rows := [][]string{{"SLOW COMMANDS", "MS", "AT", "CLIENT"}}
 	for _, c := range s.SlowCommands {

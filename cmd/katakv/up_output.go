@@ -30,6 +30,8 @@ type readyNode struct {
 	Args     []string `json:"args"` // command line that starts the node again
 }
 
+// newReadyLine returns the line that 'katakv up --json' prints for scripts once the local cluster is ready. It has each
+// node's process id, addresses, data directory, and the command line that starts it again.
 func newReadyLine(c *localcluster.Cluster) readyLine {
 	line := readyLine{Ready: true}
 	for _, n := range c.Nodes {

@@ -31,6 +31,8 @@ type Sentinel struct {
 // masterName matches names that are safe in events and in INFO, whose fields are separated by spaces and commas.
 var masterName = regexp.MustCompile(`^[\w.:-]{1,128}$`)
 
+// findings validates the settings of the Sentinel port, and returns all errors. The watchdog is the time for which the
+// Sentinel master may hang before it is killed.
 func (s *Sentinel) findings() (errs []error) {
 	if !masterName.MatchString(s.MasterName) {
 		errs = append(errs, invalid("sentinel-master-name", "%.140q is not 1 to 128 letters, digits or any of . : - _",

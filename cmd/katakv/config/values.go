@@ -162,6 +162,8 @@ func text(name, kind, usage string, field func(*Config) *string) setting {
 	}
 }
 
+// boolean returns a true-or-false setting, with the functions that format and parse its value. field selects where a
+// Config stores it.
 func boolean(name, usage string, field func(*Config) *bool) setting {
 	return setting{
 		name, "bool", usage,
@@ -175,6 +177,8 @@ func boolean(name, usage string, field func(*Config) *bool) setting {
 	}
 }
 
+// duration returns a setting such as 500ms, with the functions that format and parse its value. field selects where a
+// Config stores it.
 func duration(name, usage string, field func(*Config) *time.Duration) setting {
 	return setting{
 		name, "DURATION", usage,

@@ -129,7 +129,7 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 	answerCtx, stopAnswering := context.WithCancel(ctx)
 	defer stopAnswering()
 	answering.Go(func() { a.answerLoading(answerCtx) })
-	cfg.reportAnswering() // the load may take minutes
+	cfg.reportAnswering() // the process that launched a daemon may exit now: the load may take minutes
 	var record adoptionRecord
 	var hashing sync.WaitGroup
 	var hashErr error
@@ -142,6 +142,7 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 		stopHashing()
 	}
 	hashing.Wait()
+	// checkUnchanged fails if a running Redis has appended to the files during the load.
 	switch err = cmp.Or(err, hashErr, a.checkUnchanged()); {
 	case ctx.Err() != nil: // the subdirectory stays, and marks the interruption
 		logger.Warn("the adoption was interrupted: the next start begins again")

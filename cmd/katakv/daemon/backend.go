@@ -42,6 +42,8 @@ func (b redisBackend) Info() []monitoring.InfoSection {
 	return out
 }
 
+// Peers returns this node's view of the other nodes, for the CLUSTER commands: whether each is connected or suspected
+// to have failed, and the bytes queued for it.
 func (b redisBackend) Peers() []clusterinfo.Peer {
 	statuses := b.PeerStatuses()
 	peers := make([]clusterinfo.Peer, len(statuses))

@@ -52,7 +52,8 @@ func heldBytes() int64 {
 }
 
 // releaseIdleMemory returns memory to the system whenever the node has become idle, until ctx ends. A small node also
-// empties its caches.
+// empties its caches. Any other node releases memory only if its heap is nearly unused, and otherwise keeps it for the
+// next burst. The resident size afterwards is the baseline: the next release needs growth beyond it.
 func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 	w := idleWatch{cpu: clock.CPU()}
 	for n.Doze.Sleep(ctx.Done(), idleInterval) {

@@ -136,7 +136,7 @@ func (l *loader) split(shards int) error {
 			change := placement.Change{
 				SplitShard: &placement.SplitShard{Shard: parent.ID, Configured: parent.Configured, At: slots.First},
 			}
-			// The controller may be splitting this shard because of its size.
+			// The controller may have split this shard because of its size. If its slots have changed, try again.
 			if err := l.node.Changes.Change(l.ctx, change); err != nil && !l.changedSince(parent) {
 				return fmt.Errorf("split the data into %d shards: %w", shards, err)
 			}

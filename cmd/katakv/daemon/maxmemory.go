@@ -53,7 +53,7 @@ func applyMaxMemory(
 	}
 	next := limitRecord{Configured: wanted.MaxBytes, Applied: wanted.MaxBytes}
 	if stored != wanted {
-		awaitSharedLimit(ctx, n)
+		awaitSharedLimit(ctx, n) // after an upgrade, the feature level may not allow a shared limit yet
 	}
 	switch {
 	case wanted.MaxBytes == 0:

@@ -44,6 +44,7 @@ func (s native) configure(ctx context.Context, n *node.Node, _ ...*server.Server
 		return nil
 	}
 	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte(">" + s.cfg.Password)})
+	// With resettingNode, it is only a warning if other nodes do not confirm the committed change.
 	if err := auth.New(s.logger).Change(ctx, resettingNode{n, s.logger}, plan, "by", "--single"); err != nil {
 		return fmt.Errorf("set the password: %w", err)
 	}

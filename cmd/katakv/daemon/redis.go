@@ -169,6 +169,7 @@ func (r *redisServer) configureUsers(ctx context.Context, n *node.Node) error {
 		r.users = authenticator.Users(m).All()
 		return nil
 	}
+	// With resettingNode, it is only a warning if other nodes do not confirm the committed change.
 	return authenticator.Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
 }
 

@@ -35,6 +35,7 @@ func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {
+		// With resettingNode, a committed reset succeeds even if other nodes do not confirm it, and is not repeated.
 		err := entry.Change(ctx, resettingNode{n, logger},
 			auth.SetUser(katakv.DefaultUser, access.FullAccessRules(password)), "by", "--reset-password-file")
 		if err == nil {

@@ -136,7 +136,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
 	mode.announce(out.Stdout, n, ports)
-	cfg.reportAnswering()
+	cfg.reportAnswering() // the process that launched a daemon may exit now
 	notify(notifyReady, logger)
 	go releaseIdleMemory(ctx, n, memory.Small)
 	var group sync.WaitGroup

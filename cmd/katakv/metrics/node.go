@@ -62,6 +62,7 @@ func (s *Source) Metrics() []admin.Metric {
 		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps), searchMetrics(s.Node.Search.Metrics()))
 }
 
+// searchMetrics returns the Prometheus series of the search indexes on this node.
 func searchMetrics(m queries.Metrics) []admin.Metric {
 	return []admin.Metric{
 		gauge("katakv_search_indexes", "Search indexes that the node maintains.", m.Indexes),

@@ -22,6 +22,7 @@ type conn struct {
 	parser *resp.ReplyParser
 }
 
+// dial connects to the server that the options name, over TCP or a Unix socket, and with TLS unless config is nil.
 func dial(o *options, config *tls.Config) (*conn, error) {
 	network, address := o.endpoint()
 	dialer := &net.Dialer{Timeout: seconds(o.timeoutSeconds)}

@@ -158,6 +158,7 @@ func (s *session) readCommands() error {
 	}
 }
 
+// prompt prints redis-cli's prompt, such as "127.0.0.1:6379[2]> ", if standard input is a terminal.
 func (s *session) prompt() {
 	if !s.StdinIsTerminal {
 		return

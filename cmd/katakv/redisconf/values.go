@@ -165,6 +165,7 @@ func setDir(c *Config, value string) error {
 	return nil
 }
 
+// setSocketMode applies the directive unixsocketperm, the file permissions of the Unix socket.
 func setSocketMode(c *Config, value string) error {
 	mode, err := strconv.ParseUint(value, 8, 32)
 	if err != nil || mode > uint64(fs.ModePerm) {

@@ -243,8 +243,9 @@ func (s *Switchover) drain(ctx context.Context, wasReadOnly bool) (*standby.Froz
 }
 
 // demote is the last step of a switchover: it makes the old primary a standby of the new one, continuing from its own
-// data. It waits until replication has visibly begun: the old primary has applied a cut of the new one, or begun to
-// copy a shard.
+// data. It waits until replication has visibly begun: the old primary has applied a cut of the new one, which brings
+// its users and settings (CatalogEpoch) or a report of what is not replicated (LeftOut), or it has begun to copy a
+// shard, and so has no consistent snapshot (Instant).
 func (s *Switchover) demote(ctx context.Context) error {
 	var done standby.Demoted
 	request := standby.Demotion{Follow: s.Follow, Lossless: true}

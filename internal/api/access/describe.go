@@ -5,7 +5,8 @@ import "strings"
 // Rules are the rules of a selector, in the words of ACL GETUSER.
 type Rules struct{ Commands, Keys, Channels string }
 
-// Rules returns the user's own rules and those of further selectors.
+// Rules returns the user's ACL rules as text, for ACL GETUSER: its own, which are stored as the first selector, and
+// those of further selectors (independent sets of permissions).
 func (u *User) Rules() (own Rules, selectors []Rules) {
 	all := make([]Rules, len(u.selectors))
 	for i := range u.selectors {

@@ -42,6 +42,7 @@ func (r *Renames) Add(name, newName string) error {
 	}
 	delete(r.aliases, name)
 	r.rename(spec, newName)
+	// Cache a user who may run all but the renamed commands, against whom CheckIndirect checks KATA commands.
 	r.remaining = r.Restrict(Default())
 	return nil
 }

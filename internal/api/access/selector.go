@@ -189,7 +189,8 @@ func (s *selector) keyRules() string {
 	return strings.Join(words, " ")
 }
 
-// channelRules returns the rules for channels.
+// channelRules returns the selector's pub/sub channel patterns as ACL rules, separated by spaces, for ACL LIST, ACL
+// GETUSER and the cluster map.
 func (s *selector) channelRules() string {
 	if s.allChannels {
 		return "&*"

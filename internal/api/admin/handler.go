@@ -256,6 +256,7 @@ func writeError(w http.ResponseWriter, status int, code, message string) {
 	httpapi.NewProblem(status, code, message).Write(w)
 }
 
+// writeJSON responds with body as indented JSON, which clients must not cache.
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	data, err := json.MarshalIndent(body, "", "  ")
 	if err != nil {

@@ -30,7 +30,8 @@ func (c *idleConns) track(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// stop closes these connections, and all that are still accepted.
+// stop closes the HTTP connections that have not sent a request yet, so that the server's shutdown does not wait for
+// them. It also makes track close those that are accepted later.
 func (c *idleConns) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

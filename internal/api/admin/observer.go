@@ -48,7 +48,8 @@ func (o *observer) run(stopping <-chan struct{}, gate *doze.Gate) {
 	}
 }
 
-// view describes the cluster with its current problems, but without planned moves. t must have a cluster map.
+// view describes the cluster with its current problems, but without planned moves. The tracker remembers when each
+// problem was first seen, sets its start time, and omits it during its grace period. t must have a cluster map.
 func (o *observer) view(t *router.Topology) adminapi.ClusterView {
 	view, now := newView(o.backend, t), clock.Wall()
 	found := view.FindProblems(now)
@@ -58,6 +59,8 @@ func (o *observer) view(t *router.Topology) adminapi.ClusterView {
 	return view
 }
 
+// serveEvents serves /v1/events: the cluster events that this node has observed, such as elections and moves, newest
+// first.
 func (o *observer) serveEvents(w http.ResponseWriter, _ *http.Request) {
 	o.mu.Lock()
 	recent := o.mu.events.Recent()

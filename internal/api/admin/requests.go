@@ -27,6 +27,7 @@ type requestMetrics struct {
 	failed atomic.Int64
 }
 
+// newRequestMetrics returns the Prometheus series for the number and latency of HTTP requests.
 func newRequestMetrics() *requestMetrics {
 	labels := []string{"method", "route", "status"}
 	return &requestMetrics{
@@ -40,7 +41,8 @@ func newRequestMetrics() *requestMetrics {
 	}
 }
 
-// measure returns a handler that calls next, and counts and times the request under its route.
+// measure returns a handler that calls next, and counts and times the request under its route, for Prometheus. Server
+// errors of the key-value API are also counted in failed, for the error rate of /v1/history.
 func (q *requestMetrics) measure(route func(*http.Request) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begun, watched := clock.Monotonic(), &statusWriter{ResponseWriter: w, status: http.StatusOK}

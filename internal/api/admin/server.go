@@ -133,7 +133,9 @@ func announcing(announce func() string, next http.Handler) http.Handler {
 	})
 }
 
-// Start serves in the background until [Server.Stop]. Call it once.
+// Start serves the HTTP port in the background until [Server.Stop]. If Config.Vitals is set, it also starts the
+// observer, which tracks the cluster's problems and events, and the recorder of the metrics for /v1/history. Call it
+// once.
 func (s *Server) Start() {
 	if h, vitals := s.handler, s.config.Vitals; vitals != nil {
 		s.group.Go(func() { h.observer.run(s.stopping, s.config.Doze) })
@@ -151,7 +153,7 @@ func (s *Server) Start() {
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stopping)
-		s.unused.stop()
+		s.unused.stop() // closes connections that have sent no request yet, for which Shutdown would wait
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		if err := s.http.Shutdown(ctx); err != nil {

@@ -133,6 +133,7 @@ func slownessOf(s wire.Speed) *problems.Slowness {
 	return &problems.Slowness{LatencyMillis: s.Typical.Milliseconds()}
 }
 
+// newReplicaRows converts the Raft status of this node's replicas to the format of /v1/replicas and /v1/load.
 func newReplicaRows(rows []core.Status) []adminapi.ReplicaRow {
 	view := make([]adminapi.ReplicaRow, len(rows))
 	for i, r := range rows {

@@ -56,6 +56,7 @@ func (x *exchange) recordActivity(op command.Operation, reply *command.Reply, st
 		ops = t.Commands
 	}
 	for i, each := range ops {
+		// Pick samples at random, and a sample stands for weight commands. MONITOR and HOTKEYS want every command.
 		weight, wanted := hub.Pick(now, &dice)
 		if !wanted || each.Spec.Group == "" { // pages of listings have no equivalent
 			continue

@@ -31,7 +31,7 @@ func RouteOf(r *http.Request) string {
 	return ""
 }
 
-// Routes returns the API's methods and paths, as OpenAPI writes them.
+// Routes returns the API's methods and paths, as OpenAPI writes them, so that tests can compare them with openapi.json.
 func Routes() []string {
 	var routes []string
 	for e := range endpoints {
@@ -90,7 +90,9 @@ type API struct {
 	drained chan struct{} // closed when the last request ends after Stop
 }
 
-// New returns an API.
+// New returns the handler of the HTTP key-value API. Its requests share one memory budget, and at most maxFeeds change
+// feeds may be open. Atomic feeds share their consistent cuts. stopped and drained signal that [API.Stop] was called,
+// and that the last request has ended after that.
 func New(config Config) *API {
 	config = config.withDefaults()
 	return &API{
@@ -115,6 +117,8 @@ func (a *API) Stop() {
 	clock.SleepUnless(a.drained, a.config.StopGrace)
 }
 
+// beginRequest counts a request as running, so that [API.Stop] waits for it. It returns false if the API is stopping,
+// and the request must be rejected. Otherwise the caller must call endRequest.
 func (a *API) beginRequest() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,6 +128,7 @@ func (a *API) beginRequest() bool {
 	return !a.mu.stopping
 }
 
+// endRequest ends a request that beginRequest has admitted. During a shutdown, the last one wakes [API.Stop].
 func (a *API) endRequest() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -135,7 +140,8 @@ func (a *API) endRequest() {
 
 var errStopping = &katakv.Error{Code: katakv.CodeTryAgain, Message: "this node is stopping: retry on another node"}
 
-// ServeHTTP answers a request that Owns reports.
+// ServeHTTP answers a request of the key-value API, one for which [Owns] is true. [API.Stop] waits for it, and later
+// requests are rejected.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !a.beginRequest() {
 		problemOf(errStopping).Write(w)
