@@ -136,8 +136,9 @@ func takeMark(data []byte, mark byte) (found bool, rest []byte) {
 	return false, data
 }
 
-// Check returns an error if an operation from another node has a key that is too long, is a write with the read option
-// [Operation.Dated], or has a request id that is invalid or not allowed for this command. Errors wrap [ErrMalformed].
+// Check returns an error if an operation from another node has a key that is too long, is a write with
+// [Operation.Dated], or has a request id that is invalid or not allowed for this command. Dated is only for reads: it
+// asks since which shard version their keys are unchanged. Errors wrap [ErrMalformed].
 func (op *Operation) Check() error {
 	for i := range op.NumKeys() {
 		if key := op.Key(i); len(key) > katakv.MaxKeyBytes {

@@ -58,6 +58,7 @@ func Parse(args [][]byte) (Operation, *katakv.Error) {
 // Operation checks the options in args and returns the operation for a shard, which aliases args. args must have passed
 // [Resolve]. A prefix such as KATA ONCE gives the operation of its inner command. An alias gives that of the command it
 // stands for, which nodes of every release understand. A command that the server answers without a shard is an error.
+// One that asks for what only a shard's leader knows is valid without an Exec.
 func (s *Spec) Operation(args [][]byte) (Operation, *katakv.Error) {
 	if s.ParseInner != nil {
 		return s.ParseInner(args)

@@ -160,8 +160,9 @@ func SlotRangeReply(slots *slot.Range) Reply {
 	return r
 }
 
-// SlotRange decodes the reply to [internode.ResumeWrites] of a shard with data. Any other reply is an error that wraps
-// [ErrMalformed].
+// SlotRange decodes a shard's first and last slot from a reply, such as that to [internode.ResumeWrites] of a shard
+// with data. Callers compare them with the slots that they expect, to detect a split. Any other reply is an error that
+// wraps [ErrMalformed].
 func (r *Reply) SlotRange() (slot.Range, error) {
 	a := r.Array
 	if r.Kind != ReplyArray || len(a) != 2 || a[0].Kind != ReplyInt || a[1].Kind != ReplyInt ||

@@ -24,7 +24,8 @@ var (
 
 // Install builds the command table from all data types and the other families (groups of related commands), and merges
 // their per-command properties into this package's tables. Package catalog calls it once, when it is initialized. It
-// panics if a type is incomplete, a name or number is used twice, or a family has rows but is not listed.
+// panics if a type is incomplete, a name or number is used twice, or a family has rows but is not listed. Finally it
+// precomputes the ACL key permissions of public commands, and which commands leave access statistics untouched.
 func Install(types []*DataType, others ...*Family) {
 	invariant.Check(table == nil, "the command table is installed twice")
 	for _, d := range types {
@@ -85,6 +86,7 @@ func buildSorted(rows []*Spec) []*Spec {
 	return all
 }
 
+// buildTable indexes rows of commands by name. It panics if two have the same name.
 func buildTable(all []*Spec) map[string]*Spec {
 	m := make(map[string]*Spec, len(all))
 	for _, s := range all {

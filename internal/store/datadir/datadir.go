@@ -367,6 +367,8 @@ func (d *Dir) SetIdentity(id Identity) error {
 	return nil
 }
 
+// writeIdentity replaces the file IDENTITY durably, in the current format, and returns the identity as written. It
+// leaves d.identity to the caller, because Prepare needs the directory to still count as empty.
 func (d *Dir) writeIdentity(id Identity) (Identity, error) {
 	id.Format = formatVersion
 	data, err := id.encode()
@@ -463,6 +465,7 @@ func (d *Dir) replaceFile(name string, data []byte) error {
 	return d.syncDir(d.path)
 }
 
+// syncDir syncs a directory, so that names created, renamed or removed in it survive a power failure.
 func (d *Dir) syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

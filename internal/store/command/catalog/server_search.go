@@ -65,6 +65,8 @@ var _ = searchCommands.Add(
 	command.ServerSpec("ft.config|help", -2, 0, "", "1.0.0", "O(1)", "Lists the subcommands"),
 )
 
+// hybridSpec returns the row of FT.HYBRID, which the server answers by querying the shards. It needs the feature level
+// of hybrid searches.
 func hybridSpec() *command.Spec {
 	s := command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly,
 		"index SEARCH query [option ...] VSIM field vector [option ...] [COMBINE method count [option ...]] "+

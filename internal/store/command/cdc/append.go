@@ -85,6 +85,8 @@ var _ = Commands.AddInternal(&command.Spec{
 // appendFeed executes a [FeedAppend]: it adds change events to a CDC stream, trims the stream to its size limit, and
 // stores the new position in the change log with it. It writes nothing unless the stored position equals the expected
 // one, so retries and competing nodes cannot add a change twice. The reply has the stream's position in either case.
+// The position is kept in the stream's source, together with the sizes of its sections (runs of entries), by which it
+// is trimmed.
 func appendFeed(tx command.Tx, args [][]byte) command.Reply {
 	key, after, position, entries := args[1], args[2], args[3], FeedEntries(args[5])
 	keep, _ := syntax.ParseInt(args[4])
@@ -179,6 +181,8 @@ func readFeedState(data []byte) (f feedState) {
 	return f
 }
 
+// append encodes the bookkeeping that is stored with a CDC stream: its position in the change log, and the last id and
+// size of each section of entries, by which it is trimmed. readFeedState is the inverse.
 func (f *feedState) append(dst []byte) []byte {
 	dst = command.AppendBytes(dst, f.position)
 	for _, s := range f.sections {

@@ -125,6 +125,8 @@ const AllDatabases = 0xff
 
 // Wants reports whether a change passes the CDC query's filters by type, database and key prefix. A shard split always
 // passes, because the reader must follow the new shard. A flush has no key, so the prefix does not apply to it.
+// ParticipantApplied, which marks the end of a shard's changes in a cross-shard transaction, passes only if the query
+// asks for such marks.
 func (q *Query) Wants(c *KeyChange) bool {
 	if c.Effect == ShardSplit || c.Effect == ParticipantApplied {
 		return c.Effect == ShardSplit || q.Applied
@@ -228,8 +230,10 @@ type Page struct {
 	Changes KeyChanges
 }
 
-// Reply returns the page as the reply to a query: an array of Kept, Next, the first and the last slot, and the changes.
-// Timeline and Foreign follow if the query has Timelines.
+// Reply encodes a page of the change log as a shard's reply to a CDC query. It is an array of Kept (whether the shard
+// still has all wanted changes), the index of the next page, the shard's first and last slot, and the changes. If the
+// query has Timelines, the page's timeline follows, and Foreign, which says that the replica's log does not lead to the
+// reader's position.
 func (p *Page) Reply(q *Query) command.Reply {
 	r := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 		command.FlagReply(p.Kept), command.IntReply(int64(p.Next)), command.IntReply(int64(p.Slots.First)),

@@ -49,7 +49,9 @@ var _ = Commands.AddInternal(searchSpec, barrierSpec)
 var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
 
 // Operation encodes the search as an internal command for the shard that owns s.Slot; see [SearchOf]. It may share a
-// batch only with other searches, because the node's indexes answer it, not the shard's state machine.
+// batch only with other searches, because the node's indexes answer it, not the shard's state machine. The binary head
+// has Clocked, which says that the shard has already logged its time for this search, the id of the index definition,
+// and the timeout.
 func (s Search) Operation() command.Operation {
 	head := make([]byte, 1, 1+2*binary.MaxVarintLen64)
 	if s.Clocked {
@@ -62,7 +64,9 @@ func (s Search) Operation() command.Operation {
 // IsSearch reports whether [Search.Operation] has made an operation.
 func IsSearch(op *command.Operation) bool { return op.Spec == searchSpec }
 
-// SearchOf decodes the operation of a search. It returns false for a malformed one, or another command.
+// SearchOf decodes a shard's fragment of a search from a [Search.Operation], so that the node's indexes can answer it.
+// Clocked says that the shard has already logged its time for this search, so that expired documents can be left out.
+// It returns false for a malformed operation, or another command.
 func SearchOf(op *command.Operation) (Search, bool) {
 	if !IsSearch(op) {
 		return Search{}, false

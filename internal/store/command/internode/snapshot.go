@@ -41,7 +41,9 @@ type SnapshotStep struct {
 	Force bool
 }
 
-// Operation returns the step as an operation for a shard.
+// Operation encodes one round of a consistent snapshot of all shards as an internal command for a shard's leader.
+// Freeze is how long the shard stays frozen if the last round does not arrive. Force keeps it frozen even if a write
+// then misses its deadline.
 func (s SnapshotStep) Operation(shard katakv.ShardID) command.Operation {
 	force := uint16(0)
 	if s.Force {

@@ -41,7 +41,8 @@ type StandbyStep struct {
 	Data  []byte
 }
 
-// Append appends the encoded step to a batch.
+// Append encodes a step, one change that a primary cluster sends to its standby, at the end of a batch. The high bit of
+// the kind marks a step that comes from the same log entry as the one before it.
 func (s *StandbyStep) Append(batch []byte) []byte {
 	kind := byte(s.Kind)
 	if s.Joined {
@@ -98,7 +99,9 @@ func (a *StandbyApply) Add(number uint64, step *StandbyStep) {
 	a.Steps = step.Append(binary.AppendUvarint(a.Steps, number))
 }
 
-// Take removes the first step and returns it. Errors wrap [command.ErrMalformed].
+// Take removes the first step, a change from the primary cluster, from a request to a standby's shard. It also returns
+// the step's number in its batch, by which the shard skips steps that it has applied. Errors wrap
+// [command.ErrMalformed].
 func (a *StandbyApply) Take() (number uint64, step StandbyStep, err error) {
 	number, rest, ok := command.TakeUvarint(a.Steps)
 	if !ok {
@@ -108,7 +111,9 @@ func (a *StandbyApply) Take() (number uint64, step StandbyStep, err error) {
 	return number, step, err
 }
 
-// Operation returns the request as an operation for the shard with the first slot. Its reply is a [StandbyApplied].
+// Operation encodes a primary cluster's changes as an operation for the standby's shard with the first slot. Its reply
+// is a [StandbyApplied]. Promote ends replication in the shard. The operation is marked as Internal, so that it is
+// accepted while clients' writes are refused.
 func (a *StandbyApply) Operation() command.Operation {
 	promote := uint64(0)
 	if a.Promote {
@@ -189,8 +194,10 @@ func standbyApply(tx command.Tx, args [][]byte) command.Reply {
 // StandbyRecord is a string in the database [slot.Followed]. An empty Value deletes it.
 type StandbyRecord struct{ Key, Value []byte }
 
-// StandbyStore returns the operation that writes records if the record guard.Key still has guard.Value. Its reply is 1,
-// or 0 if nothing was written. Values may exceed the cluster's limit for those of clients.
+// StandbyStore returns the compare-and-swap with which a standby cluster saves its replication state, in the internal
+// database [slot.Followed]. It writes records if the record guard.Key still has guard.Value. Its reply is 1, or 0 if
+// nothing was written. It is marked as Internal, so that it is accepted while clients' writes are refused. Values may
+// exceed the cluster's limit for those of clients.
 func StandbyStore(guard StandbyRecord, records []StandbyRecord) command.Operation {
 	args := [][]byte{guard.Key, guard.Value}
 	for _, r := range records {

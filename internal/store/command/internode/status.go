@@ -55,8 +55,9 @@ func replicaIDs(ids []katakv.ReplicaID) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
-// DecodeShardStatus decodes the reply to [AskShardStatus]. Any other reply is an error that wraps
-// [command.ErrMalformed].
+// DecodeShardStatus decodes a shard leader's reply to [AskShardStatus]: the epoch of the last completed change of its
+// replicas, the voters, the learners, and the learners that have caught up (Ready). Any other reply is an error that
+// wraps [command.ErrMalformed].
 func DecodeShardStatus(r *command.Reply) (ShardStatus, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) != 4 || r.Array[0].Kind != command.ReplyInt || r.Array[0].Int < 0 {
 		return ShardStatus{}, command.Malformed("reply of kind %d is no status of a shard", r.Kind)

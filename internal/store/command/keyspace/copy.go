@@ -23,6 +23,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Renames a key, and overwrites what the new name held",
 })
 
+// rename executes RENAME: it moves a key's value to a new name, whose old value it overwrites, and emits the keyspace
+// events. An absent key is an error, and renaming a key to itself changes nothing.
 func rename(tx command.Tx, args [][]byte) command.Reply {
 	if !tx.Find(args[1]).Found() {
 		return command.ErrorReply(command.ErrNoKey)
@@ -40,6 +42,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Renames a key only when the new name is unused",
 })
 
+// renameNX executes RENAMENX: it renames a key, emits the keyspace events and returns 1, or returns 0 if the new name
+// is in use. An absent key is an error.
 func renameNX(tx command.Tx, args [][]byte) command.Reply {
 	switch {
 	case !tx.Find(args[1]).Found():

@@ -179,6 +179,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Removes a key's TTL",
 })
 
+// persist executes PERSIST: it removes a key's TTL and returns 1, or returns 0 if the key is absent or has none.
 func persist(tx command.Tx, args [][]byte) command.Reply {
 	if tx.Find(args[1]).ExpireAt == 0 {
 		return command.IntReply(0)

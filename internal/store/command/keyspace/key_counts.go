@@ -34,8 +34,8 @@ var _ = Commands.AddInternal(&command.Spec{
 const keyCountsHead, bigKeyFields = 5, 3
 
 // execKeyCounts executes [KeyCountsRange]. It returns the shard's key statistics for a range of slots: the numbers of
-// keys and of keys with a TTL, and the biggest keys. The reply starts with the slot after those that it covers. The TTL
-// sum is a float, and is sent as its bits.
+// keys and of keys with a TTL, how many records the count has read, and the biggest keys. The reply starts with the
+// slot after those that it covers. The TTL sum is a float, and is sent as its bits.
 func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
 	c, next := tx.KeyCounts(walkOf(args))
 	fields := []command.Reply{

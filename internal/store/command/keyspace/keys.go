@@ -56,6 +56,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns how many of the keys exist, as EXISTS does",
 })
 
+// exists executes EXISTS and TOUCH: it returns how many of the keys exist. A key counts each time that it is named.
 func exists(tx command.Tx, args [][]byte) command.Reply {
 	n := int64(0)
 	for _, key := range args[1:] {

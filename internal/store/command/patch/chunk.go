@@ -32,7 +32,8 @@ const (
 	chunkLast  = 2
 )
 
-// Append appends the encoded chunk to dst.
+// Append encodes a chunk, a collection in a backup or a run of subkeys of a large one, at the end of dst. The flags
+// mark the collection's first and last chunk. Size and Head are those of the whole collection.
 func (p *Chunk) Append(dst []byte) []byte {
 	flags := byte(0)
 	if p.First {
@@ -123,6 +124,8 @@ func addChunk(tx command.Tx, args [][]byte) command.Reply {
 	return command.OKReply()
 }
 
+// checkChunk validates the arguments of [AddChunk], which restores a part of a collection from a backup: the encoded
+// chunk, and the key's expiry time, which must not be negative.
 func checkChunk(args [][]byte) *katakv.Error {
 	if _, err := DecodeChunk(args[2]); err != nil {
 		return syntax.Invalidf("%v", err)

@@ -82,7 +82,8 @@ var _ = Commands.Add(
 )
 
 // scriptSpec returns the row of EVAL, EVALSHA, FCALL or a read-only variant. source is the name of the first argument
-// in the documented syntax: "script", "sha1" or "function".
+// in the documented syntax: "script", "sha1" or "function". A row whose argument is the source gets Declares, which
+// returns the flags that the script declares.
 func scriptSpec(name, source, since, summary string, flags command.SpecFlags, check func(args [][]byte) *katakv.Error,
 	exec command.Func,
 ) *command.Spec {

@@ -73,7 +73,8 @@ func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {
 	return Libraries(tx.Read(LibrariesKey, 0, v.Size))
 }
 
-// writeLibraries stores all libraries, and returns ok or an error.
+// writeLibraries stores all function libraries as one FUNCTION DUMP payload under LibrariesKey, for the subcommands of
+// FUNCTION that change them. It returns the reply ok, or an error if the payload is too large.
 func writeLibraries(tx command.Tx, all script.Libraries, ok command.Reply) command.Reply {
 	dump := dumpLibraries(all)
 	if len(dump) > min(maxLibrariesBytes, tx.MaxValueBytes()) {
@@ -100,6 +101,7 @@ func invalid(err error) command.Reply {
 	return command.ErrorReply(own)
 }
 
+// checkFunctionLoad validates the options of FUNCTION LOAD, which precede the source. Only REPLACE is allowed.
 func checkFunctionLoad(args [][]byte) *katakv.Error {
 	for _, option := range args[2 : len(args)-1] {
 		if !syntax.EqualFold(option, "replace") {
@@ -138,6 +140,7 @@ func functionDelete(tx command.Tx, args [][]byte, all script.Libraries) command.
 	return writeLibraries(tx, all.Without(string(args[2])), command.OKReply())
 }
 
+// checkFunctionFlush validates the arguments of FUNCTION FLUSH [SYNC | ASYNC].
 func checkFunctionFlush(args [][]byte) *katakv.Error {
 	switch {
 	case len(args) > 3:
@@ -152,6 +155,7 @@ func functionFlush(tx command.Tx, _ [][]byte, _ script.Libraries) command.Reply 
 	return writeLibraries(tx, nil, command.OKReply())
 }
 
+// checkFunctionRestore validates the optional policy after the payload of FUNCTION RESTORE.
 func checkFunctionRestore(args [][]byte) *katakv.Error {
 	switch {
 	case len(args) > 4:

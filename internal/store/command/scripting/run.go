@@ -91,7 +91,8 @@ type scriptMemory struct {
 var errTransactionRefused = errors.New("the transaction was refused")
 
 // runScript executes EVAL, or EVAL_RO if readOnly is set; EVALSHA and FCALL arrive in that form too. It runs the script
-// atomically in a pooled Lua state, under the user's ACL rules. If the script fails, its writes are rolled back.
+// atomically in a pooled Lua state, under the user's ACL rules. If the script fails, its writes are rolled back. Below
+// the feature level of linear JSON decoding, LegacyCosts charges cjson.decode to the script's limits as older nodes do.
 func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	p, err := newProgram(args[scriptSource])
 	if err != nil {

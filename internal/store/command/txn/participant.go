@@ -130,8 +130,9 @@ func (p *Participant) arguments() int {
 	return n
 }
 
-// appendHeader appends the binary header of a prepare: transaction id, priority, primary participant, request id, and
-// the slots of all participants. [Participant.decodeHeader] decodes it.
+// appendHeader appends the binary header of a prepare: transaction id, priority in lock conflicts (Repeats), primary
+// participant, request id, and the slots of all participants. Writers, the number of participants that write, is only
+// set if change feeds are to link their changes. [Participant.decodeHeader] decodes it.
 func (p *Participant) appendHeader(dst []byte) []byte {
 	idempotent := command.Idempotent{}
 	if p.Idempotent != nil {

@@ -51,8 +51,9 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 })
 
-// parseRemembered decodes and validates the arguments of [Remember]: key, request id, retention in milliseconds,
-// fingerprint and encoded reply.
+// parseRemembered decodes and validates the arguments of [Remember], which stores the reply to a cross-shard request
+// for its retries: key, request id, retention in milliseconds, fingerprint and encoded reply. The fingerprint is a
+// checksum of the commands, which detects an id that is reused for others.
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := syntax.ParseInt(args[3])
 	r = &Remembered{Idempotent: command.Idempotent{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}

@@ -103,7 +103,9 @@ func transactionSpec(name string, flags command.SpecFlags) *command.Spec {
 }
 
 // execute is EXEC on one shard: it checks the watched keys, runs the commands atomically, and returns their replies. If
-// a watched key has changed, it runs nothing and returns nil.
+// a watched key has changed, it runs nothing and returns nil. Besides a new revision, Invalidated counts as a change:
+// an absent key may have been written since, or the shard's time is outside the watch's limits. With OnlyTime the
+// revision is not compared.
 func execute(tx command.Tx, args [][]byte) command.Reply {
 	t, err := parseTransaction(args)
 	if err != nil {

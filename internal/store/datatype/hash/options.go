@@ -79,7 +79,7 @@ type fieldOptions struct {
 
 // parseFieldOptions parses the arguments of HSETEX if sets is true, and otherwise those of HGETEX. Options may precede
 // or follow the list of fields. tx gives the time from which a relative TTL counts; with a nil tx the arguments are
-// only validated.
+// only validated. o.trailing records that an option follows the fields, for which HSETEX needs a higher feature level.
 func parseFieldOptions(tx command.Tx, args [][]byte, sets bool) (o fieldOptions, err *katakv.Error) {
 	words, untimed := int64(1), "PERSIST"
 	if sets {

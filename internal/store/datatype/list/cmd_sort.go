@@ -125,6 +125,8 @@ var _ = commands.Add(
 	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", command.SpecReadOnly),
 )
 
+// sortSpec returns the row of SORT or SORT_RO. FindKeys locates the sorted key and the destination of STORE.
+// DerivesKeys reports whether BY or GET patterns read further keys, which are not among the arguments.
 func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern, Since: since,

@@ -62,6 +62,7 @@ var _ = commands.Add(
 		Right),
 )
 
+// popSpec returns the row of LPOP or RPOP. at is the end of the list from which the command pops.
 func popSpec(name, summary string, at End) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",

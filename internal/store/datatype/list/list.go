@@ -54,7 +54,9 @@ const (
 
 // Open decodes the head of a list; an absent key gives an empty list. The head of a small list has all elements packed
 // into it. That of a large list has the positions of both ends and the root of the tree of subkeys, which are read on
-// demand. Malformed packed elements are reported to the store, which refuses the command.
+// demand. Malformed packed elements are reported to the store, which refuses the command. A large list gives the tree
+// its ends, so that scans avoid the tombstones beyond them, and gets a journal, which records its edits for CDC and
+// copies.
 func Open(store collection.Store) *List {
 	l := &List{store: store}
 	head := collection.HeadOf(store)
@@ -129,7 +131,8 @@ func (l *List) Len() int {
 }
 
 // Push adds elements one by one at an end, so a push at the left reverses their order, as LPUSH does. The list keeps
-// the slices, which must not change until the Raft entry is built.
+// the slices, which must not change until the Raft entry is built. A large list also records the push in its journal,
+// as a Redis command for CDC and copies.
 func (l *List) Push(at End, elements ...[]byte) {
 	switch {
 	case l.tree != nil:
@@ -145,7 +148,8 @@ func (l *List) Push(at End, elements ...[]byte) {
 	}
 }
 
-// Pop removes up to n elements from an end and returns them, the outermost first.
+// Pop removes up to n elements from an end and returns them, the outermost first. A small list has them packed in its
+// head. A large one has a tree of subkeys, and records the pop in its journal, as a Redis command for CDC and copies.
 func (l *List) Pop(at End, n int) [][]byte {
 	if n = min(n, l.Len()); n <= 0 {
 		return nil
@@ -177,7 +181,8 @@ func (l *List) At(index int) (element []byte, found bool) {
 	return element, key != nil
 }
 
-// Set replaces the element at an index, which must exist.
+// Set replaces the element at an index, which must exist, for LSET. A large list, which has a tree of subkeys, also
+// records the change in its journal, as a Redis command for CDC and copies.
 func (l *List) Set(index int, element []byte) {
 	if l.tree == nil {
 		l.packed[index] = element
@@ -190,7 +195,7 @@ func (l *List) Set(index int, element []byte) {
 }
 
 // InsertBeside inserts an element before (Left) or after (Right) the first one that equals pivot, for LINSERT. It
-// reports whether the pivot was found.
+// reports whether the pivot was found. The journal records the insertion as a Redis command, for CDC and copies.
 func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
 	// index counts the elements that will precede the new one, which includes the pivot for Right.
 	index := 0
@@ -256,7 +261,8 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 	}
 }
 
-// Remove removes up to n elements that equal element, starting at an end, for LREM. It returns how many it removed.
+// Remove removes up to n elements that equal element, starting at an end, for LREM. It returns how many it removed. A
+// large list, which has a tree of subkeys, also records the removal in its journal, for CDC and copies.
 func (l *List) Remove(from End, element []byte, n int) int {
 	if l.tree != nil {
 		n = l.removeFromTree(from, element, n)

@@ -53,6 +53,8 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 	}
 }
 
+// openSets opens the input sets of a command such as SINTER. An absent key is an empty set, and a key of another type
+// is an error.
 func openSets(tx command.Tx, keys [][]byte) ([]*collection.Map, *katakv.Error) {
 	sets := make([]*collection.Map, len(keys))
 	for i, key := range keys {

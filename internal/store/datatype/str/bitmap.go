@@ -57,6 +57,7 @@ func getBit(tx command.Tx, args [][]byte) command.Reply {
 	return command.FlagReply(data[0]&(0x80>>(offset%8)) != 0)
 }
 
+// checkSetBit validates the arguments of SETBIT: the bit offset, and the value, which must be 0 or 1.
 func checkSetBit(args [][]byte) *katakv.Error {
 	if _, err := parseBitOffset(args[2]); err != nil {
 		return err

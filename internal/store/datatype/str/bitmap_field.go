@@ -91,6 +91,7 @@ func parseFields(args [][]byte) (list []fieldOperation, err *katakv.Error) {
 	return list, nil
 }
 
+// parseOverflow parses the operand of BITFIELD's option OVERFLOW, which says what happens if a result does not fit.
 func parseOverflow(word []byte) (overflow, *katakv.Error) {
 	switch {
 	case syntax.EqualFold(word, "wrap"):

@@ -46,6 +46,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets the value of a key and returns the old one",
 })
 
+// getSet implements GETSET: it sets a string without a TTL, and returns the old value, or nil. A key of another type is
+// an error, and stays unchanged.
 func getSet(tx command.Tx, args [][]byte) command.Reply {
 	old := stringReply(tx, args[1])
 	if old.Kind != command.ReplyError {
@@ -61,6 +63,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the value of a key and deletes it",
 })
 
+// getDel implements GETDEL: it returns a string and deletes its key. An absent key yields nil, and a key of another
+// type an error.
 func getDel(tx command.Tx, args [][]byte) command.Reply {
 	old := stringReply(tx, args[1])
 	if old.Kind == command.ReplyBulk {

@@ -173,6 +173,8 @@ func (o *boundedIncrement) add(old *big.Float) (value *big.Float, capped bool) {
 	}
 }
 
+// store writes the result of INCREX as text, with an expiry time; 0 means never. It emits the keyspace event of INCRBY
+// or, with BYFLOAT, of INCRBYFLOAT.
 func (o *boundedIncrement) store(tx command.Tx, key []byte, value *big.Float, expireAt int64) {
 	event := "incrby"
 	if o.float {

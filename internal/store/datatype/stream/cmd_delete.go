@@ -49,6 +49,8 @@ var _ = commands.Add(&command.Spec{
 		"many; with ~ it leaves up to a hundred more, and costs less",
 })
 
+// streamTrim executes XTRIM: it removes the oldest entries by MAXLEN or MINID, and replies with their number. The
+// arguments were validated before, so parsing cannot fail.
 func streamTrim(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamTrim(args)
 	n := s.Trim(o.trimming)

@@ -149,6 +149,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Deletes a consumer group with its pending entries",
 })
 
+// destroyGroup executes XGROUP DESTROY: it deletes a consumer group with its consumers and pending entries, and replies
+// 1, or 0 if there is no such group.
 func destroyGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	if s.Group(args[3]) == nil {
 		return command.IntReply(0)
@@ -166,6 +168,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Creates a consumer in a group",
 })
 
+// createConsumerAlone executes XGROUP CREATECONSUMER: it creates a consumer without delivering entries to it, emits the
+// keyspace event, and replies 1, or 0 if the consumer exists.
 func createConsumerAlone(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	if g.Consumer(args[4]) != nil {
 		return command.IntReply(0)
@@ -187,6 +191,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Deletes a consumer with its pending entries, and returns how many it had",
 })
 
+// deleteConsumerOf executes XGROUP DELCONSUMER: it deletes a consumer with its pending entries, and replies with how
+// many it had.
 func deleteConsumerOf(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	c := g.Consumer(args[4])
 	if c == nil {

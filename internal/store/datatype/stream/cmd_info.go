@@ -36,6 +36,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Describes the consumer groups of a stream, and how many entries each has still to get",
 })
 
+// describeGroups executes XINFO GROUPS: it describes each consumer group of a stream. "lag" is the number of entries
+// that the group has not received yet. It and "entries-read" may be unknown.
 func describeGroups(_ command.Tx, _ [][]byte, s *Stream) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	for _, g := range s.Groups() {

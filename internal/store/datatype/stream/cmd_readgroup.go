@@ -139,8 +139,8 @@ func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 	return entries, found
 }
 
-// add appends an entry to those that are delivered. With CLAIM it is followed by its idle time and its earlier
-// deliveries.
+// add appends an entry to those that XREADGROUP delivers. With CLAIM it is followed by its idle time and its earlier
+// deliveries. Its size counts toward r.delivered, so that the read stops at maxDeliveredBytes.
 func (r *groupRead) add(entries []command.Reply, e Entry, idle int64, deliveries uint64) []command.Reply {
 	entry := entryReply(e)
 	if r.Claims {

@@ -134,6 +134,8 @@ func (s *SpreadRead) Join(replies []command.Reply) command.Reply {
 	return joined
 }
 
+// each builds one operation for each stream of an XREAD or XREADGROUP over several slots. All inherit the command's
+// database and NoTouch, which keeps them from updating the access statistics of their keys.
 func (s *SpreadRead) each(operation func(i int) command.Operation) []command.Operation {
 	operations := make([]command.Operation, s.options.Keys)
 	for i := range operations {

@@ -72,6 +72,8 @@ func readConsumer(r *codec.Decoder) *Consumer {
 	}
 }
 
+// append encodes the consumers in their group's record: their count, and the highest consumer number ever assigned. The
+// consumers themselves follow, unless the group is large and has them in subkeys of their own.
 func (c *consumers) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(c.count)), c.highest)
 	if !c.inSubkeys {
@@ -143,7 +145,8 @@ func (g *Group) consumer(number uint64) *Consumer {
 	return c
 }
 
-// readConsumer decodes a consumer's own subkey.
+// readConsumer decodes the subkey that a consumer has in a large group. It keeps the bytes in c.stored, so that the
+// consumer is written again only if it has changed. A malformed record fails the command.
 func (s *Stream) readConsumer(value []byte) *Consumer {
 	r := &codec.Decoder{Data: value}
 	c := readConsumer(r)
@@ -187,9 +190,10 @@ func prefixEnd(prefix []byte) []byte {
 	}
 }
 
-// CreateConsumer adds a consumer to the group, which must have none with that name. The consumer gets a number that
-// is never reused, by which pending entries refer to it. Once the group has more than maxPackedConsumers, they move
-// from the group's record to subkeys, and each needs a subkey that maps its name to its number.
+// CreateConsumer adds a consumer to the group, which must have none with that name. The consumer gets a number that is
+// never reused, by which pending entries refer to it. Once the group has more than maxPackedConsumers, they move from
+// the group's record to subkeys, and each needs a subkey that maps its name to its number. The journal records the
+// equivalent XGROUP command, for copies of the stream.
 func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	g.stream.journal.group("CREATECONSUMER", g, name)
 	c := &g.consumers
@@ -216,7 +220,8 @@ func (g *Group) nameConsumer(c *Consumer) {
 }
 
 // DeleteConsumer deletes a consumer with its pending entries, and returns how many it had. When the last consumer is
-// gone, the group returns to the compact form, in which consumers are stored in the group's own record.
+// gone, the group returns to the compact form, in which consumers are stored in the group's own record. The journal
+// records the equivalent XGROUP command, for copies of the stream.
 func (g *Group) DeleteConsumer(c *Consumer) int {
 	g.stream.journal.group("DELCONSUMER", g, c.Name)
 	pending := c.pending

@@ -143,9 +143,10 @@ func (s *Stream) Groups() []*Group {
 	return s.opened
 }
 
-// CreateGroup creates a consumer group that receives the entries after the id last. It returns nil if a group with
-// that name exists. The group's number, which prefixes its subkeys, comes from a stored counter and is never reused:
-// the range deletion of a destroyed group must not cover a new one.
+// CreateGroup creates a consumer group that receives the entries after the id last. It returns nil if a group with that
+// name exists. The group's number, which prefixes its subkeys, comes from a stored counter and is never reused: the
+// range deletion of a destroyed group must not cover a new one. The journal records the equivalent XGROUP command, for
+// copies of the stream.
 func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	at, found := s.findGroup(name)
 	if found || s.Group(name) != nil {
@@ -165,7 +166,8 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 }
 
 // DeleteGroup deletes a consumer group with its consumers and pending entries, and reports whether it existed. Their
-// subkeys all begin with the group's number, so one range deletion removes them, however many there are.
+// subkeys all begin with the group's number, so one range deletion removes them, however many there are. The journal
+// records the equivalent XGROUP command, for copies of the stream.
 func (s *Stream) DeleteGroup(name []byte) bool {
 	g := s.Group(name)
 	if g == nil {
@@ -183,8 +185,9 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	return true
 }
 
-// readGroup decodes the subkey of a consumer group. Its flags say whether consumers and pending entries are packed
-// into it or have subkeys of their own. If it is corrupt, readGroup fails the command and returns nil.
+// readGroup decodes the subkey of a consumer group. Its flags say whether consumers and pending entries are packed into
+// it or have subkeys of their own. If it is corrupt, readGroup fails the command and returns nil. It remembers the
+// stored bytes and the group's position (journaled), so that save writes and journals only changes.
 func (s *Stream) readGroup(value []byte) *Group {
 	r := &codec.Decoder{Data: value}
 	flags := r.Byte()

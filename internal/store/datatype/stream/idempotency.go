@@ -255,7 +255,8 @@ func (d *Idempotency) readProducer(value []byte) producer {
 	return p
 }
 
-// saveProducer writes a producer, or deletes it if it has no ids.
+// saveProducer writes the subkey of a producer of idempotent XADDs: its name, its number, and the positions [first,
+// next) of its queue of idempotency ids. If the queue is empty, it deletes the producer instead.
 func (d *Idempotency) saveProducer(p *producer) {
 	name := appendName(d.subkeyPrefix(producerPrefix), p.name)
 	if p.first == p.next {

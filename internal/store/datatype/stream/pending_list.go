@@ -150,6 +150,8 @@ func (l *pendingList) save() {
 	l.stream.store.SetSubkey(l.subkeyName(l.from), appendOwned(make([]byte, 0, 10*len(l.entries)), l.entries))
 }
 
+// get returns the pending entry (delivered, but not acknowledged) with an id. The list stores several entries to a
+// subkey, so get first makes the subkey to which the id belongs the cached one.
 func (l *pendingList) get(id ID) (o owned, found bool) {
 	l.openSubkey(id)
 	at, found := findOwned(l.entries, id)

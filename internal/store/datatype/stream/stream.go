@@ -133,7 +133,8 @@ func (s *Stream) SetSource(data []byte) { s.store.SetSubkey(sourceSubkey, data) 
 
 // Add appends an entry, whose id must be higher than LastID. fields are names and values in turn. The entry goes into
 // the last block (the tail), which is in the head, so most additions write only one record. An entry that is larger
-// than a block gets a subkey of its own.
+// than a block gets a subkey of its own. A full tail is first repacked or moved to a subkey. The journal records the
+// addition, for CDC and copies of the stream.
 func (s *Stream) Add(id ID, fields [][]byte) {
 	s.journal.added(id, fields)
 	// An upper bound of the encoded size: the id's two numbers, the field count, and each text with its length.

@@ -214,6 +214,8 @@ var _ = commands.Add(&command.Spec{
 	Summary:    "Returns how many members there are in a range, which all have the same score",
 })
 
+// countRange executes ZCOUNT, or ZLEXCOUNT if by is byMember: it replies with the number of members between min and
+// max. The arguments were validated before, so parsing cannot fail.
 func countRange(tx command.Tx, args [][]byte, by rangeBy) command.Reply {
 	s, err := openSorted(tx, args[1])
 	if err != nil {

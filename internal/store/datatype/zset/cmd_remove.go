@@ -16,6 +16,8 @@ var _ = commands.Add(
 	removalSpec("zremrangebylex", "min max", "2.8.9", "Removes a range of members that have the same score", byMember),
 )
 
+// removalSpec returns the command table row of ZREMRANGEBYRANK, ZREMRANGEBYSCORE or ZREMRANGEBYLEX. by says which kind
+// of bounds it takes. The command's name is also that of its keyspace event.
 func removalSpec(name, bounds, since, summary string, by rangeBy) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key " + bounds, Arity: 4, Flags: command.SpecWrite, Since: since,
@@ -53,6 +55,7 @@ var _ = commands.Add(
 		"Removes the member with the highest score, or up to count, and returns them with their scores", true),
 )
 
+// sortedPopSpec returns the command table row of ZPOPMIN, or of ZPOPMAX if highest is set.
 func sortedPopSpec(name, summary string, highest bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",

@@ -33,6 +33,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Removes members from a sorted set and returns how many were there",
 })
 
+// sortedRemove executes ZREM: it removes members from a sorted set, and replies with how many existed.
 func sortedRemove(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	n := int64(0)
 	for _, member := range args[2:] {
@@ -89,6 +90,7 @@ func sortedScores(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
+// checkSortedRank validates the arguments of ZRANK and ZREVRANK: key member [WITHSCORE].
 func checkSortedRank(args [][]byte) *katakv.Error {
 	switch {
 	case len(args) > 4:

@@ -91,6 +91,7 @@ func geoAdd(tx command.Tx, args [][]byte) command.Reply {
 	return o.add(tx, args[1])
 }
 
+// checkGeoDistance validates the arguments of GEODIST: a key, two members, and an optional unit of length.
 func checkGeoDistance(args [][]byte) *katakv.Error {
 	switch len(args) {
 	case 4:

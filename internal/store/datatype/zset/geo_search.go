@@ -251,6 +251,8 @@ func (s *geoSearch) parseCenter(args [][]byte) (err *katakv.Error) {
 	return err
 }
 
+// centerOnMember centers a geo search on a member of the set, for FROMMEMBER and GEORADIUSBYMEMBER. The member's score
+// is the geohash of its position. A missing member is an error.
 func (s *geoSearch) centerOnMember(member []byte) *katakv.Error {
 	score, found := s.set.Score(member)
 	if !found {

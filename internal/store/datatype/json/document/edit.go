@@ -21,7 +21,8 @@ func (d *Document) admit(text []byte, depth uint8) bool {
 	return d.err == nil
 }
 
-// Set replaces a JSON value by a canonical text, in memory. The pages of the old value are scheduled for deletion.
+// Set replaces a JSON value by a canonical text, in memory. The pages of the old value are scheduled for deletion. It
+// does nothing but record an error if the text exceeds the limit on nesting or work.
 func (n *Node) Set(text []byte) {
 	d := n.doc
 	if !d.admit(text, n.depth) {

@@ -138,6 +138,7 @@ func (p *parser) expect(token string) {
 	}
 }
 
+// takeWhile skips spaces in a JSON path, then consumes and returns the bytes that accept allows, which may be none.
 func (p *parser) takeWhile(accept func(byte) bool) []byte {
 	p.peek()
 	start := p.at

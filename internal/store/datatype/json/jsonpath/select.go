@@ -78,6 +78,8 @@ func Position(index, length int) int {
 	return min(index, length)
 }
 
+// apply evaluates the JSONPath selector [i]: it follows the remaining steps from that element of the array n. A
+// negative index counts from the end, and stops at the first element. An index past the end matches nothing.
 func (s index) apply(e *evaluation, n *document.Node, rest []step) {
 	if n.Kind() != value.Array {
 		return
@@ -87,6 +89,8 @@ func (s index) apply(e *evaluation, n *document.Node, rest []step) {
 	}
 }
 
+// apply evaluates the JSONPath selector [from:to:stride]: it follows the remaining steps from each selected element of
+// the array n. Negative bounds count from the end, and both are clamped to the array.
 func (s slice) apply(e *evaluation, n *document.Node, rest []step) {
 	if n.Kind() != value.Array {
 		return
