@@ -102,6 +102,8 @@ func (s *SetPreferred) apply(m *Map) (*Map, error) {
 	return &next, nil
 }
 
+// checkActive returns an error if a node is unknown, draining or dead, and so must not be chosen to attract clients or
+// leaders.
 func (m *Map) checkActive(id katakv.NodeID) error {
 	switch n := m.Node(id); {
 	case n == nil:

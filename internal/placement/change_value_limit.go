@@ -18,6 +18,8 @@ func (v *SetMaxValueBytes) String() string {
 	return fmt.Sprintf("accept values of up to %d bytes", v.MaxValueBytes)
 }
 
+// apply returns the map with a higher limit on the size of a value, if the feature level allows changing it. The limit
+// is never lowered, because stored values may already be that large.
 func (v *SetMaxValueBytes) apply(m *Map) (*Map, error) {
 	switch current := m.Settings.MaxValueBytes; {
 	case v.MaxValueBytes == current:

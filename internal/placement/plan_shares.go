@@ -34,6 +34,7 @@ func PlanShares(m *Map, limits SplitLimits) []SplitShard {
 	mean := float64(katakv.SlotCount) / float64(nodes)
 	// shards is how many shards the busiest node must lead. Equal shards can differ by one slot, hence largest+1.
 	shards := math.Ceil(mean / float64(largest+1))
+	// Shards are fine enough if that node's slots exceed the mean by at most the factor coarseLimit.
 	if shards*float64(largest) <= coarseLimit*mean {
 		return nil
 	}

@@ -99,6 +99,7 @@ func (s *Shard) Learners() []Replica {
 // Votes reports whether the replica should vote.
 func (r Replica) Votes() bool { return !r.Learner && !r.Leaving }
 
+// filter returns a new slice of the shard's replicas for which keep is true, such as its voters.
 func (s *Shard) filter(keep func(Replica) bool) []Replica {
 	kept := make([]Replica, 0, len(s.Replicas))
 	for _, r := range s.Replicas {

@@ -117,6 +117,9 @@ func (s *spreader) fill(left int) []int {
 	return s.chosen
 }
 
+// choose gives node i a replica of the shard that is being filled for a new cluster. It counts one more shard in common
+// with each node chosen before (pairs), by which later shards avoid the same combinations, and one more replica in the
+// node's zone.
 func (s *spreader) choose(i int) {
 	for _, other := range s.chosen {
 		s.pairs[i][other]++

@@ -160,7 +160,7 @@ func (f *distributor) add(ctx context.Context, r record, at Position) error {
 	_, _ = hash.Write(r.key)
 	w := int(hash.Sum32() % uint32(len(f.queues)))
 	if len(f.filling[w]) == 0 {
-		f.tracker.beginBatch(w, at)
+		f.tracker.beginBatch(w, at) // until the batch is finished, a resumed load must not start after it
 		f.filling[w] = make(batch, 0, f.config.Pipeline)
 	}
 	f.filling[w] = append(f.filling[w], r)
@@ -174,6 +174,8 @@ func (f *distributor) add(ctx context.Context, r record, at Position) error {
 	return f.send(ctx, w)
 }
 
+// send queues the batch that is being filled for worker w, and starts an empty one. It blocks while that worker's queue
+// is full, so that the input is not read faster than it is processed.
 func (f *distributor) send(ctx context.Context, w int) error {
 	select {
 	case f.queues[w] <- f.filling[w]:

@@ -70,6 +70,8 @@ type reader struct {
 
 var wordGet, wordGetHash = []byte("GET"), []byte("HGETALL")
 
+// sendRead buffers the command that reads a loaded record back for verification: HGETALL for a hash, JSON.GET for a
+// document, and otherwise GET.
 func sendRead(conn *client.Conn, r record) error {
 	if r.fields != nil {
 		return conn.SendBytes(wordGetHash, r.key)
@@ -86,7 +88,8 @@ func (r *reader) close() {
 	}
 }
 
-// process compares the records of a batch at every address.
+// process verifies a batch of a bulk load: it reads the records back through every address, and then counts them as
+// done.
 func (r *reader) process(ctx context.Context, records batch) error {
 	for _, l := range r.links {
 		l.succeeded() // the time that other addresses took does not count

@@ -16,6 +16,7 @@ func Write(ctx context.Context, in io.Reader, config Config) (Progress, error) {
 		return Progress{Position: config.From}, err
 	}
 	return distribute(ctx, in, config, func(f *distributor, index int) worker {
+		// The index selects the first address, so that the workers spread over the nodes.
 		return &writer{distributor: f, link: newLink(&f.config, config.Addrs, index)}
 	})
 }

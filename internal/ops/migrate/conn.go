@@ -147,6 +147,7 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 			continue
 		}
 		// KataKV accepts large collections only in chunks, and old versions of Redis reject some payload encodings.
+		// Chunks are no alternative if parsing has dropped some of the content (Lost).
 		v, unreadable := dump.Parse(copies[i].Payload)
 		if unreadable == nil && v.Type != rdb.String && v.Type != rdb.ModuleType && v.Lost == "" {
 			results[i] = c.writeChunks(ctx, &copies[i], &v)
@@ -165,7 +166,9 @@ func (c *Conn) checkDocuments(ctx context.Context) error {
 	})
 }
 
-// writeChunks writes a collection in chunks, by a [dump.Replacement].
+// writeChunks is MIGRATE's fallback for a collection whose RESTORE was rejected. A [dump.Replacement] builds it in
+// chunks under a staging key and renames that, so the key changes atomically. A lost staging key is reported like an
+// error reply of the destination.
 func (c *Conn) writeChunks(ctx context.Context, key *Copy, v *rdb.Value) error {
 	err := (&dump.Replacement{
 		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace,

@@ -271,6 +271,7 @@ func findReplica(reports []*Report, c Copy) *Replica {
 	return nil
 }
 
+// isMajority reports whether more than half of a shard's voters are in have, the replicas that have survived intact.
 func isMajority(voters []katakv.ReplicaID, have map[katakv.ReplicaID]bool) bool {
 	count := 0
 	for _, id := range voters {
@@ -285,8 +286,8 @@ func isMajority(voters []katakv.ReplicaID, have map[katakv.ReplicaID]bool) bool 
 // nodes. Each shard has one replica, with an id that no survivor has used; the controller adds the others later.
 func (p *Plan) nextMap(old *placement.Map, reports []*Report) *placement.Map {
 	next := *old
-	next.Continues = old.Cluster
-	next.Epoch += epochGap
+	next.Continues = old.Cluster // tells the remaining nodes of the old cluster to stop
+	next.Epoch += epochGap       // stays above any epoch that the lost nodes may have reached
 	next.Nodes, next.Shards = nil, nil
 	for _, n := range old.Nodes {
 		if !p.survives(n.ID) {
@@ -339,6 +340,7 @@ func (p *Plan) Accept(losses []Loss) error {
 	return p.checkAccepted()
 }
 
+// checkAccepted returns an error if the recovery plan causes a kind of data loss that the operator has not accepted.
 func (p *Plan) checkAccepted() error {
 	for _, loss := range p.Needs() {
 		if !slices.Contains(p.Accepted, loss) {

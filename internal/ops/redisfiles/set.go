@@ -158,6 +158,8 @@ func findAOFs(dir string) (found []string) {
 	return found
 }
 
+// readManifest reads the manifest that lists the files of a Redis AOF. It refuses an implausibly large file before
+// reading it into memory.
 func readManifest(path string) (aof.Manifest, error) {
 	f, err := open(path)
 	if err != nil {

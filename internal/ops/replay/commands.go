@@ -45,7 +45,7 @@ var perKey = map[string]struct {
 // and SWAPDB are not sent: they only determine the database to which later commands go.
 func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	in := aof.NewReader(io.NewSectionReader(p.file.Reader(), 0, p.commandsTo), p.commandsFrom)
-	r.out.at.logged = true
+	r.out.at.logged = true // unlike those for RDB data, these commands may fail without ending the load
 	for selected := int64(0); ; r.progress.Commands++ {
 		name, err := r.readName(in)
 		r.out.at.offset = in.Start()
@@ -144,6 +144,7 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	if err != nil {
 		return err
 	}
+	// DEL, UNLINK and MSET become one command for each key.
 	if each, ok := perKey[string(name)]; ok && in.Left() > each.args && in.Left()%each.args == 0 {
 		r.args[0] = []byte(each.name)
 		return r.sendInChunks(in, database, each.args, each.args)
@@ -248,6 +249,7 @@ func (r *replay) prepare(args [][]byte) error {
 	return nil
 }
 
+// isAny reports whether an argument of a command is one of the given keywords, ignoring case.
 func isAny(word []byte, lowerCase ...string) bool {
 	for _, other := range lowerCase {
 		if syntax.EqualFold(word, other) {

@@ -84,6 +84,7 @@ func (r *replay) changeIndex(ctx context.Context, database int64, args [][]byte)
 	case drops:
 		r.indexProblems = slices.DeleteFunc(r.indexProblems,
 			func(p indexProblem) bool { return p.database == database && p.index == index })
+	// It is no problem if an alias cannot be deleted, or if an internal command finds that its index or field exists.
 	case err != nil && name != "ft.aliasdel" && !isRepetition(err, name != string(args[0])):
 		text := fmt.Sprintf("search index %.60q in database %d: %s: %v", index, database, strings.ToUpper(name), err)
 		if p := (indexProblem{database, index, text}); !slices.Contains(r.indexProblems, p) {

@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// sendStreamWrite sends XADD or XTRIM, of which Redis logs forms that clients must not use.
+// sendStreamWrite replays an XADD or XTRIM of an AOF, where Redis logs forms that clients must not use. The LIMIT
+// option is removed, and an idempotent XADD becomes a plain XADD and an XIDMPRECORD, or nothing if it was a duplicate.
 func (r *replay) sendStreamWrite(database int64, args [][]byte) error {
 	for _, plain := range stream.Replayed(withoutLimit(args)) {
 		if err := r.out.send(database, plain); err != nil {

@@ -52,6 +52,8 @@ func (r *replay) pack(database int64, key, value []byte) error {
 	return nil
 }
 
+// sendPacked sends the MSET in which small strings of an RDB file were collected, if there are any, and empties it for
+// reuse.
 func (r *replay) sendPacked() (err error) {
 	p := &r.packed
 	if len(p.args) > 0 {
@@ -212,6 +214,7 @@ func (r *replay) loadLongStream(ctx context.Context, database int64, record *rdb
 	return errors.Join(err, readErr)
 }
 
+// sendChunks sends, in order, the commands that build one collection of an RDB file chunk by chunk on the node.
 func (r *replay) sendChunks(database int64, chunks iter.Seq[[][]any]) error {
 	for chunk := range chunks {
 		for _, args := range chunk {

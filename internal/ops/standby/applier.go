@@ -90,7 +90,7 @@ func (a *Applier) Load() (err error) {
 	if a.state, err = ReadState(a.cluster); err != nil {
 		return err
 	}
-	a.latest.steps = nil
+	a.latest.steps = nil // the cached copy of the last staged batch may not belong to this state
 	was, continues := a.state.Link, a.state.Continues(a.link)
 	if err = a.state.adopt(a.link, &a.origin); err == nil && (a.state.Link != was || !continues) {
 		err = a.state.storeAndPrune(a.cluster)
@@ -232,6 +232,7 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 		advance()
 		err = s.store(a.cluster)
 	} else {
+		// The batch is cached, so that finish need not read it back.
 		a.latest.number, a.latest.steps = s.Staging.Next, m.Steps
 		err = s.stage(a.cluster, m.Steps, advance)
 		a.latest.next = s.Staging.Next

@@ -32,6 +32,8 @@ type appliedCatalog struct {
 	catalogSettings
 }
 
+// catalogOf returns the settings and users in the primary's cluster map that a standby replicates. Users are left out
+// if the standby has no permission to read them.
 func catalogOf(m *placement.Map, denied Denied) *Catalog {
 	s := &m.Settings
 	c := &Catalog{Epoch: m.Epoch, catalogSettings: catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes}}
@@ -129,7 +131,7 @@ func userChanges(
 	add := func(name string, user *placement.User) {
 		change := placement.UserChange{Name: name, User: user}
 		if old := m.User(name); old != nil {
-			change.Seen = old.Changed
+			change.Seen = old.Changed // a compare-and-swap: the change fails if the user is modified meanwhile
 		}
 		changes = append(changes, change)
 	}

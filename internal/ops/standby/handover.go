@@ -23,6 +23,7 @@ func Freeze(c Cluster, source Source) (Frozen, error) {
 	if a.state.Freeze == 0 {
 		a.state.Freeze = a.state.Version + 1
 	}
+	// This stores the state with the id, and disables expiry on every shard.
 	if err := a.markShards(false); err != nil {
 		return Frozen{}, err
 	}

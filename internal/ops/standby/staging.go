@@ -44,6 +44,8 @@ func (s *State) stage(c Cluster, steps []byte, advance func()) error {
 	for number, rest := g.Next, steps; ; number++ {
 		size := min(len(rest), chunkBytes)
 		chunk := internode.StandbyRecord{Key: chunkKey(number), Value: append([]byte{0}, rest[:size]...)}
+		// End covers every chunk that is written, so that those of an interrupted batch can be deleted. Next moves only
+		// past a complete batch.
 		if g.End, rest = max(g.End, number+1), rest[size:]; len(rest) == 0 {
 			g.Next, g.Bytes = number+1, g.Bytes+int64(len(steps))
 			advance()
@@ -104,6 +106,6 @@ func (s *State) reserve(c Cluster, shards *shards, count uint64) (first uint64, 
 	}
 	first = max(s.Staging.End, seen+1)
 	end := first + count
-	s.Staging = staging{Kept: end, First: end, Next: end, End: end}
+	s.Staging = staging{Kept: end, First: end, Next: end, End: end} // nothing is staged, and staging resumes at end
 	return first, s.store(c)
 }

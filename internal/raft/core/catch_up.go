@@ -8,7 +8,7 @@ func (c *Core) NotSent(f Frame) {
 	for i := range f.Message.Items {
 		item := &f.Message.Items[i]
 		if m := c.members[item.Shard]; m != nil {
-			m.skipTicks = false
+			m.skipTicks = false // even an idle replica needs ticks again, to repair the loss
 			m.NotSent(item.Message)
 		}
 	}

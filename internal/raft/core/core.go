@@ -233,7 +233,7 @@ func New(cfg Config) *Core {
 		retiring:    make(map[katakv.ReplicaID]bool),
 	}
 	c.windowBudget = cfg.WindowBytes
-	c.writer.Observe(cfg.Indexes)
+	c.writer.Observe(cfg.Indexes) // the writer records changed keys for the search indexes
 	c.grants = grants{core: c, given: make(map[katakv.NodeID]wire.Session)}
 	return c
 }
@@ -248,7 +248,7 @@ func (c *Core) AddReplicas(shards []katakv.ShardID, recovered []raftlog.Recovere
 			return err
 		}
 	}
-	c.shareWindows()
+	c.shareWindows() // divides the memory for in-memory logs among the replicas
 	return nil
 }
 
@@ -291,10 +291,10 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})
-	r.SetUsages(c.usages)
+	r.SetUsages(c.usages) // the sizes of all shards, for eviction under a shared memory limit
 	m := &member{Replica: r}
 	c.members[shard] = m
-	c.replicasChanged()
+	c.replicasChanged() // notifies the search indexer
 	at, _ := slices.BinarySearchFunc(c.ordered, m, byShard)
 	c.ordered = slices.Insert(c.ordered, at, m)
 	c.markDirty(m)
@@ -342,11 +342,12 @@ func (c *Core) Submit(req *replica.Request) {
 		})
 		return
 	}
+	// A standby or read-only cluster refuses writes.
 	if err := c.refusal(req); err != nil {
 		c.out.Completions = append(c.out.Completions, replica.Completion{Request: req, Err: err})
 		return
 	}
-	c.updateShortage(m)
+	c.updateShortage(m) // a shard that is short of disk space restricts writes
 	m.Submit(req, &c.out)
 	c.markDirty(m)
 }
@@ -388,7 +389,7 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 			continue
 		}
 		if m.Step(item.Message, item.Session) {
-			m.heard(item.Message.GetType())
+			m.heard(item.Message.GetType()) // an append or heartbeat shows that the leader is alive
 			c.markDirty(m)
 		}
 	}
@@ -458,7 +459,7 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 	if err := m.SnapshotInstalled(&c.out); err != nil {
 		return err
 	}
-	c.replicasChanged()
+	c.replicasChanged() // notifies the search indexer
 	// The snapshot may be from after a split that this replica has missed. The replica of the split-off shard could not
 	// be created while this one held its slots, or had no state yet.
 	c.freed = c.freed || before != nil && (first || *before != *m.Slots())
@@ -508,7 +509,7 @@ func (c *Core) round() error {
 		if err := m.Collect(c.writer, &c.out); err != nil {
 			return err
 		}
-		m.Snapshots.DropUnaccepted()
+		m.Snapshots.DropUnaccepted() // aborts a received snapshot that Raft has not accepted
 	}
 	// Invariant: no replica answers for an entry before the engine shows its effects. Finish releases replies, runs
 	// reads and publishes read leases, so it must follow the commit: otherwise a client could miss its own acknowledged
@@ -517,7 +518,7 @@ func (c *Core) round() error {
 	if err := c.writer.Commit(); err != nil {
 		return fmt.Errorf("commit to the state engine: %w", err)
 	}
-	c.divided = append(c.divided, c.writer.Splits()...)
+	c.divided = append(c.divided, c.writer.Splits()...) // new shards, whose replicas start once the engine is durable
 	for _, m := range batch {
 		m.Finish(&c.out)
 		if m.HasWork() {

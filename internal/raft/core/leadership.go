@@ -56,7 +56,7 @@ func (c *Core) Tick() {
 		}
 		m.Tick()
 		c.reportTrouble(m)
-		m.silent++
+		m.silent++ // ticks since the leader was last heard; too many start an election
 		c.adjustLeadership(m)
 		if c.ticks%balanceTicks == 0 {
 			c.reportAudit(m)

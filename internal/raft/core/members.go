@@ -75,7 +75,7 @@ func (c *Core) destroy(m *member) error {
 	same := func(other *member) bool { return other == m }
 	c.ordered, c.dirty = slices.DeleteFunc(c.ordered, same), slices.DeleteFunc(c.dirty, same)
 	delete(c.members, m.Shard())
-	c.replicasChanged()
+	c.replicasChanged() // notifies the search indexer
 	c.destroyed = append(c.destroyed, raftlog.ReplicaKey{Shard: m.Shard(), Replica: m.ID()})
 	return nil
 }
@@ -107,7 +107,7 @@ func (c *Core) makeMissing() error {
 			return fmt.Errorf("create replica %v of %v: %w", here.ID, s.ID, err)
 		}
 	}
-	c.shareWindows()
+	c.shareWindows() // divides the memory for in-memory logs anew
 	return nil
 }
 

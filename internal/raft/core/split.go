@@ -33,10 +33,11 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 		if err := c.addReplica(shard); err != nil {
 			return fmt.Errorf("start %v after its split: %w", shard, err)
 		}
-		// Zero would mean that no split has made the replica.
+		// For a while after this tick, the preferred leader may campaign without an election timeout. Zero would mean
+		// that no split has made the replica.
 		c.members[shard].splitTick = max(c.ticks, 1)
 	}
-	c.shareWindows()
+	c.shareWindows() // divides the memory for in-memory logs anew
 	if c.clusterMap == nil {
 		return nil
 	}

@@ -176,6 +176,7 @@ func (w *Watch) startProbing(now time.Duration, p *peer) {
 // probed reports whether a peer gets a probe each time, and is suspected if it does not answer.
 func (p *peer) probed() bool { return p.partner || p.asked || p.suspect }
 
+// peer returns the failure detector's state for a node, or nil if the node is not watched. w.peers is sorted by node.
 func (w *Watch) peer(id katakv.NodeID) *peer {
 	at, found := slices.BinarySearchFunc(w.peers, id,
 		func(p *peer, id katakv.NodeID) int { return cmp.Compare(p.node, id) })

@@ -101,7 +101,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		// Another leader's entry has replaced this proposal in the log, so it never takes effect.
 		r.writes.answered = p.refuse(r.raft.notLeader(), r.writes.answered)
 	}
-	r.markBusyIfLarge(e)
+	r.markBusyIfLarge(e) // so that a slow apply does not count as a hang
 	slots := r.raft.slots()
 	effective, err := w.Apply(r.raft.state, index, term, e.GetData())
 	if err != nil {
@@ -120,6 +120,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 			return err
 		}
 	}
+	// The changed keys are collected for the invalidation of client-side caches.
 	r.recordWritten(e)
 	if len(e.GetData()) > 0 { // an empty entry has no stamp and stores no request ids
 		r.recordClocks()
@@ -151,6 +152,8 @@ func (r *Replica) Finish(out *Output) {
 	out.Events = append(out.Events, takeAll(&r.events)...)
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()
+		// An evaluator that has used up its budget of work ends the pass, so that the core handles other events.
+		// EndPass renews the budget.
 		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
 		r.writes.evaluator.EndPass()
 	}

@@ -62,6 +62,7 @@ func (a *Auditor) begin(index katakv.Index, w *kv.Writer) error {
 	if err := w.Commit(); err != nil {
 		return fmt.Errorf("commit pending writes before an audit: %w", err)
 	}
+	// This becomes the current audit, unless a later one is. The checksums of earlier audits are dropped.
 	a.advance(index)
 	if index < a.index { // members that are ahead have sent checksums of a later audit
 		return nil

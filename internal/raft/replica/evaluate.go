@@ -134,7 +134,7 @@ func (w *writePath) propose() error {
 	w.evaluator.Shortage = w.throttle.shortage
 	w.evaluator.SetRequestBudget(w.target.Requests)
 	if w.split.wanted() {
-		w.evaluator.SplitAt = w.target.Split.At
+		w.evaluator.SplitAt = w.target.Split.At // no transaction may lock keys that the split will move
 	}
 	for (w.hasAdmitted() || due) && !w.raft.refusing && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
@@ -160,7 +160,7 @@ func (w *writePath) propose() error {
 			// From here on, later commands see these effects although they are not committed. That is safe because
 			// their entries follow in the same term: none can commit unless this one does. The replies are held until
 			// the entry is applied.
-			w.raft.unlogged++
+			w.raft.unlogged++ // so that nextIndex counts this entry before it is in the log
 			w.throttle.charge(data)
 			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
 		}
@@ -191,6 +191,8 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 			max(size, e.Bytes())+req.Bytes() > maxEntryBytes) {
 			break
 		}
+		// For this request only: a read-only cluster's error for writes, and whether Execute may stop between two
+		// operations once the pass's budget of work is exhausted.
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
 		replies, err := e.Execute(req.Operations)
 		e.WriteRefusal, e.Yields = nil, false
@@ -223,7 +225,7 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		return nil, 0, nil, err
 	}
 	data, err = e.Entry()
-	w.waits.expired = e.Changed()
+	w.waits.expired = e.Changed() // keys that this entry expires, on which clients may be blocked
 	return requests, taken, data, err
 }
 

@@ -46,6 +46,8 @@ func (r *Replica) updateLeadership(out *Output) {
 		r.Audit.lastVerdict = internode.Verdict{}
 		r.Audit.updateVerdict()
 		r.Lease.beginTerm()
+		// A membership change of an earlier leadership is no longer awaited. Removed replicas are kept until an entry
+		// after the present end of the log is applied: see membersKnown.
 		r.members.proposed, r.members.decided = false, 0
 		r.members.lastAtChange = katakv.Index(r.raft.window.last())
 		return

@@ -28,10 +28,12 @@ type blocked struct {
 // block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
 // is prepared until it was executed: it could starve otherwise.
 func (w *writePath) block(req *Request) {
+	// The cause is recorded: a reserved key changes the error after a timeout, and a scheduled participant (a part of a
+	// cross-shard transaction with a fixed time) must run again at that time.
 	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
 	req.scheduledAt = w.evaluator.BlockedUntil()
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
-	w.blocked.tried = append(w.blocked.tried, req)
+	w.blocked.tried = append(w.blocked.tried, req) // moves to blocked.requests once the entry is accepted
 	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
 	w.refuseParticipants()
 }
@@ -81,5 +83,5 @@ func (w *writePath) unblock() {
 		w.proposals.queue = slices.Concat(b.requests, w.proposals.queue)
 	}
 	b.requests, b.tried, b.allKeys = nil, nil, false
-	w.refuseParticipants()
+	w.refuseParticipants() // new cross-shard transactions need no longer yield to these requests
 }

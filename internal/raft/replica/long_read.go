@@ -52,7 +52,7 @@ func (r *readPath) longRead(q read, done Completion) *LongRead {
 	if !c.reads && r.writes.evaluable {
 		c.state = r.raft.state.FrozenAt(r.writes.countingTime())
 	}
-	r.raft.state.ShareKeyCounts(c.state, q.Operations)
+	r.raft.state.ShareKeyCounts(c.state, q.Operations) // counts reuse the shard's cached key counts
 	return c
 }
 

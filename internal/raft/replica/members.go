@@ -88,8 +88,9 @@ type membership struct {
 // has to propose something for them. The replica keeps the slices in m.
 func (r *Replica) SetMembers(m Members) {
 	r.target = m
+	// From this level on, a large jump of the expiry clock takes an entry of its own, which can preserve TTLs.
 	r.clocks.keys.steps = m.FeatureLevel >= feature.ClockSteps
-	r.setMissEvents()
+	r.setMissEvents() // whether reads emit keyspace events for missing keys
 	if !r.members.settled() || r.split.wanted() || r.History.wantsChange() {
 		r.quiescence.wake()
 	}
@@ -174,7 +175,7 @@ func (m *membership) propose() {
 		err = m.raft.ProposeConfChange(&raftpb.ConfChangeV2{})
 	}
 	if m.proposed = err == nil; m.proposed {
-		m.raft.unlogged++
+		m.raft.unlogged++ // so that nextIndex counts this entry before it is in the log
 	}
 }
 
@@ -251,6 +252,8 @@ func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 	}
 	m.lease.ResetReadLease()
 	conf := m.raft.ApplyConfChange(change)
+	// No snapshot from before changed may be sent, and removed replicas are kept until an entry after lastAtChange is
+	// applied.
 	m.changed, m.lastAtChange = index, katakv.Index(m.raft.window.last())
 	m.reconfigured = append(m.reconfigured,
 		Reconfigured{Shard: m.raft.shard, Replica: m.raft.id, Index: index, Members: conf})
@@ -278,7 +281,7 @@ func (m *membership) membersKnown() bool {
 	if !known && katakv.Index(m.raft.window.last()) <= m.lastAtChange {
 		// There is no such entry yet: propose an empty one.
 		if m.raft.Propose(nil) == nil { // otherwise the next call tries again
-			m.raft.unlogged++
+			m.raft.unlogged++ // so that nextIndex counts this entry before it is in the log
 		}
 	}
 	return known

@@ -45,10 +45,10 @@ func (p *proposals) proposed(requests []evaluated, events []keyevent.Event, term
 func (p *proposals) proposeInternal(n *raftNode, data []byte) bool {
 	index := n.nextIndex()
 	if n.Propose(data) != nil {
-		n.refusing = true
+		n.refusing = true // no more proposals until the next message or tick
 		return false
 	}
-	n.unlogged++
+	n.unlogged++ // so that nextIndex counts this entry before it is in the log
 	p.proposed(nil, nil, n.term, index)
 	return true
 }

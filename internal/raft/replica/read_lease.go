@@ -42,7 +42,8 @@ func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation, now Time) c
 	if t.recent.HasLocks() && op.UsesKeyspace() {
 		return kv.AskLeader()
 	}
-	answers.SetRecent(&t.recent)
+	answers.SetRecent(&t.recent) // the locks and latest writes as of the read lease
+	// The highest time that the shard's expiry clock may have reached decides which keys may have expired.
 	answers.SetLatestTime(t.keyPace.highest(now.Judged(t.agreement, t.ahead)))
 	return answers.Read(t.state, op)
 }

@@ -324,7 +324,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		}
 	}
 	r.members.propose()
-	r.writes.refuseParticipants()
+	r.writes.refuseParticipants() // decides whether new cross-shard transactions are rejected for now
 	if err := r.writes.propose(); err != nil {
 		return err
 	}
@@ -362,7 +362,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if rd.SoftState != nil || rd.HardState != nil {
 		r.updateLeadership(out)
 	}
-	r.probes = false
+	r.probes = false // empty appends are suppressed again, until a follower next answers a heartbeat
 	return nil
 }
 

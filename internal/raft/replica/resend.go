@@ -93,7 +93,7 @@ func (r *Replica) NotSent(m *raftpb.Message) {
 		sent.last = m.GetIndex()
 		r.resends.sent[to] = sent
 	}
-	r.reportLoss(to)
+	r.reportLoss(to) // a leader wakes, and probes for what the member lacks
 }
 
 // reportLoss makes a leader look for what a member lacks.

@@ -182,7 +182,7 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 		"%v: the snapshot announced (%d, %d) and holds (%d, %d)",
 		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
 	r.raft.state = machine
-	r.setMissEvents()
+	r.setMissEvents() // the new state must know whether reads emit events for missing keys
 	r.recordClocks()
 	r.raft.window.reset(meta.Applied, meta.AppliedTerm)
 	r.raft.window.append(m.GetEntries())

@@ -261,10 +261,10 @@ func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 				w.evaluator.RememberTimeout(op, &timeoutReply)
 			}
 		}
-		w.waits.endFormer(req)
+		w.waits.endFormer(req) // an earlier attempt with this request id must not get an element any more
 		return false
 	}
-	w.setEnd(req)
+	w.setEnd(req) // starts the command's timeout, unless the router has set a deadline
 	w.waits.add(req)
 	return true
 }

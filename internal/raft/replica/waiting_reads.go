@@ -71,9 +71,9 @@ func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) b
 		out.refuse(req, w.raft.notLeader())
 		return true
 	}
-	w.setEnd(req)
+	w.setEnd(req) // starts the command's timeout, unless the router has set a deadline
 	x := w.waits.add(req)
-	w.waits.settle()
+	w.waits.settle() // the wait is final: it belongs to no entry that Raft could refuse
 	if w.evaluator == nil {
 		return true
 	}

@@ -134,6 +134,7 @@ const (
 	maxAcceptWait = time.Second
 )
 
+// setDefaults gives each queue limit, connection limit, timeout and backoff of the transport its default if it is zero.
 func (l *Limits) setDefaults() {
 	l.QueueBytes[wire.ClassControl] = cmp.Or(l.QueueBytes[wire.ClassControl], defaultControlQueueBytes)
 	l.QueueBytes[wire.ClassLog] = cmp.Or(l.QueueBytes[wire.ClassLog], defaultLogQueueBytes)

@@ -35,6 +35,8 @@ type sender struct {
 	retryNow chan struct{} // capacity 1; receiving an element ends the wait before the next attempt
 }
 
+// newSender returns the sender of one class of messages to a peer, not yet started. Each sender has its own random
+// sequence for the jitter of reconnects, so that senders do not all retry at once.
 func newSender(t *Transport, l peerClass) *sender {
 	return &sender{
 		peerClass: l,

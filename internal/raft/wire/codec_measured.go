@@ -39,6 +39,7 @@ func (d *decoder) measured() Measured {
 	return m
 }
 
+// slot decodes a hash slot, such as a split point in gossip. A number out of range makes the message malformed.
 func (d *decoder) slot() katakv.Slot {
 	n := d.uvarint()
 	if n >= katakv.SlotCount {

@@ -29,6 +29,8 @@ func (d *decoder) consistency() katakv.Consistency {
 	return c
 }
 
+// consistencyLevel decodes the read consistency level of a forwarded request or its reply. An unknown level makes the
+// message malformed.
 func (d *decoder) consistencyLevel() katakv.Level {
 	level := katakv.Level(d.byte())
 	if !level.Valid() {

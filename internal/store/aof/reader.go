@@ -130,6 +130,7 @@ func (r *Reader) line() ([]byte, error) {
 	return line, err
 }
 
+// discard skips bytes of the AOF, which the caller has checked to lie within the file's size, and advances the offset.
 func (r *Reader) discard(bytes int64) error {
 	n, err := r.in.Discard(int(bytes))
 	r.offset += int64(n)
