@@ -56,7 +56,7 @@ func (x *exchange) serveChanges() *Problem {
 		return problemOf(katakv.Errorf(katakv.CodeTryAgain,
 			"this node has reached its limit of %d change feeds: connect to another node", maxFeeds))
 	}
-	defer f.held.shrink(0)
+	defer f.held.shrink(0) // releases the last page's share of the memory budget
 	more, problem := f.read()
 	if problem != nil {
 		return problem

@@ -35,12 +35,12 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 		err := page.Changes.Each(func(c *cdc.KeyChange) bool {
 			switch {
 			case c.Effect == cdc.ShardSplit:
-				changes.Split(f.Position, c)
+				changes.Split(f.Position, c) // adds the new shard to the position, so that it is read from now on
 			// With dumps=true, only the databases of the plain port are reported.
 			case c.Effect != cdc.ParticipantApplied && f.Query.Dumps && f.hidden(c.Database):
 			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.ParticipantApplied,
 				user.HasFullKeyAccess(), user.MayRead(c.Key):
-				f.unconfirmed = true
+				f.unconfirmed = true // a position must follow this change
 				problem = f.writeChange(out, page.Shard, c)
 			}
 			return problem == nil
@@ -57,6 +57,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 		}
 	}
 	complete := !more && len(f.Position) == len(f.Pages) // else a shard was split off
+	// An atomic feed has reached its cut once all shards are read completely.
 	ended, f.beforeCut = f.OneShot && complete, f.beforeCut && !complete
 	if !f.beforeCut && (f.unconfirmed || ended || f.positionDue()) {
 		f.writePosition(out)
@@ -84,6 +85,7 @@ func (f *feed) writePosition(out *bufio.Writer) {
 // writeChange writes one CDC event as a line of JSON. Its field "transaction" is the shard and the log index, which
 // changes that took effect together have in common.
 func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyChange) (problem *Problem) {
+	// A standby or export of a release without JSON would silently skip the document, so its feed must fail.
 	if c.Effect == cdc.KeySet && c.Type == json.ID && isOldKeyCopy(f.exchange.r) {
 		return problemOf(errOldKeyCopy)
 	}

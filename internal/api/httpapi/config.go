@@ -80,6 +80,8 @@ type Config struct {
 	Search Searcher
 }
 
+// withDefaults replaces zero values by defaults. It panics without a backend, or if the memory budget cannot hold one
+// value of the maximum size.
 func (c Config) withDefaults() Config {
 	c.MaxMemoryBytes = cmp.Or(c.MaxMemoryBytes, DefaultMaxMemoryBytes)
 	c.MemoryWait = cmp.Or(c.MemoryWait, DefaultMemoryWait)

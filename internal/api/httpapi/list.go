@@ -65,7 +65,7 @@ func (x *exchange) list() *Problem {
 		return problemOf(err)
 	}
 	s := newScan(x, ask)
-	defer s.held.shrink(0)
+	defer s.held.shrink(0) // releases the last page's share of the memory budget
 	if problem := s.read(); problem != nil {
 		return problem
 	}
@@ -190,6 +190,9 @@ func (s *scan) write(out *bufio.Writer) {
 	}
 }
 
+// finish writes the last line of a key listing. The line says whether all keys were listed, and otherwise has the link
+// with which to continue. It also has the session token, the weakest consistency level and greatest age of the pages,
+// and problem, if that has stopped the listing early.
 func (s *scan) finish(out *bufio.Writer, problem *Problem) {
 	line := lastLine{End: problem == nil && s.ended(), Error: problem, Session: s.exchange.token()}
 	s.freshness.describe(&line)

@@ -60,6 +60,7 @@ func (p *parameter) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
+// parseSearch decodes and validates the JSON body of POST /v1/search. The default query matches all documents.
 func parseSearch(data []byte) (*searchBody, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, syntax.Invalidf(`the body is not valid UTF-8: send binary data as {"base64": "AP8="}`)

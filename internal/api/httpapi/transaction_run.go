@@ -76,6 +76,7 @@ func replyResult(out *bufio.Writer, _ *command.Operation, reply *command.Reply) 
 // writeReply writes a reply as JSON. Bytes that are not text are an object, as in [argument]. Maps are arrays of
 // alternating names and values, as in RESP2.
 func writeReply(out *bufio.Writer, r *command.Reply) {
+	// Of a reply that has a form for each RESP version, that of RESP2 is written.
 	switch r = r.In(2); r.Kind {
 	case command.ReplyNil, command.ReplyNilArray:
 		_, _ = out.WriteString("null")

@@ -102,6 +102,7 @@ func (v *valueBody) valueBytes() ([]byte, *katakv.Error) {
 	return oneOf("value", v.Value, v.ValueBase64)
 }
 
+// expiry parses the field "ttl" or "expires" of an operation in an HTTP transaction. With neither, the result is zero.
 func (e *expiryBody) expiry() (kata.Expiry, *katakv.Error) {
 	switch {
 	case e.TTL != "" && e.Expires != "":
@@ -154,6 +155,7 @@ type addBody struct {
 	By *int64 `json:"by"`
 }
 
+// addNumber builds the operation for the verb "add" of an HTTP transaction: INCRBY, by 1 unless "by" is given.
 func addNumber(f *addBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
 	key, err := f.keyBytes()
 	by := int64(1)
@@ -211,7 +213,8 @@ func revisionResult(out *bufio.Writer, _ *command.Operation, reply *command.Repl
 	return err
 }
 
-// numberResult writes an integer reply as {"name":5}, and boolResult as {"name":true}.
+// numberResult returns a writer for the result of a verb of an HTTP transaction, which writes an integer reply as
+// {"name":5}.
 func numberResult(name string) resultWriter {
 	return func(out *bufio.Writer, _ *command.Operation, reply *command.Reply) error {
 		if reply.Kind != command.ReplyInt {
@@ -222,6 +225,8 @@ func numberResult(name string) resultWriter {
 	}
 }
 
+// boolResult returns a writer for the result of a verb of an HTTP transaction, such as "delete", which writes an
+// integer reply as {"name":true}, or as false for 0.
 func boolResult(name string) resultWriter {
 	return func(out *bufio.Writer, _ *command.Operation, reply *command.Reply) error {
 		if reply.Kind != command.ReplyInt {

@@ -97,6 +97,7 @@ func replicaLag(c *cluster) *Problem {
 	}
 }
 
+// diskNearlyFull reports the nodes that have little disk space left, or returns nil.
 func diskNearlyFull(c *cluster) *Problem {
 	nodes := c.nodes(func(n *Node) bool { return n.DiskNearlyFull })
 	if len(nodes) == 0 {
@@ -186,6 +187,8 @@ func (c *cluster) expiring(match func(left time.Duration) bool) (nodes []katakv.
 	return nodes, first
 }
 
+// certificateExpired reports the nodes whose TLS certificates have expired, or returns nil. The problem dates from the
+// earliest expiry.
 func certificateExpired(c *cluster) *Problem {
 	nodes, first := c.expiring(func(left time.Duration) bool { return left <= 0 })
 	if len(nodes) == 0 {
@@ -200,6 +203,7 @@ func certificateExpired(c *cluster) *Problem {
 	}
 }
 
+// certificateExpiring reports the nodes whose TLS certificates expire within certificateNotice, or returns nil.
 func certificateExpiring(c *cluster) *Problem {
 	nodes, first := c.expiring(func(left time.Duration) bool { return left > 0 && left < certificateNotice })
 	if len(nodes) == 0 {

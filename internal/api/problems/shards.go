@@ -134,6 +134,7 @@ func stuckLocks(c *cluster) *Problem {
 	return p
 }
 
+// readOnly reports that the setting read-only makes the cluster reject all writes, or returns nil.
 func readOnly(c *cluster) *Problem {
 	if !c.Settings.ReadOnly || c.Settings.Follow != "" { // a standby is meant to be read-only
 		return nil

@@ -40,6 +40,7 @@ func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
 			began = earliest(began, first[s])
 		}
 		if p.Since.IsZero() || p.Since.After(began) { // the Since of a lagging archive or standby keeps advancing
+			// A problem that is found while this node is still learning the cluster's state may have begun earlier.
 			p.Since, p.OrEarlier = began.UTC().Truncate(time.Second), began.Sub(t.started) < warmUp
 		}
 		rule := slices.IndexFunc(Rules, func(r Rule) bool { return r.Kind == p.Kind })

@@ -80,7 +80,7 @@ func (c *conn) execute(words []string) {
 		name, args = first+"|"+strings.ToLower(args[0]), args[1:]
 	}
 	h, known := handlers[name]
-	c.handshake.observe(words)
+	c.handshake.observe(words) // recognizes StackExchange.Redis, which gets its own reply to SENTINEL REPLICAS
 	switch {
 	case h.flags&diagnostic == 0 && c.server.view().abstains():
 		c.closing = true // Lettuce stays with a sentinel that has answered HELLO, AUTH or PING

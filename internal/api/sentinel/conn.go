@@ -114,6 +114,7 @@ func (c *conn) read(inputs chan<- input, done <-chan struct{}) {
 	}
 }
 
+// flush sends the buffered replies and events to a Sentinel client. A failed or timed-out write ends the connection.
 func (c *conn) flush() {
 	if c.w.Len() == 0 {
 		return

@@ -73,6 +73,7 @@ func (c *conn) masters([]string) {
 	}
 }
 
+// sentinels answers SENTINEL SENTINELS name with the sentinels of the other nodes, so that clients can discover them.
 func (c *conn) sentinels(args []string) {
 	if v := c.viewOf(args[0]); v != nil {
 		c.w.ArrayHeader(len(v.others))

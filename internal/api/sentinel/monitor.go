@@ -40,7 +40,8 @@ func (s *Server) monitor(published *view) {
 			}
 		}
 		isMaster := s.config.Backend.ServesSentinelClients()
-		// Clients may return to a former master without asking a sentinel.
+		// Clients may return to a former master without asking a sentinel. electable is set once a client may choose
+		// this node although it was never the master.
 		hadClients = hadClients || isMaster || s.electable.Load()
 		if !hadClients && s.config.Listener == nil {
 			continue

@@ -120,6 +120,8 @@ func (s *Server) Stop() {
 	s.group.Wait()
 }
 
+// accept serves each connection to the Sentinel port on its own goroutine, until the server stops or the listener is
+// closed. Other errors are retried after a pause.
 func (s *Server) accept() {
 	for id := int64(1); s.ctx.Err() == nil; id++ {
 		nc, err := s.config.Listener.Accept()

@@ -162,11 +162,11 @@ func (r *request) runCrossSlot(
 	if len(batch.Calls) > 0 {
 		call.ServedByShard = batch.Calls[0].ServedByShard
 	}
-	r.reads.recordServed(&call)
+	r.reads.recordServed(&call) // for KATA LAST
 	if batch.Atomic.Err != nil {
 		return call, batch.Atomic.Err
 	}
 	call.Reply = batch.AtomicReply()
-	r.replies.hold(&call.Reply)
+	r.replies.hold(&call.Reply) // charges a large reply to the port's budget for unread replies
 	return call, nil
 }

@@ -22,6 +22,8 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		return
 	}
 	r.W.Reset()
+	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
+	// offered to hot keys and MONITOR here, and recorded keeps that from happening again afterwards.
 	r.retryWrites, r.recorded = true, true
 	r.recordAlone(&op, r.Args, 0, 0) // now, since the wait may never end
 	if op.Wait != nil {
@@ -38,7 +40,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		withError = r.awaitElements(calls, e)
 		r.replies.unwritten = replyMemory(calls)
 	}
-	r.reads.recordServed(&calls[0])
+	r.reads.recordServed(&calls[0]) // for KATA LAST
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
 	if poppedNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {

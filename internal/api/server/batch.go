@@ -138,7 +138,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 				"are allowed in this context", spec.FullName()))
 		case c.push.Monitoring() && usesKeyspace(spec):
 			c.rejectCommand(w, args, errMonitorKeyspace)
-		case spec == multiSpec && c.addMulti(w, topology):
+		case spec == multiSpec && c.addMulti(w, topology): // the whole transaction has joined the batch as one call
 		// The batch ends before a command that cannot join it. That command runs only after execute has finished the
 		// batch, so it sees the effects of all earlier commands, and its reply follows theirs.
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
@@ -159,7 +159,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	}
 	if err != nil {
 		c.rejectCommand(w, args, err)
-		c.pickQueued(&w.picked, noCall, queuedCommand{spec, args})
+		c.pickQueued(&w.picked, noCall, queuedCommand{spec, args}) // hot keys and MONITOR sample a rejected command too
 		return true
 	}
 	if mayBlock(&op) || c.copiesElsewhere(&op, topology) {
@@ -168,12 +168,13 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	if len(w.calls) == 0 {
 		w.firstArgs = op.Args
 	}
-	c.pickCall(w, spec, &op, args)
+	c.pickCall(w, spec, &op, args) // samples it for hot keys and MONITOR
+	// OBJECT FREQ may need an estimate from other nodes after the batch has run.
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
 	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads()})
 	w.callOptions = append(w.callOptions, options)
-	c.endCachingChoice()
+	c.endCachingChoice() // CLIENT CACHING applies to one command only
 	return true
 }
 
@@ -255,13 +256,13 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		}
 		c.run(w.calls, w.callOptions, topology)
 		if w.asksFrequency {
-			c.estimateFrequencies(w.calls)
+			c.estimateFrequencies(w.calls) // answers OBJECT FREQ where the shard keeps no LFU counters
 		}
 		c.countBatch(w)
 		// Replies may redirect to nodes that only a newer topology knows.
 		topology = c.server.config.Backend.Topology()
 	} else if !w.executed {
-		c.recordPicked(&w.picked, nil, c.lapStart, 0)
+		c.recordPicked(&w.picked, nil, c.lapStart, 0) // rejected commands, for hot keys and MONITOR
 	}
 	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
 	// batch.
@@ -304,11 +305,11 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 // or redirect) and the same KATA WITH options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if !c.replies.awaitCapacity(calls) {
-		c.recordFailures(calls, topology)
+		c.recordFailures(calls, topology) // later writes of the pipeline must not overtake a refused one
 		return
 	}
 	if c.server.clustered() {
-		defer c.redirected.record(calls, callOptions, topology)
+		defer c.redirected.record(calls, callOptions, topology) // to recognize a client that reads from followers
 	}
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
@@ -396,7 +397,8 @@ func isPostponed(r *command.Reply) bool {
 }
 
 // runPostponed executes the calls from position i on that were postponed because the replies of the batch took too much
-// memory. It sends the replies before them first, so that a connection holds a bounded amount.
+// memory. It sends the replies before them first, so that a connection holds a bounded amount. It returns false if the
+// connection must end.
 func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool {
 	if !c.flush(w) {
 		return false
@@ -410,7 +412,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 		n++
 	}
 	c.run(calls[:n], callOptions[:n], topology)
-	c.estimateFrequencies(calls[:n])
+	c.estimateFrequencies(calls[:n]) // answers OBJECT FREQ where the shard keeps no LFU counters
 	c.holdReplies(calls, callOptions, topology)
 	return true
 }

@@ -80,6 +80,8 @@ type conn struct {
 	writing atomic.Bool
 }
 
+// newConn returns the state of a newly accepted client connection: RESP2, database 0, and not yet authenticated. In
+// protected mode, a client on another machine starts with its commands restricted.
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
 	c.push = s.pubsub.NewClient(c.net.Conn)
@@ -89,14 +91,16 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.parser = resp.NewParser(c.parserLimits())
-	c.dice = activity.Dice(c.status.opened.UnixNano())
+	c.dice = activity.Dice(c.status.opened.UnixNano()) // seeds the sampling of commands for hot keys
 	c.backlog.budget = s.backlogs
 	c.status.mu.info.protocol, c.status.mu.info.user = resp.Protocol2, katakv.DefaultUser
 	c.status.lastActive.Store(c.status.opened.UnixNano())
 	return c
 }
 
-// serve runs the connection: it reads commands and answers them until the client or the server ends it.
+// serve runs the connection: it reads commands and answers them until the client or the server ends it. If the server
+// ends it after a reply, serve first sends the queued pub/sub output and drains the client's input, so that no TCP
+// reset destroys the last replies.
 func (c *conn) serve() {
 	defer c.server.remove(c)
 	defer c.close()
@@ -164,7 +168,7 @@ func (c *conn) receive(space []byte) error {
 		if err != nil {
 			c.parser.Commit(0)
 		}
-		early := c.early
+		early := c.early // input has arrived while a submitted batch was running
 		c.early = false
 		// Wait even after a read error: the caller must not close the connection while replySubmitted can still use it.
 		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {

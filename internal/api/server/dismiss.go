@@ -31,8 +31,8 @@ func (s *Server) Disconnect() {
 	}
 }
 
-// Dismiss closes every open connection between commands, and waits up to StopGrace for that. New connections are
-// served as usual.
+// Dismiss closes every open connection between commands, and waits up to StopGrace for that. New connections are served
+// as usual. It makes clients look for another node when this one is drained or is no longer the Sentinel master.
 func (s *Server) Dismiss() {
 	s.dismissAll()
 	for start := clock.Monotonic(); clock.Monotonic()-start < s.config.StopGrace && s.ctx.Err() == nil; {

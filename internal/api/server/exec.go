@@ -130,7 +130,7 @@ func (r *request) executeTransaction(options execOptions) {
 		control.WriteError(r.W, topology, err)
 		return
 	}
-	r.recordTransaction(commands, &call)
+	r.recordTransaction(commands, &call) // for hot keys and MONITOR
 	if traced != nil {
 		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 		return
@@ -173,6 +173,7 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 		return call, err
 	}
 	op.ScriptRules, op.NoTouch = r.identity.scriptRules(&op), r.skipsAccessStats(r.Topology)
+	// With a queued PUBLISH, the messages of scripts stay in the reply, so that all are published in order.
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if trace != nil {
 		r.runTraced(calls, trace)
@@ -180,7 +181,7 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 		r.run(calls, []*withOptions{nil}, r.Topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
 	}
-	r.reads.recordServed(&calls[0])
+	r.reads.recordServed(&calls[0]) // for KATA LAST
 	return calls[0], nil
 }
 
@@ -229,7 +230,7 @@ func (r *request) writeExecuted(
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
-			if isFlush(q.spec) && answers[0].Err == nil {
+			if isFlush(q.spec) && answers[0].Err == nil { // as in Redis, a flush also drops search indexes
 				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
 			control.WriteReply(r.W, topology, &answers[0])

@@ -58,6 +58,7 @@ func (c *conn) tryFastPath() bool {
 	if c.collectBatch(w, topology); lent {
 		c.parser.Lend(nil)
 	}
+	// A simple batch has all the input, and only data commands that may run now.
 	simple, writes := c.isSimple(w), anyWrites(w.calls)
 	if c.fastPathHit = simple && !writes && c.tryReadBatch(w); c.fastPathHit {
 		w.release()

@@ -25,6 +25,7 @@ func validClientName(name string) bool {
 
 func (r *request) clientID() { r.W.Int(int64(r.status.id)) }
 
+// clientGetName answers CLIENT GETNAME with the connection's name, or null if it has none.
 func (r *request) clientGetName() {
 	name := r.status.profile().name
 	if name == "" {
@@ -34,6 +35,7 @@ func (r *request) clientGetName() {
 	r.W.BulkString(name)
 }
 
+// clientSetName answers CLIENT SETNAME name. It rejects a name that does not fit into a line of CLIENT LIST.
 func (r *request) clientSetName() {
 	name := string(r.Args[2])
 	if !validClientName(name) {

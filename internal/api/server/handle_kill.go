@@ -24,6 +24,8 @@ type killFilter struct {
 	oldest         time.Duration // MAXAGE: younger connections stay; zero: any age
 }
 
+// matches reports whether a connection passes all filters of CLIENT KILL that are set: minimum age, type, id, remote
+// and local address, and user. The caller applies skipMe.
 func (f *killFilter) matches(c *conn) bool {
 	if f.oldest > 0 && c.server.config.Now().Sub(c.status.opened) < f.oldest {
 		return false

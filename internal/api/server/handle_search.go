@@ -24,7 +24,8 @@ var (
 		"the search results of this transaction exceed %d MiB: pipeline without MULTI", search.MaxReplyBytes>>20)
 )
 
-// search answers an FT.* command.
+// search answers an FT.* command. One that writes first waits for the end of a CLIENT PAUSE. The permissions are
+// checked again, because they may have changed meanwhile.
 func (r *request) search() {
 	if r.Spec.Flags.Has(command.SpecWrite) && !r.awaitPause(true) {
 		r.closing = true

@@ -201,7 +201,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		handler(&r)
 	}
 	if c.push.Tracking().On() && !keepsCachingChoice(w.control) {
-		c.endCachingChoice()
+		c.endCachingChoice() // CLIENT CACHING applies to the next command only
 	}
 	c.status.showTransaction(&c.transaction)
 	// The handler may have flushed the writer, which is then shorter than before.

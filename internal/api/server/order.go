@@ -30,7 +30,8 @@ func (c *conn) order(topology *router.Topology) router.Order {
 	return router.OrderExceptBulk
 }
 
-// runInOrder executes a batch, unless its writes would overtake one that has failed.
+// runInOrder executes a batch, unless its writes would overtake one of the pipeline that has failed. If one of its own
+// writes fails where order across shards is guaranteed, the connection refuses further writes for a while.
 func (c *conn) runInOrder(batch router.Batch, topology *router.Topology) {
 	if c.interrupted() && anyWrites(batch.Calls) {
 		batch.Refuse(pipeline.ErrSkipped)

@@ -37,8 +37,9 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	}
 	call.Operation.NoTouch = c.skipsAccessStats(topology)
 	if len(w.calls) == 0 {
-		w.firstArgs = execArgs
+		w.firstArgs = execArgs // for the slow log
 	}
+	// Hot keys and MONITOR sample the commands as the client sent them.
 	c.pickQueued(&w.picked, len(w.calls), queuedCommand{multiSpec, multiArgs})
 	c.pickQueued(&w.picked, len(w.calls), queued...)
 	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})

@@ -71,8 +71,9 @@ func (c *conn) replySubmitted() {
 	w := s.batch
 	c.writing.Store(false)
 	if c.server.clustered() {
-		c.redirected.record(w.calls, w.callOptions, w.topology)
+		c.redirected.record(w.calls, w.callOptions, w.topology) // to recognize a client that reads from followers
 	}
+	// Later writes of the pipeline must not overtake a failed one.
 	c.recordFailures(w.calls, w.topology)
 	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
 	c.countBatch(w)

@@ -149,6 +149,7 @@ func (r *request) checkQueued() *katakv.Error {
 	if r.Spec.Group == command.GroupSearch {
 		return r.checkQueuedSearch()
 	}
+	// Of the commands that shards cannot run in a transaction, only control commands such as PING may be queued.
 	if !r.Spec.AllowedInTransaction() {
 		if r.Spec.Flags.Has(command.SpecNoMulti) || r.Spec.RunsOnShards() ||
 			r.Spec.Flags.Has(command.SpecReadOnly) || r.Spec.Flags.Has(command.SpecWrite) {

@@ -43,7 +43,8 @@ func (r *request) runUnbatched() {
 	case r.awaitPause(op.Writes()):
 		calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 		r.runTraced(calls, e.trace)
-		r.estimateFrequencies(calls)
+		r.estimateFrequencies(calls) // answers OBJECT FREQ where the shard keeps no LFU counters
+		// KATA LAST reports how the call was served.
 		r.reads.recordServed(&calls[0])
 		e.write(r, &calls[0])
 	default:
@@ -67,7 +68,7 @@ func (e envelope) write(r *request, call *router.Call) {
 // reply budget and checks the permission again.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	if !r.replies.awaitCapacity(calls) {
-		r.recordFailures(calls, r.Topology)
+		r.recordFailures(calls, r.Topology) // later writes of the pipeline must not overtake a refused one
 		return
 	}
 	if len(r.permittedCalls(calls)) == 0 {
@@ -78,7 +79,7 @@ func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 		Mode: r.mode(&calls[0].Operation, nil, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
 		Session: &r.reads.session, Client: r.net, Journey: trace,
 	}, r.Topology)
-	r.replies.hold(&calls[0].Reply)
+	r.replies.hold(&calls[0].Reply) // charges a large reply to the port's budget for unread replies
 }
 
 // writeJourney writes the reply to KATA JOURNEY: a map with the command's own reply, which the function reply writes,

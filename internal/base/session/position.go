@@ -30,7 +30,8 @@ type Place struct {
 // positionVersion, which nodes below feature level 11 can read.
 const positionVersion, timelinesVersion = 0x81, 0x82
 
-// HasTimelines reports whether the position names a timeline of any shard.
+// HasTimelines reports whether the change-log cursor names a timeline of any shard. A timeline distinguishes the
+// entries at the same index before and after a rollback.
 func (p Position) HasTimelines() bool {
 	for _, place := range p {
 		if place.Timeline != 0 {

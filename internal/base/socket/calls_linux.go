@@ -39,6 +39,9 @@ type receiver struct {
 // controlBytes is enough for the one control message of TCP_INQ, on any architecture.
 const controlBytes = 32
 
+// newReceiver returns the state with which [Conn.Receive] reads a plain socket. It prepares one reusable recvmsg
+// header, with one data buffer and space for the control message that counts the unread bytes (TCP_INQ). The callback
+// is bound once, so that a read allocates nothing.
 func newReceiver(reader *direct) *receiver {
 	r := &receiver{raw: reader.raw}
 	r.call = r.readLoop

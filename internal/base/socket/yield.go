@@ -38,8 +38,9 @@ func NewYielder() (*Yielder, error) {
 // returns at once.
 func (y *Yielder) Yield() { _ = y.raw.Read(y.call) }
 
-// step is the callback of [syscall.RawConn.Read]. Its first call writes the byte, and its second one reads it. The
-// write must happen here, because Read discards earlier events of the poller when it begins.
+// step is the callback of [syscall.RawConn.Read] by which Yield waits in Go's poller, so that goroutines whose sockets
+// have input are woken. Its first call writes a byte to the pipe, and its second one reads it. The write must happen
+// here, because Read discards earlier events of the poller when it begins.
 func (y *Yielder) step(fd uintptr) (done bool) {
 	if y.written {
 		y.written = false

@@ -99,7 +99,7 @@ func (k *Keeper) Refresh() {
 			return
 		}
 		k.current.Store(m)
-		k.mu.notified = time.Time{}
+		k.mu.notified = time.Time{} // the new certificate may need its own warning of expiry
 		k.log.Info("reloaded the TLS files", "cert", k.files.Cert, "until", m.expires)
 	}
 	k.warnOfExpiry()
@@ -116,7 +116,8 @@ func (k *Keeper) warnOfExpiry() {
 }
 
 // load reads and parses the certificate, key and CA files. sum is a hash of their contents, by which [Keeper.Refresh]
-// detects changes. It is also returned with an error.
+// detects changes. It is also returned with an error. If k.server is set, the files are those of a port that serves
+// only clients; otherwise they are a node's.
 func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	var parts [3][]byte
 	for i, path := range []string{k.files.Cert, k.files.Key, k.files.CA} {

@@ -20,7 +20,9 @@ func AtOnce(operations []Operation, do func(*Operation) error) error {
 	return errors.Join(errs...)
 }
 
-// exchange executes a round through [Config].Exchange.
+// exchange executes a benchmark worker's round on a server that does not speak the Redis protocol, through
+// [Config].Exchange. The round has the operations to retry and fresh new ones, and succeeds or fails as a whole. Only
+// [Fill] retries a failed one.
 func (w *worker) exchange(ctx context.Context, fresh int) {
 	round := w.retry
 	w.retry, w.succeeded = nil, 0

@@ -37,7 +37,8 @@ func bucketOf(value int64) int {
 	return min(bucket, bucketCount-1)
 }
 
-// highest returns the largest value of a bucket.
+// highest returns the largest value that [bucketOf] maps to a bucket of the latency histogram, so that quantiles are
+// rounded up.
 func highest(bucket int) int64 {
 	if bucket < 1<<(subBits+1) {
 		return int64(bucket)

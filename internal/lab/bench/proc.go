@@ -97,7 +97,8 @@ type sample struct {
 	busy    time.Duration
 }
 
-// read returns an error if a server process has ended. Without a /proc it measures only this process.
+// read samples the CPU time of this process, the servers and the whole machine, before or after a benchmark's
+// measurement. It returns an error if a server process has ended. Without a /proc it measures only this process.
 func (m *meter) read() (sample, error) {
 	r := sample{self: clock.CPU()}
 	if m.proc == nil {
@@ -115,7 +116,9 @@ func (m *meter) read() (sample, error) {
 	return r, err
 }
 
-// addUsage adds the usage between two samples. The time between them differs a little from the measured time.
+// addUsage adds the CPU usage between two samples, and the servers' resident memory, to a benchmark's result. interval
+// is the time between the samples, which differs a little from the measured time. A changed start time means that a
+// server's process id was reused.
 func (r *Result) addUsage(before, after sample, interval time.Duration) error {
 	var servers time.Duration
 	for i := range after.servers {

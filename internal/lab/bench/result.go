@@ -57,7 +57,7 @@ type Latency struct {
 	MaxMicros  float64 `json:"maxMicros"`
 }
 
-// newLatency returns nil for an empty histogram.
+// newLatency summarizes a latency histogram for a benchmark's result. It returns nil for an empty histogram.
 func newLatency(h *Histogram) *Latency {
 	if h.Count() == 0 {
 		return nil
@@ -84,7 +84,7 @@ type tally struct {
 	misses        int64
 }
 
-// fail counts n failed operations.
+// fail counts n failed operations of a benchmark by kind of error, and keeps the first text of each kind as an example.
 func (t *tally) fail(kind, text string, n int) {
 	if t.errors == nil {
 		t.errors, t.firstErrors = map[string]int64{}, map[string]string{}

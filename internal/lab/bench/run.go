@@ -39,7 +39,8 @@ type run struct {
 	}
 }
 
-// newRun checks the config and asks for the slot map if it is needed.
+// newRun validates config and returns the state that a benchmark's workers share. It asks for the slot map if that is
+// needed: in cluster mode, unless [Config].Exchange replaces the Redis protocol.
 func newRun(ctx context.Context, config Config) (*run, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -106,6 +107,7 @@ func Run(ctx context.Context, config Config) (*Result, error) {
 		measured = config.Duration
 	}
 	result := newResult(tallies, measured)
+	// Operations that were due but that no worker has taken, as when a server hangs, count as unsent.
 	if r.schedule != nil && !r.end.IsZero() {
 		result.Unsent += r.schedule.untaken(r.begin, r.end)
 	}
@@ -143,7 +145,9 @@ func (r *run) start(ctx context.Context) (tallies []*tally, wait func()) {
 	return tallies, group.Wait
 }
 
-// takeOperations returns how many new operations the worker may start, to fill its pipeline; 0 ends the worker.
+// takeOperations returns how many new operations a benchmark worker may start, to fill its pipeline; 0 ends the worker
+// once it has nothing to retry. The warm-up and a timed run have no limit. A run with a fixed count (r.end is zero)
+// takes them from the shared r.remaining.
 func (r *run) takeOperations(w *worker) int {
 	want := int64(max(r.config.Pipeline-len(w.retry), 0))
 	now := clock.Wall()
@@ -154,7 +158,7 @@ func (r *run) takeOperations(w *worker) int {
 		w.retry = nil
 		return 0
 	}
-	w.isMeasured = true
+	w.isMeasured = true // these operations count in the result, whenever they end
 	for {
 		left := r.remaining.Load()
 		n := min(want, left)
@@ -162,7 +166,7 @@ func (r *run) takeOperations(w *worker) int {
 			return 0
 		}
 		if r.fill {
-			w.sequence = left - n
+			w.sequence = left - n // Fill writes the n keys from this number on, which no other worker gets
 		}
 		if r.remaining.CompareAndSwap(left, left-n) {
 			return int(n)
@@ -170,7 +174,8 @@ func (r *run) takeOperations(w *worker) int {
 	}
 }
 
-// next returns the worker's next operation.
+// next returns a benchmark worker's next operation: for [Fill] a write of the next key that the worker has taken, and
+// otherwise a read or write of a random key.
 func (r *run) next(w *worker) operation {
 	if r.fill {
 		w.sequence++
@@ -187,7 +192,8 @@ func (r *run) measuring(now time.Time) bool {
 	return !now.Before(r.begin) && !r.end.IsZero() && now.Before(r.end)
 }
 
-// pauseAfterErrors pauses a worker after a round without success. It returns false if the worker must end.
+// pauseAfterErrors pauses a benchmark worker after a round without success, with exponential backoff and jitter. It
+// returns false if the worker must end: ctx has ended, or its part of [Fill] has made no progress for fillTimeout.
 func (r *run) pauseAfterErrors(ctx context.Context, w *worker) bool {
 	if r.fill && clock.Wall().Sub(w.lastSuccess) > fillTimeout {
 		r.mu.Lock()

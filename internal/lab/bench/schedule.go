@@ -41,7 +41,9 @@ func (s *schedule) untaken(begin, end time.Time) int64 {
 	return max(0, s.dueBefore(end)-max(s.next.Load(), s.dueBefore(begin)))
 }
 
-// awaitDue waits until a round is due; false ends the worker. Without a schedule a round is due at once.
+// awaitDue waits until a round of fresh operations is due at the benchmark's fixed rate; false ends the worker. Without
+// a schedule a round is due at once. Latency is measured from the due time (w.begun), so that it includes any delay in
+// sending. Operations that the schedule has dropped as overdue count as unsent.
 func (w *worker) awaitDue(ctx context.Context, fresh int) bool {
 	s := w.run.schedule
 	if s == nil || fresh == 0 {

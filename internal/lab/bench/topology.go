@@ -62,7 +62,8 @@ func (t *topology) refresh(ctx context.Context) {
 	_ = t.renew(ctx) // on failure the old map stays, and redirects correct it
 }
 
-// moved handles a redirect. It asks for the whole map, since slots seldom move alone.
+// moved updates the benchmark's slot map after a MOVED redirect. It asks for the whole map, since slots seldom move
+// alone. If the map still names another owner, it publishes a copy with that slot corrected.
 func (t *topology) moved(ctx context.Context, slot katakv.Slot, addr string) {
 	t.refresh(ctx)
 	t.renewal.Lock()
@@ -88,7 +89,8 @@ func (m *slotMap) index(addr string) uint16 {
 	return uint16(len(m.nodes) - 1)
 }
 
-// renew asks the seeds and all known nodes in turn. The caller must hold renewal, or be the only one.
+// renew replaces the benchmark's slot map by that of the first node that answers CLUSTER SLOTS. It asks the seeds and
+// all known nodes in turn. Nodes keep their indexes in the new map. The caller must hold renewal, or be the only one.
 func (t *topology) renew(ctx context.Context) error {
 	old := t.current.Load()
 	var problems []error

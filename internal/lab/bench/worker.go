@@ -73,6 +73,8 @@ type worker struct {
 	lastSuccess time.Time // of any operation, or the start of the worker
 }
 
+// newWorker returns benchmark worker number index, with its own counts and reproducible random generator. key is its
+// reusable buffer for key names, and wait is the number of replicas as the argument of WAIT.
 func newWorker(r *run, index int) *worker {
 	return &worker{
 		run: r, index: index, tally: &tally{}, lastSuccess: clock.Wall(),
@@ -82,7 +84,8 @@ func newWorker(r *run, index int) *worker {
 	}
 }
 
-// randomBlock returns the bytes from which values are cut.
+// randomBlock returns the random bytes from which a benchmark's values are cut at random offsets, so that none has to
+// be generated during the run.
 func randomBlock(config *Config) []byte {
 	random := rand.New(rand.NewPCG(config.Seed, math.MaxUint64))
 	block := make([]byte, valueBlockBytes+config.ValueBytes)
@@ -92,7 +95,8 @@ func randomBlock(config *Config) []byte {
 	return block
 }
 
-// loop runs rounds until the run ends, ctx ends, or no work is left.
+// loop runs a benchmark worker's rounds (pipelines of operations) until the run ends, ctx ends, or no work is left.
+// After a round without success it backs off, unless a fixed rate sets the pace.
 func (w *worker) loop(ctx context.Context) {
 	defer w.close()
 	for ctx.Err() == nil {
@@ -122,7 +126,8 @@ func (w *worker) close() {
 	}
 }
 
-// round sends the operations to repeat and fresh new ones, and receives the replies.
+// round executes one pipeline of a benchmark worker: the operations to repeat and fresh new ones. It divides them by
+// node, and sends to all nodes before it receives any reply, so that the nodes work in parallel.
 func (w *worker) round(ctx context.Context, fresh int) {
 	slots := w.run.topology.current.Load()
 	for len(w.fragments) < len(slots.nodes) {
@@ -147,7 +152,8 @@ func (w *worker) round(ctx context.Context, fresh int) {
 	}
 }
 
-// assign adds an operation to the part of the node that owns its slot.
+// assign adds an operation to the round's part for the node that owns its slot. Outside cluster mode each worker uses
+// one fixed node.
 func (w *worker) assign(slots *slotMap, op operation) {
 	node := w.index % len(slots.nodes)
 	if w.run.config.Cluster {
@@ -214,7 +220,8 @@ func (w *worker) send(ctx context.Context, node int, addr string) {
 	p.sent = true
 }
 
-// receive receives the replies of one node. All its operations count as ended when the last reply has arrived.
+// receive receives and counts the replies of one node to a benchmark round. All its operations count as ended when the
+// last reply has arrived. With WaitReplicas, writes succeed only if the WAIT after them confirms enough replicas.
 func (w *worker) receive(ctx context.Context, node int) {
 	p := &w.fragments[node]
 	reads, writes, misses := 0, 0, 0
@@ -262,7 +269,9 @@ func waitProblem(value client.Value, err error) string {
 	return "WAIT answered " + value.Text()
 }
 
-// count records operations that have just succeeded.
+// count records operations of a benchmark that have just succeeded, with the latency since their round was sent or due.
+// Outside the measured time, as in the warm-up, they only count as the worker's progress. misses are the reads of
+// absent keys.
 func (w *worker) count(reads, writes, misses int) {
 	if reads+writes == 0 {
 		return
@@ -283,7 +292,8 @@ func (w *worker) count(reads, writes, misses int) {
 	}
 }
 
-// errorReply handles an error reply. The next round follows a redirect.
+// errorReply handles an error reply to a benchmark operation. A redirect updates the slot map, and the next round
+// follows it. Other errors are counted, and only [Fill] retries the operation.
 func (w *worker) errorReply(ctx context.Context, op operation, reply *client.ReplyError) {
 	if slot, addr, ok := reply.Moved(); ok && w.run.config.Cluster {
 		w.run.topology.moved(ctx, slot, addr)
@@ -299,7 +309,8 @@ func (w *worker) errorReply(ctx context.Context, op operation, reply *client.Rep
 	}
 }
 
-// connectionFailed closes a node's connection and counts its operations from index on as failed.
+// connectionFailed closes a node's connection and counts its operations from index on as failed. [Fill] retries them.
+// In cluster mode it refreshes the slot map, since another node may have taken over.
 func (w *worker) connectionFailed(ctx context.Context, node, index int, err error) {
 	p := &w.fragments[node]
 	kind := "CONNECTION"
@@ -325,6 +336,8 @@ func (w *worker) drop(node int) {
 	}
 }
 
+// countErrors counts n failed operations of a benchmark, unless they fall outside the measured time. It always keeps
+// the text, for the error with which [Fill] gives up.
 func (w *worker) countErrors(kind, text string, n int) {
 	if n == 0 {
 		return

@@ -63,7 +63,7 @@ func (st *environment) start(n *localcluster.Node) error {
 	var end func()
 	st.change(n.ID, func(c *condition) {
 		end = c.endFault
-		*c = condition{judged: c.judged}
+		*c = condition{judged: c.judged} // only the record of which exit was classified survives the restart
 	})
 	if end != nil {
 		end()
@@ -77,6 +77,7 @@ func (st *environment) start(n *localcluster.Node) error {
 func (st *environment) cutPower(n *localcluster.Node) error {
 	var noPower bool
 	end := st.faults.begin(FaultPowerCut, n.ID, "node %d", n.ID)
+	// The node's exit is expected from now on. Its restart restores the power and records the end of the fault.
 	st.change(n.ID, func(c *condition) {
 		noPower = c.noPower
 		c.mayStop, c.noPower = true, true

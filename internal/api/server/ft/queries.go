@@ -37,6 +37,7 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 				return err
 			}
 		}
+		// A cursor's next batch is limited to a share of the memory that is left for cursors.
 		if r.Scan != nil {
 			r.Scan.CapacityBytes = x.cursors.batchCapacity()
 		}

@@ -28,8 +28,8 @@ func kindOf(name string) channels.Kind {
 // writes one confirmation or error for each. A name that is already subscribed is only confirmed.
 func (c *Client) Subscribe(r *control.Request) {
 	s, kind := c.ensureSubscriber(), kindOf(r.Spec.Name)
-	c.Hold() // the confirmation must precede the first message
-	s.unannounced = true
+	c.Hold()             // the confirmation must precede the first message
+	s.unannounced = true // the reply waits until the other nodes know of the change
 	for _, name := range r.Args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
 			r.Fail("the channel name is over the limit of 64 KiB: use a shorter one")
@@ -66,7 +66,7 @@ func (c *Client) Unsubscribe(r *control.Request) {
 				c.port.Backend.Channels().Unsubscribe(kind, string(name), s)
 				delete(s.names[kind], string(name))
 				s.count[kind].Add(-1)
-				s.unannounced = true
+				s.unannounced = true // the reply waits until the other nodes know of the change
 			}
 		}
 		c.confirm(r, kind, name)

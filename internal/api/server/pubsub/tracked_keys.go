@@ -200,6 +200,7 @@ func (c *Client) InvalidateReads(op *command.Operation) {
 	if !c.TracksReads() || !mayBeCached(op) {
 		return
 	}
+	// The invalidations must follow the reply.
 	c.Hold()
 	if op.Spec.Flags.Has(command.SpecScript) { // it may have read any key
 		c.tracking.Load().Invalidate(nil)

@@ -108,6 +108,7 @@ func (c *Client) startTracking(t *tracker) {
 	table.Add(t, t.prefixes)
 	var forgotten []string
 	if old := c.tracking.Swap(t); old != nil {
+		// A pending CLIENT CACHING YES or NO carries over.
 		forgotten, t.choice = table.Remove(old), old.choice
 	}
 	c.port.Backend.StartTracking(c.port.Context)
