@@ -40,7 +40,9 @@ func (e *taskClient) run(w *clients) {
 	}
 }
 
-// step runs the action once. Send is synchronous, so the action is complete when it returns.
+// step runs the client's workload action once, such as a bank transfer, and counts it as successful if all its requests
+// were applied. Send is synchronous, so the action is complete when it returns. The lock guards the workload that the
+// clients share; Send releases it while it waits for a reply.
 func (e *taskClient) step() {
 	e.shared.mu.Lock()
 	defer e.shared.mu.Unlock()

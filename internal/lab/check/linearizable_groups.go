@@ -248,6 +248,7 @@ func (t *keyUnion) root(key string) string {
 	return key
 }
 
+// add merges the union-find sets of one operation's keys, so that the linearizability check searches them as one group.
 func (t *keyUnion) add(keys []string) {
 	for _, key := range keys {
 		if _, known := t.parent[key]; !known {

@@ -10,7 +10,8 @@ import (
 
 // Changes of names apply the faults first, and then go to the backing directory.
 
-// Mknod creates a file without opening it.
+// Mknod serves the FUSE request that creates a file without opening it. It fails while the simulated disk is read-only
+// or full.
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, device uint32, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
@@ -36,7 +37,7 @@ func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.Entry
 	return n.LoopbackNode.Symlink(ctx, target, name, out)
 }
 
-// Link adds a name for a file.
+// Link serves the FUSE request that adds a name for a file. It fails while the simulated disk is read-only or full.
 func (n *node) Link(
 	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
@@ -62,7 +63,8 @@ func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 	return n.LoopbackNode.Rmdir(ctx, name)
 }
 
-// Rename renames a file or directory.
+// Rename serves the FUSE request that renames a file or directory. It fails while the simulated disk is read-only, but
+// not when it is full.
 func (n *node) Rename(
 	ctx context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32,
 ) syscall.Errno {

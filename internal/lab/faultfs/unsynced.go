@@ -71,7 +71,8 @@ func (u *unsynced) grow(fd int, f func() error) error {
 	return f()
 }
 
-// saveSize records the size at the first change after a sync.
+// saveSize records the file's size at the first change after a sync, so that a simulated sync failure can truncate the
+// file to that size.
 func (e *unsyncedWrites) saveSize(fd int) error {
 	if e.dirty {
 		return nil

@@ -33,6 +33,7 @@ func within(space string, f func() error) error {
 	return failed
 }
 
+// enter moves the calling OS thread into the named network namespace. The goroutine must be locked to its thread.
 func enter(space string) error {
 	there, err := os.Open(filepath.Join(namespaceDir, space))
 	if err != nil {

@@ -256,7 +256,8 @@ func nth(list []string, id int, otherwise string) string {
 	return list[id-1]
 }
 
-// startNodes starts every process and waits until each answers.
+// startNodes starts every process and waits until each answers. It first opens the gates: the TCP proxies through which
+// some nodes can later be partitioned.
 func (c *Cluster) startNodes(ctx context.Context) error {
 	if err := c.openGates(); err != nil {
 		return err

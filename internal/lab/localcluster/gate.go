@@ -92,6 +92,8 @@ func (g *gate) close() {
 	g.group.Wait()
 }
 
+// accept is the accept loop of the proxy that simulates partitions: it forwards each connection to the node on a new
+// goroutine, until the listener fails or is closed.
 func (g *gate) accept() {
 	for {
 		conn, err := g.listener.Accept()

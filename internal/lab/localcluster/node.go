@@ -70,6 +70,7 @@ func (n *Node) Args() []string {
 	if !onLoopback(n.Peer) {
 		args = append(args, "--insecure-listen")
 	}
+	// Peers must connect to the proxy that can partition this node, not to the port on which the node listens.
 	if n.gate != nil {
 		args = append(args, "--advertise-peer", n.Peer)
 	}
@@ -215,6 +216,7 @@ func environment(nodes int) []string {
 // for p.done, and reports the exit to the cluster, which may restart the node.
 func (n *Node) wait(p *process) {
 	p.err = p.cmd.Wait()
+	// This frees what system.StartChild has set up to kill the child if this process dies.
 	p.release()
 	_ = os.Remove(n.pidFile()) // another process may get the same id
 	close(p.done)
@@ -236,6 +238,8 @@ func (n *Node) BeginKill() error {
 	return err
 }
 
+// end sends a signal that ends the node's process, and waits for its exit. The exit counts as requested, so the cluster
+// does not restart the node.
 func (n *Node) end(signal syscall.Signal) error {
 	p, err := n.beginEnd(signal)
 	if err != nil {

@@ -58,6 +58,8 @@ type step struct {
 // steps are all steps, in order. init sets them, because the steps use the summary, which uses their names.
 var steps []step
 
+// init defines the steps of `katakv tour` in their usual order, each with the lesson that it shows and a command that
+// shows the same by hand.
 func init() {
 	steps = []step{
 		{

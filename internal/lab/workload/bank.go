@@ -40,7 +40,9 @@ type Bank struct {
 	final   []check.Reply // accounts, then logs
 }
 
-// Transfer is the [Action] of a bank's clients.
+// Transfer is the [Action] of a bank's clients, which test that transactions are atomic. It moves money between two
+// accounts. One call in AuditOneIn first reads all accounts and checks their total. Until a client has seen the initial
+// deposits (b.opened), every call makes that read, and creates the accounts if they are absent.
 func (b *Bank) Transfer(c *Client, done func()) {
 	if b.opened && c.Rand.IntN(b.AuditOneIn) > 0 {
 		b.transfer(c, done)
@@ -102,7 +104,8 @@ func (b *Bank) transfer(c *Client, done func()) {
 	})
 }
 
-// commit executes a transaction together with an append to the client's log, and records the append.
+// commit executes a transfer's transaction together with an append of a unique token to the client's log key, and
+// records the append. The final logs then show whether each transaction took effect exactly once.
 func (b *Bank) commit(c *Client, t Request, done func()) {
 	b.tokens++
 	log, token := b.Logs[c.Number%len(b.Logs)], fmt.Sprintf("%d;", b.tokens)
@@ -138,7 +141,9 @@ func parseBalances(replies []check.Reply, count int) ([]int64, error) {
 	return balances, nil
 }
 
-// checkBalances checks a read of all accounts. opened is the value of b.opened when the read began.
+// checkBalances checks a read of all accounts: transfers are atomic, so the total must equal the initial deposits.
+// b.opened records that a read has seen those deposits. opened is its value when this read began; if it is false, all
+// accounts may still be absent.
 func (b *Bank) checkBalances(opened bool, replies []check.Reply) error {
 	exists := func(r check.Reply) bool { return r.Kind != check.Nil }
 	if !opened && len(replies) == len(b.Accounts) && !slices.ContainsFunc(replies, exists) {
@@ -159,7 +164,8 @@ func (b *Bank) checkBalances(opened bool, replies []check.Reply) error {
 	return nil
 }
 
-// FinalReads implements [Checker].
+// FinalReads implements [Checker]. It returns one read of all accounts and transaction logs, which saves their values
+// for [Bank.Check] at the end of a test.
 func (b *Bank) FinalReads() []FinalRead {
 	return []FinalRead{func(c *Client, done func(bool)) {
 		c.Send(NoRetry(slices.Concat([]string{"mget"}, b.Accounts, b.Logs)), func(r Result) {
@@ -169,7 +175,8 @@ func (b *Bank) FinalReads() []FinalRead {
 	}}
 }
 
-// Check implements [Checker].
+// Check implements [Checker]. It checks the final read of the bank: the balances must add up to the initial deposits,
+// and the logs, to which each transfer appends a token, must have each acknowledged transfer exactly once.
 func (b *Bank) Check() error {
 	accounts := len(b.Accounts)
 	if keys := accounts + len(b.Logs); len(b.final) != keys {

@@ -27,7 +27,9 @@ func (k *ExpiringKey) Set() Command {
 	return Command{"set", k.Key, "v", "px", strconv.FormatInt(k.TTL.Milliseconds(), 10)}
 }
 
-// Observe checks and records a read that was sent at call and answered at end.
+// Observe checks and records a read of a key with a TTL, which was sent at call and answered at end. The key must never
+// reappear. Unless a node may have a wrong clock, it must also expire TTL after its write, which was sent at k.Call and
+// acknowledged at k.Return.
 func (k *ExpiringKey) Observe(exists bool, call, end time.Duration) error {
 	if !exists {
 		k.Misses++

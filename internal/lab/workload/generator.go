@@ -65,6 +65,7 @@ func (g *Generator) Draw(mix Mix, value func() string, keys ...string) check.Ope
 	return op
 }
 
+// draw picks one of the mix's kinds of operation at random, in proportion to their weights.
 func (m Mix) draw(rng *rand.Rand) *Choice {
 	total := 0
 	for i := range m {

@@ -22,7 +22,8 @@ type Leaderboard struct {
 
 func player(i int) string { return fmt.Sprintf("player %02d", i) }
 
-// Play is the [Action] of a leaderboard's clients.
+// Play is the [Action] of a leaderboard's clients, which test a sorted set. At random it adds the missing players with
+// a score of zero, reads the scores and checks them against the ranks, or increments a score.
 func (l *Leaderboard) Play(c *Client, done func()) {
 	switch c.Rand.IntN(12) {
 	case 0:
@@ -38,7 +39,8 @@ func (l *Leaderboard) Play(c *Client, done func()) {
 	}
 }
 
-// increment adds one to a player's score.
+// increment adds one to a random player's score. The history records that as an INCRBY of a key with the player's name,
+// so that the checkers of counters can find lost or duplicated increments.
 func (l *Leaderboard) increment(c *Client, done func()) {
 	name := player(c.Rand.IntN(l.Players))
 	command := Command{"zincrby", l.Key, "1", name}
@@ -64,7 +66,9 @@ func (l *Leaderboard) record(c *Client, op check.Operation) {
 	c.Logf("leaderboard: %v", &op)
 }
 
-// read reads all scores and the rank of one player in a transaction, and checks that they agree.
+// read reads all scores and the rank of one player in a transaction, and checks that they agree. The history records it
+// as an MGET of one counter for each player, so that stale scores are found. l.scores keeps the result for the final
+// check.
 func (l *Leaderboard) read(c *Client, done func(ok bool)) {
 	name := player(c.Rand.IntN(l.Players))
 	c.Send(NoRetry(
@@ -127,7 +131,8 @@ func parseScores(name string, replies []check.Reply) (map[string]string, error) 
 // FinalReads implements [Checker].
 func (l *Leaderboard) FinalReads() []FinalRead { return []FinalRead{l.read} }
 
-// Check implements [Checker].
+// Check implements [Checker]. It treats each player's score as a counter: the scores of the last read must include each
+// acknowledged increment exactly once, and no read may have seen a stale score.
 func (l *Leaderboard) Check() error {
 	final := make(map[string]string)
 	for i := range l.Players {

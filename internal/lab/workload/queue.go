@@ -43,7 +43,9 @@ type Queue struct {
 
 func (q *Queue) ownList(client int) string { return fmt.Sprintf("%s:hand:%d", q.Key, client) }
 
-// record adds a step to the history.
+// record adds a put, take or finish of a job to the history that [check.Jobs] checks, and returns the event for the
+// caller to complete. QueueUnread exempts an empty take from that check if the reply may have come from a router's
+// timeout instead of a replica.
 func (q *Queue) record(c *Client, step check.Step, job string, r Result) *check.JobEvent {
 	q.history = append(q.history, check.JobEvent{
 		Client: c.Number, Step: step, Queue: q.Key, Job: job, Call: r.Call, Return: r.Return, Outcome: r.Outcome,
@@ -54,7 +56,8 @@ func (q *Queue) record(c *Client, step check.Step, job string, r Result) *check.
 	return event
 }
 
-// Produce is the [Action] of a producer.
+// Produce is the [Action] of a producer in the job queue test: it adds a batch of jobs, unless the queue already has
+// MaxBacklog of them. Zero means no limit.
 func (q *Queue) Produce(c *Client, done func()) {
 	if q.MaxBacklog == 0 {
 		q.put(c, done)
@@ -69,7 +72,9 @@ func (q *Queue) Produce(c *Client, done func()) {
 	})
 }
 
-// put adds a batch of jobs by a command, a transaction or a script.
+// put adds a batch of uniquely named jobs by a command, a transaction or a script, and records them for the checker.
+// Some scripts fail on purpose after the push, to test that it is rolled back. In a sorted set (Ranked), a job's score
+// is one of three random priorities plus its number.
 func (q *Queue) put(c *Client, done func()) {
 	push := Command{"lpush", q.Key}
 	jobs := make([]string, 1+c.Rand.IntN(q.MaxBatch))
@@ -123,11 +128,14 @@ type worker struct {
 	uncertainSince time.Duration
 }
 
-// take waits for a job and finishes it.
+// take is the action of a worker in the job queue test: it waits for a job with a blocking pop, and records the result.
+// In a Reliable queue the pop moves the job to the worker's own list, and take then finishes the job by removing it
+// there. After a lost reply, it reads that list to learn what was moved.
 func (w *worker) take(c *Client, done func()) {
 	q := w.queue
 	block := minBlock + time.Duration(c.Rand.Int64N(int64(q.MaxBlock-minBlock)+1))
 	timeout := fmt.Sprintf("%.3f", block.Seconds())
+	// Without a timeout, the driver disconnects after request.Block.
 	if q.Abandons && c.Rand.IntN(4) == 0 {
 		timeout = "0"
 	}
@@ -139,6 +147,7 @@ func (w *worker) take(c *Client, done func()) {
 		}
 		job := jobIn(r.Reply)
 		if event := q.record(c, check.TakeJob, job, r); q.ExactClocks && job == "" {
+			// The pop has waited at least until then, so it must not have missed a job that was put earlier.
 			event.Until = EarliestTimeout(r.Call, block)
 		}
 		switch {
@@ -180,7 +189,9 @@ func jobIn(r check.Reply) string {
 	return r.Bulk
 }
 
-// reconcile finishes the jobs in the worker's own list, after a request that began at call has failed.
+// reconcile finishes the jobs in the worker's own list, to which its blocking pops move them, after a request that
+// began at call has failed. A job there that the worker has not seen was moved by a pop whose reply was lost, and is
+// recorded as taken now.
 func (w *worker) reconcile(c *Client, call time.Duration, done func()) {
 	w.uncertainSince = cmp.Or(w.uncertainSince, call)
 	c.Send(NoRetry(Command{"lrange", w.ownList, "0", "-1"}), func(r Result) {
@@ -196,7 +207,9 @@ func (w *worker) reconcile(c *Client, call time.Duration, done func()) {
 	})
 }
 
-// finish removes jobs from the worker's own list, one at a time.
+// finish completes taken jobs by removing them from the worker's own list, one at a time, and records that for the
+// checker. A job that is missing there fails the test, unless an earlier removal has an unknown outcome. After a failed
+// removal, reconcile reads the list again and continues.
 func (w *worker) finish(c *Client, jobs []string, done func()) {
 	if len(jobs) == 0 {
 		done()
@@ -217,7 +230,8 @@ func (w *worker) finish(c *Client, jobs []string, done func()) {
 	})
 }
 
-// FinalReads implements [Checker].
+// FinalReads implements [Checker]. It returns reads of the queue and of the workers' own lists, which save the
+// remaining jobs in q.left, so that the final check can tell them from lost ones.
 func (q *Queue) FinalReads() []FinalRead {
 	q.left = make(map[string][]string)
 	read := func(name, key string) FinalRead {

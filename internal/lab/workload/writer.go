@@ -17,7 +17,8 @@ type Writer struct {
 	History check.History
 }
 
-// Next returns the next write.
+// Next returns the next write of a test client that is its key's only writer: an increment by one, or a value with the
+// attempt's number. The key's final value then shows which writes took effect.
 func (w *Writer) Next() check.Operation {
 	op := check.Operation{Kind: w.Kind, Keys: []string{w.Key}}
 	if w.Kind == check.IncrBy {
