@@ -65,6 +65,7 @@ func (n *Node) assemble() error {
 	n.boot = boot
 	quietUntil := clock.Boot() + earlierGrant
 	m := &backend{readLeases: &readLeases{}, halted: make(chan struct{})}
+	// The peers' last known starts reveal a peer that connects from an old copy of its data directory.
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
 	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
@@ -94,6 +95,7 @@ func (n *Node) assemble() error {
 		})
 	}
 	if err == nil {
+		// From now on, a missing Raft log means lost data and not a first start.
 		err = n.dir.RecordLogs()
 	}
 	if err != nil {
@@ -154,15 +156,18 @@ func (n *Node) buildCore(
 			shards = append(shards, metas[j].Shard)
 		}
 	}
+	// The inbox defers writes while replies are being delivered, so that more of them share a sync.
 	l := &coreLoop{inbox: newInbox(n.replyLoops.delivering), node: n, index: i}
 	l.logs.writers = logsOf(i, n.cfg.Cores, m.writers)
 	l.logs.durable = make([]uint64, len(l.logs.writers))
+	// Reads through the urgent view of the engine do not yield the CPU while they wait for the disk.
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
+	// markBusy lets the core announce large work, so that its slow pass does not count as a hang.
 	cfg.Busy, cfg.Indexes = l.markBusy, m.indexes
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
@@ -172,7 +177,8 @@ func (n *Node) buildCore(
 }
 
 // Activate implements [membership.Host]. It opens and starts the backend of a running node that has just become a
-// member of a cluster. An error stops the node.
+// member of a cluster. An error stops the node. A failed sync or a corrupt file also marks the data directory as
+// unusable.
 func (h host) Activate() error {
 	if err := h.markIfUntrustworthy(h.assemble()); err != nil {
 		h.Fail(err)
@@ -208,6 +214,7 @@ func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
 	n.machine.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
+	// With one core, one log and one reply loop, the log writer runs the pass that follows its sync itself.
 	m.loops[0].inline = newInlineRunner(m.loops, m.writers, n.replyLoops.loops)
 	for _, w := range m.writers {
 		n.group.Start(func() {
@@ -219,6 +226,7 @@ func (n *Node) startBackend(m *backend) {
 	for _, l := range m.loops {
 		n.group.Start(func() {
 			err := l.run(n.group.Stopped())
+			// This ends the calls that wait for an answer from a core.
 			m.haltOnce.Do(func() { close(m.halted) })
 			n.Fail(err)
 		})

@@ -62,7 +62,8 @@ func (g *commitGroup) due(delivering bool, now time.Duration) bool {
 	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && !awaitsClients)
 }
 
-// release empties the group into a core's events.
+// release appends the requests that were deferred to share one log sync to a core's events, in order, and empties the
+// group.
 func (g *commitGroup) release(events []machine.Event) []machine.Event {
 	for _, r := range g.requests {
 		events = append(events, machine.Event{Request: r})

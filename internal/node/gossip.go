@@ -85,7 +85,8 @@ func (f *fullDatabases) record(calls []router.Call) {
 	}
 }
 
-// bits returns the value for this node's gossip.
+// bits returns, for this node's gossip, one bit for each database that has recently rejected writes with OOM. f has the
+// time until which each database counts as full.
 func (f *fullDatabases) bits() (bits uint64) {
 	for db := range f {
 		if f[db].Load() > int64(clock.Monotonic()) {

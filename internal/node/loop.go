@@ -137,9 +137,12 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.Invalidations.Send(fx.Written)
+	// These record the sizes of databases with a limit, the LRU and LFU tables for a later leader, and the shards'
+	// load.
 	l.node.limited.record(fx.Sizes)
 	l.node.accessStats.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
+	// If the log writer runs this pass and will deliver its replies, the reply loop stays asleep.
 	l.inline.beforeAnswers()
 }
 

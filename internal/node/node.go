@@ -146,13 +146,16 @@ func (n *Node) open() (err error) {
 
 // Start starts to serve peers and, once the node is part of a cluster, clients.
 func (n *Node) Start() {
+	// After each round of replies, the writes that were deferred to share a sync go to the cores.
 	n.replyLoops.start(n.releaseDeferredWrites)
 	n.transport.Start()
+	// runClock drives the Raft ticks and the router's deadlines, and pulse the failure detector.
 	n.group.Start(n.runClock)
 	n.group.Start(n.pulse)
 	n.group.Start(n.monitorLatency)
 	n.group.Start(n.watchDisk)
 	n.group.Start(func() { n.PubSub.Exchange.Run(n.group.Stopped(), n.Doze) })
+	// The backend (engine, logs and cores) exists only if the node is a member already.
 	m := n.backend.Load()
 	if m != nil {
 		n.launch(m)

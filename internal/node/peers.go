@@ -94,6 +94,7 @@ func (h host) Adopt(encoded []byte) {
 // older maps and those of other clusters. It stops the node if the map shows that the node was removed, or that the
 // cluster was recovered from quorum loss without it.
 func (n *Node) adopt(clusterMap *placement.Map) {
+	// The Sentinel port must name a new master even if the map cannot be stored.
 	n.Steering.RecordFailover(clusterMap) // before the lock, whose holder may hang on the disk
 	n.dirMu.Lock()
 	defer n.dirMu.Unlock()

@@ -28,6 +28,8 @@ type reclaimer struct {
 	flushedAt time.Duration
 }
 
+// run makes a round each reclaimInterval, which frees the space of deleted data by flushes and compactions if the disk
+// is nearly full. It returns nil when ctx ends, or earlier the error of a round.
 func (r *reclaimer) run(ctx context.Context) error {
 	for r.gate.Sleep(ctx.Done(), reclaimInterval) {
 		if err := r.round(ctx); err != nil && ctx.Err() == nil {

@@ -26,7 +26,9 @@ type replyLoops struct {
 	count atomic.Uint32
 }
 
-// start starts the loops, which run until stop is called. Each calls delivered after a round of replies.
+// start starts the goroutines that write the replies of submitted writes to clients, until stop is called. Each calls
+// delivered after a round of replies. A sole loop also gets a yielder, with which it lets connections read their
+// clients' next commands, so that those join the same commit group.
 func (l *replyLoops) start(delivered func()) {
 	count := max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1)
 	for range count {

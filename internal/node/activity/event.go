@@ -31,6 +31,7 @@ func (e *Event) bytes() int {
 // check. The line is truncated at about maxLineBytes, so that one large command cannot fill a monitor's buffer.
 func newEvent(now time.Time, client Client, c *Command) Event {
 	line := make([]byte, 0, 64+min(RequestBytes(c.Args), maxLineBytes))
+	// The modulo shows the plain port's database 0, internally slot.Single, as 0.
 	line = fmt.Appendf(line, "+%d.%06d [%d %s]",
 		now.Unix(), now.Nanosecond()/1000, c.Operation.DB%slot.Single, client.Address)
 	for i, arg := range c.Args {

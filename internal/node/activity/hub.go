@@ -42,7 +42,7 @@ type Hub struct {
 	handlers    map[QueryKind]func(ctx context.Context, body []byte) []byte // see [Handle]
 }
 
-// New returns a hub that has recorded nothing.
+// New returns the hub for a node's hot key statistics, HOTKEYS sessions and MONITOR, with nothing recorded.
 func New(cfg Config) *Hub {
 	if cfg.Go == nil {
 		cfg.Go = func(f func(context.Context)) bool {
@@ -52,7 +52,9 @@ func New(cfg Config) *Hub {
 	}
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
 	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)
+	// Sessions and monitors share one count. While it is above zero, every command is recorded, not only samples.
 	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
+	// The search for big keys covers all databases on all shards.
 	h.bigKeys.hub, h.bigKeys.ranges = h, allShardRanges
 	return h
 }

@@ -204,6 +204,7 @@ func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*re
 	return responses, missing
 }
 
+// encode returns the gob encoding of an activity query or response for another node. nil gives an empty body.
 func encode[T any](body *T) []byte {
 	if body == nil {
 		return nil

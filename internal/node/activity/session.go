@@ -130,6 +130,8 @@ func (h *Hub) Session(ctx context.Context, scope Scope, v Viewer) *Session {
 	return &Session{SessionTotals: all.Totals, ByTime: top(all.ByTime), ByBytes: top(all.ByBytes)}
 }
 
+// merge adds another node's share of the same HOTKEYS session to r. It sums the totals, but only concatenates the rows
+// of keys: the caller combines those of the same key.
 func (r *sessionReport) merge(other *sessionReport) {
 	r.ByTime, r.ByBytes = append(r.ByTime, other.ByTime...), append(r.ByBytes, other.ByBytes...)
 	t, o := &r.Totals, &other.Totals
@@ -203,6 +205,8 @@ func (c *session) measure(now time.Time) {
 	c.Elapsed, c.UserCPU, c.SystemCPU = now.Sub(c.Started), user-c.userAtStart, system-c.systemAtStart
 }
 
+// add counts executed commands in this node's HOTKEYS session, if one is running and its duration is not over. s.dice
+// supplies the random numbers for sampling.
 func (s *sessions) add(now time.Time, commands []Command) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -195,6 +195,9 @@ func (s *summarizer) addSlowCommands() {
 	}
 }
 
+// addScripts merges all nodes' counts of cross-shard scripts, and adds the most frequent ones to the summary, each with
+// the keys of an example call. A script is left out unless the viewer may see those keys. The plain port's database 0,
+// internally slot.Single, is shown as 0.
 func (s *summarizer) addScripts() {
 	for _, r := range merged(math.MaxInt, nil, s.all.Scripts) {
 		if call := r.Value; len(s.CrossShardScripts) < s.rows && call.Subject.VisibleTo(s.viewer) {

@@ -41,7 +41,7 @@ type cutStorer struct {
 	next, check, prune time.Duration
 }
 
-// run stores restore points until the context ends.
+// run writes the restore points that this node finds to the archive as they become due, until the context ends.
 func (s *cutStorer) run(ctx context.Context) {
 	for {
 		select {
@@ -143,6 +143,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 	return located, true
 }
 
+// store writes a restore point to the archive, together with what a restore needs from the current cluster map.
 func (s *cutStorer) store(ctx context.Context, cut archive.Cut) error {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()

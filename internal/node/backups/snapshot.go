@@ -204,6 +204,8 @@ func (p *pins) take(id internode.SnapshotID) pinnedViews {
 	return s.views
 }
 
+// timeLeft returns how much longer the engine snapshots that are pinned for a backup wait for their reader. It returns
+// zero if they have been taken.
 func (p *pins) timeLeft(id internode.SnapshotID) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

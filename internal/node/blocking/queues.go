@@ -105,7 +105,8 @@ func (c *client) sharedChecks() (checks []*check) {
 	return checks
 }
 
-// rouse wakes the client if it sleeps, and reports whether it did.
+// rouse wakes a blocked client for another attempt at its command if it sleeps, and reports whether it did. It marks
+// the client as woken, so that the client passes the wake-up on to the next one when it leaves its queues.
 func (c *client) rouse() bool {
 	if !c.asleep {
 		return false
@@ -153,6 +154,7 @@ func (qs *queues) join(sources []source, consumer string, maySkip bool, wake fun
 		q := qs.bySource[s]
 		if q == nil {
 			q = &queue{source: s}
+			// Sweeps visit the unsettled queues, which include all that have no watch.
 			qs.bySource[s], qs.unsettled[q] = q, struct{}{}
 		}
 		maySkip = maySkip && q.watch != nil && q.clients.Len() >= minWaitersToSkip &&
@@ -180,6 +182,8 @@ func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
 		if p.inGroup() {
 			p.consumers.written(c, uint64(p.clients.Len()), qs.sweeps)
 		}
+		// A stream needs another attempt at sweep pollAt despite its watch. Clearing relayed ends the doubling of
+		// wake-ups in leave.
 		if p.relayed, p.pollAt = false, qs.sweeps+streamPollSweeps; p.claims {
 			p.pollAt = qs.sweeps + claimPollSweeps
 		}
@@ -206,6 +210,7 @@ func (qs *queues) leave(c *client, failed bool) {
 	c.asleep = false
 	for _, p := range c.places {
 		if p.clients.Remove(p.element); p.clients.Len() == 0 {
+			// Sweeps visit the unsettled queues, and remove this one if it stays empty.
 			qs.unsettled[p.queue] = struct{}{}
 		}
 		if c.woken && qs.needsAttempt(p.queue) {
@@ -250,6 +255,8 @@ func (qs *queues) watchEnded(w *watch, fired bool) {
 // An empty queue is removed only by the second sweep that finds it, because workers usually block again at once.
 func (qs *queues) sweep() {
 	qs.sweeps++
+	// Skippers stay listed until they wake, or others have found all their keys empty. cover marks the queues of a
+	// woken client with this sweep's number, so that the sweep wakes no further client for them.
 	qs.skippers = slices.DeleteFunc(qs.skippers, func(c *client) bool { return !c.asleep || !c.unchecked() })
 	for _, c := range qs.skippers {
 		if slices.ContainsFunc(c.places, func(p place) bool { return p.covered != qs.sweeps }) {
@@ -257,6 +264,7 @@ func (qs *queues) sweep() {
 			qs.cover(c)
 		}
 	}
+	// unsettled has the queues that may need attention: those without a watch or clients, and those of streams.
 	for q := range qs.unsettled {
 		switch {
 		case q.unused:
@@ -280,6 +288,8 @@ func (qs *queues) cover(c *client) {
 	}
 }
 
+// remove deletes a key's queue that has no blocked clients left, and cancels its watch: the read that blocks at the
+// shard's leader. The queue also leaves unsettled, the set that each sweep visits.
 func (qs *queues) remove(q *queue) {
 	if q.watch != nil {
 		q.watch.stop()

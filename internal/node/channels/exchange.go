@@ -84,7 +84,9 @@ type outbound struct {
 	late bool
 }
 
-// NewExchange returns the exchange for a hub, which must not be in use yet. boot counts the node's starts.
+// NewExchange returns the exchange that replicates pub/sub subscriber counts between this node and its peers. It
+// attaches itself to the hub, which must not be in use yet, so that the hub reports subscription changes to it and
+// counts this node's subscribers from x.local. boot counts the node's starts, by which peers detect a restart.
 func NewExchange(hub *Hub, network Network, boot katakv.BootID) *Exchange {
 	x := &Exchange{
 		hub: hub, network: network, boot: boot, local: newTable(), peers: map[katakv.NodeID]*peer{}, version: 1,

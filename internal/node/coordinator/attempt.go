@@ -60,6 +60,7 @@ const (
 // begin starts the next two-phase commit attempt of a transaction, or queues the transaction to share an attempt with
 // others (group commit). It divides the commands among the shards for every attempt, since a shard may have been split.
 func (c *Coordinator) begin(t *Transaction) {
+	// t no longer waits in the per-key queue, so no other transaction can be merged into it.
 	t.place.waits = false
 	if t.Deadline <= c.now { // Tick has yet to notice the timeout; prepares would lock keys in vain
 		c.fail(t, errContended)
@@ -87,6 +88,7 @@ func (c *Coordinator) begin(t *Transaction) {
 // sendPrepares starts phase one of a two-phase commit: it creates an attempt, and emits one request with a prepare for
 // each shard of the transaction. The shard of the first share is the primary participant.
 func (c *Coordinator) sendPrepares(t *Transaction) {
+	// t, or each member of a group, stays in the per-key queue for as long as this attempt may lock its keys.
 	locking := t.Clients()
 	for _, m := range locking {
 		m.place.locking++
@@ -236,6 +238,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	for _, answer := range v.locked {
 		c.conflicts.add(answer.DB, answer.Key)
 	}
+	// Frequent lock conflicts suspend group commit. blame keeps the likely causes of a failure out of later groups.
 	c.gathering.record(a, len(v.locked) > 0)
 	switch {
 	case t == nil:

@@ -251,8 +251,10 @@ func (c *Coordinator) answer(t *Transaction) {
 		return
 	}
 	if t.Err == nil {
+		// Those queued after t see that the queue is not stuck, and keep waiting.
 		c.recordProgress(t)
 	}
+	// An MSETNX has run as an MSET that watches its keys as absent, and needs its own reply.
 	if t.setsAbsent {
 		t.restoreMSetNX()
 	}

@@ -63,6 +63,7 @@ func (c *Coordinator) discard(a *attempt) {
 		}
 	}
 	c.sendSteps(a)
+	// Transactions that are queued for these keys need not wait for the answers to the steps.
 	c.unlocked(a)
 }
 
@@ -89,6 +90,7 @@ func (c *Coordinator) commitEarly(a *attempt) {
 		step, a.appliedEarly, a.answered = txn.StepApplyEarly, true, true
 	}
 	c.stats.Committed += a.size
+	// If another transaction on these keys is expected, the steps wait briefly to share log entries with its prepares.
 	a.followed = a.transaction.Followed
 	c.committed(a)
 	a.phase, a.steps = applying, []slotStep{{a.id, a.participants[0].slot, txn.StepCommit}}

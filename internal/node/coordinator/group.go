@@ -184,6 +184,8 @@ func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (
 	return group, rest
 }
 
+// hasKey reports whether one of the transaction's keys, including the watched ones, satisfies matches. Group commit
+// uses it to choose and to blame members. Only the first maxQueuedKeys keys are tested.
 func (t *Transaction) hasKey(matches func(database uint8, key []byte) bool) bool {
 	for database, key := range t.keys {
 		if matches(database, key) {

@@ -74,7 +74,8 @@ func (c *Coordinator) youngestRival(t *Transaction) (youngest *Transaction) {
 	return youngest
 }
 
-// separate takes the merged transactions out of t, and returns them.
+// separate undoes the merging of other transactions into t, by which they shared its commit: it removes their commands
+// from the end of t's, and returns those transactions.
 func (t *Transaction) separate() []*Transaction {
 	merged, own := t.Merged, len(t.Commands)
 	for _, m := range merged {

@@ -45,6 +45,8 @@ func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
 	// with the holder's next turn.
 	lead := uint64(turnStride)<<min(t.repeats, maxBoost) - 1
 	c.nextTurn = max(c.nextTurn, priority>>attemptBits+lead)
+	// Losing to a live transaction counts as progress: those queued after t keep waiting, and t's deadlines restart
+	// once half of its time is used.
 	c.recordProgress(t)
 	pause := min(time.Duration(max(t.repeats, immediateRepeats)-immediateRepeats)*pauseStep, maxPause)
 	if c.now+pause-t.since > t.patience()/2 {

@@ -29,10 +29,12 @@ func (l *Lane) seal() {
 		l.failed(err)
 		return
 	}
+	// A group that has run at a future time must be validated at that time, or else run again.
 	if !l.applySchedule(&o) {
 		l.retry()
 		return
 	}
+	// If write commands have changed nothing, a no-op write lets a read-only or full cluster still refuse them.
 	probes := l.admissionProbes(&o)
 	for _, m := range l.members {
 		// The reply is stored by the same transaction as the writes. Stored separately, it could be missing after a
@@ -41,6 +43,7 @@ func (l *Lane) seal() {
 			o.Writes = append(o.Writes, m.id.remember(&m.result))
 		}
 	}
+	// These make the commit fail if the time that the commands have used is too far from the shards' time.
 	l.limitTime(&o)
 	l.requireOneClock(&o)
 	l.require(probes, func([]router.Call) {
@@ -166,7 +169,8 @@ func (l *Lane) validate(watched []txn.WatchedIn, second bool) {
 	})
 }
 
-// succeeded answers the members of a group that has taken effect.
+// succeeded answers the requests (members) of a group that has taken effect. served has the shards' log indexes, for
+// the clients' sessions. It then ends the attempt, and releases its remaining key reservations and staging keys.
 func (l *Lane) succeeded(served []katakv.Served) {
 	epoch := l.host.Topology().Map.Epoch
 	l.remove(func(m *member) bool {

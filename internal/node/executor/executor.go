@@ -129,6 +129,8 @@ func (x *Executor) enqueue(m *member) {
 	}
 }
 
+// oldestLaneLocked returns the oldest lane that is registered for one of a request's first maxLaneKeys keys, or nil.
+// Requests with common keys queue in that lane, since they would conflict in parallel ones.
 func (x *Executor) oldestLaneLocked(keys []kv.UsedKey) (oldest *Lane) {
 	for _, key := range keys[:min(len(keys), maxLaneKeys)] {
 		if l := x.byKey[key]; l != nil && (oldest == nil || l.number < oldest.number) {

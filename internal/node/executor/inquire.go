@@ -36,6 +36,8 @@ func newRequestID(idempotent *command.Idempotent, m *member) *requestID {
 	if len(m.keys) > 0 { // undeclared keys may differ between attempts
 		id.home = m.keys[0]
 	} else if id.single {
+		// The tag selects slot 0. A script without keys is first tried on that slot's shard, where a retry must find
+		// the id.
 		id.home.Key = keylessTag + id.home.Key
 	}
 	return id

@@ -69,7 +69,8 @@ func (l *Lane) reserve(then func()) {
 		return
 	}
 	r.keys, r.Holder = c.order(keys), l.newHolder()
-	// Nodes first queue for one key at priority zero, which waits. Otherwise they would take keys from each other.
+	// rivals is set after a conflict despite reservations, which suggests that other nodes reserve these keys too.
+	// Nodes then first queue for one key at priority zero, which waits. Otherwise they would take keys from each other.
 	gate := r.keys[:0]
 	if c.rivals {
 		gate = r.keys[:1]
@@ -131,6 +132,7 @@ func (l *Lane) renew(then func()) {
 	l.step = then
 }
 
+// newHolder returns a unique id under which one attempt holds its key reservations (advisory locks) at the leaders.
 func (l *Lane) newHolder() txn.ID {
 	id := txn.ID{Node: l.host.Topology().Self}
 	l.executor.locked(func() {

@@ -29,9 +29,11 @@ func (l *Lane) retry() {
 // earlier commit has an unknown outcome, or the cluster does not support key reservations.
 func (l *Lane) conflicted(watched []txn.WatchedIn) {
 	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
+	// If keys keep expiring during the attempts, the next one runs at a future time.
 	l.reschedule()
 	l.remove(func(m *member) bool {
 		m.conflicts++
+		// A request that has outlasted its reservations takes long ones next time.
 		m.slow = m.slow || l.reservation.lapsed(l.host.Monotonic())
 		hopeless := l.age(m) > l.executor.cfg.Timeout &&
 			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.KeyReservations)
@@ -89,6 +91,8 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 	case err.Code == katakv.CodeReused: // another attempt of the same request has committed
 		return m.id != nil && l.age(m) < timeout
 	case err.Code == katakv.CodeFull:
+		// A script that may handle the OOM error runs once more, and then gets that error from the command that it
+		// calls.
 		m.full = m.handlesFull()
 		return m.full
 	}

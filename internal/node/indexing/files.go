@@ -181,6 +181,8 @@ func (f *files) Remove(number uint64) error {
 	return nil
 }
 
+// unmap removes the memory mapping of a search index's segment file, and closes the file if it was kept open. The file
+// stays on the disk.
 func (f *files) unmap(number uint64) {
 	f.mu.Lock()
 	data, file := f.mapped[number], f.open[number]

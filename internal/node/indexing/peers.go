@@ -70,6 +70,8 @@ func (p *peers) Ask(node katakv.NodeID, body []byte) []byte {
 	return nil
 }
 
+// complete unregisters a pending request for search index data, and passes body to the call of Ask that waits for it.
+// It ignores a response that is late, or comes from another node than the one that was asked.
 func (p *peers) complete(from katakv.NodeID, id uint64, body []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -116,6 +116,8 @@ func (m *Machine) observeWall() replica.Time {
 	confirmed := w.state == replica.ClocksDiffer || w.state == replica.ClocksAgree && near(now.WallAhead(), w.ahead)
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
+	// undoable is how far the shards have recently stepped back; a jump that undoes this gets a short probation.
+	// changes are logged later, and clockStep is reported to operators for stepNotice.
 	if change := w.own.observe(now, confirmed, m.undoable.at(m.host.Boot())); change.Outcome != 0 {
 		w.changes = append(w.changes, change)
 		m.clockStep = recentStep{change.Distance, m.host.Boot() + stepNotice}

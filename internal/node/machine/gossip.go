@@ -129,6 +129,8 @@ func (m *Machine) Gossip() {
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
+	// g.spread is the last gossip that went to all nodes. A change in what clients may write, or an epoch whose
+	// confirmation a client awaits (announced), also goes to all at once.
 	may := writes{t.Map.Settings.ReadOnly, t.Map.Settings.Follow, t.Map.Settings.MaxValueBytes}
 	if pause := GossipDelay(t.Map); urgent(t.Map, t.Self, &g.spread, &next) ||
 		g.writes != may || g.spread.Epoch < g.announced || now-g.lastSpread >= pause {
@@ -237,6 +239,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 				suspected = append(suspected, id)
 			}
 		}
+		// usages.all caches the sizes of all shards, which come partly from gossip.
 		m.lastGossip[from], m.usages.all = g, nil
 		r.Gossip(from, g.Leading)
 		r.SetBusy(from, g.Busy)

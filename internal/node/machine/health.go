@@ -227,6 +227,7 @@ func (h *Health) lost(s *placement.Shard) bool {
 	return 2*(len(voters)-silent) <= len(voters)
 }
 
+// nameShards lists the first maxNamedShards shards for an error message.
 func nameShards(shards []katakv.ShardID) string {
 	names := make([]string, 0, maxNamedShards+1)
 	for _, id := range shards[:min(len(shards), maxNamedShards)] {

@@ -81,6 +81,7 @@ func (m *Machine) Route(f func(*router.Router)) {
 	f(m.router)
 	fx := m.router.Effects()
 	if len(fx.Submit) > 0 || fx.Topology != nil {
+		// Work ends the dozing mode, in which the timers of an idle node fire rarely.
 		m.rouseLocked()
 	}
 	m.locks.Router.Unlock()
@@ -204,6 +205,7 @@ func (m *Machine) Tick(interval time.Duration) {
 func (m *Machine) CheckDeadlines() (next time.Duration) {
 	soon := false
 	next = RouterInterval
+	// A core is busy during large work. The router, and by gossip the other nodes, then give requests more time.
 	busy := slices.ContainsFunc(m.host.Cores(), Core.Busy)
 	m.Route(func(r *router.Router) {
 		if busy != m.gossip.busy {
@@ -212,9 +214,11 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 		}
 		r.Tick(m.host.Monotonic())
 		m.considerDozing(r, m.host.Monotonic())
+		// The node is resting once this count of requests has not changed for idleAfter.
 		if m.use.record(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
 			next = idleInterval
 		}
+		// Changed shard sizes, which a shared memory limit needs, cause gossip at most once in each usageInterval.
 		m.gossip.due = m.usages.takeDue(m.host.Monotonic()) || m.gossip.due
 		soon = m.gossip.takeDue(m.host.Monotonic())
 	})
@@ -278,6 +282,7 @@ func (m *Machine) ApplyMap(self katakv.NodeID, clusterMap *placement.Map) {
 	before := m.host.Topology().Map
 	m.Route(func(r *router.Router) {
 		r.SetMap(self, clusterMap)
+		// usages.all caches the sizes of all shards for a shared memory limit, and depends on the map.
 		m.gossip.due, m.usages.all = true, nil
 		maps.DeleteFunc(m.lastGossip, func(id katakv.NodeID, _ *wire.Gossip) bool { return clusterMap.Node(id) == nil })
 	})

@@ -182,7 +182,8 @@ func (m *Machine) ExtendIfDelayed(limit time.Duration) time.Duration {
 	return m.watch.ExtendIfDelayed(limit)
 }
 
-// Gaps returns how old the signs of life of each node became, and the longest recent delay of this process.
+// Gaps returns the failure detector's metrics: for each peer a histogram of the times between its signs of life, and
+// the longest recent delay of this process.
 func (m *Machine) Gaps() ([]liveness.Gaps, time.Duration) {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()

@@ -43,7 +43,8 @@ type Admission struct {
 	}
 }
 
-// Load reads the known starts. Call it before the node has a cluster map.
+// Load reads the last known start of each peer from the disk, by which a peer that runs on an old copy of its data
+// directory is recognized. Call it before the node has a cluster map.
 func (a *Admission) Load() {
 	last, err := a.cfg.Dir.Peers()
 	if err != nil {

@@ -153,6 +153,7 @@ func (j *Joiner) activate() error {
 // FormAlone creates a cluster of only this node, or finishes an interrupted attempt. It makes no connection, so the
 // node's certificate need not match its peer address.
 func (j *Joiner) FormAlone(options bootstrap.Options) error {
+	// The data directory's identity will record that the cluster was created by 'katakv serve --single'.
 	j.single.Store(true)
 	options.Peers = []string{j.cfg.Advertised.Peer}
 	askSelf := func(_ context.Context, _ []string, requests []wire.Message) (answers []wire.Message, errs []error) {

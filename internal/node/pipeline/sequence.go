@@ -128,6 +128,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 	}
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation
+		// AnySlot lets an operation use all slots of its shard in one log entry, without a cross-shard transaction.
 		op.AnySlot = s.stage.kind != joined && p.usesAnySlot(op)
 	}
 	s.sent, s.atomic = max(s.sent, len(stage.Calls)), nil
@@ -135,6 +136,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 	case serial:
 		stage.Serial = true
 	case reads:
+		// Dated reads report whether their keys have changed recently, by which validate detects a wrong order.
 		stage.Dated = stage.Read.Level == katakv.LevelStrong
 	case joined:
 		first := &stage.Calls[0].Operation
@@ -196,6 +198,8 @@ func (s *Sequence) validate(calls []router.Call) {
 		return !s.unfinished(call) && (!call.Torn || call.Reply.Err != nil)
 	})
 	if valid == len(calls) || !calls[valid].Torn {
+		// torn counts the consecutive stages that have failed this check. TornReads learns that a read of several
+		// shards needed no locks, so fewer of the client's later reads will lock at once.
 		if s.torn = 0; len(calls[0].ServedByShard) > 0 {
 			s.batch.TornReads.Record(false)
 		}

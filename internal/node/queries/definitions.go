@@ -92,6 +92,7 @@ func (s *Service) DeleteAlias(ctx context.Context, database uint8, alias string)
 	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.DeleteAlias(database, alias) })
 }
 
+// checkLevel returns an error unless this node is in a cluster whose feature level allows search indexes.
 func (s *Service) checkLevel() *katakv.Error {
 	switch m := s.cfg.Topology().Map; {
 	case m == nil:

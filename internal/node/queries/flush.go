@@ -65,6 +65,7 @@ func (s *Service) definitionsHaveLeader() bool {
 // succeeds even while the shard with the definitions is unavailable, so that flushes do not depend on that shard in a
 // cluster without search.
 func (s *Service) dropAll(ctx context.Context, database uint8, all bool) *katakv.Error {
+	// suspect means that the cached definitions may be outdated.
 	if s.catalog.Load().Len() == 0 && !s.suspect.Load() {
 		if !s.definitionsHaveLeader() {
 			return nil

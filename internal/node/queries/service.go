@@ -91,9 +91,12 @@ func (s *Service) Maintain(gate *doze.Gate) {
 			if _, err := s.Catalog(s.ctx); err != nil {
 				s.suspect.Store(true)
 			} else {
+				// While the definitions were unreadable, the indexer may have asked for other nodes to lead its shards.
 				s.cfg.Indexer().SetOutdated(false)
 			}
 		}
+		// These pass changed definitions to the indexer, and delete those from before an FT.ALTER whose rebuild is
+		// done.
 		s.define()
 		s.dropPrevious()
 		s.gossip.Store(&wire.Indexes{Stamp: s.catalog.Load().Stamp(), Building: uint64(m.Building), Percent: m.percent})
