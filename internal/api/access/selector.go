@@ -146,7 +146,7 @@ func hasSpaces(text string) bool { return strings.ContainsAny(text, " \t\n\v\f\r
 // fullKeyAccess reports whether all commands are allowed on all keys.
 func (s *selector) fullKeyAccess() bool { return s.allKeys && s.commands.allowsAll() }
 
-// readsAll reports whether one rule allows to read all keys.
+// readsAll reports whether one rule allows reading all keys.
 func (s *selector) readsAll() bool {
 	return s.allKeys || slices.ContainsFunc(s.keys, func(p pattern) bool {
 		return string(p.text) == "*" && p.needs&command.NeedsRead != 0

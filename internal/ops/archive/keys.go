@@ -35,7 +35,7 @@ type Keys struct {
 const wordPlain = "plain"
 
 // ReadKeys reads a file of keys, one a line with 64 hexadecimal digits, as `openssl rand -hex 32` writes them. New
-// objects are encrypted with the first one. The word "plain" in a line of its own allows to read objects from before
+// objects are encrypted with the first one. The word "plain" in a line of its own allows reading objects from before
 // there was a key. Empty lines and lines that begin with # are skipped.
 func ReadKeys(path string) (*Keys, error) {
 	data, err := textfile.Read(path)

@@ -166,7 +166,7 @@ func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply)
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
 func (e *Evaluator) Recalled() bool { return e.recalled }
 
-// isFinal reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
+// isFinal reports whether a reply is final, so that it is remembered. Most errors are final, or else a retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.
 func isFinal(reply *command.Reply, idempotent *command.Idempotent) bool {
 	if reply.Kind != command.ReplyError {

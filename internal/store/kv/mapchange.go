@@ -41,7 +41,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 // because an earlier attempt has succeeded. Either way, the map of epoch contains the change. refusal rejects an
 // invalid change, whereas err means that the stored map is corrupt.
 func changedMap(encoded, change []byte) (next []byte, epoch katakv.Epoch, refusal *katakv.Error, err error) {
-	if bytes.Equal(change, encodedBarrier) { // a no-op that reads of settings send: avoid decoding a large map
+	if bytes.Equal(change, encodedBarrier) { // a no-op for a linearizable read of the map: avoid decoding it
 		epoch, err = placement.DecodeEpoch(encoded)
 		return nil, epoch, nil, err
 	}

@@ -398,6 +398,5 @@ func (p *parser) functionBody(name string, method bool, line int) *functionExpr 
 	f.proto.body = p.block()
 	p.expectClosing("end", "function", line)
 	p.function = f.parent
-	p.function.proto.raiseHeight(0)
 	return &functionExpr{f.proto}
 }

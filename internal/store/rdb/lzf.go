@@ -4,8 +4,8 @@ package rdb
 // bytes. The data is a series of literal runs and back references, each of which begins with a control byte:
 //
 //	000lllll                      l+1 bytes follow as they are
-//	lllooooo oooooooo             l+2 bytes are those from o+1 bytes before on, which may overlap with what they make
-//	111ooooo llllllll oooooooo    the same of l+9 bytes
+//	lllooooo oooooooo             copy l+2 bytes from o+1 bytes back in the output; the ranges may overlap
+//	111ooooo llllllll oooooooo    the same, with l+9 bytes
 func decompressLZF(data []byte, size int) ([]byte, bool) {
 	value := make([]byte, 0, min(size, len(data)*8)) // size is untrusted, so bound the allocation by the input
 	for len(data) > 0 {
