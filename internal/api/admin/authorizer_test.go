@@ -3,6 +3,7 @@ package admin_test
 import (
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -264,5 +265,23 @@ func TestOthersAreBarredUntilThereIsAPassword(t *testing.T) {
 	backend.clusterMap = guarded(t) // the default user may see nothing but metrics
 	if r, _ := send(t, "GET", "http://"+l.Addr().String()+"/v1/node", map[string]string{"Authorization": basic("admin", "right")}); r.StatusCode != http.StatusOK {
 		t.Errorf("with the password: got %s", r.Status)
+	}
+}
+
+func TestHealthWarnsOfProtectedModeWithADisabledCommand(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	var renames access.Renames
+	if err := errors.Join(err, renames.Add("del", "")); err != nil {
+		t.Fatal(err)
+	}
+	backend := &fakeBackend{clusterMap: testMap(t)}
+	s := admin.New(admin.Config{
+		Listener: l, Backend: backend, KV: kvOf(backend), Logger: slog.New(slog.DiscardHandler),
+		Protected: true, Exposed: true, Renames: &renames,
+	})
+	s.Start()
+	t.Cleanup(s.Stop)
+	if _, body := request(t, "GET", l.Addr().String(), "/healthz"); !strings.Contains(body, "protected mode") {
+		t.Errorf("got %s, want a warning", body)
 	}
 }

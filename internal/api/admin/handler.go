@@ -185,7 +185,7 @@ func (h *handler) remoteWarning() string {
 	if !h.exposed || !h.authorizer.protected || h.backend.Topology().Map == nil {
 		return ""
 	}
-	if user := h.authorizer.users().Default(); !user.NeedsNoPassword() || !user.HasFullKeyAccess() {
+	if user := h.authorizer.users().Default(); !user.NeedsNoPassword() || !user.Unrestricted() {
 		return ""
 	}
 	return "remote clients are refused (protected mode), because no password is set: set one, or set " +
