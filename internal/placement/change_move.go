@@ -165,7 +165,8 @@ func (p *PromoteMove) apply(m *Map) (*Map, error) {
 }
 
 // apply returns the map in which the learners of a replica move are marked as leaving. They stay in the map until the
-// shard's leader has removed them from the Raft group; [FinishMove] then deletes them.
+// shard's leader has removed them from the Raft group; [FinishMove] then deletes them. The change is refused if
+// the shard's replicas have changed since the epoch c.Configured.
 func (c *CancelMove) apply(m *Map) (*Map, error) {
 	return m.withShard(c.Shard, c.Configured, func(next *Map, s *Shard) error {
 		if err := s.expectStage(MoveCopying); err != nil {

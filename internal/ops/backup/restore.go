@@ -107,6 +107,8 @@ type RestoreOptions struct {
 // checks that the cluster can hold the data and, unless it resumes, that the target databases are empty. After the keys
 // are written, it verifies their number, and then writes users, scripts, functions and index definitions. Once writing
 // has begun, the counts are returned also with an error.
+//
+// With options.One, only one database is restored. The manifest's total then does not apply, and is not verified.
 func Restore(ctx context.Context, dir string, target Target, options RestoreOptions) (*Written, error) {
 	options.Connections = cmp.Or(options.Connections, DefaultConnections)
 	options.GiveUpAfter = cmp.Or(options.GiveUpAfter, DefaultGiveUpAfter)

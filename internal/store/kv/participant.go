@@ -308,7 +308,7 @@ func (x *participant) rememberReplies(p *txn.Participant, replies []command.Repl
 			}
 		}
 		id := layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID}
-		x.requests.discard(id)
+		x.requests.discard(id) // store requires that the id has no ordinary record
 		kept = append(kept, slotReply(id, share.fingerprint, &reply))
 	}
 	seq := x.executor.sequenceOf(p.Idempotent.ID)

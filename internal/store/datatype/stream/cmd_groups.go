@@ -32,7 +32,7 @@ func errNoKeyOrGroup(key, group []byte) *katakv.Error {
 type groupOptions struct {
 	makeStream  bool
 	entriesRead int64
-	repeated    bool // an option is there twice, which Redis refuses after it has looked for the group
+	repeated    bool // there are too many arguments, which Redis refuses after it has looked for the group
 }
 
 // parseGroupOptions parses the options of XGROUP CREATE and XGROUP SETID. Too many arguments, which means a repeated
