@@ -79,6 +79,7 @@ var Packages = map[string]Rule{
 	"internal/base/socket": {OnlyFrom: []string{
 		"internal/base/tlsconfig", "internal/raft/transport",
 		"internal/api/server", "internal/api/server/pubsub", "client",
+		"internal/node", // its reply loop yields to the connections
 	}},
 
 	"client": {Goroutines: true},
@@ -366,8 +367,10 @@ var Owners = []Owner{
 		"internal/ops/keycopy", // reads a cluster's feed of changes
 		"internal/lab/localcluster", "internal/ops/standby/link",
 	}},
-	// disk uses a file to wait for the kernel's writes in Go's poller.
-	{"os", append([]string{"internal/store/disk", "internal/base/textfile", "examples/cdc"}, osOwners...)},
+	// disk and socket use files to wait in Go's poller.
+	{"os", append([]string{
+		"internal/store/disk", "internal/base/socket", "internal/base/textfile", "examples/cdc",
+	}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
 	{"testing", []string{"internal/testbed/require"}},
