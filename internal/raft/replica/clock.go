@@ -82,16 +82,25 @@ type clocks struct {
 	keys     stampClock // the clock by which keys expire
 	// heldFrom is the first index that was applied while a leap of the wall clock was held back; zero if there is none.
 	heldFrom katakv.Index
+	// stepIndex is the index of the shard's latest clock step at the last call of record.
+	stepIndex katakv.Index
 	// stepped is a clock step that this replica has yet to report, or nil.
 	stepped *layout.ClockStep
 }
 
 // record stores the shard's two clocks (for request ids and for key expiry) after an entry was applied, with the
-// monotonic time. The timestamps of later entries are measured from there.
-func (c *clocks) record(meta *layout.Meta, now Time) {
+// monotonic time. The timestamps of later entries are measured from there. term is the replica's current one.
+func (c *clocks) record(meta *layout.Meta, term katakv.Term, now Time) {
 	c.requests.record(meta.Clock, now)
+	stamped := now
+	// An entry of an earlier term may have waited long for a majority. Counted from now, the expiry time would seem to
+	// be behind by that delay, and a clock step would add the delay to every TTL.
+	if c.keys.steps && meta.AppliedTerm < term && meta.Step.Index == c.stepIndex {
+		stamped.Monotonic = c.keys.stampedBy(meta.Time, now.Monotonic)
+	}
+	c.stepIndex = meta.Step.Index
 	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
-		c.keys.record(meta.Time, now)
+		c.keys.record(meta.Time, stamped)
 	}
 	c.recordHold(meta.Applied, now)
 }
@@ -165,6 +174,16 @@ func (p *stampClock) record(clock int64, now Time) {
 	if !p.own || clock > p.last.clock {
 		p.last, p.own = p.seen, false
 	}
+}
+
+// stampedBy returns the latest monotonic time, up to now, at which a leader can have made a stamp. Between clock steps
+// a shard's clock runs at half speed at least, so its advance since the last applied entry bounds that time.
+func (p *stampClock) stampedBy(stamp int64, now time.Duration) time.Duration {
+	longest := (stamp - p.seen.clock + 1) * clockRate // in milliseconds; stamps are rounded down
+	if p.seen.clock == 0 || longest <= 0 || longest >= (now-p.seen.since).Milliseconds() {
+		return now
+	}
+	return p.seen.since + time.Duration(longest)*time.Millisecond
 }
 
 // beginTerm must be called when a leadership begins.

@@ -3,6 +3,9 @@ package replica
 import (
 	"testing"
 	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // at is a moment: seconds of monotonic time, and of a wall clock that began at 1,000,000 ms.
@@ -141,6 +144,32 @@ func TestPaceOfIdleShardWhileClocksDiffer(t *testing.T) {
 		p.stamp(at(0, 0))
 		if got := p.stamp(at(60, wall).Judged(ClocksDiffer, at(60, wall).WallAhead())); got != want {
 			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want %d", wall, got, want)
+		}
+	}
+}
+
+// TestExpiryTimeAfterALateEntry applies an entry of term 1 ten seconds after the one before.
+func TestExpiryTimeAfterALateEntry(t *testing.T) {
+	const start = 1_000_000
+	for _, test := range []struct {
+		name          string
+		term          katakv.Term
+		step          katakv.Index
+		advance, want int64
+	}{
+		{"of an earlier term", 2, 0, 99, 9_899},
+		{"that was stamped late enough", 2, 0, 6_000, 6_000},
+		{"of the current term", 1, 0, 99, 99},
+		{"after a clock step", 2, 7, 99, 99},
+	} {
+		c := clocks{keys: stampClock{leaps: true, steps: true}}
+		meta := layout.Meta{AppliedTerm: 1}
+		meta.Time = start
+		c.record(&meta, 1, at(0, 0))
+		meta.Time, meta.Step.Index = start+test.advance, test.step
+		c.record(&meta, test.term, at(10, 10))
+		if got := c.keys.current(at(10, 10)) - start; got != test.want {
+			t.Errorf("an entry %s: the shard's time has advanced by %d ms, want %d", test.name, got, test.want)
 		}
 	}
 }

@@ -367,7 +367,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 }
 
 // recordClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
-func (r *Replica) recordClocks() { r.clocks.record(r.raft.state.Meta(), r.cfg.now()) }
+func (r *Replica) recordClocks() { r.clocks.record(r.raft.state.Meta(), r.raft.term, r.cfg.now()) }
 
 // handle dispatches one message of Raft's Ready. With asynchronous storage, Raft also uses messages to ask for log
 // appends and for applying entries. Messages for other members go to out, except redundant appends: those that carry
