@@ -218,8 +218,9 @@ func (p *stampClock) next(now Time) int64 {
 		return min(max(now.Wall, current-adjustable+adjustable/clockRate), current+adjustable*(clockRate-1))
 	case !p.leaps || !now.Agreement.trusted():
 		return min(max(now.Wall, slowest), fastest)
-	case p.steps && now.Wall > current && isStep(now.Wall-current):
-		// A large jump is left to a clock step, an entry of its own that can preserve TTLs.
+	case p.steps && isStep(now.Wall-current):
+		// A large jump is left to a clock step, an entry of its own that can preserve TTLs. Until then the time runs at
+		// normal speed: slowing down towards a wall clock that has stepped back would make keys expire late.
 		return current
 	}
 	return max(now.Wall, slowest)

@@ -173,3 +173,13 @@ func TestExpiryTimeAfterALateEntry(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiryTimeRunsEvenlyUntilAStep(t *testing.T) {
+	for _, wall := range []float64{3660, -3540} {
+		p := stampClock{leaps: true, steps: true}
+		p.stamp(at(0, 0))
+		if got := p.stamp(at(60, wall).Judged(ClocksAgree, at(60, wall).WallAhead())); got != 1_060_000 {
+			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want a minute more", wall, got)
+		}
+	}
+}
