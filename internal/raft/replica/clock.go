@@ -111,7 +111,8 @@ func (c *clocks) record(meta *layout.Meta, term katakv.Term, now Time) {
 // one.
 func (c *clocks) recordHold(index katakv.Index, now Time) {
 	switch {
-	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
+	// The entry is old, or the leap has just been followed. A clock that has not started shows neither.
+	case c.keys.last.clock != 0 && isStep(now.Wall-c.keys.current(now)):
 	case !now.Holding:
 		c.heldFrom = 0
 	case c.heldFrom == 0:

@@ -183,3 +183,15 @@ func TestExpiryTimeRunsEvenlyUntilAStep(t *testing.T) {
 		}
 	}
 }
+
+// A follower gets a shard's first entries in one batch, while the nodes hold back a leap. All of them must be shifted.
+func TestHeldLeapCoversTheFirstEntriesOfAShard(t *testing.T) {
+	c, now := clocks{keys: stampClock{leaps: true, steps: true}}, at(0, 0)
+	now.Holding = true
+	c.recordHold(3, now)
+	meta := layout.Meta{Applied: 9, AppliedTerm: 1}
+	meta.Time = now.Wall
+	if c.record(&meta, 1, now); c.heldFrom != 3 {
+		t.Errorf("records are shifted from index %d on, want 3", c.heldFrom)
+	}
+}
