@@ -188,3 +188,31 @@ func TestLogIsKeptUntilTheReceiverOfASnapshotHasCaughtUp(t *testing.T) {
 		t.Errorf("got %d snapshots, want 1", got)
 	}
 }
+
+// A follower with a slow disk acknowledges old appends only after its snapshot has arrived.
+func TestLateAcknowledgementsCauseNoSecondSnapshot(t *testing.T) {
+	u := newCatchUp(t, 1, 20*catchUpValueBytes)
+	leader, behind := u.m.Nodes[u.leader].ID, u.m.Nodes[u.behind].ID
+	u.write(3)
+	u.slowDisk = behind
+	for _, f := range u.queued {
+		u.cores[u.behind].Receive(leader, f.Message)
+	}
+	u.talk(u.behind)
+	u.cores[u.leader].PeerUnreachable(behind)
+	u.write(30)
+	u.queued = nil
+	u.everybodyTalks()
+	if got := len(u.sends[u.leader]); got != 1 {
+		t.Fatalf("got %d snapshots before the acknowledgements, want 1", got)
+	}
+	snapshot := u.snapshot(1, u.leader, u.behind, katakv.Term(u.sends[u.leader][0].Message.GetTerm()))
+	defer snapshot.View.Close()
+	u.streamTo(u.leader, snapshot)
+	u.slowDisk = 0
+	u.releaseDisks()
+	u.resume()
+	if got := len(u.sends[u.leader]); got != 1 {
+		t.Errorf("got %d snapshots, want 1", got)
+	}
+}

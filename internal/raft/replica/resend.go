@@ -67,13 +67,21 @@ func (f *resendFilter) filter(m *raftpb.Message) bool {
 	return true
 }
 
-// stepRejection passes a follower's rejection of an append to Raft. If Raft then goes back to an earlier index, the
-// record of what the follower was sent is cleared, so that those entries may be sent again. Raft ignores an outdated
-// rejection, and the record stays.
-func (f *resendFilter) stepRejection(m *raftpb.Message) {
+// stepResponse passes a follower's response to an append to Raft. If a rejection makes Raft go back to an earlier
+// index, the record of what the follower was sent is cleared, so that those entries may be sent again. Raft ignores an
+// outdated rejection, and the record stays.
+func (f *resendFilter) stepResponse(m *raftpb.Message) {
 	from := katakv.ReplicaID(m.GetFrom())
 	before, _ := f.raft.progress(from)
+	// An acknowledgement from below the probed index is older than a snapshot that the follower has received since.
+	// Raft would continue from it, and send what the snapshot contains again, or another snapshot.
+	if !m.GetReject() && before.State == tracker.StateProbe && m.GetIndex()+1 < before.Next {
+		return
+	}
 	f.raft.step(m)
+	if !m.GetReject() {
+		return
+	}
 	if after, _ := f.raft.progress(from); after.State != before.State || after.Next != before.Next {
 		delete(f.sent, from)
 	}

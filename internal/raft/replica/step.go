@@ -41,11 +41,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	case raftpb.MsgAppResp:
 		r.Lease.recordAcknowledgement(m, session)
 		r.trace.durable(m)
-		if m.GetReject() {
-			r.resends.stepRejection(m)
-		} else {
-			r.raft.step(m)
-		}
+		r.resends.stepResponse(m)
 	case raftpb.MsgHeartbeatResp:
 		// Raft may react with an empty append that probes for lost messages, which must not be suppressed.
 		r.probes = true
