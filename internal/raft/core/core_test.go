@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -553,6 +554,40 @@ func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
 	}
 	if !h.cores[ahead].Status()[1].Leads {
 		t.Error("the replica with the longer log does not lead")
+	}
+}
+
+// Only one candidate can win, and its request for a vote is lost. It must not wait for Raft's random timeout.
+func TestCandidateRepeatsALostVoteRequest(t *testing.T) {
+	h := newHarness(t, 3, 1)
+	h.elect()
+	ahead := h.leader(1)
+	behind := (ahead + 1) % 3
+	h.cores[ahead].Submit(h.request(1, "incr"))
+	for range 8 * core.DefaultElectionTicks {
+		h.talk(ahead)
+		h.cores[ahead].Tick()
+	}
+	h.talk(ahead)
+	lost := false
+	asksForVote := func(f core.Frame) bool {
+		return slices.ContainsFunc(f.Message.Items, func(item wire.RaftItem) bool {
+			return item.Shard == 1 && item.Message.GetType() == raftpb.MsgVote
+		})
+	}
+	for range 6 * core.DefaultElectionTicks { // the candidate's own timers stand still
+		h.cores[behind].Tick()
+		for h.cores[behind].HasWork() || h.cores[ahead].HasWork() {
+			h.carryAmong(behind, []int{ahead}, h.pass(behind))
+			fx := h.pass(ahead)
+			if !lost && slices.ContainsFunc(fx.Frames, asksForVote) {
+				lost, fx.Frames = true, nil
+			}
+			h.carryAmong(ahead, []int{behind}, fx)
+		}
+	}
+	if leads := h.cores[ahead].Status()[1].Leads; !lost || !leads {
+		t.Errorf("a request was lost: %t; the candidate leads: %t; want both", lost, leads)
 	}
 }
 

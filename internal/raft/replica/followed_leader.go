@@ -20,6 +20,8 @@ type Election struct {
 	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
 	// leader.
 	revoking katakv.Term
+	// requests are this candidate's requests for votes, until Collect makes them wait for the disk.
+	requests []*raftpb.Message
 }
 
 // followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's lease grant to that
@@ -148,17 +150,20 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	// the members agree on cannot win without this vote, and otherwise all would wait for Raft's timers. That includes
 	// a pre-candidate, whose own requests may have been lost.
 	s := e.raft.BasicStatus()
-	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.logIsAheadOf(m) {
-		e.Campaign()
-	}
-}
-
-// logIsAheadOf reports whether this replica's log is more up to date than a candidate's.
-func (e *Election) logIsAheadOf(candidate *raftpb.Message) bool {
 	last := e.raft.window.last()
 	term, err := e.raft.window.Term(last)
-	return err == nil &&
-		(term > candidate.GetLogTerm() || (term == candidate.GetLogTerm() && last > candidate.GetIndex()))
+	ahead := err == nil && (term > m.GetLogTerm() || term == m.GetLogTerm() && last > m.GetIndex())
+	switch {
+	case !ahead || s.Lead != raft.None:
+	case s.RaftState != raft.StateCandidate:
+		e.Campaign()
+	default:
+		// The sender may have missed this candidate's request. A new campaign would void the votes under way, so the
+		// request is repeated in the same term.
+		e.requests = append(e.requests, &raftpb.Message{
+			Type: raftpb.MsgVote.Enum(), From: m.To, To: m.From, Term: new(s.GetTerm()), Index: &last, LogTerm: &term,
+		})
+	}
 }
 
 // withhold keeps a request for a vote until this replica may vote. It replaces an earlier one of the same candidate.

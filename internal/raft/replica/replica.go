@@ -340,7 +340,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	for _, s := range rd.ReadStates {
 		r.reads.finishRound(s.RequestCtx, katakv.Index(s.Index))
 	}
-	var votes []*raftpb.Message
+	votes := takeAll(&r.Election.requests)
 	for _, m := range rd.Messages {
 		if m.GetType() == raftpb.MsgVote {
 			votes = append(votes, m)
