@@ -27,7 +27,7 @@
 //	| eth0 |----------| p2            |
 //	+------+          +---------------+
 //
-// Cuts, loss and resets are nftables rules in the namespace of the affected node; they work the same in both kinds of
+// Cuts and resets are nftables rules in the namespace of the affected node; they work the same in both kinds of
 // network. Outside of the namespaces there is only the host's end of its cable. No firewall rule is set there, and no
 // address is used to which the machine has a route.
 //

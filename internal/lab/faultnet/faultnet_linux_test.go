@@ -1,7 +1,6 @@
 package faultnet_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -387,37 +386,6 @@ func TestReject(t *testing.T) {
 	})
 }
 
-func TestLoss(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long: left out by -short")
-	}
-	n := network(t, faultnet.Options{Nodes: 2})
-	one, two := packets(t, n, 1), packets(t, n, 2)
-	must(t, n.Loss(1, 50))
-	for _, test := range []struct {
-		name     string
-		from, to int
-		addr     netip.Addr
-	}{{"received", two, one, n.Addr(1)}, {"sent", one, two, n.Addr(2)}} {
-		const count = 400
-		for range count {
-			must(t, syscall.Sendto(test.from, []byte("hello"), 0, &syscall.SockaddrInet4{Port: port, Addr: test.addr.As4()}))
-		}
-		got := 0
-		for {
-			if _, _, err := syscall.Recvfrom(test.to, make([]byte, 16), 0); err != nil {
-				break
-			}
-			got++
-		}
-		if got < count/4 || got > count*3/4 {
-			t.Errorf("%s: got %d of %d packets, want about half", test.name, got, count)
-		}
-	}
-	must(t, n.Loss(1, 0))
-	wantReach(t, n)
-}
-
 func TestLinks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes long: left out by -short")
@@ -529,18 +497,21 @@ func TestNewReplaces(t *testing.T) {
 	}
 }
 
-func TestCommand(t *testing.T) {
+func TestWrap(t *testing.T) {
 	n := network(t, faultnet.Options{Nodes: 1})
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	out, err := n.Command(ctx, 1, "ip", "-4", "-o", "addr", "show", "eth0").Output()
+	command := func(node int, name string, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Err = n.Wrap(cmd, node)
+		return cmd
+	}
+	out, err := command(1, "ip", "-4", "-o", "addr", "show", "eth0").Output()
 	if err != nil || !strings.Contains(string(out), n.Addr(1).String()) {
 		t.Fatalf("got %q and %v, want the address of node 1", out, err)
 	}
-	if err := n.Command(ctx, 2, "true").Run(); err == nil {
+	if err := command(2, "true").Run(); err == nil {
 		t.Error("a command in a namespace that is not there succeeded")
 	}
-	if err := n.Command(ctx, 1, "no-such-program-katakv").Run(); !errors.Is(err, exec.ErrNotFound) {
+	if err := command(1, "no-such-program-katakv").Run(); !errors.Is(err, exec.ErrNotFound) {
 		t.Errorf("got %v, want that there is no such program", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 // faults are the faults that firewalls cause.
 type faults struct {
 	cut   map[direction]bool
-	loss  map[int]int   // percentage by node
 	reset map[int][]int // the other ends of the connections, by node; none means all
 }
 
@@ -17,7 +16,7 @@ type faults struct {
 type direction struct{ from, to int }
 
 func newFaults() faults {
-	return faults{cut: map[direction]bool{}, loss: map[int]int{}, reset: map[int][]int{}}
+	return faults{cut: map[direction]bool{}, reset: map[int][]int{}}
 }
 
 // change calls the given function to edit the test network's desired faults, and then installs the resulting nftables
@@ -124,23 +123,6 @@ func (n *Network) Reject(node int, ends ...int) error {
 		return err
 	}
 	return n.change(func(f *faults) { f.reset[node] = slices.Clone(ends) })
-}
-
-// Loss drops a percentage of the packets that a node receives, and that other nodes receive from it; 0 ends that.
-func (n *Network) Loss(node, percent int) error {
-	if err := n.valid(false, node); err != nil {
-		return err
-	}
-	if percent < 0 || percent > 100 {
-		return fmt.Errorf("a loss of %d per cent: want 0 to 100", percent)
-	}
-	return n.change(func(f *faults) {
-		if percent == 0 {
-			delete(f.loss, node)
-		} else {
-			f.loss[node] = percent
-		}
-	})
 }
 
 // Heal ends all faults, including those of links.

@@ -52,15 +52,6 @@ func (n *Network) rules(node int, f *faults) string {
 	writeSet(&b, "resets", reset)
 	b.WriteString("chain input { type filter hook input priority filter; policy accept;\n")
 	b.WriteString("iifname \"lo\" accept\nip saddr @cut_in drop\n")
-	for sender := 1; sender <= n.nodes; sender++ {
-		if f.loss[sender] == 0 {
-			continue
-		}
-		if sender != node { // packets that this node receives are lost whoever sent them
-			fmt.Fprintf(&b, "ip saddr %s ", n.Addr(sender))
-		}
-		fmt.Fprintf(&b, "numgen random mod 100 < %d drop\n", f.loss[sender])
-	}
 	b.WriteString(resetIn + "}\n")
 	b.WriteString("chain output { type filter hook output priority filter; policy accept;\n")
 	b.WriteString("oifname \"lo\" accept\nip daddr @cut_out drop\n" + resetOut + "}\n}\n")

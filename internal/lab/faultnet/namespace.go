@@ -1,7 +1,6 @@
 package faultnet
 
 import (
-	"context"
 	"os/exec"
 	"path/filepath"
 )
@@ -29,14 +28,6 @@ func (n *Network) Wrap(cmd *exec.Cmd, node int) error {
 	}
 	cmd.Path, cmd.Args = enter, args
 	return nil
-}
-
-// Command returns a command that runs in the network of a node; ctx ends it as in exec.CommandContext. Starting it
-// returns the error if there is one.
-func (n *Network) Command(ctx context.Context, node int, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Err = n.Wrap(cmd, node)
-	return cmd
 }
 
 // In calls f on a thread in the network of a node. Sockets that f opens and processes that it starts are in that
