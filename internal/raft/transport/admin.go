@@ -59,11 +59,6 @@ func (t *Transport) answer(request wire.Message) wire.Message {
 	return &wire.AdminError{Error: fmt.Sprintf("this node cannot answer %T", request)}
 }
 
-// Ask is [DialFunc.Ask] without TLS.
-func Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
-	return DialFunc(DialTCP).Ask(ctx, address, request)
-}
-
 // Ask sends one admin request to the peer address of a node and returns its answer: NodeStatus to a NodeStatusRequest,
 // BootstrapReply to a BootstrapRequest, JoinReply to a JoinRequest. After an error the request may have taken effect or
 // not; all requests can be repeated. The error wraps [ErrRefused] if a repetition would fail too. Ask returns when ctx

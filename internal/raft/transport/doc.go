@@ -25,7 +25,7 @@
 // # Administration
 //
 // A connection may instead be for administration, with requests and answers in turn. It needs no cluster id, so that
-// nodes that wait for a cluster can be asked; see [Ask] and [Handler.Admin].
+// nodes that wait for a cluster can be asked; see [DialFunc.Ask] and [Handler.Admin].
 //
 // TLS is added by [Config].Listener and [Config].Dial: see package tlsconfig. Connections that TLS refuses are logged
 // like others.

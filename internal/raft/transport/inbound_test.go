@@ -181,19 +181,19 @@ func TestAsk(t *testing.T) {
 		}
 	})
 	ctx := t.Context()
-	answer, err := Ask(ctx, n.address, &wire.NodeStatusRequest{})
+	answer, err := DialFunc(DialTCP).Ask(ctx, n.address, &wire.NodeStatusRequest{})
 	if got, ok := answer.(*wire.NodeStatus); err != nil || !ok || !got.Empty || got.Addresses != status.Addresses {
 		t.Errorf("got %+v, %v", answer, err)
 	}
-	answer, err = Ask(ctx, n.address, &wire.BootstrapRequest{Node: 6, Map: make([]byte, placement.MaxMapBytes)})
+	answer, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.BootstrapRequest{Node: 6, Map: make([]byte, placement.MaxMapBytes)})
 	if got, ok := answer.(*wire.BootstrapReply); err != nil || !ok || got.Error != "n6" {
 		t.Errorf("got %+v, %v", answer, err)
 	}
-	if _, err = Ask(ctx, n.address, &wire.MapRequest{}); err == nil || !strings.Contains(err.Error(), "cannot answer *wire.MapRequest") {
+	if _, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.MapRequest{}); err == nil || !strings.Contains(err.Error(), "cannot answer *wire.MapRequest") {
 		t.Errorf("got %v", err)
 	}
 	n.Stop()
-	if _, err = Ask(ctx, n.address, &wire.NodeStatusRequest{}); err == nil {
+	if _, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.NodeStatusRequest{}); err == nil {
 		t.Error("a stopped node answers")
 	}
 }
@@ -210,7 +210,7 @@ func TestAskWhoeverListens(t *testing.T) {
 		_, _ = conn.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
 		web <- conn
 	}()
-	if _, err := Ask(t.Context(), l.Addr().String(), &wire.NodeStatusRequest{}); err == nil || !strings.Contains(err.Error(), "it speaks HTTP") {
+	if _, err := DialFunc(DialTCP).Ask(t.Context(), l.Addr().String(), &wire.NodeStatusRequest{}); err == nil || !strings.Contains(err.Error(), "it speaks HTTP") {
 		t.Errorf("got %v", err)
 	}
 	_ = (<-web).Close()
@@ -226,7 +226,7 @@ func TestAskWhoeverListens(t *testing.T) {
 		_, _ = readHello(conn)
 		cancel() // it never answers
 	}()
-	if _, err := Ask(ctx, mute.Addr().String(), &wire.NodeStatusRequest{}); !errors.Is(err, context.Canceled) {
+	if _, err := DialFunc(DialTCP).Ask(ctx, mute.Addr().String(), &wire.NodeStatusRequest{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

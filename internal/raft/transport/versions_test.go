@@ -86,7 +86,7 @@ func TestLevelOfAnotherClusterIsTooHigh(t *testing.T) {
 	if answer := greet(t, p, &wire.Hello{Oldest: 6, Version: 6, Purpose: wire.PurposeAdmin}); answer.Epoch != 9 || answer.MaxFeatureLevel != katakv.MaxFeatureLevel {
 		t.Errorf("got %+v", answer)
 	}
-	_, err := Ask(t.Context(), n.address, &wire.NodeStatusRequest{})
+	_, err := DialFunc(DialTCP).Ask(t.Context(), n.address, &wire.NodeStatusRequest{})
 	level, ok := errors.AsType[*placement.LevelError](err)
 	if !ok || level.Cluster != testCluster || !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "start a newer katakv") {
 		t.Errorf("got %v", err)

@@ -43,7 +43,7 @@ func use(s *stream.Stream, at stream.ID) {
 	all := func(stream.Entry) bool { return true }
 	s.Ascend(at, stream.MaxID, all)
 	s.Descend(stream.ID{}, at, all)
-	s.Get(at)
+	s.Ascend(at, at, all)
 	s.TopID()
 	s.Delete(at)
 	s.Trim(stream.Trimming{ByID: true, MinID: at, Approximate: true, Limit: 9})

@@ -9,15 +9,6 @@ import (
 // Meter returns the limits of the command that uses the stream.
 func (s *Stream) Meter() collection.Meter { return s.store }
 
-// Get returns the entry with an id, which the caller may keep.
-func (s *Stream) Get(id ID) (e Entry, found bool) {
-	s.Ascend(id, id, func(at Entry) bool {
-		e, found = at.Clone(), true
-		return false
-	})
-	return e, found
-}
-
 // Clone returns a deep copy of an entry, whose texts otherwise alias a stored block. All texts share one new buffer.
 // Their capacities are capped, so that an append to one cannot overwrite the next.
 func (e *Entry) Clone() Entry {
