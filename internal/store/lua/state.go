@@ -347,13 +347,7 @@ func (s *State) call(f *Function, arguments []Value) []Value {
 	s.height += f.proto.height
 	before := s.top
 	fr.slots = s.reserve(f.proto.slots)
-	for i, v := range f.proto.parameters {
-		if i < len(arguments) {
-			fr.declare(v, arguments[i])
-		} else {
-			fr.declare(v, Nil)
-		}
-	}
+	fr.declareAll(f.proto.parameters, arguments)
 	if n := len(f.proto.parameters); f.proto.variadic && n < len(arguments) {
 		fr.varargs = arguments[n:]
 	}

@@ -12,6 +12,15 @@ const (
 	returns                   // from the function, with frame.results
 )
 
+// afterLoop returns the completion of a loop whose body has ended with c. A break ends only that loop, whereas a return
+// is passed on.
+func (c completion) afterLoop() completion {
+	if c == breaks {
+		return normal
+	}
+	return c
+}
+
 type (
 	doStmt     struct{ body block }
 	callStmt   struct{ call *callExpr }
@@ -128,8 +137,18 @@ func (f *frame) declare(v *variable, value Value) {
 	f.slots[v.slot] = value
 }
 
-// exec executes Lua's "local a, b = values". Variables without a value become nil, and extra values are dropped. The
-// usual case of one variable and one value needs no list.
+// declareAll initializes local variables. Those without a value become nil, and extra values are dropped.
+func (f *frame) declareAll(variables []*variable, values []Value) {
+	for i, v := range variables {
+		if i < len(values) {
+			f.declare(v, values[i])
+		} else {
+			f.declare(v, Nil)
+		}
+	}
+}
+
+// exec executes Lua's "local a, b = values". The usual case of one variable and one value needs no list.
 func (s *localStmt) exec(f *frame) completion {
 	if len(s.variables) == 1 && len(s.values) == 1 {
 		f.declare(s.variables[0], s.values[0].eval(f))
@@ -139,13 +158,7 @@ func (s *localStmt) exec(f *frame) completion {
 	if len(s.values) > 0 {
 		values = f.evalAll(s.values)
 	}
-	for i, v := range s.variables {
-		if i < len(values) {
-			f.declare(v, values[i])
-		} else {
-			f.declare(v, Nil)
-		}
-	}
+	f.declareAll(s.variables, values)
 	return normal
 }
 
@@ -226,30 +239,24 @@ func (s *ifStmt) exec(f *frame) completion {
 }
 
 // exec runs a Lua while loop. Each iteration costs a step, so that the script's step limit ends even an endless loop
-// with an empty body. A break ends only this loop, whereas a return is passed on.
+// with an empty body.
 func (s *whileStmt) exec(f *frame) completion {
 	for s.condition.eval(f).isTrue() {
 		f.state.Spend(1)
-		switch s.body.exec(f) {
-		case breaks:
-			return normal
-		case returns:
-			return returns
+		if c := s.body.exec(f); c != normal {
+			return c.afterLoop()
 		}
 	}
 	return normal
 }
 
 // exec runs a Lua loop "repeat ... until condition". Each iteration costs a step, so that the script's step limit ends
-// even an endless loop with an empty body. A break ends only this loop, whereas a return is passed on.
+// even an endless loop with an empty body.
 func (s *repeatStmt) exec(f *frame) completion {
 	for {
 		f.state.Spend(1)
-		switch s.body.exec(f) {
-		case breaks:
-			return normal
-		case returns:
-			return returns
+		if c := s.body.exec(f); c != normal {
+			return c.afterLoop()
 		}
 		if s.condition.eval(f).isTrue() {
 			return normal
@@ -276,11 +283,8 @@ func (s *numericForStmt) exec(f *frame) completion {
 	for i := from; step > 0 && i <= to || step <= 0 && i >= to; i += step {
 		f.state.Spend(1)
 		f.declare(s.variable, Number(i))
-		switch s.body.exec(f) {
-		case breaks:
-			return normal
-		case returns:
-			return returns
+		if c := s.body.exec(f); c != normal {
+			return c.afterLoop()
 		}
 	}
 	return normal
@@ -301,22 +305,13 @@ func (s *genericForStmt) exec(f *frame) completion {
 		arguments[0], arguments[1] = control[1], control[2]
 		results := state.callValue(control[0], arguments)
 		control[2] = first(results)
-		for i, v := range s.variables {
-			if i < len(results) {
-				f.declare(v, results[i])
-			} else {
-				f.declare(v, Nil)
-			}
-		}
+		f.declareAll(s.variables, results)
 		state.top = before
 		if control[2].IsNil() {
 			return normal
 		}
-		switch s.body.exec(f) {
-		case breaks:
-			return normal
-		case returns:
-			return returns
+		if c := s.body.exec(f); c != normal {
+			return c.afterLoop()
 		}
 	}
 }
