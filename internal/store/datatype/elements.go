@@ -150,23 +150,26 @@ var (
 // CheckNegatable returns an error unless the argument after the key is an integer that can be negated without overflow.
 var CheckNegatable = syntax.CheckAtLeast(2, -math.MaxInt64, ErrNegatable)
 
-// RandomElements returns random elements: up to n different ones, or exactly -n that may repeat if n is negative.
-func RandomElements(tx command.Tx, m *collection.Map, n int64) ([]collection.Element, *katakv.Error) {
+// RandomReply answers key [count ...], as in SRANDMEMBER. Without a count it returns the name of a random element, or
+// nil if there is none. Otherwise list makes the reply from up to count distinct elements, or for a negative count from
+// exactly that many, which may repeat.
+func RandomReply(
+	tx command.Tx, args [][]byte, m *collection.Map, list func([]collection.Element) command.Reply,
+) command.Reply {
+	if len(args) == 2 {
+		if name, _, found := m.Random(tx.Random); found {
+			return command.BulkReply(name)
+		}
+		return command.Reply{}
+	}
+	n, _ := syntax.ParseInt(args[2])
 	switch {
 	case n >= 0:
-		return m.DrawDistinct(int(n), tx.Random), nil
+		return list(m.DrawDistinct(int(n), tx.Random))
 	case n < -MaxRandomElements:
-		return nil, ErrManyRandom
+		return command.ErrorReply(ErrManyRandom)
 	}
-	return m.Draw(int(-n), tx.Random), nil
-}
-
-// RandomName returns the name of a random element, or nil if there is none.
-func RandomName(tx command.Tx, m *collection.Map) command.Reply {
-	if name, _, found := m.Random(tx.Random); found {
-		return command.BulkReply(name)
-	}
-	return command.Reply{}
+	return list(m.Draw(int(-n), tx.Random))
 }
 
 // CheckRandom returns the check of key [count [option]], as in HRANDFIELD.

@@ -112,14 +112,18 @@ var _ = Commands.Add(&command.Spec{
 // parseJourney parses KATA JOURNEY command [argument ...] and returns the operation of the inner command, which may be
 // KATA ONCE. The request trace that the prefix asks for is not part of the operation.
 func parseJourney(args [][]byte) (command.Operation, *katakv.Error) {
-	args = args[journeyCommandAt:]
+	return parseCommandOrOnce(args[journeyCommandAt:], "KATA JOURNEY takes a command on keys, or KATA ONCE with one")
+}
+
+// parseCommandOrOnce returns the operation of the command after a prefix: a command on keys, or KATA ONCE with one.
+// rule begins the error for any other command.
+func parseCommandOrOnce(args [][]byte, rule string) (command.Operation, *katakv.Error) {
 	spec, err := command.Resolve(args)
 	if err != nil {
 		return command.Operation{}, err
 	}
 	if !mayFollowPrefix(spec) && spec.FullName() != "kata|once" {
-		return command.Operation{}, prefixRefusal("KATA JOURNEY takes a command on keys, or KATA ONCE with one", spec,
-			args[0])
+		return command.Operation{}, prefixRefusal(rule, spec, args[0])
 	}
 	return spec.Operation(args)
 }
@@ -195,14 +199,7 @@ var _ = Commands.Add(&command.Spec{
 // parseWith parses KATA WITH consistency token command [argument ...] and returns the operation of the inner command,
 // which may be KATA ONCE. Consistency and token are not part of the operation: see [ParseWith].
 func parseWith(args [][]byte) (command.Operation, *katakv.Error) {
-	spec, err := command.Resolve(args[withCommandAt:])
-	if err != nil {
-		return command.Operation{}, err
-	}
-	if !mayFollowPrefix(spec) && spec.FullName() != "kata|once" {
-		return command.Operation{}, prefixRefusal("KATA WITH takes a command on keys", spec, args[withCommandAt])
-	}
-	return spec.Operation(args[withCommandAt:])
+	return parseCommandOrOnce(args[withCommandAt:], "KATA WITH takes a command on keys")
 }
 
 const (

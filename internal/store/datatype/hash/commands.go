@@ -270,27 +270,19 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
 })
 
-// hashRandom implements HRANDFIELD. Without a count it returns one random field. Otherwise it returns up to count
-// distinct fields, or for a negative count exactly that many, which may repeat. With WITHVALUES, RESP3 clients get
-// pairs of field and value.
+// hashRandom implements HRANDFIELD. With WITHVALUES, RESP3 clients get pairs of field and value.
 func hashRandom(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
-	if len(args) == 2 {
-		return datatype.RandomName(tx, h)
-	}
-	n, _ := syntax.ParseInt(args[2])
-	drawn, err := datatype.RandomElements(tx, h, n)
-	if err != nil {
-		return command.ErrorReply(err)
-	}
-	reply := command.Reply{Kind: command.ReplyArray}
-	if len(args) > 3 {
-		reply.Kind = command.ReplyPairs
-	}
-	for _, e := range drawn {
-		reply.Array = append(reply.Array, command.BulkReply(e.Name))
+	return datatype.RandomReply(tx, args, h, func(drawn []collection.Element) command.Reply {
+		reply := command.Reply{Kind: command.ReplyArray}
 		if len(args) > 3 {
-			reply.Array = append(reply.Array, command.BulkReply(e.Value))
+			reply.Kind = command.ReplyPairs
 		}
-	}
-	return reply
+		for _, e := range drawn {
+			reply.Array = append(reply.Array, command.BulkReply(e.Name))
+			if len(args) > 3 {
+				reply.Array = append(reply.Array, command.BulkReply(e.Value))
+			}
+		}
+		return reply
+	})
 }

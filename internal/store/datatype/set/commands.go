@@ -180,16 +180,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
 })
 
-// setRandom implements SRANDMEMBER. Without a count it returns one random member. Otherwise it returns up to count
-// distinct members, or for a negative count exactly that many, which may repeat.
+// setRandom implements SRANDMEMBER.
 func setRandom(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
-	if len(args) == 2 {
-		return datatype.RandomName(tx, s)
-	}
-	n, _ := syntax.ParseInt(args[2])
-	drawn, err := datatype.RandomElements(tx, s, n)
-	if err != nil {
-		return command.ErrorReply(err)
-	}
-	return membersReply(drawn)
+	return datatype.RandomReply(tx, args, s, membersReply)
 }
