@@ -94,8 +94,9 @@ func (u *User) Changed() katakv.Epoch { return u.record.Changed }
 // HasFullKeyAccess reports whether the user may run all commands on all keys.
 func (u *User) HasFullKeyAccess() bool { return u.fullKeyAccess }
 
-// Unrestricted is HasFullKeyAccess, but stays true if [Renames.Restrict] has taken commands from the user.
-func (u *User) Unrestricted() bool { return u.unrestrictedByRules }
+// Unprotected reports whether the user has full key access without a password, even if [Renames.Restrict] has taken
+// commands away. Protected mode refuses such a user to clients on other machines.
+func (u *User) Unprotected() bool { return u.NeedsNoPassword() && u.unrestrictedByRules }
 
 // HasFullAccess reports whether the user may also use all channels.
 func (u *User) HasFullAccess() bool { return u.fullAccess }

@@ -182,10 +182,8 @@ type status struct {
 // remoteWarning returns a warning for the health checks if the node listens for remote clients, but protected mode
 // refuses them because the default user has no password. Otherwise it is empty.
 func (h *handler) remoteWarning() string {
-	if !h.exposed || !h.authorizer.protected || h.backend.Topology().Map == nil {
-		return ""
-	}
-	if user := h.authorizer.users().Default(); !user.NeedsNoPassword() || !user.Unrestricted() {
+	if !h.exposed || !h.authorizer.protected || h.backend.Topology().Map == nil ||
+		!h.authorizer.users().Default().Unprotected() {
 		return ""
 	}
 	return "remote clients are refused (protected mode), because no password is set: set one, or set " +

@@ -60,7 +60,7 @@ func (a *Authenticator) ChangeWithSettings(
 	if cluster.Topology().Map == nil {
 		return errors.New("this node is not part of a cluster yet: create or join one before changing users")
 	}
-	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
+	return a.commit(ctx, cluster, by, func(m *placement.Map) (placement.Change, error) {
 		if err := m.RequireLevel("users", feature.Users); err != nil {
 			return placement.Change{}, err
 		}
@@ -70,6 +70,12 @@ func (a *Authenticator) ChangeWithSettings(
 		}
 		return checkedChange(m, users, settings)
 	})
+}
+
+// commit commits a planned change of users, logs it with the key-value pairs in by, and waits until every reachable
+// node enforces it.
+func (a *Authenticator) commit(ctx context.Context, cluster Cluster, by []any, plan mapchange.Plan) error {
+	result, err := mapchange.Commit(ctx, cluster, plan)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
 //
 // Call it only for clients that [IsRemote], and only on ports in protected mode.
 func (a *Authenticator) DeniesRemote(user *access.User, address string) bool {
-	if !user.NeedsNoPassword() || !user.Unrestricted() {
+	if !user.Unprotected() {
 		return false
 	}
 	if !a.loggedRemote.Swap(true) {

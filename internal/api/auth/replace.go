@@ -7,14 +7,13 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 // Replace makes users the only users of the cluster, as a configuration file does. They must include the default user.
 // Unlike [Authenticator.Change], it does not require that one of them can manage users, because the file can be edited.
 func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*access.User, by ...any) error {
-	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
+	return a.commit(ctx, cluster, by, func(m *placement.Map) (placement.Change, error) {
 		step := &placement.ChangeUsers{Users: replacements(m, users), TokenKey: make([]byte, placement.TokenKeyBytes)}
 		_, _ = rand.Read(step.TokenKey) // never fails; the map adopts this signing key only if it has none yet
 		for _, user := range users {
@@ -24,13 +23,6 @@ func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*a
 		}
 		return placement.Change{Epoch: m.Epoch, ChangeUsers: step}, nil
 	})
-	if err != nil {
-		return err
-	}
-	if result.Changed() {
-		a.logger.Info("users were changed", append([]any{"change", result.Change.String()}, by...)...)
-	}
-	return cluster.AwaitEpoch(ctx, result.Epoch)
 }
 
 // replacements returns the changes after which the cluster map has exactly these users: a removal (a change without a
