@@ -47,15 +47,21 @@ func (d Database) scriptLoad(r *control.Request) {
 	}
 }
 
+// scriptKey returns the key under which the script with a hash is stored. A hash that is too long for a key becomes the
+// empty key, which no script has either.
+func scriptKey(hash []byte) []byte {
+	if len(hash) > katakv.MaxKeyBytes {
+		return nil
+	}
+	return bytes.ToLower(hash)
+}
+
 // scriptExists answers SCRIPT EXISTS sha1 [sha1 ...] with 1 or 0 for each hash, by looking it up as a key in the
 // replicated database of scripts.
 func (d Database) scriptExists(r *control.Request) {
 	var operations []command.Operation
 	for _, hash := range r.Args[2:] {
-		if len(hash) > katakv.MaxKeyBytes {
-			hash = nil // too long for a key; no script has the empty hash either, so the answer is 0
-		}
-		operations = append(operations, scripting.StoredScripts("exists", bytes.ToLower(hash)))
+		operations = append(operations, scripting.StoredScripts("exists", scriptKey(hash)))
 	}
 	calls, ok := d.forwardInternal(r, operations...)
 	if !ok {
@@ -67,14 +73,9 @@ func (d Database) scriptExists(r *control.Request) {
 	}
 }
 
-// scriptShow answers SCRIPT SHOW sha1 with the source of a loaded script, from the replicated database of scripts. A
-// hash that is too long for a key is replaced by the empty one, so that the reply is NOSCRIPT as for any unknown hash.
+// scriptShow answers SCRIPT SHOW sha1 with the source of a loaded script, from the replicated database of scripts.
 func (d Database) scriptShow(r *control.Request) {
-	hash := r.Args[2]
-	if len(hash) > katakv.MaxKeyBytes {
-		hash = nil
-	}
-	calls, ok := d.forwardInternal(r, scripting.StoredScripts("get", bytes.ToLower(hash)))
+	calls, ok := d.forwardInternal(r, scripting.StoredScripts("get", scriptKey(r.Args[2])))
 	switch {
 	case !ok:
 	case calls[0].Reply.Kind == command.ReplyBulk:
