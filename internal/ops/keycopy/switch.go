@@ -127,10 +127,13 @@ var errLate = fmt.Errorf("the last changes were not copied within %v", maxClosed
 // checkRefused prevents the cutover if the target has rejected keys, which clients would miss afterwards, unless the
 // user has allowed that. The error names the first few keys.
 func (r *run) checkRefused() error {
+	if r.config.Switch.WithoutRefused {
+		return nil
+	}
 	r.mu.Lock()
 	refused := r.refusedLocked()
 	r.mu.Unlock()
-	if len(refused) == 0 || r.config.Switch.WithoutRefused {
+	if len(refused) == 0 {
 		return nil
 	}
 	var names []string
