@@ -59,18 +59,16 @@ func ParseLocation(text string) (Location, error) {
 		return directoryLocation(text)
 	}
 	u, err := url.Parse(text)
-	if err != nil {
-		return Location{}, errors.New("invalid archive URL: write s3://BUCKET/PREFIX, or the path of a " +
-			"directory") // url.Error would repeat the text, which may hold a password
-	}
-	switch {
+	switch { // no error repeats the text, which may hold a password
+	case err != nil:
+		return Location{}, errors.New("invalid archive URL: write s3://BUCKET/PREFIX, or the path of a directory")
 	case u.User != nil:
 		return Location{}, errSecretInURL
 	case u.Scheme == "file" && u.Host == "" && u.RawQuery == "" && filepath.IsAbs(u.Path):
 		return directoryLocation(u.Path)
 	case u.Scheme != "s3" || u.Opaque != "" || u.Fragment != "":
-		return Location{}, fmt.Errorf("invalid archive location %q: "+
-			"write s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes share", text)
+		return Location{}, errors.New("invalid archive location: " +
+			"write s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes share")
 	case u.Host == "":
 		return Location{}, errors.New("the archive URL has no bucket: write s3://BUCKET/PREFIX")
 	}

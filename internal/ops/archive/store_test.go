@@ -262,6 +262,7 @@ func TestParseLocation(t *testing.T) {
 		"", "backups", "/", "file://host/x", "s3:", "s3:///x", "s3://b/../c", "s3://b/a//b", "s3://b?style=new", "s3://b#x",
 		"https://b/c", "s3://b?bucket=c", "s3://b?endpoint=ftp://h", "s3://b?endpoint=h/path", "s3://b?endpoint=", "s3://b?every=1h", "s3://b?every=0s", "s3://b?every=5",
 		"s3://id:secret@b", "s3://b?endpoint=https://id:secret@h", "s3://b?secret_key=secret", "s3://id:secret%@b",
+		"s3:id:secret@b", "https://h/b?secret_key=secret",
 	} {
 		if l, err := archive.ParseLocation(text); err == nil {
 			t.Errorf("%s: got %+v, want an error", text, l)
