@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -105,6 +106,23 @@ func TestNoSwitchWithoutRefusedKeys(t *testing.T) {
 	r.config.Switch.WithoutRefused = true
 	if err := r.checkRefused(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTooManyRefusedKeysEndTheRun(t *testing.T) {
+	r := &run{config: Config{GiveUpAfter: DefaultGiveUpAfter}}
+	r.mu.refused, r.mu.lastSuccess = map[Key]string{}, clock.Wall()
+	refusal := remote.ParseError("-ERR unsupported")
+	for i := range maxRefused {
+		if err := r.recordRefusal(Key{Name: strconv.Itoa(i)}, refusal); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.recordRefusal(Key{Name: "0"}, refusal); err != nil {
+		t.Errorf("a key that was rejected before: got %v, want that the run continues", err)
+	}
+	if err := r.recordRefusal(Key{Name: "one more"}, refusal); err == nil || r.failed(err) == nil {
+		t.Errorf("got %v, want an error that is not retried", err)
 	}
 }
 
