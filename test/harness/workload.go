@@ -18,7 +18,6 @@ import (
 const (
 	bankAccounts, bankBalance = 16, 1000
 	chainLinks                = 12
-	queueJobs                 = 50_000
 	sessionKeys               = 50
 	// sessionEpoch is in the year 2100, in milliseconds since 1970. Sessions expire after it.
 	sessionEpoch = 4_102_444_800_000
@@ -34,19 +33,10 @@ redis.register_function{function_name='recorded', flags={'no-writes'}, callback=
   return redis.call('GET', keys[1]) or '0'
 end}`
 
-// A job goes from the head of the waiting list into the active set, and from there back to the end of the list.
-// Unlike workload.Queue, which is checked against a complete history, this rotation can be checked in any snapshot.
-const (
-	takeJob = `local job = redis.call('LPOP', KEYS[1])
-return redis.call('ZADD', KEYS[2], redis.call('INCR', KEYS[3]), job)`
-	finishJob = `local job = redis.call('ZPOPMIN', KEYS[2])[1]
-return job and redis.call('RPUSH', KEYS[1], job)`
-)
-
 // Workload is an application whose invariants hold in every consistent copy of its data: a bank with cross-shard
-// transfers, a chain of single-key writes, a job queue moved by scripts, a stream that a function fills and a consumer
-// group reads, keys with TTLs, and JSON documents if the server supports them. It runs on plain ports of KataKV and on
-// a Redis, and keeps all its state in database 0, so it can continue on a copy.
+// transfers, a chain of single-key writes, a job queue with a blocking worker, a stream that a function fills and a
+// consumer group reads, keys with TTLs, and JSON documents if the server supports them. It runs on plain ports of
+// KataKV and on a Redis, and keeps all its state in database 0, so it can continue on a copy.
 //
 //	LoadWorkload(t, addr)
 //	w := StartWorkload(t, addr)
@@ -73,9 +63,6 @@ func accountKey(i int) string { return "account:" + strconv.Itoa(i) }
 func chainKey(i int) string   { return "chain:" + strconv.Itoa(i) }
 func sessionKey(i int) string { return "session:" + strconv.Itoa(i) }
 
-// jobName is long enough that the queue spans several frames of a backup.
-func jobName(i int64) string { return fmt.Sprintf("job:%016d", i%queueJobs) }
-
 // LoadWorkload writes the initial data of a [Workload].
 func LoadWorkload(t *testing.T, addr string) {
 	t.Helper()
@@ -83,14 +70,7 @@ func LoadWorkload(t *testing.T, addr string) {
 	for i := range bankAccounts {
 		Do(t, conn, "SET", accountKey(i), bankBalance)
 	}
-	const batch = 1000
-	for first := int64(0); first < queueJobs; first += batch {
-		push := []any{"RPUSH", "{jobs}waiting"}
-		for i := range int64(batch) {
-			push = append(push, jobName(first+i))
-		}
-		Do(t, conn, push...)
-	}
+	loadJobs(t, conn)
 	Do(t, conn, "XGROUP", "CREATE", "{events}log", "readers", "0", "MKSTREAM")
 	Do(t, conn, "FUNCTION", "LOAD", workloadLibrary)
 }
@@ -224,23 +204,6 @@ func (w *Workload) extendChain(c *workloadClient) error {
 	return err
 }
 
-// moveJobs keeps a few jobs active.
-func (w *Workload) moveJobs(c *workloadClient) error {
-	const mostActive = 5
-	keys := []any{3, "{jobs}waiting", "{jobs}active", "{jobs}taken"}
-	if _, err := c.do(append([]any{"EVAL", takeJob}, keys...)...); err != nil {
-		return err
-	}
-	taken, err := c.do("GET", "{jobs}taken")
-	if err != nil {
-		return err
-	}
-	if w.taken.Store(number(taken)); number(taken) > mostActive {
-		_, err = c.do(append([]any{"EVAL", finishJob}, keys...)...)
-	}
-	return err
-}
-
 // recordEvents adds an event, and on average reads fewer. It leaves every third one pending.
 func (w *Workload) recordEvents(c *workloadClient) error {
 	added, err := c.do("FCALL", "record", 2, "{events}log", "{events}count")
@@ -261,10 +224,11 @@ func (w *Workload) recordEvents(c *workloadClient) error {
 	return c.transact([]any{"XACK", "{events}log", "readers", id.Text()}, []any{"INCR", "acknowledged"})
 }
 
-// renewSession sets a key's expiry and notes it in an index. It also writes a key that expires at once.
+// renewSession sets a key's expiry and records it in a hash and a sorted set. It also writes a key that expires at once.
 func (w *Workload) renewSession(c *workloadClient) error {
 	key, expires := sessionKey(c.random.IntN(sessionKeys)), sessionEpoch+c.random.Int64N(1<<30)
-	if err := c.transact([]any{"SET", key, expires, "PXAT", expires}, []any{"HSET", "sessions", key, expires}); err != nil {
+	if err := c.transact([]any{"SET", key, expires, "PXAT", expires}, []any{"HSET", "sessions", key, expires},
+		[]any{"ZADD", "expiries", expires, key}); err != nil {
 		return err
 	}
 	_, err := c.do("SET", "fleeting", 1, "PX", 20)

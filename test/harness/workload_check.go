@@ -46,24 +46,6 @@ func checkChain(t *testing.T, conn *client.Conn) (complete int64) {
 	return links[0]
 }
 
-// checkQueue checks that every job is there once, in order.
-func checkQueue(t *testing.T, conn *client.Conn) (taken int64) {
-	t.Helper()
-	taken = number(Do(t, conn, "GET", "{jobs}taken"))
-	active := Do(t, conn, "ZRANGE", "{jobs}active", 0, -1).Elems
-	jobs := slices.Concat(active, Do(t, conn, "LRANGE", "{jobs}waiting", 0, -1).Elems)
-	if len(jobs) != queueJobs {
-		t.Errorf("queue: there are %d jobs, want %d", len(jobs), queueJobs)
-	}
-	for i, job := range jobs {
-		if want := jobName(taken + int64(i-len(active))); job.Text() != want {
-			t.Errorf("queue: position %d has %q, want %q", i, job.Text(), want)
-			break
-		}
-	}
-	return taken
-}
-
 // checkEvents checks that the stream has all events, and that each delivered one is pending or acknowledged.
 func checkEvents(t *testing.T, conn *client.Conn) (recorded int64) {
 	t.Helper()
@@ -91,7 +73,7 @@ func checkEvents(t *testing.T, conn *client.Conn) (recorded int64) {
 	return recorded
 }
 
-// checkSessions checks that every session has the expiry that the index notes.
+// checkSessions checks that every session has the expiry that the hash and the sorted set record.
 func checkSessions(t *testing.T, conn *client.Conn) {
 	t.Helper()
 	for i := range sessionKeys {
@@ -99,6 +81,9 @@ func checkSessions(t *testing.T, conn *client.Conn) {
 		want, value := number(Do(t, conn, "HGET", "sessions", key)), number(Do(t, conn, "GET", key))
 		if expires := Do(t, conn, "PEXPIRETIME", key).Int; value != want || want != 0 && expires != want {
 			t.Errorf("%s: got the value %d and the expiry %d, and the index says %d", key, value, expires, want)
+		}
+		if score := number(Do(t, conn, "ZSCORE", "expiries", key)); score != want {
+			t.Errorf("%s: got the score %d, want %d", key, score, want)
 		}
 	}
 	if Do(t, conn, "PTTL", "fleeting").Int == -1 {

@@ -41,7 +41,8 @@ type Queue struct {
 	left    map[string][]string // the final contents, by key
 }
 
-func (q *Queue) ownList(client int) string { return fmt.Sprintf("%s:hand:%d", q.Key, client) }
+// OwnList returns the key of the list in which a worker of a Reliable queue keeps its unfinished jobs.
+func (q *Queue) OwnList(client int) string { return fmt.Sprintf("%s:hand:%d", q.Key, client) }
 
 // record adds a put, take or finish of a job to the history that [check.Jobs] checks, and returns the event for the
 // caller to complete. QueueUnread exempts an empty take from that check if the reply may have come from a router's
@@ -115,7 +116,7 @@ func (q *Queue) put(c *Client, done func()) {
 
 // Worker returns the [Action] of a worker. Each worker needs its own number below Clients.
 func (q *Queue) Worker(number int) Action {
-	w := &worker{queue: q, ownList: q.ownList(number), taken: map[string]bool{}, maybeFinished: map[string]bool{}}
+	w := &worker{queue: q, ownList: q.OwnList(number), taken: map[string]bool{}, maybeFinished: map[string]bool{}}
 	return w.take
 }
 
@@ -247,7 +248,7 @@ func (q *Queue) FinalReads() []FinalRead {
 	}
 	reads := []FinalRead{read("lrange", q.Key)}
 	for i := range q.Clients {
-		reads = append(reads, read("lrange", q.ownList(i)))
+		reads = append(reads, read("lrange", q.OwnList(i)))
 	}
 	return reads
 }
