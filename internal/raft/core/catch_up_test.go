@@ -5,9 +5,12 @@ import (
 	"slices"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -214,5 +217,19 @@ func TestLateAcknowledgementsCauseNoSecondSnapshot(t *testing.T) {
 	u.resume()
 	if got := len(u.sends[u.leader]); got != 1 {
 		t.Errorf("got %d snapshots, want 1", got)
+	}
+}
+
+// A member of a later term answers a heartbeat with an empty acknowledgement, which must depose the leader.
+func TestAcknowledgementOfALaterTermIsNeverIgnored(t *testing.T) {
+	u := newCatchUp(t, 1, core.DefaultWindowBytes)
+	behind := u.m.Nodes[u.behind].ID
+	u.cores[u.leader].PeerUnreachable(behind)
+	u.cores[u.leader].Receive(behind, &wire.RaftBatch{Items: []wire.RaftItem{{Shard: 1, Message: &raftpb.Message{
+		Type: raftpb.MsgAppResp.Enum(), Term: new(uint64(u.status(u.leader).Term + 1)),
+		From: new(uint64(u.replicaOn(u.behind, 1))), To: new(uint64(u.replicaOn(u.leader, 1))),
+	}}}})
+	if u.talk(u.leader); u.status(u.leader).Leads {
+		t.Error("the leader has not stepped down")
 	}
 }

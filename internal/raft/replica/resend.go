@@ -74,11 +74,12 @@ func (f *resendFilter) stepResponse(m *raftpb.Message) {
 	from := katakv.ReplicaID(m.GetFrom())
 	before, _ := f.raft.progress(from)
 	// An acknowledgement from below the probed index is older than a snapshot that the follower has received since.
-	// Raft would continue from it, and send what the snapshot contains again, or another snapshot.
-	if !m.GetReject() && before.State == tracker.StateProbe && m.GetIndex()+1 < before.Next {
-		return
+	// Raft would continue from it, and send what the snapshot contains again, or another snapshot. A response of
+	// a later term must reach Raft whatever its index, since it deposes this leader.
+	overtaken := before.State == tracker.StateProbe && m.GetIndex()+1 < before.Next
+	if m.GetReject() || !overtaken || katakv.Term(m.GetTerm()) > f.raft.term {
+		f.raft.step(m)
 	}
-	f.raft.step(m)
 	if !m.GetReject() {
 		return
 	}
