@@ -32,7 +32,9 @@ type harness struct {
 	// holdDisk keeps log batches from becoming durable, and slowDisk those of one node, until releaseDisks.
 	holdDisk bool
 	slowDisk katakv.NodeID
-	held     []func()
+	// deaf is a node that receives no frames.
+	deaf katakv.NodeID
+	held []func()
 	// sends are the snapshots that each core wants to stream; nobody does, unless stream is set.
 	sends   map[int][]core.SnapshotSend
 	stream  bool
@@ -124,7 +126,9 @@ func (h *harness) pass(i int) *core.Effects {
 
 func (h *harness) carry(i int, fx *core.Effects) {
 	for _, f := range fx.Frames {
-		h.cores[f.To-1].Receive(h.m.Nodes[i].ID, f.Message)
+		if f.To != h.deaf {
+			h.cores[f.To-1].Receive(h.m.Nodes[i].ID, f.Message)
+		}
 	}
 	if fx.Log != nil {
 		durable := func() { h.cores[i].LogDurable(fx.LogSeq) }

@@ -218,3 +218,27 @@ func TestWhoSuspectsAMajorityLooksAtOnce(t *testing.T) {
 		t.Error("it goes on leading")
 	}
 }
+
+// The designated successor has missed a replica move, so its Raft configuration lacks the only member that can win.
+func TestSuccessorAsksAMemberThatItHasMissed(t *testing.T) {
+	const added = 3
+	h := newMoveHarness(t)
+	lead := h.led(1)
+	var followers []katakv.NodeID // by ascending replica id, so the first is the successor
+	for _, r := range h.m.Shard(1).Replicas {
+		if int(r.Node)-1 != lead {
+			followers = append(followers, r.Node)
+		}
+	}
+	h.deaf = followers[0]
+	h.move(1, followers[1], added+1)
+	h.deaf = 0
+	others := []int{int(followers[0]) - 1, added}
+	for _, i := range others {
+		h.cores[i].Suspect(h.m.Nodes[lead].ID)
+	}
+	h.among(others)
+	if !slices.ContainsFunc(h.cores[added].Status(), func(s core.Status) bool { return s.Shard == 1 && s.Leads }) {
+		t.Error("the new member waits for Raft's random timeout")
+	}
+}

@@ -20,7 +20,7 @@ type Election struct {
 	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
 	// leader.
 	revoking katakv.Term
-	// requests are this candidate's requests for votes, until Collect makes them wait for the disk.
+	// requests are the messages of [Election.request], until Collect makes them wait for the disk.
 	requests []*raftpb.Message
 }
 
@@ -150,9 +150,8 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	// the members agree on cannot win without this vote, and otherwise all would wait for Raft's timers. That includes
 	// a pre-candidate, whose own requests may have been lost.
 	s := e.raft.BasicStatus()
-	last := e.raft.window.last()
-	term, err := e.raft.window.Term(last)
-	ahead := err == nil && (term > m.GetLogTerm() || term == m.GetLogTerm() && last > m.GetIndex())
+	last, lastTerm := e.lastEntry()
+	ahead := lastTerm > m.GetLogTerm() || lastTerm == m.GetLogTerm() && last > m.GetIndex()
 	switch {
 	case !ahead || s.Lead != raft.None:
 	case s.RaftState != raft.StateCandidate:
@@ -160,10 +159,23 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	default:
 		// The sender may have missed this candidate's request. A new campaign would void the votes under way, so the
 		// request is repeated in the same term.
-		e.requests = append(e.requests, &raftpb.Message{
-			Type: raftpb.MsgVote.Enum(), From: m.To, To: m.From, Term: new(s.GetTerm()), Index: &last, LogTerm: &term,
-		})
+		e.request(raftpb.MsgVote, m.GetFrom(), s.GetTerm())
 	}
+}
+
+// lastEntry returns the index and term of the last entry in the log.
+func (e *Election) lastEntry() (index, term uint64) {
+	index = e.raft.window.last()
+	term, _ = e.raft.window.Term(index) // the window always knows the term of its last index
+	return index, term
+}
+
+// request queues a request for a vote or pre-vote in a term, in addition to those that Raft creates.
+func (e *Election) request(t raftpb.MessageType, to, term uint64) {
+	last, lastTerm := e.lastEntry()
+	e.requests = append(e.requests, &raftpb.Message{
+		Type: t.Enum(), From: new(uint64(e.raft.id)), To: &to, Term: &term, Index: &last, LogTerm: &lastTerm,
+	})
 }
 
 // withhold keeps a request for a vote until this replica may vote. It replaces an earlier one of the same candidate.
@@ -241,9 +253,18 @@ func (e *Election) Campaign() {
 		return
 	}
 	_ = e.raft.Campaign() // an error means that it cannot campaign now
-	if e.raft.BasicStatus().RaftState != raft.StateFollower {
-		// Drop the withheld requests for votes: with two candidates, neither might win.
-		e.followed.withheld = nil
+	s := e.raft.BasicStatus()
+	if s.RaftState == raft.StateFollower {
+		return
+	}
+	// Drop the withheld requests for votes: with two candidates, neither might win.
+	e.followed.withheld = nil
+	// A replica that has missed a change of members may be unable to win, while a new voter waits for it. That voter's
+	// answer does not count here, but the request makes it campaign: see answerVote.
+	for _, id := range e.target.Voters {
+		if !slices.Contains(e.raft.voters(), uint64(id)) {
+			e.request(raftpb.MsgPreVote, uint64(id), s.GetTerm()+1)
+		}
 	}
 }
 
