@@ -27,43 +27,50 @@ type streamKey struct {
 	stream uint64
 }
 
-// sendSnapshot reads the whole view at once and schedules its chunks. The network may lose or corrupt them.
+// sendSnapshot reads the whole view at once and begins to send its chunks. The network may lose or corrupt them.
 func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	n.streams++
 	stream := n.streams
 	n.sending[stream] = &s
 	n.cluster.witness.snapshotTaken(n, s)
-	chunks, err := n.sendChunks(stream, &s)
+	chunks, err := n.readChunks(stream, &s)
 	if err = errors.Join(err, s.View.Close()); err != nil {
 		n.cluster.fail(fmt.Errorf("%v: send snapshot of %v: %w", n.id, s.Shard, err))
 		return
 	}
 	n.cluster.logf("%v sends a snapshot of %v at %d to %v",
 		n.id, s.Shard, s.Message.GetSnapshot().GetMetadata().GetIndex(), s.To)
-	transfer := time.Duration(chunks) * chunkInterval
+	n.after(0, kindStream, func() { n.sendChunks(s.To, chunks) })
+	transfer := time.Duration(len(chunks)) * chunkInterval
 	n.cluster.longestTransfer = max(n.cluster.longestTransfer, transfer)
 	n.after(transfer+snapshotPatience, kindStream, func() { n.snapshotEnds(stream, false) })
 }
 
-// sendChunks schedules all chunks and returns their number.
-func (n *Node) sendChunks(stream uint64, s *core.SnapshotSend) (chunks uint32, err error) {
+// readChunks returns all chunks of a snapshot.
+func (n *Node) readChunks(stream uint64, s *core.SnapshotSend) (chunks []*wire.SnapshotChunk, err error) {
 	out, err := machine.NewOutgoing(stream, s)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for {
 		chunk, err := out.Next(n.cluster.opts.ChunkBytes)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		n.after(time.Duration(chunk.Sequence)*chunkInterval, kindStream, func() {
-			if n.sending[stream] != nil {
-				n.cluster.network.send(n.id, s.To, chunk)
-			}
-		})
-		if chunk.Final {
-			return chunk.Sequence + 1, nil
+		if chunks = append(chunks, chunk); chunk.Final {
+			return chunks, nil
 		}
+	}
+}
+
+// sendChunks sends the first chunk and schedules the next, so that a stream costs no more events once it has ended.
+func (n *Node) sendChunks(to katakv.NodeID, chunks []*wire.SnapshotChunk) {
+	if n.sending[chunks[0].Stream] == nil {
+		return
+	}
+	n.cluster.network.send(n.id, to, chunks[0])
+	if len(chunks) > 1 {
+		n.after(chunkInterval, kindStream, func() { n.sendChunks(to, chunks[1:]) })
 	}
 }
 
