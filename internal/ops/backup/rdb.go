@@ -107,7 +107,7 @@ func (e *export) write(file *os.File, nodes *streams) error {
 			}
 		}
 	}
-	if err := nodes.each(e.receive); err != nil {
+	if err := nodes.eachShard("export", e.receiveShard); err != nil {
 		return err
 	}
 	if e.hidden > 0 {
@@ -115,17 +115,6 @@ func (e *export) write(file *os.File, nodes *streams) error {
 			"plain port's database 0, because plain-database-0 is single", english.Count(e.hidden, "key")))
 	}
 	return final(errors.Join(e.out.Close(), buffer.Flush()))
-}
-
-// receive writes the keys of one node's shards.
-func (e *export) receive(one *stream) error {
-	buffer := make([]byte, 2*frameBytes)
-	for i := range one.heads {
-		if err := e.receiveShard(one.in, &one.heads[i], buffer); err != nil {
-			return fmt.Errorf("export %v: %w", one.heads[i].Shard, err)
-		}
-	}
-	return nil
 }
 
 // receiveShard reads the backup frames of one shard from a node's stream, validates them, and writes their keys to the

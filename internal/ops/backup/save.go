@@ -170,21 +170,10 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 	if s.manifest.Indexes != nil {
 		s.manifest.Format = formatOfIndexes(s.manifest.Indexes)
 	}
-	if err := nodes.each(s.receive); err != nil {
+	if err := nodes.eachShard("copy", s.receiveShard); err != nil {
 		return nil, err
 	}
 	return s.manifest, s.finish()
-}
-
-// receive writes a file for each shard of the stream.
-func (s *attempt) receive(one *stream) error {
-	buffer := make([]byte, 2*frameBytes)
-	for i := range one.heads {
-		if err := s.receiveShard(one.in, &one.heads[i], buffer); err != nil {
-			return fmt.Errorf("copy %v: %w", one.heads[i].Shard, err)
-		}
-	}
-	return nil
 }
 
 // receiveShard copies the frames of one shard from a node's stream to a new backup file, validates them, and adds the

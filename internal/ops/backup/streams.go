@@ -146,6 +146,20 @@ func (s *streams) each(do func(*stream) error) error {
 	return failure
 }
 
+// eachShard calls receive for every shard in the order of its node's stream, with a buffer for frames. The streams are
+// read in parallel. verb says in an error what receive does.
+func (s *streams) eachShard(verb string, receive func(in io.Reader, head *Head, buffer []byte) error) error {
+	return s.each(func(one *stream) error {
+		buffer := make([]byte, 2*frameBytes)
+		for i := range one.heads {
+			if err := receive(one.in, &one.heads[i], buffer); err != nil {
+				return fmt.Errorf("%s %v: %w", verb, one.heads[i].Shard, err)
+			}
+		}
+		return nil
+	})
+}
+
 // close closes the backup streams that were opened to the nodes, and cancels the context of their requests.
 func (s *streams) close() {
 	for _, one := range s.all {
