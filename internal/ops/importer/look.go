@@ -93,15 +93,11 @@ func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Surv
 func (s *Survey) addServer(
 	ctx context.Context, m remote.Server, types map[string]TypeShare, maxValueBytes int64,
 ) error {
-	conn, err := m.Dial(ctx)
+	conn, info, err := m.DialWithInfo(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return err
-	}
 	if err := s.addCommands(ctx, conn); err != nil {
 		return err
 	}

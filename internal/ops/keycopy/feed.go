@@ -298,15 +298,11 @@ func (f *feed) findNode(ctx context.Context) error {
 	if f.node != "" {
 		return nil
 	}
-	conn, err := f.master.Dial(ctx)
+	conn, info, err := f.master.DialWithInfo(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return err
-	}
 	f.node, err = httpAddress(conn, info)
 	return err
 }

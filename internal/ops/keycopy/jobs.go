@@ -230,15 +230,11 @@ func (r *run) passSource(ctx context.Context, j job) error {
 	if m == nil {
 		return errMoved
 	}
-	conn, err := m.Dial(ctx)
+	conn, info, err := m.DialWithInfo(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return err
-	}
 	if !r.sameProcess(m, info["run_id"]) {
 		return nil // the jobs' cursors were reset: begin with the first one
 	}

@@ -57,15 +57,11 @@ func findMasters(ctx context.Context, source *remote.Server) (*masters, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := s.Dial(ctx)
+	conn, info, err := s.DialWithInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if info["cluster_enabled"] != "1" {
 		if info["role"] == "slave" && s.Nodes == nil {
 			return nil, &replicaError{s.Addr, net.JoinHostPort(info["master_host"], info["master_port"])}

@@ -31,6 +31,20 @@ func (s *Server) ReadInfo(ctx context.Context) (Info, error) {
 	return ParseInfo(reply.Text()), err
 }
 
+// DialWithInfo opens a connection, which the caller closes, and reads the server's INFO on it.
+func (s *Server) DialWithInfo(ctx context.Context) (*Conn, Info, error) {
+	conn, err := s.Dial(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		_ = conn.Close()
+		return nil, nil, err
+	}
+	return conn, info, nil
+}
+
 // Peer is another server of the source's replication group.
 type Peer struct {
 	Addr string

@@ -29,7 +29,7 @@ func CopyDialect(ctx context.Context, source remote.Server, target remote.Execut
 // readDialect returns the default search query dialect of a server, or "" if it does not report one. valkey-search has
 // only one dialect. Other servers have it in CONFIG GET or, failing that, in FT.CONFIG GET.
 func readDialect(ctx context.Context, server remote.Server) (string, error) {
-	conn, info, err := connect(ctx, server)
+	conn, info, err := server.DialWithInfo(ctx)
 	if err != nil {
 		return "", err
 	}

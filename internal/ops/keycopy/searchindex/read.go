@@ -28,7 +28,7 @@ func (ix Index) String() string {
 // none. If FT._LIST is rejected for another reason, such as permissions, the result ends with a nameless, unreadable
 // index that carries the reason for the user.
 func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
-	conn, info, err := connect(ctx, server)
+	conn, info, err := server.DialWithInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -58,20 +58,6 @@ func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
 		}
 	}
 	return all, nil
-}
-
-// connect opens a connection, which the caller closes, and reads the server's INFO.
-func connect(ctx context.Context, server remote.Server) (*remote.Conn, remote.Info, error) {
-	conn, err := server.Dial(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		_ = conn.Close()
-		return nil, nil, err
-	}
-	return conn, info, nil
 }
 
 // List returns the indexes of one database of KataKV.
