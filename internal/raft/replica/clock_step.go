@@ -183,8 +183,13 @@ func (w *writePath) steppedClock(index katakv.Index) {
 }
 
 // RecordHeldLeap must be called when [Time.Holding] becomes set. An idle shard applies no entry at which it could
-// notice the held leap, and would later treat it as downtime.
-func (r *Replica) RecordHeldLeap() { r.clocks.recordHold(r.raft.applied()+1, r.cfg.now()) }
+// notice the held leap, and would later treat it as downtime. A replica without state records nothing: its snapshot
+// will bring records from before the leap, which must not be shifted.
+func (r *Replica) RecordHeldLeap() {
+	if !r.Empty() {
+		r.clocks.recordHold(r.raft.applied()+1, r.cfg.now())
+	}
+}
 
 // countingTime returns the time against which this leader tests expiry when it counts keys, as for DBSIZE, without
 // proposing an entry.

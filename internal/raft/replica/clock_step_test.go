@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -18,5 +19,19 @@ func TestHeldLeapShiftsByNoMoreThanTheStepThatItUndoes(t *testing.T) {
 		if got := state.step(10); got.Shift != c.shift || got.Time != state.wall {
 			t.Errorf("%s: got %+v, want a shift of %d", name, got, c.shift)
 		}
+	}
+}
+
+func TestReplicaWithoutStateRecordsNoHeldLeap(t *testing.T) {
+	cfg := Config{
+		Grants: noGrants{}, Engine: engine.NewMemory(), ElectionTicks: 10, HeartbeatTicks: 1,
+		Now: &Time{Wall: 1_000_000, Holding: true},
+	}
+	r, err := New(cfg, 1, machineAt(t, 0), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.RecordHeldLeap(); r.clocks.heldFrom != 0 {
+		t.Errorf("the records of its snapshot would be shifted from index %d on", r.clocks.heldFrom)
 	}
 }
