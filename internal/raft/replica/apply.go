@@ -172,6 +172,13 @@ func (r *Replica) Finish(out *Output) {
 		r.reads.run(out)
 	}
 	for _, m := range takeAll(&r.raft.outbox) {
+		// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until
+		// then. That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the
+		// same term again by the same votes, with another log. So requests for votes wait for the disk.
+		if m.GetType() == raftpb.MsgVote {
+			r.await([]*raftpb.Message{m}, out)
+			continue
+		}
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	}
 	out.Reconfigured = append(out.Reconfigured, takeAll(&r.members.reconfigured)...)

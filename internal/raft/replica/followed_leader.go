@@ -20,8 +20,6 @@ type Election struct {
 	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
 	// leader.
 	revoking katakv.Term
-	// requests are the messages of [Election.request], until Collect makes them wait for the disk.
-	requests []*raftpb.Message
 }
 
 // followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's lease grant to that
@@ -173,9 +171,7 @@ func (e *Election) lastEntry() (index, term uint64) {
 // request queues a request for a vote or pre-vote in a term, in addition to those that Raft creates.
 func (e *Election) request(t raftpb.MessageType, to, term uint64) {
 	last, lastTerm := e.lastEntry()
-	e.requests = append(e.requests, &raftpb.Message{
-		Type: t.Enum(), From: new(uint64(e.raft.id)), To: &to, Term: &term, Index: &last, LogTerm: &lastTerm,
-	})
+	e.raft.send(t, to, &raftpb.Message{Term: &term, Index: &last, LogTerm: &lastTerm})
 }
 
 // withhold keeps a request for a vote until this replica may vote. It replaces an earlier one of the same candidate.
@@ -260,9 +256,10 @@ func (e *Election) Campaign() {
 	// Drop the withheld requests for votes: with two candidates, neither might win.
 	e.followed.withheld = nil
 	// A replica that has missed a change of members may be unable to win, while a new voter waits for it. That voter's
-	// answer does not count here, but the request makes it campaign: see answerVote.
+	// answer does not count here, but the request makes it campaign: see answerVote. A replica that has just won must
+	// not ask, since its followers would conclude that it no longer leads, and stop honoring their lease grants.
 	for _, id := range e.target.Voters {
-		if !slices.Contains(e.raft.voters(), uint64(id)) {
+		if s.RaftState == raft.StatePreCandidate && !slices.Contains(e.raft.voters(), uint64(id)) {
 			e.request(raftpb.MsgPreVote, uint64(id), s.GetTerm()+1)
 		}
 	}

@@ -35,7 +35,7 @@ type raftNode struct {
 	// refusing is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
 	// message or tick clears it.
 	refusing bool
-	// outbox has the messages that Raft has not created itself, until the next Finish.
+	// outbox has the messages that Raft has not created itself, and all requests for votes, until the next Finish.
 	outbox []*raftpb.Message
 }
 

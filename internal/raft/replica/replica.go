@@ -340,10 +340,9 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	for _, s := range rd.ReadStates {
 		r.reads.finishRound(s.RequestCtx, katakv.Index(s.Index))
 	}
-	votes := takeAll(&r.Election.requests)
 	for _, m := range rd.Messages {
 		if m.GetType() == raftpb.MsgVote {
-			votes = append(votes, m)
+			r.raft.outbox = append(r.raft.outbox, m) // Finish makes it wait for the disk
 			continue
 		}
 		if err := r.handle(m, w, out); err != nil {
@@ -353,10 +352,6 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	r.raft.unlogged = 0 // the window has all proposals now
 	r.members.recordChangeIndex()
 	r.trace.ready(rd.Messages, r.writes.proposals.numbered)
-	// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until then.
-	// That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the same term
-	// again by the same votes, with another log. So requests for votes wait for the disk.
-	r.await(votes, out)
 	invariant.Check(len(r.writes.proposals.unnumbered) == 0, "%v: a proposal of term %d has no entry",
 		r.raft.shard, r.raft.term)
 	if rd.SoftState != nil || rd.HardState != nil {
