@@ -84,7 +84,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
 	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
 		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
-		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.TrialLevel,
+		MaxValue: e.MaxValueBytes, AtTrialLevel: e.FeatureLevel >= feature.TrialLevel,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB

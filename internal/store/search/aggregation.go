@@ -41,7 +41,7 @@ func parseAggregation(r *Request) (task, error) {
 	p, sortKeys := newParser(r), false
 	// This internal option is present once all nodes support the current plan. Without it, every shard must derive the
 	// plan of feature level 12.
-	steps := aggregate.Steps{Level12: !p.accept(currentPlanOption)}
+	steps := aggregate.Steps{LegacyColumns: !p.accept(currentPlanOption)}
 	for p.more() {
 		if rest, isStep, err := steps.Take(p.rest); isStep || err != nil {
 			p.rest, p.err = rest, err

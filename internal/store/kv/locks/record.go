@@ -61,15 +61,15 @@ type Trial struct {
 	Time     int64
 	Random   uint64 // state of the generator
 	MaxValue int    // the limit for the size of values
-	// Level12 is set if the leader was at feature level 12, which changes the results of some commands.
-	Level12 bool
+	// AtTrialLevel is set if the leader had reached [feature.TrialLevel], which changes the results of some commands.
+	AtTrialLevel bool
 }
 
 // FeatureLevel returns the feature level at which a committed participant must be executed, given the leader's present
 // level. The cluster may have been upgraded since the trial run. The result stays on the trial's side of level 12,
 // which changes the results of some commands, so the writes still match the replies of the trial.
 func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
-	if t.Level12 {
+	if t.AtTrialLevel {
 		return max(present, feature.TrialLevel)
 	}
 	return min(present, feature.TrialLevel-1)
@@ -93,9 +93,9 @@ type Prepared struct {
 
 const (
 	preparedVersion = 1
-	// level12Mark is the bit of a nonzero stored count of changes that holds [Trial.Level12]. No count reaches it, and
-	// older programs only compare the count with zero.
-	level12Mark = 1 << 34
+	// trialLevelMark is the bit of a nonzero stored count of changes that holds [Trial.AtTrialLevel]. No count reaches
+	// it, and older programs only compare the count with zero.
+	trialLevelMark = 1 << 34
 )
 
 // Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
@@ -105,8 +105,8 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
 	// The flag is a high bit of the count, which keeps the format readable for older programs. They only compare the
 	// count with zero, so zero must stay zero.
-	if p.Level12 && changes > 0 {
-		changes |= level12Mark
+	if p.AtTrialLevel && changes > 0 {
+		changes |= trialLevelMark
 	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
@@ -134,7 +134,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
 	p.MaxValue, p.Primary = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
 	changes := r.Uvarint(1 << 62)
-	p.Changes, p.Level12 = int(changes&^level12Mark), changes&level12Mark != 0
+	p.Changes, p.AtTrialLevel = int(changes&^trialLevelMark), changes&trialLevelMark != 0
 	l := &Lock{Index: p.Index, Repeats: r.Uvarint(any64)}
 	l.Home, l.Holder = SplitTransactionKey(key)
 	l.Slots = slot.Range{First: katakv.Slot(r.Uvarint(lastSlot)), Last: katakv.Slot(r.Uvarint(lastSlot))}

@@ -21,7 +21,7 @@ func TestLevel12PartialsAreUnchanged(t *testing.T) {
 		{"ON JSON SCHEMA $.t[*] AS t TAG", 3, `{"t":["a","b"]}`, "GROUPBY 1 @t REDUCE TOLIST 1 t", "010103016101030161"},
 		{"ON JSON SCHEMA $.t AS t TAG", 3, `{"t":["a","b"]}`, "APPLY @t AS u SORTBY 1 @u", "010103026b3003095b2261222c2262225d03095b2261222c2262225d030b5b5b2261222c2262225d5d"},
 	} {
-		plan, err := planOf(aggregate.Steps{Level12: true}, newIndex(t, c.definition), aggregate.Options{Dialect: c.dialect}, c.steps)
+		plan, err := planOf(aggregate.Steps{LegacyColumns: true}, newIndex(t, c.definition), aggregate.Options{Dialect: c.dialect}, c.steps)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -74,7 +74,7 @@ type output struct {
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
 	// Nodes at feature level 12 plan fewer columns, and all nodes must derive the same plan.
-	p.level12 = s.Level12
+	p.legacyColumns = s.LegacyColumns
 	distances := make([]*binding, len(o.Distances))
 	for i, name := range o.Distances {
 		distances[i] = &binding{source: distanceSource(i)}
@@ -119,9 +119,9 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 
 // planner builds a plan step by step.
 type planner struct {
-	ix      *schema.Index
-	options Options
-	level12 bool // see [Steps.Level12]
+	ix            *schema.Index
+	options       Options
+	legacyColumns bool // see [Steps.LegacyColumns]
 
 	plan       Plan
 	stage      stage
@@ -199,7 +199,7 @@ func (p *planner) apply(text, name string) {
 // as the stored text of a number. Otherwise it returns nil, and always for the plan of feature level 12.
 func (p *planner) withReplyColumn(name string) *property {
 	i, ok := p.positions[name]
-	if !ok || p.level12 || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
+	if !ok || p.legacyColumns || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
 		return nil
 	}
 	return &p.properties[i]
@@ -329,7 +329,7 @@ func (p *planner) column(name string) int {
 // field with the name of the alias takes precedence.
 func (p *planner) aliasAmongAllFields(name string) *binding {
 	number, known := p.ix.Field(name)
-	if !known || p.level12 || p.ix.Fields[number].Path == name {
+	if !known || p.legacyColumns || p.ix.Fields[number].Path == name {
 		return nil
 	}
 	aliased := textSource(p.ix.NewLoader(name, p.options.Dialect), false, nil)

@@ -77,7 +77,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	}
 	used := &binding{source: textSource(loader, numeric, normalize)}
 	if p.ix.On == schema.JSON {
-		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.level12)
+		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.legacyColumns)
 	}
 	// Where the sort key in the index is the wanted value, reading it saves loading the document.
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
@@ -88,8 +88,8 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	// formatting would round. The plan of feature level 12 has no column for that text.
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
-		loaded.shown, loaded.multiValued = &binding{source: stored}, !p.level12
-	case p.level12:
+		loaded.shown, loaded.multiValued = &binding{source: stored}, !p.legacyColumns
+	case p.legacyColumns:
 	case p.ix.On == schema.JSON || numeric:
 		loaded.shown = &binding{source: exactSource(used, stored)}
 	}
