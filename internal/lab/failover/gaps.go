@@ -18,10 +18,4 @@ func (g Gaps) Median() time.Duration {
 }
 
 // Max returns the longest gap; zero if there are none.
-func (g Gaps) Max() time.Duration {
-	longest := time.Duration(0)
-	for _, gap := range g {
-		longest = max(longest, gap)
-	}
-	return longest
-}
+func (g Gaps) Max() time.Duration { return slices.Max(append(Gaps{0}, g...)) }
