@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -16,19 +15,19 @@ const (
 	notableKeysTimeout = 3 * time.Second
 	// minNotableRate, in operations per second, omits the hottest key of a nearly idle cluster.
 	minNotableRate = 100
-	// notableScripts is how many cross-shard scripts are added up. At crossShardShare of all commands or more, they
-	// take most of the CPU time, since each costs about four times as much as in one shard.
-	notableScripts, crossShardShare = 20, 0.2
+	// crossShardShare is the share of all commands from which cross-shard ones take most of the CPU time, since each
+	// costs up to four times as much as in one shard.
+	crossShardShare = 0.2
 )
 
 // notableKeys returns optional lines for 'katakv status': the hottest and the largest key that the user may see, and
-// advice if cross-shard scripts dominate the load. It returns none if the request fails, as it does on nodes of earlier
-// releases.
+// advice if cross-shard commands dominate the load. It returns none if the request fails, as it does on nodes of
+// earlier releases.
 func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView) (text string) {
 	ctx, cancel := context.WithTimeout(ctx, min(f.timeout, notableKeysTimeout))
 	defer cancel()
 	var s activity.Summary
-	if adminapi.Fetch(ctx, f.address(), httpapi.ActivityPath+"?limit="+strconv.Itoa(notableScripts), &s) != nil {
+	if adminapi.Fetch(ctx, f.address(), httpapi.ActivityPath+"?limit=1", &s) != nil {
 		return ""
 	}
 	if len(s.HotKeys) > 0 && s.HotKeys[0].OpsPerSecond >= minNotableRate {
@@ -48,18 +47,15 @@ func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView)
 }
 
 // crossShardAdvice returns a line for 'katakv status' that suggests a single shard, or "". It does so if cross-shard
-// scripts are a large share of the load, and the cluster has no more nodes than replicas. Every node then holds all
-// data anyway, so sharding adds no storage capacity and only makes those scripts slower.
+// commands are a large share of the load, and the cluster has no more nodes than replicas. Every node then holds all
+// data anyway, so sharding adds no storage capacity and only makes those commands slower.
 func crossShardAdvice(view *adminapi.ClusterView, s *activity.Summary) string {
-	calls := 0.0
-	for i := range s.CrossShardScripts {
-		calls += s.CrossShardScripts[i].CallsPerSecond
-	}
+	calls := s.CrossShardOpsPerSecond
 	if calls < minNotableRate || calls < crossShardShare*s.OpsPerSecond ||
 		len(view.Nodes) > max(view.Settings.Replicas, view.PendingReplicas) {
 		return ""
 	}
-	return fmt.Sprintf("Cross-shard scripts: %.0f calls/s (%s). They would be several times faster with one shard, "+
+	return fmt.Sprintf("Cross-shard commands: %.0f ops/s (%s). They would be faster with one shard, "+
 		"and every node already holds all data: see \"Return to one shard\" in docs/sizing.md\n",
 		calls, shareText(min(calls/max(s.OpsPerSecond, 1), 1)))
 }

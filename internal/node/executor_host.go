@@ -101,9 +101,13 @@ func (h executorHost) drive(l *executor.Lane) {
 
 // executeStage executes one stage of a pipeline, a batch whose calls need no further ordering, and waits for its
 // replies. A transaction or script that needs keys of several shards at once goes to the cross-shard executor, and
-// anything else to [Node.execute]. Cross-shard scripts are recorded for the activity summary.
+// anything else to [Node.execute]. Cross-shard commands and scripts are recorded for the activity summary.
 func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
-	if !executor.Needed(&stage) || n.Topology().Map == nil {
+	topology := n.Topology()
+	if stage.Atomic != nil && topology.Map != nil && topology.Sharded() {
+		n.Activity.RecordCrossShardCommands(clock.Wall(), len(stage.Calls))
+	}
+	if !executor.Needed(&stage) || topology.Map == nil {
 		n.execute(ctx, stage)
 		n.recordRefusedScripts(stage.Calls)
 		return

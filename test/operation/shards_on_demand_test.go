@@ -65,7 +65,6 @@ func TestShardsOnDemand(t *testing.T) {
 // TestReturnToOneShard follows the procedure in docs/sizing.md.
 func TestReturnToOneShard(t *testing.T) {
 	t.Parallel()
-	const advice = "Return to one shard"
 	old, transfers := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 12}), 0
 	conn := harness.Dial(t, old.Nodes[0].Plain)
 	harness.Eventually(t, func() error {
@@ -91,5 +90,32 @@ func TestReturnToOneShard(t *testing.T) {
 	harness.WantGet(t, lone.Nodes[0].Plain, "b", fmt.Sprint(transfers))
 	if commits := crossShardCommits(t, lone); commits > 0 || strings.Contains(harness.Change(t, lone, "status"), advice) {
 		t.Errorf("the new primary has %v cross-shard transactions, or repeats the advice", commits)
+	}
+}
+
+// advice is in the line by which status recommends one shard.
+const advice = "Return to one shard"
+
+func TestStatusNoticesCrossShardCommands(t *testing.T) {
+	t.Parallel()
+	for name, commands := range map[string][][]any{
+		"MSET":  {{"MSET", "a", 1, "b", 2}},
+		"MULTI": {{"MULTI"}, {"INCR", "a"}, {"INCR", "b"}, {"EXEC"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 12})
+			conn := harness.Dial(t, c.Nodes[0].Plain)
+			harness.Eventually(t, func() error {
+				for range 500 {
+					for _, args := range commands {
+						harness.Do(t, conn, args...)
+					}
+				}
+				if status := harness.Change(t, c, "status"); !strings.Contains(status, advice) {
+					return errors.New(status)
+				}
+				return nil
+			})
+		})
 	}
 }

@@ -58,10 +58,10 @@ type slowCommand struct {
 
 // rates is one generation of the short window.
 type rates struct {
-	commands int64
-	keys     table[key, keyUse]
-	clients  table[Client, clientUse]
-	scripts  table[string, scriptCall]
+	commands, crossShard int64
+	keys                 table[key, keyUse]
+	clients              table[Client, clientUse]
+	scripts              table[string, scriptCall]
 }
 
 // history is one generation of the long window.
@@ -118,6 +118,14 @@ func slowest(limit int, lists ...[]slowCommand) []slowCommand {
 	return all[:min(len(all), limit)]
 }
 
+// RecordCrossShardCommands counts commands that take the path of a cross-shard transaction.
+func (h *Hub) RecordCrossShardCommands(now time.Time, count int) {
+	r := &h.recorder
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rates.at(now, ratePeriod).crossShard += int64(count)
+}
+
 // RecordCrossShard counts a call of a script that needs several shards, for the activity summary. The first call in a
 // window that declares keys is kept as an example. undeclared says that the declared keys are in one shard, and that
 // the script has used others.
@@ -137,12 +145,12 @@ func (h *Hub) RecordCrossShard(now time.Time, script string, op *command.Operati
 // report is a node's share of a [Summary]. Its amounts are per reportUnit, so that they can be added although the
 // nodes' windows differ.
 type report struct {
-	Window   time.Duration
-	Commands int64
-	Keys     []row[key, keyUse]
-	Clients  []row[Client, clientUse]
-	Scripts  []row[string, scriptCall]
-	Slow     []slowCommand
+	Window               time.Duration
+	Commands, CrossShard int64
+	Keys                 []row[key, keyUse]
+	Clients              []row[Client, clientUse]
+	Scripts              []row[string, scriptCall]
+	Slow                 []slowCommand
 }
 
 const reportUnit = 100 * time.Second
@@ -155,12 +163,13 @@ func (r *recorder) report(now time.Time) *report {
 	recent, past := r.rates.at(now, ratePeriod), r.history.at(now, historyPeriod)
 	before := &r.rates.previous
 	out := &report{
-		Window:   max(now.Sub(r.rates.since), time.Second),
-		Commands: recent.commands + before.commands,
-		Keys:     slices.Concat(recent.keys.rows, before.keys.rows),
-		Clients:  slices.Concat(recent.clients.rows, before.clients.rows),
-		Scripts:  slices.Concat(recent.scripts.rows, before.scripts.rows),
-		Slow:     slices.Concat(past.slow, r.history.previous.slow),
+		Window:     max(now.Sub(r.rates.since), time.Second),
+		Commands:   recent.commands + before.commands,
+		CrossShard: recent.crossShard + before.crossShard,
+		Keys:       slices.Concat(recent.keys.rows, before.keys.rows),
+		Clients:    slices.Concat(recent.clients.rows, before.clients.rows),
+		Scripts:    slices.Concat(recent.scripts.rows, before.scripts.rows),
+		Slow:       slices.Concat(past.slow, r.history.previous.slow),
 	}
 	r.mu.Unlock()
 
@@ -169,7 +178,7 @@ func (r *recorder) report(now time.Time) *report {
 			*n = int64(float64(*n) * float64(reportUnit) / float64(out.Window))
 		}
 	}
-	scale(&out.Commands)
+	scale(&out.Commands, &out.CrossShard)
 	out.Keys = merged(reportedRows, (*keyUse).merge, out.Keys)
 	for i := range out.Keys {
 		k := &out.Keys[i]

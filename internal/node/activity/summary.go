@@ -24,6 +24,8 @@ const (
 type Summary struct {
 	WindowSeconds float64 `json:"window_seconds"`
 	OpsPerSecond  float64 `json:"ops_per_second"`
+	// CrossShardOpsPerSecond counts the commands that ran as part of a cross-shard transaction.
+	CrossShardOpsPerSecond float64 `json:"cross_shard_ops_per_second"`
 	// MissingNodes have not responded, so their clients are not included.
 	MissingNodes []katakv.NodeID `json:"missing_nodes"`
 	// Hidden names the lists for which the viewer has no permission.
@@ -119,6 +121,7 @@ func (h *Hub) Summarize(ctx context.Context, v Viewer, rows int) *Summary {
 	}
 	s.count, s.MissingNodes = <-counted, append([]katakv.NodeID{}, missing...)
 	s.WindowSeconds, s.OpsPerSecond = math.Round(s.all.Window.Seconds()), perSecond(s.all.Commands)
+	s.CrossShardOpsPerSecond = perSecond(s.all.CrossShard)
 	for _, list := range []struct {
 		name, permission string
 		fill             func()
@@ -141,7 +144,8 @@ func (h *Hub) Summarize(ctx context.Context, v Viewer, rows int) *Summary {
 const clientsPermission = "client|list"
 
 func (r *report) append(other *report) {
-	r.Window, r.Commands = max(r.Window, other.Window), r.Commands+other.Commands
+	r.Window = max(r.Window, other.Window)
+	r.Commands, r.CrossShard = r.Commands+other.Commands, r.CrossShard+other.CrossShard
 	r.Keys, r.Clients = append(r.Keys, other.Keys...), append(r.Clients, other.Clients...)
 	r.Scripts, r.Slow = append(r.Scripts, other.Scripts...), append(r.Slow, other.Slow...)
 }

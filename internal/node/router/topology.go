@@ -107,6 +107,9 @@ func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
 // InOneShard reports whether all keys of an operation belong to one shard.
 func (t *Topology) InOneShard(op *command.Operation) bool { return t.shardOfKeys(op) != nil }
 
+// Sharded reports whether the slots are divided among several shards. The topology must have a map.
+func (t *Topology) Sharded() bool { return t.loneShard() == nil }
+
 // loneShard returns the shard that has all slots, or nil. With it no key needs to be hashed.
 func (t *Topology) loneShard() *placement.Shard {
 	if first, _ := t.ShardAt(0); first.Slots.Len() == katakv.SlotCount {
