@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -125,8 +126,9 @@ func (k *clientKind) converse(conn net.Conn, packets [][][]string, mayRead <-cha
 	return replies, nil
 }
 
-// converseAll runs all clients at the same time. Client i is of kind i modulo the number of kinds.
-func converseAll(t *testing.T, addr string, secure *tls.Config, packets [][][][]string) [][]string {
+// converseAll runs all clients at the same time. Client i is of kind i modulo the number of kinds. Beside them runs a
+// pair of connections for each of pairScenarios.
+func converseAll(t *testing.T, addr string, secure *tls.Config, packets [][][][]string) (replies, ofPairs [][]string) {
 	t.Helper()
 	harness.Do(t, harness.Dial(t, addr), "ACL", "SETUSER", "app", "on", ">secret", "~restricted*", "+@all", "-zpopmin")
 	replies, finished := make([][]string, len(packets)), make(chan struct{})
@@ -149,12 +151,21 @@ func converseAll(t *testing.T, addr string, secure *tls.Config, packets [][][][]
 			}
 		})
 	}
+	ofPairs = make([][]string, len(pairScenarios))
+	for i, pair := range pairScenarios {
+		prompt.Go(func() {
+			var err error
+			if ofPairs[i], err = conversePair(addr, "pair-"+pair.name+":", pair.setup, pair.round); err != nil {
+				t.Errorf("%s pair of %s: %v", pair.name, addr, err)
+			}
+		})
+	}
 	prompt.Wait()
 	close(finished)
 	if stalled.Wait(); t.Failed() {
 		t.FailNow()
 	}
-	return replies
+	return replies, ofPairs
 }
 
 // optionalTLS returns the flags of nodes that accept clients with and without TLS, and the configuration of the former.
@@ -184,7 +195,7 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 		kind := &clientKinds[i%len(clientKinds)]
 		packets[i] = kind.draw(rng, fmt.Sprint(kind.name, i, ":"))
 	}
-	want := converseAll(t, require.LatestRedis(t), nil, packets)
+	want, wantOfPairs := converseAll(t, require.LatestRedis(t), nil, packets)
 	serveArgs, secure := optionalTLS(t)
 	// With two CPUs the log writer delivers replies itself. With sixteen there are several cores and reply loops.
 	for _, size := range []struct{ nodes, shards, cpus int }{{1, 1, 2}, {1, 4, 2}, {3, 1, 1}, {1, 1, 16}, {3, 12, 16}} {
@@ -195,7 +206,13 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 				return nil
 			},
 		})
-		for i, replies := range converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets) {
+		all, ofPairs := converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets)
+		for i, got := range ofPairs {
+			if !slices.Equal(got, wantOfPairs[i]) {
+				t.Fatalf("%+v, %s pair: got %q, want %q", size, pairScenarios[i].name, got, wantOfPairs[i])
+			}
+		}
+		for i, replies := range all {
 			for j, got := range replies {
 				if got != want[i][j] && packets[i][j][0][0] != "HELLO" {
 					t.Fatalf("%+v, client %d, packet %d, %.100q: got %.200q, want %.200q", size, i, j, packets[i][j], got, want[i][j])
