@@ -136,6 +136,15 @@ func TestChartObjectsFitTogether(t *testing.T) {
 	}
 }
 
+func TestChartSelectsShards(t *testing.T) {
+	for _, shards := range []string{"auto", "6"} {
+		env := render(t, "--set=shards="+shards).nodes.Spec.Template.Spec.Containers[0].Env
+		if want := (core.EnvVar{Name: "KATAKV_INITIAL_SETTINGS", Value: "shards=" + shards}); !slices.Contains(env, want) {
+			t.Errorf("got %v, want %v", env, want)
+		}
+	}
+}
+
 func TestChartRefusals(t *testing.T) {
 	for values, want := range map[string]string{
 		"nodeSettings.dead-after=1m":            "dead-after",
@@ -151,6 +160,7 @@ func TestChartRefusals(t *testing.T) {
 		"clusterSettings.replicas=5":            "needs at least 5",
 		"nodeSettings.tls-auth-clients=true":    "requires tls.enabled",
 		"podAnnotations.port=9090":              "string",
+		"shards=auto,initialSettings.shards=3":  "either shards",
 		"replicas=0":                            "replicas",
 		"tls.enable=true":                       "enable",
 		"tls.existingSecret=a":                  "requires tls.enabled",
