@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +14,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/chaos"
 	"github.com/katakv/katakv/internal/lab/powercut"
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -83,8 +82,7 @@ func cutRedis(t *testing.T, server, appendfsync string) *chaos.Judgement {
 			t.Error(err)
 		}
 	})
-	log := filepath.Join(t.TempDir(), "log")
-	r := &redis{server: server, addr: require.FreeAddr(t), dir: disk.Dir(), log: log, appendfsync: appendfsync}
+	r := &redis{server: server, addr: require.FreeAddr(t), dir: disk.Dir(), appendfsync: appendfsync}
 	r.start(t)
 	seed := require.Seed(t)
 	trial := chaos.StartTrial(r.addr, chaos.Options{Clients: 8, Rate: 1000, Seed: seed})
@@ -93,11 +91,11 @@ func cutRedis(t *testing.T, server, appendfsync string) *chaos.Judgement {
 	r.awaitCommands(t, redisCalm+rng.IntN(redisSpread))
 	// The power goes from processor and disk in one moment. The signal is first, and nobody waits for its effect: a
 	// process that ran on would be told of success by a sync in flight whose bytes the cut then takes (package powercut).
-	_ = r.cmd.Process.Kill()
+	_ = r.process.Process.Kill()
 	if err := disk.Cut(); err != nil {
 		t.Fatal(err)
 	}
-	r.end()
+	r.process.Stop(0)
 	trial.Stop()
 	if err := disk.Restore(); err != nil {
 		t.Fatal(err)
@@ -107,36 +105,33 @@ func cutRedis(t *testing.T, server, appendfsync string) *chaos.Judgement {
 	defer cancel()
 	j, err := trial.Judge(ctx)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, r.tail())
+		t.Fatalf("%v\n%s", err, r.process.Log())
 	}
 	return j
 }
 
 // redis is one server, and its process while it runs.
 type redis struct {
-	server, addr, dir, log, appendfsync string
-	cmd                                 *exec.Cmd
+	server, addr, dir, appendfsync string
+	process                        *redisproc.Server
 }
 
 // start starts the process and waits until it answers. It ends with the test.
 func (r *redis) start(t *testing.T) {
 	t.Helper()
-	host, port, err := net.SplitHostPort(r.addr)
+	_, port, _ := net.SplitHostPort(r.addr)
+	process, err := redisproc.Start(t.Context(), r.server, r.dir, port, "--appendonly", "yes",
+		"--appendfsync", r.appendfsync, "--no-appendfsync-on-rewrite", "no", "--auto-aof-rewrite-percentage", "0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.cmd = exec.Command(r.server, "--bind", host, "--port", port, "--dir", r.dir, "--logfile", r.log, "--daemonize", "no",
-		"--appendonly", "yes", "--appendfsync", r.appendfsync, "--no-appendfsync-on-rewrite", "no",
-		"--auto-aof-rewrite-percentage", "0", "--save", "")
-	if err := r.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(r.end)
+	r.process = process
+	t.Cleanup(func() { process.Stop(0) })
 	ctx, cancel := context.WithTimeout(t.Context(), redisPatience)
 	defer cancel()
 	require.Eventually(t, redisPatience, func() error {
 		if err := r.ping(ctx); err != nil {
-			return fmt.Errorf("start Redis: %w\n%s", err, r.tail())
+			return fmt.Errorf("start Redis: %w\n%s", err, r.process.Log())
 		}
 		return nil
 	})
@@ -176,21 +171,4 @@ func (r *redis) ping(ctx context.Context) error {
 	}
 	_, err = conn.Do(ctx, "PING")
 	return errors.Join(err, conn.Close())
-}
-
-// end kills the process, unless it has ended, and waits for its end.
-func (r *redis) end() {
-	if r.cmd.ProcessState == nil {
-		_ = r.cmd.Process.Kill()
-		_ = r.cmd.Wait()
-	}
-}
-
-// tail returns the end of the log.
-func (r *redis) tail() string {
-	log, err := os.ReadFile(r.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(log[max(0, len(log)-2000):])
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -26,14 +26,18 @@ var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBench
 
 // startRedisSentinel starts a sentinel for a master, and returns its address.
 func startRedisSentinel(t *testing.T, program, master string, downAfter time.Duration) string {
-	address, dir := require.FreeAddr(t), t.TempDir()
-	config := fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %s\nsentinel monitor mymaster 127.0.0.1 %d 2\nsentinel down-after-milliseconds mymaster %d\n"+
-		"sentinel failover-timeout mymaster 5000\n", split(t, address).Port, dir, split(t, master).Port, downAfter.Milliseconds())
+	dir := t.TempDir()
+	config := fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2\nsentinel down-after-milliseconds mymaster %d\n"+
+		"sentinel failover-timeout mymaster 5000\n", split(t, master).Port, downAfter.Milliseconds())
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProcess(t, exec.Command(tool(t, program), filepath.Join(dir, "conf")))
-	return address
+	sentinel, err := redisproc.Start(t.Context(), tool(t, program), dir, require.FreePort(t), filepath.Join(dir, "conf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { sentinel.Stop(0) })
+	return sentinel.Addr
 }
 
 // converse sends inline commands and returns the bytes of all replies; "" if the server cannot be reached.
@@ -93,7 +97,6 @@ func TestSentinelACLAsRedis(t *testing.T) {
 	}
 	t.Parallel()
 	theirs := startRedisSentinel(t, "redis-sentinel", require.Redis(t), time.Hour)
-	waitUntil(t, "Redis's sentinel", func() bool { return converse(theirs, "PING") != "" })
 	to, _ := startKatakv(t, "--nodes", "1", "--shards", "1", "--serve-args", "--sentinel-auth")
 	refusals := regexp.MustCompile(`'sentinel\|\w+'|Unknown command|WRONGPASS`)
 	for i, rules := range []string{

@@ -300,17 +300,12 @@ func startReplica(t *testing.T, master *redisServer, args ...string) *redisServe
 // startSentinel starts a sentinel that knows a master as "main", and returns its address.
 func startSentinel(t *testing.T, master *redisServer) string {
 	t.Helper()
-	s := &redisServer{program: require.Tool(t, "redis-server"), addr: require.FreeAddr(t), dir: t.TempDir()}
-	host, port, _ := net.SplitHostPort(s.addr)
-	config := filepath.Join(s.dir, "sentinel.conf")
-	text := fmt.Sprintf("bind %s\nport %s\ndir %q\nlogfile log\nsentinel monitor main %s 1\n", host, port, s.dir,
-		strings.Replace(master.addr, ":", " ", 1))
+	config := filepath.Join(t.TempDir(), "sentinel.conf")
+	text := fmt.Sprintf("sentinel monitor main %s 1\n", strings.Replace(master.addr, ":", " ", 1))
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.args = []string{config, "--sentinel"}
-	s.run(t)
-	return s.addr
+	return startRedis(t, config, "--sentinel").addr
 }
 
 func (s *redisServer) url() string { return "redis://" + s.addr + "/0" }
@@ -326,7 +321,7 @@ func (s *redisServer) signal(t *testing.T, signal syscall.Signal) {
 func (s *redisServer) restartEmpty(t *testing.T) {
 	t.Helper()
 	s.signal(t, syscall.SIGKILL)
-	_ = s.process.Wait()
+	s.process.Stop(0)
 	for _, name := range []string{"dump.rdb", "appendonlydir"} {
 		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
 			t.Fatal(err)

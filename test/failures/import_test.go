@@ -22,6 +22,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -227,7 +228,7 @@ func TestImportWays(t *testing.T) {
 type redisServer struct {
 	program, addr, dir string
 	args               []string
-	process            *exec.Cmd
+	process            *redisproc.Server
 }
 
 // otherServers returns the programs of other versions of Redis, and of Valkey, that were installed for tests.
@@ -247,29 +248,20 @@ func startRedis(t *testing.T, args ...string) *redisServer {
 
 func startServer(t *testing.T, program string, args ...string) *redisServer {
 	t.Helper()
-	s := &redisServer{program: program, addr: require.FreeAddr(t), dir: t.TempDir()}
-	host, port, _ := net.SplitHostPort(s.addr)
-	s.args = append([]string{"--bind", host, "--port", port, "--dir", s.dir, "--save", "", "--logfile", "log"}, args...)
-	s.run(t)
-	return s
-}
-
-// run starts the server, and ends it with the test.
-func (s *redisServer) run(t *testing.T) {
-	t.Helper()
+	s := &redisServer{program: program, addr: require.FreeAddr(t), dir: t.TempDir(), args: args}
 	s.start(t)
-	t.Cleanup(func() {
-		_ = s.process.Process.Kill()
-		_ = s.process.Wait()
-	})
+	t.Cleanup(func() { s.process.Stop(0) })
+	return s
 }
 
 func (s *redisServer) start(t *testing.T) {
 	t.Helper()
-	s.process = exec.Command(s.program, s.args...)
-	if err := s.process.Start(); err != nil {
+	_, port, _ := net.SplitHostPort(s.addr)
+	process, err := redisproc.Start(t.Context(), s.program, s.dir, port, s.args...)
+	if err != nil {
 		t.Fatal(err)
 	}
+	s.process = process
 	harness.Eventually(t, func() error {
 		conn, err := client.Dial(t.Context(), s.addr, client.Options{})
 		if err != nil {
@@ -284,10 +276,7 @@ func (s *redisServer) start(t *testing.T) {
 // stop lets the server write what it has to disk, and end.
 func (s *redisServer) stop(t *testing.T) {
 	t.Helper()
-	if err := s.process.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	_ = s.process.Wait()
+	s.process.Stop(harness.Patience)
 }
 
 // breakConnections ends the connections of clients and of replicas.

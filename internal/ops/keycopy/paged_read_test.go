@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/paging"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -50,18 +50,13 @@ func startTestServer(t *testing.T, program string, args ...string) *testServer {
 	if program == "" {
 		t.Skip("this server is not installed in .bin/servers")
 	}
-	port := require.FreePort(t)
-	process := exec.Command(program, append([]string{
-		"--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "", "--repl-diskless-sync-delay", "0",
-	}, args...)...)
-	if err := process.Start(); err != nil {
+	process, err := redisproc.Start(t.Context(), program, t.TempDir(), require.FreePort(t),
+		append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		_ = process.Process.Kill()
-		_ = process.Wait()
-	})
-	s := &testServer{t: t, addr: "127.0.0.1:" + port}
+	t.Cleanup(func() { process.Stop(0) })
+	s := &testServer{t: t, addr: process.Addr}
 	require.Eventually(t, time.Minute, func() (err error) {
 		s.conn, err = (&remote.Server{Addr: s.addr}).Dial(t.Context())
 		return err

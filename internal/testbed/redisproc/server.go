@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -24,12 +26,17 @@ type Server struct {
 }
 
 // Start runs program without persistence, and returns once it listens on port. Its files go to dir, which must exist.
-// args come last on the command line, so they override these defaults.
+// args come last on the command line, so they override these defaults. The first one may be a configuration file,
+// as a sentinel needs; that comes first instead.
 func Start(ctx context.Context, program, dir, port string, args ...string) (*Server, error) {
 	const host = "127.0.0.1"
 	s := &Server{Addr: net.JoinHostPort(host, port), log: filepath.Join(dir, "log"), exited: make(chan struct{})}
 	defaults := []string{"--bind", host, "--port", port, "--dir", dir, "--logfile", s.log, "--save", ""}
-	cmd := exec.Command(program, append(defaults, args...)...)
+	first := 0
+	if len(args) > 0 && !strings.HasPrefix(args[0], "--") {
+		first = 1
+	}
+	cmd := exec.Command(program, slices.Concat(args[:first], defaults, args[first:])...)
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start Redis: %w", err)
 	}
