@@ -141,7 +141,7 @@ func clusterID(t *testing.T, store archive.Store) katakv.ClusterID {
 	return found[0]
 }
 
-// readArchived adds the keys of a shard as its newest copy and all pieces behind that have them.
+// readArchived adds the keys of a shard as its newest copy and all later change objects have them.
 func readArchived(ctx context.Context, a *archive.Archive, shard katakv.ShardID, keys map[string]bool) error {
 	copies, err := a.Copies(ctx, shard)
 	if err != nil || len(copies) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// idempotentStreams are the numbers of entries of streams. The large one is read in pages and written in pieces.
+// idempotentStreams are the numbers of entries of streams. The large one is read in pages and written in chunks.
 var idempotentStreams = map[string]int{"small": 3, "large": 4500}
 
 // fillIdempotently adds the entries from ARGV[1] to ARGV[2], and releases them in descending order. It returns the length.

@@ -34,7 +34,7 @@ redis.register_function{function_name='recorded', flags={'no-writes'}, callback=
 end}`
 
 // Workload is an application whose invariants hold in every consistent copy of its data: a bank with cross-shard
-// transfers, a chain of single-key writes, a job queue with a blocking worker, a stream that a function fills and a
+// transfers, a chain of single-key writes, a reliable job queue, a stream that a function fills and a
 // consumer group reads, keys with TTLs, and JSON documents if the server supports them. It runs on plain ports of
 // KataKV and on a Redis, and keeps all its state in database 0, so it can continue on a copy.
 //

@@ -23,7 +23,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// put stores a piece of shard 1 with one change at each index.
+// put stores a change object of shard 1 with one change at each index.
 func put(ctx context.Context, a *archive.Archive, first, last katakv.Index) error {
 	w := archive.ChangesWriter{}
 	for i := first; i <= last; i++ {
@@ -114,7 +114,7 @@ func TestServerThatFails(t *testing.T) {
 	must(t, check(ctx, a, 1, 100))
 	broken.Store(every(1))
 	if err := put(ctx, a, 101, 110); err == nil {
-		t.Error("a piece was stored, though the server refuses everything")
+		t.Error("a change object was stored, though the server refuses everything")
 	}
 	if err := check(ctx, a, 1, 100); err == nil {
 		t.Error("changes were read, though the server refuses everything")
@@ -173,6 +173,6 @@ func TestServerThatLies(t *testing.T) {
 	})
 	broken.Store(&empty)
 	if err := check(ctx, a, 1, 20); err == nil {
-		t.Error("an empty answer counts as a piece")
+		t.Error("an empty answer counts as a change object")
 	}
 }

@@ -66,7 +66,7 @@ func TestChunks(t *testing.T) {
 		more, err = x.Next(func(k *logical.Exported) bool {
 			chunks++
 			if len(k.Value) > 200_000 || !k.Collects {
-				t.Errorf("a piece of %d bytes", len(k.Value))
+				t.Errorf("a chunk of %d bytes", len(k.Value))
 			}
 			ops = append(ops, in(k.Database, patch.AddChunk([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt)))
 			return rng.IntN(2) == 0
@@ -82,7 +82,7 @@ func TestChunks(t *testing.T) {
 		}
 	}
 	if chunks < 15 {
-		t.Errorf("got %d pieces", chunks)
+		t.Errorf("got %d chunks", chunks)
 	}
 	if got, want := show(to), show(from); got != want {
 		t.Errorf("got %.2000s\nwant %.2000s", got, want)
