@@ -28,6 +28,9 @@ const (
 	// requests. The other nodes learn of the new leaders a little later. They can resend a rejected request to the new
 	// leader, whereas the outcome of a request that is lost with its connection is unknown.
 	stopLinger = 200 * time.Millisecond
+	// giveUpGrace is how long a failed node lets requests wait for other nodes. It covers a failover. Waiting longer
+	// would only delay the exit, since a node that no longer probes may never reach the new leaders.
+	giveUpGrace = time.Second
 )
 
 // Failed returns a channel that receives the reason when the node cannot continue. The process should then stop it and
@@ -74,12 +77,17 @@ func (n *Node) markIfUntrustworthy(err error) error {
 }
 
 // GiveUp stops the replicas of a node that has failed, so that other nodes take over their shards, and answers the
-// requests that wait for those replicas. Until Stop, requests are still forwarded to other nodes. Without GiveUp, the
-// shards would accept no writes until all clients of this node have been disconnected.
+// requests that wait for those replicas. For giveUpGrace, requests are still forwarded to other nodes. Without GiveUp,
+// the shards would accept no writes until all clients of this node have been disconnected.
 func (n *Node) GiveUp() {
 	n.unlessEngineFails(func() {
 		if m := n.backend.Load(); m != nil {
 			n.closeCores(m)
+		}
+	})
+	n.group.Start(func() {
+		if clock.SleepUnless(n.ctx.Done(), giveUpGrace) {
+			n.failRequestsUntil(n.ctx.Done())
 		}
 	})
 }
@@ -140,14 +148,19 @@ func (n *Node) stopAll() {
 }
 
 // stopGroup stops the node's goroutines and waits for them. Some may wait for replies from the router, whose timer
-// goroutine is among those that stop. So stopGroup ticks the router itself, one request timeout into the future, which
-// fails the pending requests.
+// goroutine is among those that stop. So stopGroup fails those requests itself.
 func (n *Node) stopGroup() {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		n.group.Stop()
 	}()
+	n.failRequestsUntil(ended)
+}
+
+// failRequestsUntil fails the requests that wait in the router, by ticking it one request timeout into the future,
+// until ended is closed.
+func (n *Node) failRequestsUntil(ended <-chan struct{}) {
 	for clock.SleepUnless(ended, machine.RouterInterval) {
 		n.machine.Route(func(r *router.Router) {
 			r.EndOvertime()
