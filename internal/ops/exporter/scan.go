@@ -33,14 +33,11 @@ type scanner struct {
 // write writes an RDB file when no consistent snapshot is available: the function libraries, and then the keys of each
 // database, which it lists with SCAN and reads one by one.
 func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
-	if s.conn, err = s.config.Source.Dial(ctx); err != nil {
+	var info remote.Info
+	if s.conn, info, err = s.config.Source.DialWithInfo(ctx); err != nil {
 		return err
 	}
 	defer func() { _ = s.conn.Close() }()
-	info, err := s.conn.ReadInfo(ctx)
-	if err != nil {
-		return err
-	}
 	s.reader.Exact = info.AtLeast(7, 0)
 	for _, d := range info.Databases() {
 		s.progress.Total += d.Keys
