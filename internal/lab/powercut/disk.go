@@ -138,18 +138,8 @@ func (d *Disk) Cut() error {
 	})
 }
 
-// ReadOnly injects an ext4 error, to which the kernel responds by making the file system read-only. From now on all
-// writes fail with EROFS or EIO, and unsynced data may be lost. Restore makes the disk writable again.
-//
-// A read-only remount would not work: the kernel refuses it while a file is open for writing.
-func (d *Disk) ReadOnly() error {
-	return d.do("find an error on", func(*os.File) error {
-		return os.WriteFile(filepath.Join("/sys/fs/ext4", d.mu.device, "trigger_fs_error"), []byte("power cut"), 0o200)
-	})
-}
-
 // Restore restores the power: it unmounts the disk, which fails while a process uses it, and mounts it again, which
-// recovers the journal. Without an earlier Cut or ReadOnly it is a normal remount.
+// recovers the journal. Without an earlier Cut it is a normal remount.
 func (d *Disk) Restore() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

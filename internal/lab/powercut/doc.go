@@ -11,8 +11,7 @@
 //	// wait for the node's end
 //	err = disk.Restore()  // its synced data is there
 //
-// The disk can also be filled (Fill, Free), with the real ENOSPC, and become read-only, as after an error that the
-// kernel finds (ReadOnly; Restore ends it).
+// The disk can also be filled (Fill, Free), with the real ENOSPC.
 //
 // # Guarantees
 //

@@ -160,33 +160,6 @@ func TestFill(t *testing.T) {
 	}
 }
 
-func TestReadOnly(t *testing.T) {
-	d := disk(t)
-	f := create(t, d, "file", "synced")
-	must(t, f.Sync())
-	syncDir(t, d.Dir())
-	must(t, d.ReadOnly())
-	_, err := f.WriteString("x")
-	if err == nil {
-		err = f.Sync()
-	}
-	if !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EIO) {
-		t.Errorf("write: got %v, want EROFS or EIO", err)
-	}
-	if _, err := os.Create(filepath.Join(d.Dir(), "other")); !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EIO) {
-		t.Errorf("create: got %v, want EROFS or EIO", err)
-	}
-	if got, err := os.ReadFile(f.Name()); err != nil || !strings.HasPrefix(string(got), "synced") {
-		t.Errorf("read: got %q and %v, want that it works", got, err)
-	}
-	must(t, f.Close())
-	must(t, d.Restore())
-	if got, err := os.ReadFile(f.Name()); err != nil || string(got) != "synced" {
-		t.Errorf("got %q and %v, want what was synced", got, err)
-	}
-	must(t, create(t, d, "other", "writable").Sync())
-}
-
 // TestLeaveToOthers mounts several file systems in a row, among mounts of its own: none may be left.
 func TestLeaveToOthers(t *testing.T) {
 	require.Root(t)
