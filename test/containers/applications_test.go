@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -160,7 +161,8 @@ func (m machine) fill(password string) {
 	const commands = "SET session value EX 86400\nHSET hash field value\nRPUSH queue a b\nZADD ranks 1.5 member\n" +
 		"XADD stream 1-1 field value\nSELECT 3\nSET elsewhere value\n"
 	redisCLI := func(input string) (string, error) {
-		cmd := m.network.Command(m.t.Context(), m.id, "redis-cli")
+		cmd := exec.CommandContext(m.t.Context(), "redis-cli")
+		cmd.Err = m.network.Wrap(cmd, m.id)
 		if cmd.Stdin = strings.NewReader(input); password != "" {
 			cmd.Env = append(os.Environ(), "REDISCLI_AUTH="+password)
 		}
