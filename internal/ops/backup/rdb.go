@@ -1,12 +1,12 @@
 package backup
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strconv"
 	"sync"
 	"time"
 
@@ -15,15 +15,19 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/search/definitions"
+	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/text"
 )
 
 // Exported describes an RDB file that [ExportRDB] has written.
 type Exported struct {
-	// Keys is the number of keys, and Bytes the size of their values in the file.
+	// Keys is the number of keys, and Bytes their size in the file.
 	Keys, Bytes int64
+	// Indexes is the number of search indexes, whose definitions only KataKV reads.
+	Indexes int
 	// Time is when the snapshot was taken, by the nodes' clocks.
 	Time time.Time
 	// LeftOut says in one sentence each what is missing, and why.
@@ -35,11 +39,17 @@ type ExportOptions struct {
 	// OnProgress is called after each frame, by one goroutine at a time. OnRetry is called before each new attempt.
 	OnProgress func(Exported)
 	OnRetry    func(cause error)
+	// BeforeWrite is called with the length of each write to the disk. Its error ends the export.
+	BeforeWrite func(bytes int) error
+	// Info has properties for the head of the file: names and values.
+	Info [][2]string
+	// Valkey is [rdb.Writer.Valkey].
+	Valkey bool
 }
 
 // ExportRDB replaces the content of file by a consistent snapshot of the cluster in Redis's RDB format. The file has
-// the databases that clients of the plain port see, and the function libraries. One collection from each node is in
-// memory at a time.
+// the databases that clients of the plain port see, the function libraries and the definitions of search indexes. A
+// large collection passes through a temporary file in the same directory, so it need not fit in memory.
 func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, options ExportOptions) (Exported, error) {
 	var exported Exported
 	err := retry(ctx, options.OnRetry, func() error {
@@ -57,8 +67,8 @@ func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, option
 		}
 		defer nodes.close()
 		e := &export{
-			single:     cluster.Settings.PlainDatabase0.OrDefault() == placement.DatabaseSingle,
-			onProgress: options.OnProgress,
+			ExportOptions: options, ctx: ctx, dir: filepath.Dir(file.Name()),
+			single: cluster.Settings.PlainDatabase0.OrDefault() == placement.DatabaseSingle,
 		}
 		err = e.write(file, nodes)
 		exported = e.done
@@ -69,9 +79,11 @@ func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, option
 
 // export is one attempt to write an RDB file.
 type export struct {
+	ExportOptions
+	ctx context.Context
+	dir string // for temporary files
 	// single is set if the plain port has a database 0 of its own.
-	single     bool
-	onProgress func(Exported)
+	single bool
 
 	mu     sync.Mutex
 	out    *rdb.Writer
@@ -83,23 +95,21 @@ type export struct {
 // keys of all nodes in parallel. It truncates the file first, since an earlier attempt may have written to it. Errors
 // of the file are marked final, so that the export is not retried.
 func (e *export) write(file *os.File, nodes *streams) error {
-	buffer := bufio.NewWriterSize(file, frameBytes)
-	_, err := file.Seek(0, io.SeekStart)
-	if err == nil {
-		err = file.Truncate(0)
-	}
-	if err == nil {
-		e.out, err = rdb.NewWriter(buffer)
-	}
-	if err == nil && nodes.functions.Functions != nil {
-		err = e.out.AddFunctions(nodes.functions.Functions)
-	}
-	if err != nil {
+	if err := file.Truncate(0); err != nil {
 		return final(err)
 	}
-	if e.done.LeftOut = nodes.functions.LeftOut; nodes.functions.Indexes != nil {
-		e.done.LeftOut = append(e.done.LeftOut, "search indexes: create them at the target with FT.CREATE")
+	e.out = rdb.NewWriter(&exportFile{export: e, file: file})
+	e.out.Valkey = e.Valkey
+	for _, info := range e.Info {
+		e.out.AddInfo(info[0], []byte(info[1]))
 	}
+	if nodes.functions.Functions != nil {
+		if err := e.out.AddFunctions(nodes.functions.Functions); err != nil {
+			return final(err)
+		}
+	}
+	e.done.LeftOut = nodes.functions.LeftOut
+	e.addIndexes(nodes.functions.Indexes)
 	for _, one := range nodes.all {
 		for i := range one.heads {
 			if taken := one.heads[i].Time; taken.After(e.done.Time) {
@@ -114,13 +124,38 @@ func (e *export) write(file *os.File, nodes *streams) error {
 		e.done.LeftOut = append(e.done.LeftOut, fmt.Sprintf("%s of the sharded database 0: the file has the "+
 			"plain port's database 0, because plain-database-0 is single", english.Count(e.hidden, "key")))
 	}
-	return final(errors.Join(e.out.Close(), buffer.Flush()))
+	return final(e.out.Close())
+}
+
+// addIndexes writes the definitions of search indexes.
+func (e *export) addIndexes(all []definitions.Exported) {
+	texts := func(words [][]byte) (texts []string) {
+		for _, word := range words {
+			texts = append(texts, string(word))
+		}
+		return texts
+	}
+	for _, x := range all {
+		database, visible := e.numberOf(x.Database)
+		if !visible {
+			continue
+		}
+		ix := rdb.SearchIndex{Name: string(x.Args[0]), Args: texts(x.Args[1:]), Aliases: texts(x.Aliases)}
+		// A stored definition implies the first rules for text, but FT.CREATE implies the latest.
+		if parsed, err := schema.Parse(x.Args); err == nil && parsed.TextRules == text.ASCIIRules {
+			ix.Args = append([]string{"TEXT_RULES", strconv.Itoa(int(text.ASCIIRules))}, ix.Args...)
+		}
+		e.out.AddIndex(database, &ix)
+		e.done.Indexes++
+	}
 }
 
 // receiveShard reads the backup frames of one shard from a node's stream, validates them, and writes their keys to the
 // RDB file. A collection may span frames, so its chunks are assembled across them.
 func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
-	var collection patch.Assembly
+	spool := &exportFile{export: e}
+	defer spool.close()
+	collection := patch.NewAssembly(spool)
 	for check := (checker{head: head}); !check.ended; {
 		frame, err := ReadFrame(in, buffer)
 		if err != nil {
@@ -132,7 +167,7 @@ func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 		var failure error
 		_ = frame.Records(func(r Record) { // the checker has read the same records
 			if failure == nil {
-				failure = e.add(&r, &collection, head.Time.UnixMilli())
+				failure = e.add(&r, collection, head.Time.UnixMilli())
 			}
 		})
 		if failure != nil {
@@ -150,49 +185,50 @@ func (e *export) add(r *Record, collection *patch.Assembly, now int64) error {
 	if command.IsStaging(r.Key) { // a value that an import has not finished
 		return nil
 	}
-	if !r.Collects {
-		return e.addKey(r, keyspace.DumpString(r.Value))
+	if r.Collects {
+		if err := collection.Add(r.Value); err != nil {
+			return fmt.Errorf("key %.60q: %w", r.Key, err)
+		}
 	}
-	var payload []byte
-	err := collection.Add(r.Value)
-	if err == nil && r.Ends {
-		payload, err = collection.Dump(now)
-	}
-	if err != nil {
-		return fmt.Errorf("key %.60q: %w", r.Key, err)
-	}
-	if payload == nil {
+	if !r.Ends {
 		return nil
 	}
-	return e.addKey(r, payload)
-}
-
-// addKey appends a key with its DUMP payload to the RDB file, which the goroutines of all nodes share. A cluster may
-// have two databases 0: the sharded one, and an unsharded one (slot.Single) for the plain port. The file gets the one
-// that plain-port clients see. Keys of the other are only counted.
-func (e *export) addKey(r *Record, payload []byte) error {
-	e.mu.Lock()
+	e.mu.Lock() // the goroutines of all nodes share the file
 	defer e.mu.Unlock()
-	database := int(r.Database)
-	switch {
-	case r.Database == slot.Single && e.single:
-		database = 0
-	case r.Database == slot.Single, r.Database == 0 && e.single:
+	database, visible := e.numberOf(r.Database)
+	if !visible {
 		e.hidden++
 		return nil
 	}
-	if err := e.out.Add(database, r.Key, payload, r.ExpireAt); err != nil {
-		return fmt.Errorf("write key %.60q: %w", r.Key, err)
+	begin := func() *rdb.Encoder {
+		e.done.Keys++
+		return e.out.Key(database, r.Key, r.ExpireAt)
 	}
-	e.done.Keys++
-	e.done.Bytes += int64(len(payload))
-	return nil
+	if !r.Collects {
+		begin().String(r.Value)
+	} else if err := collection.Dump(now, begin); err != nil {
+		return fmt.Errorf("key %.60q: %w", r.Key, err)
+	}
+	e.done.Bytes = e.out.Size()
+	return e.out.Err()
+}
+
+// numberOf returns the number that a database has in the file. A cluster may have two databases 0: the sharded one, and
+// an unsharded one (slot.Single) for the plain port. Only the one that plain-port clients see is visible.
+func (e *export) numberOf(database uint8) (number int, visible bool) {
+	switch database {
+	case slot.Single:
+		return 0, e.single
+	case 0:
+		return 0, !e.single
+	}
+	return int(database), true
 }
 
 func (e *export) report() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.onProgress != nil {
-		e.onProgress(e.done)
+	if e.OnProgress != nil {
+		e.OnProgress(e.done)
 	}
 }

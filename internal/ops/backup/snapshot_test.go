@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -97,7 +98,8 @@ func (s *snapshots) dump(t *testing.T, key string) rdb.Value {
 	op := command.New("dump", []byte(key))
 	for _, m := range s.machines {
 		if m.Meta().Slots.Contains(op.Slot()) {
-			value, err := rdb.Parse(m.ReadAll(s.engine, []command.Operation{op}, 1000, true)[0].Bulk, katakv.MaxValueBytes)
+			answers := kv.NewAnswers(s.engine)
+			value, err := rdb.Parse(answers.Read(m, &op).Bulk, katakv.MaxValueBytes)
 			if err != nil {
 				t.Fatalf("%s: %v", key, err)
 			}
@@ -148,11 +150,11 @@ func TestExportHasWhatDumpReturns(t *testing.T) {
 	s.cutFirst = 100_000
 	long := strings.Repeat("x", 500)
 	var keys []string
-	for size, elements := range map[string]int{"small": 3, "large": 300} {
+	for size, elements := range map[string]int{"small": 3, "large": 300, "spooled": 4000} {
 		for name, element := range map[string]string{
 			"rpush": "%d%s", "sadd": "%d%s", "hset": "%d %s", "zadd": "%[1]d.5 %[2]s%[1]d", "xadd": "%d-1 field %s",
 		} {
-			key, text := size+name, long[:elements*len(long)/300]
+			key, text := size+name, long[:min(elements, 300)*len(long)/300]
 			keys = append(keys, key)
 			for i := range elements {
 				s.do(t, name+" "+key+" "+fmt.Sprintf(element, i+1, text))
@@ -160,6 +162,9 @@ func TestExportHasWhatDumpReturns(t *testing.T) {
 		}
 		s.do(t, "xgroup create "+size+"xadd readers 0")
 		s.do(t, "xreadgroup group readers reader count 2 streams "+size+"xadd >")
+		for i := range elements / 100 {
+			s.do(t, fmt.Sprintf("xreadgroup group readers reader%d count 90 streams %sxadd >", i%3, size))
+		}
 		s.do(t, "hpexpireat "+size+"hset 9000 fields 1 2")
 	}
 	s.do(t, "xgroup create empty readers 0 mkstream")

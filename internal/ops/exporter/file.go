@@ -1,7 +1,6 @@
 package exporter
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -52,7 +51,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 		_, err = out.Seek(0, io.SeekStart)
 		if err = cmp.Or(err, out.Truncate(0)); err == nil {
 			s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
-			err = s.write(ctx, bufio.NewWriterSize(out, pipelineBytes))
+			err = s.write(ctx, out)
 			f.Progress = s.progress
 		}
 	}
@@ -69,15 +68,15 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	return f, err
 }
 
-// reportIndexes warns the user of each search index of the source, since the RDB file does not include them, and
-// returns those warnings.
+// reportIndexes warns the user of each search index of the source, since Redis does not get them from the RDB file,
+// and returns those warnings.
 func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
 	indexes, err := searchindex.Read(ctx, config.Source)
 	if err != nil {
 		config.OnNote(fmt.Sprintf("LEFT OUT: search indexes, if there are any: %v", err))
 	}
 	for _, ix := range indexes {
-		problem := fmt.Sprintf("%v: export to a running server, or run FT.CREATE after loading the file", ix)
+		problem := fmt.Sprintf("%v: in Redis, run FT.CREATE after loading the file, or export to the server", ix)
 		config.OnNote("LEFT OUT: " + problem)
 		leftOut = append(leftOut, problem)
 	}

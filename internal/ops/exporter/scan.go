@@ -1,10 +1,10 @@
 package exporter
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -32,7 +32,7 @@ type scanner struct {
 
 // write writes an RDB file when no consistent snapshot is available: the function libraries, and then the keys of each
 // database, which it lists with SCAN and reads one by one.
-func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
+func (s *scanner) write(ctx context.Context, out io.Writer) (err error) {
 	var info remote.Info
 	if s.conn, info, err = s.config.Source.DialWithInfo(ctx); err != nil {
 		return err
@@ -42,9 +42,7 @@ func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 	for _, d := range info.Databases() {
 		s.progress.Total += d.Keys
 	}
-	if s.file, err = rdb.NewWriter(out); err != nil {
-		return err
-	}
+	s.file = rdb.NewWriter(out)
 	functions, err := s.conn.DumpFunctions(ctx, s.config.OnNote)
 	if functions != nil {
 		err = s.file.AddFunctions(functions)
@@ -66,7 +64,7 @@ func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 			return err
 		}
 	}
-	return cmp.Or(s.file.Close(), out.Flush())
+	return s.file.Close()
 }
 
 // add reads the values of one SCAN page of keys, and writes them to the RDB file at the configured rate. The reads are

@@ -96,7 +96,7 @@ func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) 
 	if _, ok := r.config.Target.(Searchable); ok && record.Indexes != nil {
 		var all []searchindex.Index
 		for _, ix := range record.Indexes {
-			all = append(all, searchindex.Index{SearchIndex: ix})
+			all = append(all, searchindex.Index{SearchIndex: ix, Database: record.Database})
 		}
 		return r.createIndexes(ctx, all)
 	}

@@ -24,15 +24,14 @@ type indexProblem struct {
 	index, text string
 }
 
-// createIndexes creates the search indexes that an RDB file defines, which belong to Redis's database 0. Definitions
-// that the node does not support are recorded as problems. In an AOF they are reported only at the end, because a later
-// command may drop the index.
-func (r *replay) createIndexes(ctx context.Context, all []rdb.SearchIndex) error {
-	database, err := r.findDatabase(0)
+// createIndexes creates the search indexes that an RDB file defines. Definitions that the node does not support are
+// recorded as problems. In an AOF they are reported only at the end, because a later command may drop the index.
+func (r *replay) createIndexes(ctx context.Context, record *rdb.Record) error {
+	database, err := r.findDatabase(int64(record.Database))
 	if err != nil {
 		return err
 	}
-	for _, ix := range all {
+	for _, ix := range record.Indexes {
 		index := searchindex.Index{SearchIndex: ix, Database: int(database)}
 		problems, err := searchindex.Create(ctx, r.out.executor(database), index, false)
 		if err != nil {

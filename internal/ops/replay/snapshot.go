@@ -128,7 +128,7 @@ func (r *replay) loadExtra(ctx context.Context, record *rdb.Record) error {
 	case record.Library != "":
 		return r.sendAny(0, "FUNCTION", "LOAD", record.Library)
 	case record.Indexes != nil:
-		return r.createIndexes(ctx, record.Indexes)
+		return r.createIndexes(ctx, record)
 	}
 	r.OnWarning(fmt.Sprintf("%s: not loaded: %s", r.out.at.path, record.Skipped))
 	return nil

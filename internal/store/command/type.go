@@ -47,8 +47,8 @@ type DataType struct {
 	Encoding func(s collection.Store) string
 	// Bytes estimates the size for MEMORY USAGE from a number of samples; zero asks for as many as is cheap.
 	Bytes func(s collection.Store, samples int) int
-	// Dump encodes a whole value, and Restore fills an empty store with one.
-	Dump    func(s collection.Store) *rdb.Encoder
+	// Dump encodes a whole value, without holding its elements in memory. Restore fills an empty store with one.
+	Dump    func(s collection.Store, e *rdb.Encoder)
 	Restore func(s collection.Store, v *rdb.Value)
 
 	// The other fields are optional.

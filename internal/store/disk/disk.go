@@ -46,6 +46,13 @@ func TooManyFiles(err error) bool {
 	return (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && !SyncFailed(err)
 }
 
+// Denied reports whether an error only means that the system has refused an operation, as for a lack of permissions or
+// space. A missing or unreadable file is no such refusal.
+func Denied(err error) bool {
+	errno, ok := errors.AsType[syscall.Errno](err)
+	return ok && errno != syscall.ENOENT && errno != syscall.EIO
+}
+
 // SyncFailed reports whether a failed sync is among the causes of an error. It recognizes only syncs of file systems
 // that [New] returned.
 func SyncFailed(err error) bool {

@@ -18,11 +18,11 @@ import (
 func collectionsFile(t *testing.T, n int) []byte {
 	t.Helper()
 	list, set, hash, sorted := rdb.NewList(n), rdb.NewSet(n), rdb.NewHash(n), rdb.NewSortedSet(n)
-	expiring, stream := rdb.NewExpiringHash(n, 1000), &rdb.Stream{LastID: rdb.ID{Ms: uint64(n)}, Added: uint64(n)}
+	expiring, stream := new(rdb.Encoder).Hash(n, 1000), &rdb.Stream{LastID: rdb.ID{Ms: uint64(n)}, Added: uint64(n)}
 	for i := range n {
 		text := []byte("element " + strconv.Itoa(i))
-		expiring.Expiry(int64(1000 + i))
-		for _, e := range []*rdb.Encoder{list, set, hash, hash, sorted, expiring, expiring} {
+		expiring.Field(text, text, int64(1000+i))
+		for _, e := range []*rdb.Encoder{list, set, hash, hash, sorted} {
 			e.Text(text)
 		}
 		sorted.Score(float64(i))
@@ -30,7 +30,7 @@ func collectionsFile(t *testing.T, n int) []byte {
 	}
 	stream.Groups = []rdb.Group{{Name: []byte("g"), LastID: stream.LastID, Read: int64(n)}}
 	var data bytes.Buffer
-	w, err := rdb.NewWriter(&data)
+	w, err := rdb.NewWriter(&data), error(nil)
 	for i, e := range []*rdb.Encoder{list, set, hash, sorted, expiring, rdb.NewStream(stream)} {
 		err = errors.Join(err, w.Add(i, []byte{byte('a' + i)}, e.Payload(), int64(i)))
 	}

@@ -25,7 +25,10 @@ const (
 const maxDocumentDepth = 1024
 
 // NewDocument returns the complete Encoder of a JSON text.
-func NewDocument(text []byte) *Encoder { return NewModule(DocumentModule, documentText, text) }
+func NewDocument(text []byte) *Encoder { return new(Encoder).Document(text) }
+
+// Document encodes a whole JSON document.
+func (e *Encoder) Document(text []byte) *Encoder { return e.Module(DocumentModule, documentText, text) }
 
 // HoldsDocument reports whether the first bytes of a DUMP payload announce a JSON document.
 func HoldsDocument(payload []byte) bool {

@@ -1,63 +1,126 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"strconv"
 )
 
-// Encoder builds a DUMP payload, in the encoding that the oldest versions of Redis read. The caller adds exactly as
-// many elements as it has announced to the constructor.
+// Encoder encodes a value, in the encoding that the oldest versions of Redis read. The zero value builds a DUMP
+// payload, and that of [Writer.Key] writes to a file. The caller begins with the method of the value's type, and adds
+// exactly as many elements as it has announced there.
 type Encoder struct {
 	data []byte
-	// firstExpiry is the earliest expiry of a field.
+	file *Writer // nil for a payload
+	// firstExpiry is the earliest expiry of a field; zero if none expires.
 	firstExpiry int64
 }
 
 // NewString returns the Encoder of a string, which is complete.
 func NewString(value []byte) *Encoder {
-	e := &Encoder{data: append(make([]byte, 0, len(value)+MaxOverhead), StringForm)}
+	return (&Encoder{data: make([]byte, 0, len(value)+MaxOverhead)}).String(value)
+}
+
+// NewList returns the Encoder of a list with n elements.
+func NewList(n int) *Encoder { return new(Encoder).List(n) }
+
+// NewSet returns the Encoder of a set with n members.
+func NewSet(n int) *Encoder { return new(Encoder).Set(n) }
+
+// NewHash returns the Encoder of a hash with n fields that never expire.
+func NewHash(n int) *Encoder { return new(Encoder).Hash(n, 0) }
+
+// NewSortedSet returns the Encoder of a sorted set with n members.
+func NewSortedSet(n int) *Encoder { return new(Encoder).SortedSet(n) }
+
+// String encodes a whole string.
+func (e *Encoder) String(value []byte) *Encoder {
+	e.begin(StringForm)
 	e.Text(value)
 	return e
 }
 
-// NewList returns the Encoder of a list with n elements.
-func NewList(n int) *Encoder { return &Encoder{data: appendLength([]byte{formList}, uint64(n))} }
+// List begins a list with n elements.
+func (e *Encoder) List(n int) *Encoder { return e.collection(formList, n) }
 
-// NewSet returns the Encoder of a set with n members.
-func NewSet(n int) *Encoder { return &Encoder{data: appendLength([]byte{formSet}, uint64(n))} }
+// Set begins a set with n members.
+func (e *Encoder) Set(n int) *Encoder { return e.collection(formSet, n) }
 
-// NewHash returns the Encoder of a hash with n fields: for each the caller adds its name and its value.
-func NewHash(n int) *Encoder { return &Encoder{data: appendLength([]byte{formHash}, uint64(n))} }
+// SortedSet begins a sorted set with n members: for each the caller adds it and its score.
+func (e *Encoder) SortedSet(n int) *Encoder { return e.collection(formSortedSet, n) }
 
-// NewExpiringHash returns the Encoder of a hash of which some fields expire, the first of them at firstExpiry, in
-// milliseconds since 1970. Before each name the caller adds the expiry.
-func NewExpiringHash(n int, firstExpiry int64) *Encoder {
-	data := binary.LittleEndian.AppendUint64([]byte{formExpiringHash}, uint64(firstExpiry))
-	return &Encoder{data: appendLength(data, uint64(n)), firstExpiry: firstExpiry}
+// Hash begins a hash with n fields, of which the first expires at firstExpiry, in milliseconds since 1970; 0 means that
+// none does.
+func (e *Encoder) Hash(n int, firstExpiry int64) *Encoder {
+	switch e.firstExpiry = firstExpiry; {
+	case firstExpiry == 0:
+		return e.collection(formHash, n)
+	case e.forValkey():
+		return e.collection(valkeyExpiringHash, n)
+	}
+	e.begin(formExpiringHash)
+	e.time(firstExpiry)
+	e.length(uint64(n))
+	return e
 }
 
-// NewSortedSet returns the Encoder of a sorted set with n members: for each the caller adds it and its score.
-func NewSortedSet(n int) *Encoder {
-	return &Encoder{data: appendLength([]byte{formSortedSet}, uint64(n))}
+func (e *Encoder) forValkey() bool { return e.file != nil && e.file.Valkey }
+
+func (e *Encoder) collection(form byte, n int) *Encoder {
+	e.begin(form)
+	e.length(uint64(n))
+	return e
+}
+
+func (e *Encoder) begin(form byte) {
+	if e.data = append(e.data, form); e.file != nil {
+		e.file.beginValue(form)
+	}
 }
 
 // Text adds an element, a member, or the name or value of a field.
-func (e *Encoder) Text(text []byte) { e.data = appendText(e.data, text) }
+func (e *Encoder) Text(text []byte) {
+	if len(text) > maxNumberText {
+		e.length(uint64(len(text)))
+		e.raw(text)
+		return
+	}
+	e.data = appendText(e.data, text)
+	e.raw(nil)
+}
+
+// raw adds encoded bytes. In a file, they are written once they fill the buffer.
+func (e *Encoder) raw(data []byte) {
+	if e.file == nil || len(e.data)+len(data) < writeBytes {
+		e.data = append(e.data, data...)
+		return
+	}
+	e.file.flush()
+	e.file.write(data)
+}
 
 // Score adds the score of a member.
 func (e *Encoder) Score(score float64) {
 	e.data = binary.LittleEndian.AppendUint64(e.data, math.Float64bits(score))
 }
 
-// Expiry adds the expiry time of the next hash field, in milliseconds since 1970; 0 means never. Redis stores it as the
-// distance from the hash's first expiry plus one, which keeps 0 free for never.
-func (e *Encoder) Expiry(at int64) {
-	after := uint64(0)
-	if at != 0 {
-		after = uint64(at-e.firstExpiry) + 1
+// Field adds a field of a hash. expireAt is in milliseconds since 1970; 0 means never. Redis stores it before the
+// field, as the distance from the hash's first expiry plus one, which keeps 0 free for never. Valkey stores it after
+// the field.
+func (e *Encoder) Field(name, value []byte, expireAt int64) {
+	if e.firstExpiry != 0 && !e.forValkey() {
+		after := uint64(0)
+		if expireAt != 0 {
+			after = uint64(expireAt-e.firstExpiry) + 1
+		}
+		e.length(after)
 	}
-	e.data = appendLength(e.data, after)
+	e.Text(name)
+	e.Text(value)
+	if e.firstExpiry != 0 && e.forValkey() {
+		e.time(cmp.Or(expireAt, -1))
+	}
 }
 
 // Payload returns the reply of DUMP: the value, an RDB version and a checksum. The version is the lowest that has the

@@ -65,7 +65,7 @@ type Record struct {
 	Skipped string
 	// Library is the source of a function library, for readers that take it instead of skipping it.
 	Library string
-	// Indexes are the search indexes of database 0, likewise.
+	// Indexes are search indexes of Database, likewise.
 	Indexes []SearchIndex
 	// More is set if the next record has further elements of this key, and LongStream if the stream in Value lacks its
 	// entries. Only [NewChunkReader] makes such records.
@@ -164,6 +164,7 @@ func (r *Reader) next() (*Record, error) {
 			name, version := d.moduleID()
 			if name == searchModule || name == valkeySearchModule {
 				if record.Indexes = d.searchIndexes(name, version); len(record.Indexes) == 0 {
+					record.Indexes = nil
 					continue
 				}
 			} else if d.skipModuleValue(); name == DocumentModule {
@@ -174,6 +175,8 @@ func (r *Reader) next() (*Record, error) {
 		case kind >= recordKeep:
 			if err := r.readMetadata(kind, record); err != nil {
 				return nil, err
+			} else if record.Indexes != nil {
+				return record, nil
 			}
 		default:
 			return r.key(kind, record)
@@ -182,8 +185,8 @@ func (r *Reader) next() (*Record, error) {
 }
 
 // readMetadata reads a metadata record of an RDB file, which describes the file, the database or the next key. It keeps
-// the database number, the next key's expiry (in record), hash templates and the file's properties. It skips the
-// others, such as size hints and LRU data. An unknown kind is an error, because its length is unknown.
+// the database number, the next key's expiry or an index (in record), hash templates and the file's properties. It
+// skips the others, such as size hints and LRU data. An unknown kind is an error, because its length is unknown.
 func (r *Reader) readMetadata(kind byte, record *Record) error {
 	d := &r.d
 	switch {
@@ -214,8 +217,10 @@ func (r *Reader) readMetadata(kind byte, record *Record) error {
 	case kind == recordMilliseconds:
 		record.ExpireAt = int64(d.number(8, binary.LittleEndian))
 	case kind == recordInfo:
-		name, value := d.textUpTo(maxInfoBytes), d.textUpTo(maxInfoBytes)
-		if !d.tooLong && len(r.info) < maxInfo {
+		name := d.textUpTo(maxInfoBytes)
+		if string(name) == indexInfo {
+			d.ownIndex(record)
+		} else if value := d.textUpTo(maxInfoBytes); !d.tooLong && len(r.info) < maxInfo {
 			r.info[string(name)] = string(value)
 		}
 		d.tooLong = false

@@ -63,18 +63,26 @@ func (d *decoder) moduleID() (string, int) {
 	return string(name), int(id & (1<<10 - 1))
 }
 
-// NewModule returns an Encoder with the whole value of a Redis module's data type, for DUMP. The value consists of the
-// strings texts. name has nine letters, which form the type's 64-bit id together with version, at six bits each.
+// NewModule returns an Encoder with the whole value of a Redis module's data type, for DUMP.
 func NewModule(name string, version int, texts ...[]byte) *Encoder {
+	return new(Encoder).Module(name, version, texts...)
+}
+
+// Module encodes the whole value of a Redis module's data type, which consists of the strings texts. name has nine
+// letters, which form the type's 64-bit id together with version, at six bits each.
+func (e *Encoder) Module(name string, version int, texts ...[]byte) *Encoder {
 	id := uint64(version)
 	for i := range 9 {
 		id |= uint64(strings.IndexByte(moduleLetters, name[i])) << (64 - 6*(i+1))
 	}
-	data := appendLength([]byte{formModule}, id)
+	e.begin(formModule)
+	e.length(id)
 	for _, text := range texts {
-		data = appendText(append(data, moduleText), text)
+		e.length(moduleText)
+		e.Text(text)
 	}
-	return &Encoder{data: append(data, moduleEnd)}
+	e.length(moduleEnd)
+	return e
 }
 
 // ParseModule is [ParseUpTo] that also accepts the value of any module, if that consists of strings.

@@ -40,8 +40,10 @@ var (
 	errTooLong = katakv.Errorf(katakv.CodeTooLarge, "string exceeds maximum allowed size")
 )
 
-// crcTable is for the polynomial of Jones, 0xad93d23594c935a9, reversed.
-var crcTable = crc64.MakeTable(0x95ac9329ac4bc9b5)
+// crcPolynomial is that of Jones, 0xad93d23594c935a9, reversed.
+const crcPolynomial = 0x95ac9329ac4bc9b5
+
+var crcTable = crc64.MakeTable(crcPolynomial)
 
 // checksum is Redis's CRC-64: unlike Go's it begins with zero, and inverts nothing.
 func checksum(data []byte) uint64 { return ^crc64.Update(^uint64(0), crcTable, data) }

@@ -53,6 +53,21 @@ func (g *Group) Owners() []Consumer {
 	return owners
 }
 
+// ForRedis70 returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which
+// consumers last got an entry, and with the consumers of [Group.Owners].
+func (s *Stream) ForRedis70() *Stream {
+	older := *s
+	older.Groups, older.Idempotency = nil, nil
+	for _, g := range s.Groups {
+		g.Consumers, g.Released = g.Owners(), nil
+		for i := range g.Consumers {
+			g.Consumers[i].ActiveAt = g.Consumers[i].SeenAt
+		}
+		older.Groups = append(older.Groups, g)
+	}
+	return &older
+}
+
 // NeverActive is the ActiveAt of a consumer that has never received an entry.
 const NeverActive = -1
 

@@ -3,89 +3,161 @@ package rdb
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc64"
 	"io"
 	"math"
 )
 
-// fileHead begins a file that Redis reads since 5.0, the first version with streams. Redis does not compare the forms
-// of values with it.
-const fileHead = "REDIS0009"
+const (
+	// oldestFileVersion is that of Redis 5.0, the first version with streams.
+	oldestFileVersion = 9
+	// writeBytes is how much a [Writer] collects before it writes.
+	writeBytes = 256 << 10
+)
 
-// Writer writes an RDB file; file.go has its format.
+// Writer writes an RDB file; file.go has its format. It holds little more than writeBytes, whatever the size of a
+// value. After an error it writes nothing more.
 type Writer struct {
-	out      io.Writer
-	sum      uint64
+	out io.Writer
+	// Valkey selects Valkey's encoding for hashes with expiring fields. Redis and Valkey cannot read each other's.
+	Valkey bool
+
+	buffer   Encoder
+	key      []byte // of the value that is being encoded
 	database int
+	version  uint16 // the oldest that has all forms so far
+	written  int64
+	sum      uint64
+	err      error
 }
 
-// NewWriter writes the head of a file to out.
-func NewWriter(out io.Writer) (*Writer, error) {
-	w := &Writer{out: out, database: -1}
-	return w, w.write([]byte(fileHead))
+// NewWriter begins a file at offset 0 of out.
+func NewWriter(out io.Writer) *Writer {
+	w := &Writer{out: out, database: -1, version: oldestFileVersion}
+	w.buffer = Encoder{data: fileHead(oldestFileVersion), file: w}
+	return w
 }
 
-// Add writes a key to the RDB file. payload is its value as DUMP returns it, and expireAt its expiry in milliseconds
-// since 1970; 0 means never. The caller must add each key only once, or Redis rejects the file.
+func fileHead(version uint16) []byte {
+	if version >= valkeyVersion {
+		return fmt.Appendf(nil, "VALKEY%03d", version)
+	}
+	return fmt.Appendf(nil, "REDIS%04d", version)
+}
+
+// AddInfo writes a property of the file. Servers ignore those that they do not know.
+func (w *Writer) AddInfo(name string, value []byte) {
+	w.buffer.data = append(w.buffer.data, recordInfo)
+	w.buffer.Text([]byte(name))
+	w.buffer.Text(value)
+}
+
+// Key begins a key, and returns the encoder into which the caller must then write one whole value. expireAt is in
+// milliseconds since 1970; 0 means never. The caller must add each key only once, or Redis rejects the file.
+func (w *Writer) Key(database int, key []byte, expireAt int64) *Encoder {
+	e := &w.buffer
+	if database != w.database {
+		w.database = database
+		e.data = appendLength(append(e.data, recordDatabase), uint64(database))
+	}
+	if expireAt != 0 {
+		e.data = binary.LittleEndian.AppendUint64(append(e.data, recordMilliseconds), uint64(expireAt))
+	}
+	w.key = key
+	return e
+}
+
+// beginValue follows the form of a value. In a file, the key stands between the two.
+func (w *Writer) beginValue(form byte) {
+	if form == valkeyExpiringHash {
+		w.version = valkeyVersion
+	}
+	w.version = max(w.version, laterVersions[form])
+	w.buffer.Text(w.key)
+}
+
+// Add is [Writer.Key] for a value that DUMP has returned.
 func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 	if len(payload) <= trailerBytes {
 		return errors.New("the DUMP payload is too short")
 	}
-	// Redis 7.2's stream encoding adds only the consumers' active times. Without them, Redis 7.0 can load the file too.
-	if payload[0] == formStream3 {
+	if payload[0] == formStream3 { // see Encoder.Stream
 		v, err := Parse(payload, math.MaxInt32)
 		if err != nil {
 			return err
 		}
-		payload = NewStream(v.Stream.ForRedis70()).Payload()
+		w.Key(database, key, expireAt).Stream(v.Stream, v.Stream)
+		return w.err
 	}
-	var head []byte
-	if database != w.database {
-		w.database = database
-		head = appendLength([]byte{recordDatabase}, uint64(database))
-	}
-	if expireAt != 0 {
-		head = binary.LittleEndian.AppendUint64(append(head, recordMilliseconds), uint64(expireAt))
-	}
-	// In a file, the key comes between the payload's type byte and its value, and the payload's trailer is left out.
-	head = appendText(append(head, payload[0]), key)
-	return errors.Join(w.write(head), w.write(payload[1:len(payload)-trailerBytes]))
+	e := w.Key(database, key, expireAt)
+	e.begin(payload[0])
+	e.raw(payload[1 : len(payload)-trailerBytes])
+	return w.err
 }
 
-// AddFunctions writes the function libraries that FUNCTION DUMP returned. Redis reads such a file since 7.0.
+// AddFunctions writes the function libraries that FUNCTION DUMP returned.
 func (w *Writer) AddFunctions(payload []byte) error {
 	records, _, err := unseal(payload)
 	if err != nil {
 		return err
 	}
-	return w.write(records)
+	if len(records) > 0 {
+		w.version = max(w.version, functionsVersion)
+		w.buffer.raw(records)
+	}
+	return w.err
 }
 
-// ForRedis70 returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which
-// consumers last got an entry, and with the consumers of [Group.Owners].
-func (s *Stream) ForRedis70() *Stream {
-	older := *s
-	older.Groups, older.Idempotency = nil, nil
-	for _, g := range s.Groups {
-		g.Consumers, g.Released = g.Owners(), nil
-		for i := range g.Consumers {
-			g.Consumers[i].ActiveAt = g.Consumers[i].SeenAt
-		}
-		older.Groups = append(older.Groups, g)
-	}
-	return &older
-}
+// Err returns the first error of the output.
+func (w *Writer) Err() error { return w.err }
+
+// Size returns the length of the file so far.
+func (w *Writer) Size() int64 { return w.written + int64(len(w.buffer.data)) }
 
 // Close writes the end of the file. It does not close out.
+//
+// If out is an [io.WriterAt], the head gets the oldest version that has all forms in the file, so that an older server
+// rejects the file with a clear message. Otherwise it keeps oldestFileVersion, which only Valkey's forms contradict.
 func (w *Writer) Close() error {
-	if err := w.write([]byte{recordEnd}); err != nil {
-		return err
+	w.buffer.data = append(w.buffer.data, recordEnd)
+	w.flush()
+	if file, ok := w.out.(io.WriterAt); ok && w.err == nil && w.version != oldestFileVersion {
+		before, after := fileHead(oldestFileVersion), fileHead(w.version)
+		_, w.err = file.WriteAt(after, 0)
+		// The checksum is linear, so it changes by that of the difference: the changed bits, and then only zeros.
+		w.sum ^= checksumWithZeros(checksum(before)^checksum(after), w.written-int64(len(after)))
 	}
-	return w.write(binary.LittleEndian.AppendUint64(nil, w.sum))
+	w.write(binary.LittleEndian.AppendUint64(nil, w.sum))
+	return w.err
 }
 
-func (w *Writer) write(data []byte) error {
-	w.sum = ^crc64.Update(^w.sum, crcTable, data)
-	_, err := w.out.Write(data)
-	return err
+func (w *Writer) flush() {
+	w.write(w.buffer.data)
+	w.buffer.data = w.buffer.data[:0]
+}
+
+func (w *Writer) write(data []byte) {
+	if w.err == nil {
+		w.sum, w.written = ^crc64.Update(^w.sum, crcTable, data), w.written+int64(len(data))
+		_, w.err = w.out.Write(data)
+	}
+}
+
+// checksumWithZeros returns the checksum that data with the checksum sum has after a number of zero bytes. Each of them
+// multiplies the checksum by x^8, modulo the polynomial. The highest bit is the coefficient of x^0.
+func checksumWithZeros(sum uint64, zeros int64) uint64 {
+	multiply := func(a, b uint64) (product uint64) {
+		for ; a != 0; a <<= 1 {
+			product ^= b & -(a >> 63)
+			b = b>>1 ^ crcPolynomial&-(b&1)
+		}
+		return product
+	}
+	for power := uint64(1) << (63 - 8); zeros > 0; zeros, power = zeros>>1, multiply(power, power) {
+		if zeros&1 == 1 {
+			sum = multiply(sum, power)
+		}
+	}
+	return sum
 }

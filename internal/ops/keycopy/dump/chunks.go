@@ -129,11 +129,9 @@ func expiringPayload(v *rdb.Value) []byte {
 			first = at
 		}
 	}
-	e := rdb.NewExpiringHash(len(v.Times), first)
+	e := new(rdb.Encoder).Hash(len(v.Times), first)
 	for i, at := range v.Times {
-		e.Expiry(at)
-		e.Text(v.Elements[2*i])
-		e.Text(v.Elements[2*i+1])
+		e.Field(v.Elements[2*i], v.Elements[2*i+1], at)
 	}
 	return e.Payload()
 }

@@ -107,11 +107,9 @@ func TestCollectionWithoutElementsIsNoKey(t *testing.T) {
 }
 
 func TestLargeValuesAreWrittenInChunks(t *testing.T) {
-	expiring := rdb.NewExpiringHash(3, 7)
+	expiring := new(rdb.Encoder).Hash(3, 7)
 	for i, field := range []string{"f", "g", "h"} {
-		expiring.Expiry([]int64{7, 7, 0}[i])
-		expiring.Text([]byte(field))
-		expiring.Text([]byte{byte('1' + i)})
+		expiring.Field([]byte(field), []byte{byte('1' + i)}, []int64{7, 7, 0}[i])
 	}
 	divide := func(payload []byte) (commands [][]any) {
 		v, refused := rdb.Parse(payload, maxParsedBytes)

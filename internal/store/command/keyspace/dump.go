@@ -27,7 +27,9 @@ func dump(tx command.Tx, args [][]byte) command.Reply {
 	if v.Type == command.TypeString {
 		return command.BulkReply(rdb.NewString(tx.Read(args[1], 0, v.Size)).Payload())
 	}
-	return command.BulkReply(v.Type.DataType().Dump(tx.Collection(args[1], v.Type)).Payload())
+	var e rdb.Encoder
+	v.Type.DataType().Dump(tx.Collection(args[1], v.Type), &e)
+	return command.BulkReply(e.Payload())
 }
 
 // maxRestoredElements bounds the memory and time that a payload takes. The largest value has no more elements, unless

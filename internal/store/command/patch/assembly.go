@@ -2,76 +2,62 @@ package patch
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// Assembly rebuilds a collection in memory from its chunks, to dump it. The zero value is ready, and can be used for
-// one collection after another.
+// Assembly rebuilds a collection from its chunks, to dump it. It can be used for one collection after another.
 type Assembly struct {
 	kind  command.Type
 	store assembled
 }
 
+// NewAssembly returns an assembly that keeps the subkeys of a large collection in spool.
+func NewAssembly(spool Spool) *Assembly {
+	return &Assembly{store: assembled{subkeys: subkeyBlocks{spool: spool}}}
+}
+
 // Add adds the next encoded [Chunk] of a collection from a backup, for an RDB export. A first chunk starts a new
 // collection, and later ones must have the same type. It copies the data.
 func (a *Assembly) Add(chunk []byte) error {
-	p, err := DecodeChunk(bytes.Clone(chunk))
+	p, err := DecodeChunk(chunk)
 	switch {
 	case err != nil:
 		return err
 	case p.First:
-		a.kind, a.store = p.Type, assembled{size: p.Size, head: p.Head}
+		a.store.subkeys.reset()
+		a.kind, a.store.size, a.store.head = p.Type, p.Size, bytes.Clone(p.Head)
 	case p.Type != a.kind:
 		return command.Malformed("corrupt collection: missing first chunk")
 	}
-	p.Each(func(name, value []byte) { a.store.subkeys = append(a.store.subkeys, assembledSubkey{name, value}) })
-	return nil
+	p.Each(a.store.subkeys.add)
+	return a.store.subkeys.err
 }
 
-// Dump returns the DUMP payload of the collection whose chunks were added, and empties the assembly. It leaves out hash
-// fields that have expired at now, in milliseconds since 1970, and returns nil if no field remains.
-func (a *Assembly) Dump(now int64) ([]byte, error) {
-	kind, store := a.kind, a.store
-	*a, store.now = Assembly{}, now
-	var payload []byte
-	if kind != command.TypeHash || collection.OpenMap(&store).Len() > 0 {
-		payload = kind.DataType().Dump(&store).Payload()
+// Dump encodes the collection whose chunks were added, with the encoder that begin returns. It leaves out hash fields
+// that have expired at now, in milliseconds since 1970, and does not call begin if no field remains.
+func (a *Assembly) Dump(now int64, begin func() *rdb.Encoder) error {
+	kind, store := a.kind, &a.store
+	a.kind, store.now, store.damage = command.TypeNone, now, ""
+	if kind != command.TypeHash || collection.OpenMap(store).Len() > 0 {
+		kind.DataType().Dump(store, begin())
 	}
-	if store.damage != "" {
-		return nil, command.Malformed("corrupt collection: %s", store.damage)
+	if store.subkeys.err == nil && store.damage != "" {
+		return command.Malformed("corrupt collection: %s", store.damage)
 	}
-	return payload, nil
+	return store.subkeys.err
 }
 
-// assembled is a read-only [collection.Store]. Its subkeys are sorted by name, as they are in chunks.
+// assembled is a read-only [collection.Store].
 type assembled struct {
 	collection.Unmetered
 	size    int
 	head    []byte
-	subkeys []assembledSubkey
+	subkeys subkeyBlocks
 	now     int64
 	damage  string
-}
-
-type assembledSubkey struct{ name, value []byte }
-
-func (s *assembled) search(name []byte) (int, bool) {
-	return slices.BinarySearchFunc(s.subkeys, name, func(p assembledSubkey, name []byte) int {
-		return bytes.Compare(p.name, name)
-	})
-}
-
-// between returns the subkeys whose names lie in [from, to).
-func (s *assembled) between(from, to []byte) []assembledSubkey {
-	first, _ := s.search(from)
-	end := len(s.subkeys)
-	if to != nil {
-		end, _ = s.search(to)
-	}
-	return s.subkeys[first:max(first, end)]
 }
 
 // Size implements [collection.Store].
@@ -84,29 +70,24 @@ func (s *assembled) Head() []byte { return s.head }
 func (s *assembled) Expired(at int64) bool { return at <= s.now }
 
 // Subkey implements [collection.Store].
-func (s *assembled) Subkey(name []byte) ([]byte, bool) {
-	if i, found := s.search(name); found {
-		return s.subkeys[i].value, true
-	}
-	return nil, false
+func (s *assembled) Subkey(name []byte) (value []byte, found bool) {
+	s.subkeys.ascend(name, nil, func(next, its []byte) bool {
+		if found = bytes.Equal(next, name); found {
+			value = its
+		}
+		return false
+	})
+	return value, found
 }
 
 // Ascend implements [collection.Store].
 func (s *assembled) Ascend(from, to []byte, visit func(name, value []byte) bool) {
-	for _, p := range s.between(from, to) {
-		if !visit(p.name, p.value) {
-			return
-		}
-	}
+	s.subkeys.ascend(from, to, visit)
 }
 
 // Descend implements [collection.Store].
 func (s *assembled) Descend(from, to []byte, visit func(name, value []byte) bool) {
-	for _, p := range slices.Backward(s.between(from, to)) {
-		if !visit(p.name, p.value) {
-			return
-		}
-	}
+	s.subkeys.descend(from, to, visit)
 }
 
 // Last implements [collection.Store].
@@ -149,9 +130,9 @@ func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }
 // corrupt. It leaves out hash fields that have expired at now, in milliseconds since 1970.
 func DumpSmall(t command.Type, size int, head []byte, now int64) []byte {
 	s := &assembled{size: size, head: head, now: now}
-	payload := t.DataType().Dump(s).Payload()
-	if s.damage != "" {
+	var e rdb.Encoder
+	if t.DataType().Dump(s, &e); s.damage != "" {
 		return nil
 	}
-	return payload
+	return e.Payload()
 }

@@ -43,25 +43,13 @@ var commands = command.Family{
 
 // dumpHash encodes a hash in Redis's RDB format, as DUMP returns it. A hash in which any field has a TTL needs another
 // RDB type, which begins with the earliest expiry time and has a time for each field.
-func dumpHash(s collection.Store) *rdb.Encoder {
+func dumpHash(s collection.Store, e *rdb.Encoder) {
 	h := collection.OpenMap(s)
-	if first := collection.NextExpiry(s.Head()); first != 0 {
-		e := rdb.NewExpiringHash(h.Len(), first)
-		h.AllWithExpiry(func(name, value []byte, expireAt int64) bool {
-			e.Expiry(expireAt)
-			e.Text(name)
-			e.Text(value)
-			return true
-		})
-		return e
-	}
-	e := rdb.NewHash(h.Len())
-	h.All(func(name, value []byte) bool {
-		e.Text(name)
-		e.Text(value)
+	e.Hash(h.Len(), collection.NextExpiry(s.Head()))
+	h.AllWithExpiry(func(name, value []byte, expireAt int64) bool {
+		e.Field(name, value, expireAt)
 		return true
 	})
-	return e
 }
 
 // restoreHash stores a hash that was decoded from Redis's RDB format, as RESTORE does. v.Elements alternates fields and

@@ -29,9 +29,7 @@ var commands = command.Family{
 	ReturnValues: "json.arrpop",
 }
 
-func dump(s collection.Store) *rdb.Encoder {
-	return rdb.NewDocument(document.Text(s))
-}
+func dump(s collection.Store, e *rdb.Encoder) { e.Document(document.Text(s)) }
 
 // validDump reports whether the payload of a RESTORE is valid JSON within the size limit. It also replaces the text in
 // v by its canonical form, which restore relies on.

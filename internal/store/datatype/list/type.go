@@ -54,14 +54,13 @@ func listEncoding(s collection.Store) string {
 }
 
 // dumpList encodes a list in Redis's RDB format, as DUMP returns it.
-func dumpList(s collection.Store) *rdb.Encoder {
+func dumpList(s collection.Store, e *rdb.Encoder) {
 	l := Open(s)
-	e := rdb.NewList(l.Len())
+	e.List(l.Len())
 	l.Ascend(0, func(element []byte) bool {
 		e.Text(element)
 		return true
 	})
-	return e
 }
 
 func restoreList(s collection.Store, v *rdb.Value) {

@@ -39,14 +39,13 @@ var commands = command.Family{
 }
 
 // dumpSet encodes a set in Redis's RDB format, as DUMP returns it.
-func dumpSet(s collection.Store) *rdb.Encoder {
+func dumpSet(s collection.Store, e *rdb.Encoder) {
 	m := collection.OpenSet(s)
-	e := rdb.NewSet(m.Len())
+	e.Set(m.Len())
 	m.All(func(name, _ []byte) bool {
 		e.Text(name)
 		return true
 	})
-	return e
 }
 
 func restoreSet(s collection.Store, v *rdb.Value) {

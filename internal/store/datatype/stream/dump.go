@@ -2,6 +2,8 @@ package stream
 
 import (
 	"bytes"
+	"cmp"
+	"iter"
 
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -9,44 +11,72 @@ import (
 
 // dumpStream encodes a stream in Redis's RDB format, as for DUMP, with its entries, consumer groups and idempotency
 // ids.
-func dumpStream(store collection.Store) *rdb.Encoder {
+func dumpStream(store collection.Store, e *rdb.Encoder) {
 	s := Open(store)
+	parts := &dumpedParts{stream: s, groups: s.Groups()}
 	out := &rdb.Stream{
 		LastID: rdb.ID(s.LastID()), MaxDeletedID: rdb.ID(s.MaxDeletedID()), Added: s.EntriesAdded(),
 		Idempotency: dumpIdempotency(s.Idempotency()),
 	}
-	s.Ascend(ID{}, MaxID, func(e Entry) bool {
-		out.Entries = append(out.Entries, rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
-		return true
-	})
-	for _, g := range s.Groups() {
-		out.Groups = append(out.Groups, dumpGroup(g))
+	if s.Len() > 0 {
+		out.Entries = []rdb.Entry{{ID: rdb.ID(s.first)}}
 	}
-	return rdb.NewStream(out)
+	for _, g := range parts.groups {
+		group, consumers := dumpGroup(g)
+		out.Groups, parts.consumers = append(out.Groups, group), append(parts.consumers, consumers)
+	}
+	e.Stream(out, parts)
 }
 
-// dumpGroup converts a consumer group to its RDB form, with each consumer's pending entries. Entries that XNACK has
+// dumpGroup converts a consumer group to its RDB form, without the consumers' pending entries. Entries that XNACK has
 // released have no consumer, and are listed separately, in the order of their release.
-func dumpGroup(g *Group) rdb.Group {
-	out := rdb.Group{Name: g.Name, LastID: rdb.ID(g.LastID), Read: g.EntriesRead}
+func dumpGroup(g *Group) (out rdb.Group, consumers []*Consumer) {
+	out = rdb.Group{Name: g.Name, LastID: rdb.ID(g.LastID), Read: g.EntriesRead}
+	owned := 0
 	g.EachConsumer(func(c *Consumer) bool {
-		consumer := rdb.Consumer{Name: c.Name, SeenAt: c.SeenAt, ActiveAt: c.ActiveAt}
-		if c.ActiveAt == 0 {
-			consumer.ActiveAt = rdb.NeverActive
-		}
-		g.EachPending(ID{}, c, func(p Pending) bool {
-			consumer.Pending = append(consumer.Pending, rdb.Pending{
-				ID: rdb.ID(p.ID), DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries,
-			})
-			return true
-		})
-		out.Consumers = append(out.Consumers, consumer)
+		consumer := rdb.Consumer{Name: c.Name, SeenAt: c.SeenAt, ActiveAt: cmp.Or(c.ActiveAt, rdb.NeverActive)}
+		out.Consumers, consumers, owned = append(out.Consumers, consumer), append(consumers, c), owned+c.Pending()
 		return true
 	})
-	g.EachReleased(func(p Pending) {
-		out.Released = append(out.Released, rdb.Pending{ID: rdb.ID(p.ID), Deliveries: p.Deliveries})
+	if owned < g.PendingCount() {
+		g.EachReleased(func(p Pending) {
+			out.Released = append(out.Released, rdb.Pending{ID: rdb.ID(p.ID), Deliveries: p.Deliveries})
+		})
+	}
+	return out, consumers
+}
+
+// dumpedParts reads the entries and the pending entries of a stream while they are encoded.
+type dumpedParts struct {
+	stream    *Stream
+	groups    []*Group
+	consumers [][]*Consumer // of each group
+}
+
+// Len implements [rdb.StreamParts].
+func (d *dumpedParts) Len() int { return d.stream.Len() }
+
+// EachEntry implements [rdb.StreamParts].
+func (d *dumpedParts) EachEntry(yield func(rdb.Entry) bool) {
+	d.stream.Ascend(ID{}, MaxID, func(e Entry) bool {
+		return yield(rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
 	})
-	return out
+}
+
+// Pending implements [rdb.StreamParts].
+func (d *dumpedParts) Pending(group, consumer int) (int, iter.Seq[rdb.Pending]) {
+	g := d.groups[group]
+	var owner *Consumer
+	count := g.PendingCount()
+	if consumer != rdb.WholeGroup {
+		owner = d.consumers[group][consumer]
+		count = owner.Pending()
+	}
+	return count, func(yield func(rdb.Pending) bool) {
+		g.EachPending(ID{}, owner, func(p Pending) bool {
+			return yield(rdb.Pending{ID: rdb.ID(p.ID), DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries})
+		})
+	}
 }
 
 // dumpIdempotency converts a stream's idempotency settings and unexpired ids, with which XADD detects duplicates, to

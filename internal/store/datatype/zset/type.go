@@ -51,15 +51,14 @@ var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", Feat
 
 // dumpSortedSet encodes a sorted set in Redis's RDB format, as for DUMP. It writes the highest score first, because
 // Redis loads that order faster.
-func dumpSortedSet(s collection.Store) *rdb.Encoder {
+func dumpSortedSet(s collection.Store, e *rdb.Encoder) {
 	z := Open(s)
-	e := rdb.NewSortedSet(z.Len())
+	e.SortedSet(z.Len())
 	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool {
 		e.Text(m.Member)
 		e.Score(m.Score)
 		return true
 	})
-	return e
 }
 
 // restoreSortedSet stores a decoded RDB value, in which members and scores alternate, as a sorted set, as for RESTORE.

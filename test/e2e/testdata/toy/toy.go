@@ -20,7 +20,7 @@ var Type = &command.DataType{
 	ID: id, Name: "Toy-RL", Noun: "a toy", ReadCommand: "TOY.ALL", Commands: []*command.Family{&commands},
 	RDB: rdb.ModuleType, Module: module, Bytes: collection.Bytes,
 	Encoding: func(collection.Store) string { return "texts" },
-	Dump:     func(s collection.Store) *rdb.Encoder { return rdb.NewModule(module, 1, log{s}.all()...) },
+	Dump:     func(s collection.Store, e *rdb.Encoder) { e.Module(module, 1, log{s}.all()...) },
 	Valid:    func(v *rdb.Value) bool { return v.ModuleVersion == 1 && len(v.Elements) > 0 },
 	Restore:  func(s collection.Store, v *rdb.Value) { log{s}.add(v.Elements) },
 }
