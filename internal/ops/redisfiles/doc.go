@@ -1,9 +1,10 @@
-// Package redisfiles finds and opens the files that a Redis would load, and recognizes their contents later. It never
-// writes to them.
+// Package redisfiles finds and opens the files that a Redis would load, recognizes their contents later, and replaces
+// them by snapshots.
 //
-// All files of a [Set] are open, so they stay readable after the process has dropped its privileges.
+// All files of a [Set] are open, so they stay readable after the process has dropped its privileges. Only a [Publisher]
+// writes. Its [Record] lets a later start tell its snapshots from files that the user or a Redis has put there.
 //
 // # Concurrency
 //
-// Any number of goroutines may read a [File].
+// Any number of goroutines may read a [File]. A Publisher has one user at a time.
 package redisfiles

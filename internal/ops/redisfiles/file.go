@@ -56,19 +56,22 @@ type Fingerprint struct {
 	Size    int64     `json:"size"`
 	ModTime time.Time `json:"modTime"`
 	SHA256  string    `json:"sha256"`
+	// Written is the time of the data: a copy has a later ModTime. It is not stored.
+	Written time.Time `json:"-"`
 }
 
 // hashStepBytes is how much is hashed between two checks of the context.
 const hashStepBytes = 4 << 20
 
 // Fingerprint returns the file's SHA-256 hash with its name, size and modification time, by which a later start
-// recognizes Redis data that it has already loaded. If a fingerprint in known has the same name, size and time, it is
-// returned instead, so that a large file is not hashed at every start.
+// recognizes Redis data that it has already loaded. If a fingerprint in known has the same name, size and time, its
+// hash is used, so that a large file is not hashed at every start.
 func (f *File) Fingerprint(ctx context.Context, known []Fingerprint) (Fingerprint, error) {
-	p := Fingerprint{Name: filepath.Base(f.Path), Size: f.Size, ModTime: f.ModTime.UTC()}
+	p := Fingerprint{Name: filepath.Base(f.Path), Size: f.Size, ModTime: f.ModTime.UTC(), Written: f.written().UTC()}
 	same := func(k Fingerprint) bool { return k.Name == p.Name && k.Size == p.Size && k.ModTime.Equal(p.ModTime) }
 	if at := slices.IndexFunc(known, same); at >= 0 {
-		return known[at], nil
+		p.SHA256 = known[at].SHA256
+		return p, nil
 	}
 	hash, in := sha256.New(), f.Reader()
 	for left := f.Size; left > 0 && ctx.Err() == nil; left -= hashStepBytes {

@@ -2,10 +2,12 @@ package redisfiles
 
 import (
 	"bytes"
+	"encoding/binary"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // Format is a kind of data of Redis.
@@ -62,15 +64,56 @@ func Identify(path string) Format {
 		return Unknown
 	}
 	defer f.close()
-	head := make([]byte, HeadBytes)
-	n, _ := f.Reader().ReadAt(head, 0)
 	// Only the name shows that a file is one part of an AOF, or that an empty file or one with an RDB header is an AOF.
-	switch format := FormatOf(head[:n]); {
+	switch format := FormatOf(f.head()); {
 	case strings.HasSuffix(path, ".incr.aof"), strings.HasSuffix(path, ".base.aof"):
 		return AOFPart
-	case strings.HasSuffix(path, ".aof") && (format == RDB || n == 0):
+	case strings.HasSuffix(path, ".aof") && (format == RDB || f.Size == 0):
 		return AOF
 	default:
 		return format
 	}
+}
+
+func (f *File) head() []byte {
+	head := make([]byte, HeadBytes)
+	n, _ := f.Reader().ReadAt(head, 0)
+	return head[:n]
+}
+
+// The properties by which the head of an RDB file shows where it comes from.
+const (
+	// VersionInfo has the version of the KataKV that wrote the file.
+	VersionInfo = "katakv-ver"
+	// ValkeyInfo is set in a snapshot of data that came from Valkey.
+	ValkeyInfo = "katakv-valkey"
+)
+
+func (f *File) hasInfo(name string) bool {
+	return bytes.Contains(f.head(), append([]byte{0xfa, byte(len(name))}, name...))
+}
+
+// written returns when the snapshot in the file was taken, or for any other file its modification time.
+func (f *File) written() time.Time {
+	head := f.head()
+	_, value, _ := bytes.Cut(head, []byte("\xfa\x05ctime\xc2")) // the property with a 32-bit integer
+	if len(value) < 4 || FormatOf(head) != RDB || strings.HasSuffix(f.Path, ".aof") {
+		return f.ModTime
+	}
+	return time.Unix(int64(binary.LittleEndian.Uint32(value)), 0)
+}
+
+// FromValkey reports whether the data in the files came from Valkey.
+func (s *Set) FromValkey() bool {
+	return len(s.Files) > 0 && (s.Files[0].hasInfo("valkey-ver") || s.Files[0].hasInfo(ValkeyInfo))
+}
+
+// WrittenByKataKV reports whether a path is that of a snapshot from any node.
+func WrittenByKataKV(path string) bool {
+	f, err := open(path)
+	if err != nil {
+		return false
+	}
+	defer f.close()
+	return f.hasInfo(VersionInfo)
 }

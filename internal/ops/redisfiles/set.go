@@ -31,6 +31,17 @@ type Settings struct {
 	AppendOnly                                     bool
 }
 
+// RDBPath returns the path of the RDB file.
+func (s Settings) RDBPath() string { return filepath.Join(s.Dir, s.DBFilename) }
+
+// SingleAOFPath returns the path of the AOF of a Redis before 7.0.
+func (s Settings) SingleAOFPath() string { return filepath.Join(s.Dir, s.AppendFilename) }
+
+// ManifestPath returns the path of the AOF's manifest.
+func (s Settings) ManifestPath() string {
+	return filepath.Join(s.Dir, s.AppendDirname, s.AppendFilename+manifestSuffix)
+}
+
 // Set has the files that Redis would load, in that order. Close it after use.
 type Set struct {
 	Files []*File
@@ -50,12 +61,12 @@ type Ignored struct{ Path, Reason string }
 // caller can point out data that would not be loaded.
 func Choose(s Settings) (*Set, error) {
 	set := &Set{AOF: s.AppendOnly}
-	snapshot, single := filepath.Join(s.Dir, s.DBFilename), filepath.Join(s.Dir, s.AppendFilename)
+	snapshot, single := s.RDBPath(), s.SingleAOFPath()
 	dir := filepath.Join(s.Dir, s.AppendDirname)
 	var err error
 	if s.AppendOnly {
 		set.ignore("appendonly is yes", snapshot)
-		err = set.addAOF(filepath.Join(dir, s.AppendFilename+manifestSuffix), single)
+		err = set.addAOF(s.ManifestPath(), single)
 	} else {
 		set.ignore("appendonly is no", single, dir)
 		if err = set.add(snapshot); errors.Is(err, fs.ErrNotExist) {

@@ -136,3 +136,11 @@ func TestDamagedManifestNamesNoPath(t *testing.T) {
 		}
 	}
 }
+
+func TestManifestOfIsParsed(t *testing.T) {
+	for _, base := range []string{"appendonly.aof.7.base.rdb", `my "näme".7.base.rdb`} {
+		if m, err := aof.ParseManifest(aof.ManifestOf(base, 7)); err != nil || m.Base != base || m.Increments != nil {
+			t.Errorf("%s: got %+v, %v", base, m, err)
+		}
+	}
+}

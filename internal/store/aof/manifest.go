@@ -25,6 +25,19 @@ func (m Manifest) Names() []string {
 	return append([]string{m.Base}, m.Increments...)
 }
 
+// ManifestOf returns the manifest of an AOF that has only a base file. Redis adds an incremental file at its start.
+func ManifestOf(base string, sequence int64) []byte {
+	name := []byte(base)
+	if strings.ContainsFunc(base, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"'\`, r) }) {
+		name = []byte{'"'}
+		for _, b := range []byte(base) {
+			name = fmt.Appendf(name, `\x%02x`, b)
+		}
+		name = append(name, '"')
+	}
+	return fmt.Appendf(nil, "file %s seq %d type b\n", name, sequence)
+}
+
 // ParseManifest parses the manifest of a Redis AOF, which lists at most one base file (type b) and the incremental
 // files (type i) in the order of loading. History files (type h), which a rewrite has replaced, are skipped. Each line
 // has pairs of keys and values, of which unknown ones are ignored:

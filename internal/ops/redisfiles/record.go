@@ -1,0 +1,77 @@
+package redisfiles
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// Record is what a node knows about Redis's files: the file ADOPTED. A data directory without one knows none.
+type Record struct {
+	// Adopted are the files that the data was loaded from, and Declined those that the user has chosen not to load.
+	// Both are forgotten once a snapshot has replaced them, so that putting them back is a restore.
+	Adopted  []Fingerprint `json:"adopted"`
+	Declined []Fingerprint `json:"declined,omitempty"`
+	// Ignored is an RDB file beside the AOF that is in use.
+	Ignored []Fingerprint `json:"ignored,omitempty"`
+	// Snapshots are the node's own files. Each is recorded before it gets its name.
+	Snapshots []Fingerprint `json:"snapshots,omitempty"`
+	// Latest is the hash of the last complete snapshot, and Sequence the number of those that were begun.
+	Latest   string `json:"latest,omitempty"`
+	Sequence int64  `json:"sequence,omitempty"`
+	// Watched are the paths of the RDB file and of the AOF, if it is in use, at which the last start has seen no other
+	// files than the above. They are relative to the data directory.
+	Watched []string `json:"watched,omitempty"`
+	// Valkey is set if the data came from Valkey.
+	Valkey bool `json:"valkey,omitempty"`
+}
+
+// ParseRecord decodes [Record.String]. An empty text is an empty record.
+func ParseRecord(text string) (record Record, err error) {
+	if text != "" {
+		err = json.Unmarshal([]byte(text), &record)
+	}
+	return record, err
+}
+
+// String returns the record as JSON.
+func (r Record) String() string {
+	if r.Adopted == nil {
+		r.Adopted = []Fingerprint{}
+	}
+	text, _ := json.MarshalIndent(r, "", "  ") // strings, numbers and times always encode
+	return string(text) + "\n"
+}
+
+// All returns every recorded file.
+func (r Record) All() []Fingerprint {
+	return slices.Concat(r.Adopted, r.Declined, r.Ignored, r.Snapshots)
+}
+
+// IsSnapshot reports whether the node has written a file. The name counts too: the base of an older AOF that the user
+// copies to the RDB file is a restore.
+func (r Record) IsSnapshot(f Fingerprint) bool {
+	return slices.ContainsFunc(r.Snapshots, func(s Fingerprint) bool {
+		return s.Name == f.Name && s.SHA256 == f.SHA256
+	})
+}
+
+// Unknown returns those of the files that are neither a snapshot, adopted nor declined.
+func (r Record) Unknown(files []Fingerprint) []Fingerprint {
+	return slices.DeleteFunc(Except(files, slices.Concat(r.Adopted, r.Declined)), r.IsSnapshot)
+}
+
+// AreLatest reports whether the files hold the last snapshot, or before the first one, what was adopted.
+func (r Record) AreLatest(files []Fingerprint) bool {
+	if r.Latest == "" {
+		return len(Except(files, r.Adopted))+len(Except(r.Adopted, files)) == 0
+	}
+	return len(files) > 0 && files[0].SHA256 == r.Latest && len(Except(files[1:], nil)) == 0
+}
+
+// Except returns the files that are not empty and whose hash is not among the others. Names and times are not compared,
+// and empty files are skipped, because Redis 7 moves an old AOF and adds an empty file without changing the data.
+func Except(files, others []Fingerprint) []Fingerprint {
+	return slices.DeleteFunc(slices.Clone(files), func(f Fingerprint) bool {
+		return f.Size == 0 || slices.ContainsFunc(others, func(o Fingerprint) bool { return o.SHA256 == f.SHA256 })
+	})
+}

@@ -1,0 +1,107 @@
+package saving
+
+import (
+	"context"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// defaultRewritePercentage is Redis's auto-aof-rewrite-percentage.
+const defaultRewritePercentage = 100
+
+// Status is what INFO, LASTSAVE and CONFIG GET report.
+type Status struct {
+	// Saved is when the last snapshot was complete.
+	Saved time.Time
+	// Saves and Rewrites count the complete snapshots, and those that replaced the AOF.
+	Saves, Rewrites int64
+	// Err is the failure of the last snapshot, and RewriteErr that of the last one for the AOF.
+	Err, RewriteErr error
+	// Saving and Rewriting are set while a snapshot runs or waits.
+	Saving, Rewriting bool
+	// These are durations of the last snapshots and of the running one; -1 if there is none.
+	LastSeconds, LastRewriteSeconds, RunningSeconds int64
+	// Postponed is set once an automatic snapshot has had to wait because they take long.
+	Postponed bool
+	// RewritePercentage is auto-aof-rewrite-percentage.
+	RewritePercentage int64
+}
+
+func (s *Status) record(err error, withAOF bool, took time.Duration, advanceSaved bool) {
+	s.Err, s.LastSeconds = err, int64(took.Seconds())
+	if withAOF {
+		s.RewriteErr, s.LastRewriteSeconds = err, s.LastSeconds
+	}
+	if err != nil {
+		return
+	}
+	if s.Saves++; withAOF {
+		s.Rewrites++
+	}
+	if advanceSaved {
+		s.Saved = clock.Wall()
+	}
+}
+
+// Status returns the present status.
+func (s *Saver) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := s.status
+	if status.RunningSeconds = -1; s.running != nil {
+		status.RunningSeconds = int64((clock.Monotonic() - s.running.began).Seconds())
+	}
+	for _, j := range []*job{s.running, s.queued} {
+		if j != nil {
+			status.Saving, status.Rewriting = true, status.Rewriting || j.rewrite || s.schedule.AppendOnly
+		}
+	}
+	return status
+}
+
+// Changes returns how many key writes the files lack. Those from before the start count as one.
+func (s *Saver) Changes() int64 {
+	changes, counted := s.changes()
+	return max(counted, min(changes, 1))
+}
+
+// Schedule returns the present schedule.
+func (s *Saver) Schedule() Schedule {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.schedule
+}
+
+// SetPoints replaces the save points.
+func (s *Saver) SetPoints(points Points) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.schedule.Points = points
+}
+
+// SetAppendOnly turns the AOF on or off. As in Redis, turning it on writes it at once.
+func (s *Saver) SetAppendOnly(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if on && !s.schedule.AppendOnly {
+		s.queueLocked().rewrite = true
+	}
+	s.schedule.AppendOnly = on
+}
+
+// SetRewritePercentage sets auto-aof-rewrite-percentage, of which only zero has an effect. Scripts set it before they
+// copy the AOF, so that its files stay the same. So the AOF is brought up to date, for which the call waits, and
+// automatic snapshots are then suspended until another value is set.
+func (s *Saver) SetRewritePercentage(ctx context.Context, percent int64) error {
+	s.mu.Lock()
+	suspends := percent == 0 && s.schedule.AppendOnly
+	if s.status.RewritePercentage, s.schedule.suspendedUntil = percent, 0; suspends {
+		s.schedule.suspendedUntil = clock.Monotonic() + maxSuspension
+	}
+	s.mu.Unlock()
+	if !suspends {
+		return nil
+	}
+	return s.Save(ctx)
+}
