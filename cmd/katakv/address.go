@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
@@ -57,6 +58,9 @@ func resolveAddresses(
 	resolver.TLS, answered = accessOf(ctx).tls, true
 	for i, result := range resolver.ResolveAll(ctx, addresses) {
 		addresses[i], answered = result.Address, answered && result.Answered
+		if result.Tunneled {
+			adminapi.UseRedisPort(ctx, result.Address)
+		}
 		if result.Problem != nil {
 			_, _ = fmt.Fprintf(stderr, "katakv: %v\n", result.Problem)
 		}

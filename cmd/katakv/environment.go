@@ -31,7 +31,8 @@ const (
 func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
-		sentinelPasswordVariable, daemonVariable, daemon.AdoptVariable, daemon.SkipIndexesVariable)
+		sentinelPasswordVariable, daemonVariable, daemon.AdoptVariable, daemon.SkipIndexesVariable,
+		daemon.RecoverVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

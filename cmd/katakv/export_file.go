@@ -59,12 +59,13 @@ func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config
 // consistent snapshot there for an RDB export. It returns an [exporter.NoSnapshotError] if no HTTP port is found or the
 // cluster's feature level is too low; the export then reads the keys one by one.
 func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.BackupClient, error) {
-	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.HTTP}, TLS: accessOf(ctx).tls}
+	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.HTTP}, TLS: accessOf(ctx).tls, Tunnel: true}
 	var failure error = exporter.NoSnapshotError(
 		"a snapshot needs nodes of this release, and their HTTP ports. " + exporter.UnreachableAdvice)
 	for i, found := range resolver.ResolveAll(ctx, plainAddrs) {
-		// The resolver returns the address unchanged if it finds no HTTP port.
-		if found.Address == plainAddrs[i] {
+		if found.Tunneled {
+			adminapi.UseRedisPort(ctx, found.Address)
+		} else if found.Address == plainAddrs[i] { // the resolver has found no HTTP port
 			continue
 		}
 		client := adminapi.BackupClient{Address: found.Address, Timeout: exportRequestTimeout}
@@ -75,7 +76,9 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 		if refused, _ := adminapi.Refused(err); !refused { // the export retries other errors, such as an election
 			return client, nil
 		}
-		failure = err
+		if failure = err; found.Tunneled { // the user may still be able to read the keys one by one
+			failure = exporter.NoSnapshotError(err.Error())
+		}
 	}
 	return adminapi.BackupClient{}, failure
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -32,12 +33,12 @@ func newRedisServerCommand() *cobra.Command {
 katakv with one of these names does the same. As a first or last argument, - reads directives from standard input.
 
 The data is in the subdirectory katakv of Redis's dir. The first start loads dump.rdb or the append-only files that
-Redis would have loaded, and leaves them unchanged. Directives that do not apply, such as save, are logged and ignored.
-Unsupported ones, such as replicaof, stop the start.
+Redis would have loaded. SAVE, BGSAVE, the save points and a shutdown write snapshots to those files, so backup scripts
+keep working and Redis can return. Directives that do not apply, such as hz, are logged and ignored. Unsupported ones,
+such as replicaof, stop the start.
 
 Each start replaces all users with those of the configuration. The KATAKV_* variables of 'katakv serve' also apply, and
-override directives. The HTTP port, which 'katakv status' and 'katakv backup' need, is open only if KATAKV_HTTP_LISTEN
-is set.`,
+override directives. The HTTP port, which 'katakv status' needs, is open only if KATAKV_HTTP_LISTEN is set.`,
 		Example: `  katakv redis-server /etc/redis/redis.conf
   katakv redis-server --port 6380 --requirepass secret --maxmemory 256mb --maxmemory-policy allkeys-lru
   KATAKV_HTTP_LISTEN=127.0.0.1:7400 katakv redis-server --dir /var/lib/redis`,
@@ -83,7 +84,10 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	}
 	stderr := cmd.ErrOrStderr()
 	out := daemon.NewOutput(log, log, &cfg, 0)
-	err = runNode(cmd.Context(), &daemon.Config{Config: cfg, Answering: func() { launcher.report(nil) }}, out)
+	err = runNode(cmd.Context(), &daemon.Config{
+		Config: cfg, Answering: func() { launcher.report(nil) },
+		AsValkey: cmd.CalledAs() == valkeyServerName || filepath.Base(os.Args[0]) == valkeyServerName,
+	}, out)
 	// The caller prints the error to standard error, but the operator looks for it in the log.
 	if err != nil && (cfg.Redis.LogFile != "" || cfg.Redis.Syslog.Enabled) {
 		out.Logger.Error(err.Error())

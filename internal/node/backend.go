@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/katakv/katakv"
@@ -18,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
@@ -45,7 +47,7 @@ type backend struct {
 func (n *Node) assemble() error {
 	clusterMap, err := n.dir.Map()
 	if err != nil {
-		return err
+		return adviseOnDamage(err)
 	}
 	id := n.dir.Identity()
 	if clusterMap == nil || clusterMap.Cluster != id.Cluster {
@@ -71,7 +73,7 @@ func (n *Node) assemble() error {
 	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
 	// applied like any others once they are known to be committed.
 	if err := n.openEngine(m); err != nil {
-		return err
+		return adviseOnDamage(err)
 	}
 	clusterMap = inventory.NewestMap(m.engine, clusterMap)
 	metas, err := inventory.ListMetas(m.engine)
@@ -88,6 +90,9 @@ func (n *Node) assemble() error {
 	if err == nil {
 		logged, err = n.openLogs(m, metas)
 	}
+	if err == nil && len(clusterMap.Nodes) == 1 {
+		err = n.dir.CheckApplied(lastIndexes(metas, logged))
+	}
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{
 			OldGrantsUntil: quietUntil, AwaitClocks: true, Leases: clusterMap.Settings.Leases(),
@@ -99,7 +104,7 @@ func (n *Node) assemble() error {
 		err = n.dir.RecordLogs()
 	}
 	if err != nil {
-		return errors.Join(err, m.close(n.engineFailed))
+		return errors.Join(adviseOnDamage(err), m.close(n.engineFailed))
 	}
 	for _, l := range m.loops {
 		l.core.SetMap(clusterMap)
@@ -109,6 +114,17 @@ func (n *Node) assemble() error {
 	id = n.dir.Identity() // with its new start
 	n.transport.SetIdentity(transport.Identity{Self: id.Node, Cluster: id.Cluster, Boot: id.Boot, Marks: id.Marks})
 	return nil
+}
+
+// adviseOnDamage ends an error from reading the data directory with [katakv.RejoinAdvice], unless the files are not to
+// blame: the system has refused, as for a lack of permissions or space, or they need a newer program.
+func adviseOnDamage(err error) error {
+	_, newer := errors.AsType[*placement.LevelError](err)
+	if disk.Denied(err) || newer || errors.Is(err, raftlog.ErrVersion) ||
+		strings.Contains(err.Error(), katakv.RejoinAdvice) {
+		return err
+	}
+	return fmt.Errorf("%w: the data directory is damaged; %s", err, katakv.RejoinAdvice)
 }
 
 // openEngine opens the Pebble state engine of a cluster member, and creates its flusher. The engine must exist already,

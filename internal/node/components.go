@@ -87,7 +87,9 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 		Node: n, Machine: n.machine, Logger: log, Admit: n.admitChange, Failing: h.Failing,
 		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below
 	})
-	n.Backups = backups.New(n.ctx, backups.Config{Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader})
+	n.Backups = backups.New(n.ctx, backups.Config{
+		Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader, Peers: n.Activity,
+	})
 	n.Standby = standby.New(n.ctx, standby.Config{
 		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, RequestTimeout: n.cfg.RequestTimeout,
 		BytesPerSecond: rate, Source: n.Backups.Source,

@@ -101,6 +101,15 @@ func (n *Node) measureCompactable() int64 {
 	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
 }
 
+// SpareBytes returns how much other files may add to the disk of the data directory before the node needs its reserve.
+func (n *Node) SpareBytes() int64 {
+	free, total, err := disk.Space(n.dir.Path())
+	if err != nil || total == 0 { // watchDisk logs an error
+		return math.MaxInt64
+	}
+	return int64(min(free, math.MaxInt64)) - n.disk.marks().Resume() - n.disk.excessBytes.Load()
+}
+
 // updateDiskStatus decides from the last measurement whether the disk is nearly full, publishes and logs that status,
 // and reports whether it has changed. The previous status is an input, for hysteresis. If almost no space is free, it
 // stops the node before a write can fail.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -117,7 +118,7 @@ func (n *Node) openOrFail() error {
 	case err := <-opened:
 		return err
 	case err := <-n.failed:
-		return err
+		return adviseOnDamage(err)
 	}
 }
 
@@ -165,28 +166,42 @@ func (n *Node) Start() {
 	n.group.Start(n.logReadiness)
 }
 
-// Replicas returns the state of every replica on this node, ordered by core and shard. Only a core's loop may read its
-// replicas, so Replicas queues an event for each core and waits for the answer. It returns nil while the node waits for
-// a cluster or is stopping.
+// Replicas returns the state of every replica on this node, ordered by core and shard. It returns nil while the node
+// waits for a cluster or is stopping.
 func (n *Node) Replicas() []core.Status {
+	return slices.Concat(askCores(n, (*core.Core).Status)...)
+}
+
+// KeyWrites returns how often this process has applied a write or deletion of a key, including the log that it replayed
+// at its start. complete is false if the cluster's data may change without raising the count.
+func (n *Node) KeyWrites() (writes uint64, complete bool) {
+	counts := askCores(n, (*core.Core).KeyWrites)
+	for _, count := range counts {
+		writes += count
+	}
+	return writes, counts != nil && len(n.Topology().Map.Nodes) == 1
+}
+
+// askCores returns what read returns for each core. Only a core's loop may read its replicas, so askCores queues an
+// event for each core and waits for the answer. It returns nil while the node waits for a cluster or is stopping.
+func askCores[T any](n *Node, read func(*core.Core) T) (answers []T) {
 	m := n.backend.Load()
 	if m == nil {
 		return nil
 	}
-	var rows []core.Status
 	for _, l := range m.loops {
-		answer := make(chan []core.Status, 1)
-		if !l.Put(machine.Event{Do: func(c *core.Core) error { answer <- c.Status(); return nil }}) {
+		answer := make(chan T, 1)
+		if !l.Put(machine.Event{Do: func(c *core.Core) error { answer <- read(c); return nil }}) {
 			return nil
 		}
 		select {
-		case r := <-answer:
-			rows = append(rows, r...)
+		case a := <-answer:
+			answers = append(answers, a)
 		case <-m.halted:
 			return nil
 		}
 	}
-	return rows
+	return answers
 }
 
 // Health returns which shards and nodes of the cluster work, as far as this node knows.

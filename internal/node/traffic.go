@@ -78,3 +78,12 @@ func (l *latencies) report() Latencies {
 func (n *Node) Traffic() (reads, writes Latencies) {
 	return n.traffic.reads.report(), n.traffic.writes.report()
 }
+
+// Operations returns the number of reads and writes of this node's clients since its start.
+func (n *Node) Operations() (count uint64) {
+	reads, writes := n.Traffic()
+	for class := range reads.Counts {
+		count += reads.Counts[class] + writes.Counts[class]
+	}
+	return count
+}

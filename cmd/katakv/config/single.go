@@ -130,6 +130,9 @@ func (c *Config) checkSingleData() error {
 // FormsAlone reports whether an empty node creates a cluster of one node.
 func (c *Config) FormsAlone() bool { return c.Single && c.JoinPeers() == nil }
 
+// StandsAlone reports whether the settings leave no way to other nodes.
+func (c *Config) StandsAlone() bool { return c.FormsAlone() && !c.peerPortOpen() }
+
 // peerPortOpen reports whether nodes on other machines can connect.
 func (c *Config) peerPortOpen() bool {
 	return c.Listen.Peer != "" && !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))

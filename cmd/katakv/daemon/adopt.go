@@ -24,104 +24,124 @@ import (
 // progressInterval is how often an adoption logs its progress.
 const progressInterval = 5 * time.Second
 
-// adoption loads the RDB or AOF files of a replaced Redis server into the data directory, at the start of `katakv
-// redis-server`. Files that an earlier start has loaded or declined are not loaded again.
+// adoption loads the RDB or AOF files of a replaced Redis server, or a snapshot that the user has put back, into the
+// data directory, at the start of `katakv redis-server`. Files that the node knows are not loaded again.
 type adoption struct {
-	files *redisfiles.Set
-	// dataPath is for messages: the process may change its working directory when it drops its privileges.
-	dataPath string
+	*redisData
 	// answerLoading serves the Redis port until its context ends, and then disconnects its clients. It runs only during
 	// a load: at any other start, clients wait in the listener's backlog until the node serves them.
 	answerLoading func(context.Context)
 }
 
-// inspectRedisData opens the RDB or AOF files that Redis would load with this configuration, and returns the adoption
-// that may load them into KataKV. It writes nothing. It warns of data files that Redis would skip, because the operator
-// may expect their data.
-func inspectRedisData(cfg *Config, logger *slog.Logger) (*adoption, error) {
-	redis := cfg.Redis
-	files, err := redisfiles.Choose(redisfiles.Settings{
-		Dir: redis.Dir, DBFilename: redis.DBFilename, AppendOnly: redis.AppendOnly,
-		AppendFilename: redis.AppendFilename, AppendDirname: redis.AppendDirname,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("open Redis's data: %w", err)
-	}
-	for _, ignored := range files.Ignored {
-		logger.Warn("Redis would not load this file, so KataKV ignores it too", "path", ignored.Path,
-			"reason", ignored.Reason)
-	}
-	return &adoption{files: files, dataPath: cfg.Data}, nil
+// foundFiles is what a start has found out about Redis's files.
+type foundFiles struct {
+	record redisfiles.Record
+	// current is set if they have all data. written is when they were written; zero if there are none.
+	current bool
+	written time.Time
 }
 
 // run prepares the data directory before the node starts. It loads Redis's data files, records that the operator has
-// declined them, or leaves the data as it is. An error means that the node must not start. It closes the files.
-func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
-	defer a.files.Close()
-	facts, err := a.gather(ctx, cfg)
+// declined them, or leaves the data as it is. An error means that the node must not start.
+func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (found foundFiles, err error) {
+	facts, step, err := a.decide(ctx, cfg, logger)
 	if err != nil {
-		return err
+		return found, err
 	}
-	step, err := facts.step()
 	// Even without new files, a crash may have left an adoption to clean up: OpenAdoption finishes a committed one, and
 	// Discard removes an uncommitted one.
-	if err != nil || step == leaveData && !facts.state.Loading && !facts.state.Committed {
-		return err
-	}
 	dir, err := datadir.OpenAdoption(cfg.Data, facts.state)
 	if err != nil {
-		return err
+		return found, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
+	record := facts.record
+	record.Watched, record.Ignored = a.paths(), facts.beside
 	switch step {
 	case loadFiles:
-		return a.adopt(ctx, dir, cfg, logger)
-	case declineFiles:
-		record := facts.record
-		if declined := unknownFiles(facts.files, record.all()); len(declined) > 0 {
-			record.Declined = append(record.Declined, declined...)
-			logger.Warn("keeping KataKV's data as chosen: Redis's changed files are not loaded")
+		// Other files stay known, such as the AOF beside a restored RDB file.
+		record = redisfiles.Record{
+			Ignored: record.Ignored, Snapshots: record.Snapshots, Sequence: record.Sequence, Watched: record.Watched,
+			Valkey: a.files.FromValkey(),
 		}
-		if err := dir.SetRecord(record.String()); err != nil {
-			return err
+		if a.beside.AOF {
+			record.Declined = slices.Concat(facts.record.Adopted, facts.record.Declined)
+		}
+		err = a.adopt(ctx, dir, cfg, &record, facts, logger)
+		return foundFiles{record: record, current: !a.beside.AOF}, err
+	case declineFiles:
+		if declined := record.Unknown(facts.files); len(declined) > 0 {
+			record.Declined = append(record.Declined, declined...)
+			logger.Warn("keeping KataKV's data: Redis's changed files are not loaded", "files", describeFiles(declined))
 		}
 	case leaveData:
 	}
-	return dir.Discard()
+	// A volume of an earlier release has no such record.
+	record.Valkey = record.Valkey || record.Latest == "" && a.files.FromValkey()
+	found = foundFiles{
+		record: record, current: (facts.saved || !facts.state.HasData) && record.AreLatest(facts.files),
+		written: lastWritten(facts.files),
+	}
+	switch {
+	case found.current, len(facts.files) == 0:
+	case len(redisfiles.Except(facts.files, nil)) == 0:
+		logger.Warn("Redis's files are empty, so nothing is restored", "files", describeFiles(facts.files))
+	case !facts.clustered && !facts.unidentified:
+		logger.Warn("KataKV's data may be newer than Redis's files, so they are not loaded",
+			"files", describeFiles(facts.files), "toLoadThemInstead", assignment(facts.replace()))
+	}
+	if record.String() != facts.state.Record {
+		if err := dir.SetRecord(record.String()); err != nil {
+			return found, err
+		}
+	}
+	return found, dir.Discard()
 }
 
-// gather collects the facts that decide whether Redis's data files are loaded: the state of the data directory, the
-// files that earlier starts have loaded or declined, the operator's choice, and the hashes of the current files. It
-// writes nothing.
-func (a *adoption) gather(ctx context.Context, cfg *Config) (*adoptionFacts, error) {
-	f := &adoptionFacts{
-		files: make([]redisfiles.Fingerprint, len(a.files.Files)), incomplete: a.files.Missing != nil,
-		choice: os.Getenv(config.EnvName(AdoptVariable)), dir: cfg.Redis.Dir, data: a.dataPath,
+// decide returns the step of this start, or the error that asks the operator.
+func (a *adoption) decide(ctx context.Context, cfg *Config, logger *slog.Logger) (*adoptionFacts, adoptionStep, error) {
+	facts, err := a.gather(ctx, cfg.Data, logger)
+	if err != nil {
+		return nil, 0, err
 	}
-	var err error
-	if f.state, err = datadir.PeekAdoption(cfg.Data); err != nil {
-		return nil, err
+	a.warnOfIgnored(facts, logger)
+	step, err := facts.step()
+	if err != nil && facts.putByUser() && hasNoKeys(ctx, cfg, logger) {
+		facts.empty = true
+		if facts.state, err = datadir.PeekAdoption(cfg.Data); err == nil {
+			step, err = facts.step()
+		}
 	}
-	if f.record, err = parseAdoptionRecord(f.state.Record); err != nil {
-		return nil, fmt.Errorf("the file ADOPTED in %s is damaged (%w): delete it", a.dataPath, err)
+	return facts, step, err
+}
+
+// hasNoKeys runs the node without any port, to see whether it is empty. After an error it is not known to be.
+func hasNoKeys(ctx context.Context, cfg *Config, logger *slog.Logger) bool {
+	n, err := openRestored(cfg, &openPorts{peer: merge()}, slog.New(errorsOnly{logger.Handler()}))
+	if err != nil {
+		return false
 	}
-	if _, m, _ := datadir.Peek(cfg.Data); m != nil { // the node reports errors
-		f.clustered = len(m.Nodes) > 1
-	}
-	if f.needsHashes() {
-		f.files, err = a.files.Fingerprints(ctx, f.record.all())
-	}
-	return f, err
+	n.Start()
+	defer n.Stop()
+	found, err := n.Backups.HasKeys(ctx)
+	return err == nil && !found && n.Topology().Map.Settings.Follow == ""
 }
 
 // adopt replaces the node's data by the contents of Redis's RDB or AOF files. It builds the new data in a subdirectory
 // and commits it only when it is complete, so a failure or crash never leaves partial data to be served. Meanwhile,
 // clients of the Redis port get LOADING.
-func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config, logger *slog.Logger) error {
+func (a *adoption) adopt(
+	ctx context.Context, dir *datadir.Adoption, cfg *Config, record *redisfiles.Record, facts *adoptionFacts,
+	logger *slog.Logger,
+) error {
 	began := clock.Monotonic()
 	path, err := dir.Begin()
 	if err != nil {
 		return err
+	}
+	if facts.state.HasData {
+		logger.Warn("restoring Redis's files in place of KataKV's data, which is kept in a subdirectory replaced-*",
+			"files", describeFiles(facts.files))
 	}
 	logger.Info("adopting Redis's data", "files", strings.Join(a.files.Paths(), " "), "bytes", a.files.Size())
 	var answering sync.WaitGroup
@@ -130,13 +150,12 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 	defer stopAnswering()
 	answering.Go(func() { a.answerLoading(answerCtx) })
 	cfg.reportAnswering() // the process that launched a daemon may exit now: the load may take minutes
-	var record adoptionRecord
 	var hashing sync.WaitGroup
 	var hashErr error
 	hashCtx, stopHashing := context.WithCancel(ctx)
 	defer stopHashing()
 	// The hashes are stored with the data, so that later starts recognize these files and do not load them again.
-	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, nil) })
+	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, facts.files) })
 	loaded, err := a.build(ctx, path, cfg, logger)
 	if err != nil {
 		stopHashing()
@@ -151,14 +170,17 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 		if _, ok := errors.AsType[replay.IndexError](err); ok {
 			err = fmt.Errorf("%w. To start without them, set %s=true", err, config.EnvName(SkipIndexesVariable))
 		}
+		if facts.state.HasData && len(facts.record.Unknown(facts.files)) > 0 {
+			err = fmt.Errorf("%w. To start with KataKV's data instead, set %s", err, assignment(facts.keep()))
+		}
 		return errors.Join(fmt.Errorf("cannot adopt Redis's data: %w", err), dir.Discard())
 	}
 	if err := dir.Commit(record.String()); err != nil {
 		return err
 	}
 	debug.FreeOSMemory() // the node is about to allocate its own caches
-	logger.Info("adopted Redis's data: its files are unchanged, and get no further writes", "rdbKeys", loaded.Keys,
-		"aofCommands", loaded.Commands, "took", (clock.Monotonic() - began).Round(time.Millisecond))
+	logger.Info("adopted Redis's data", "rdbKeys", loaded.Keys, "aofCommands", loaded.Commands,
+		"took", (clock.Monotonic() - began).Round(time.Millisecond))
 	return nil
 }
 

@@ -3,10 +3,9 @@ package daemon
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
@@ -21,40 +20,6 @@ const (
 	SkipIndexesVariable = "adopt-skip-indexes"
 )
 
-// adoptionRecord is the file ADOPTED. A data directory without one has adopted nothing.
-type adoptionRecord struct {
-	// Adopted are the files that the data was loaded from, and Declined those that the user has chosen not to load.
-	Adopted  []redisfiles.Fingerprint `json:"adopted"`
-	Declined []redisfiles.Fingerprint `json:"declined,omitempty"`
-}
-
-func parseAdoptionRecord(text string) (record adoptionRecord, err error) {
-	if text != "" {
-		err = json.Unmarshal([]byte(text), &record)
-	}
-	return record, err
-}
-
-func (r adoptionRecord) String() string {
-	if r.Adopted == nil {
-		r.Adopted = []redisfiles.Fingerprint{}
-	}
-	text, _ := json.MarshalIndent(r, "", "  ") // strings, numbers and times always encode
-	return string(text) + "\n"
-}
-
-func (r adoptionRecord) all() []redisfiles.Fingerprint { return slices.Concat(r.Adopted, r.Declined) }
-
-// unknownFiles returns those of Redis's data files that are not empty and whose hash is not in known. Names and times
-// are not compared, and empty files are skipped, because Redis 7 moves an old AOF and adds an empty file without
-// changing the data.
-func unknownFiles(files, known []redisfiles.Fingerprint) []redisfiles.Fingerprint {
-	return slices.DeleteFunc(slices.Clone(files), func(f redisfiles.Fingerprint) bool {
-		same := func(k redisfiles.Fingerprint) bool { return k.SHA256 == f.SHA256 }
-		return f.Size == 0 || slices.ContainsFunc(known, same)
-	})
-}
-
 // adoptionStep is what a start does about Redis's files.
 type adoptionStep int
 
@@ -67,13 +32,25 @@ const (
 // adoptionFacts decide the [adoptionStep].
 type adoptionFacts struct {
 	state  datadir.AdoptionState
-	record adoptionRecord
+	record redisfiles.Record
 	// files are those that Redis would load. They are hashed only if needsHashes.
 	files []redisfiles.Fingerprint
 	// incomplete is set if the manifest lists further files, which do not exist.
 	incomplete bool
+	// beside is an unknown RDB file that Redis would ignore for the AOF.
+	beside []redisfiles.Fingerprint
+	// watched is set if the last start has used the same path, so that new files were put there since.
+	watched bool
+	// saved is set if the node has stopped with all its data in a snapshot, and empty if it is known to have no keys.
+	saved, empty bool
+	// unpacked is set if a copy of the stopped node was unpacked over the data directory.
+	unpacked bool
 	// clustered is set if the data belongs to a cluster of several nodes.
 	clustered bool
+	// generation tells this data from all that was or will be in the directory. It is the id of the cluster, or if
+	// the data is unidentified, that of its refusal.
+	generation   string
+	unidentified bool
 	// choice is the value of AdoptVariable.
 	choice string
 	// dir is Redis's directory, and data ours.
@@ -83,47 +60,80 @@ type adoptionFacts struct {
 // needsHashes is false at a first start, which hashes the files while it loads them.
 func (f *adoptionFacts) needsHashes() bool { return f.state.HasData || f.record.Declined != nil }
 
-// step decides whether this start loads Redis's data files, declines them, or leaves KataKV's data as it is. An empty
-// node loads files that were not declined earlier. If the node has data and the files are new or changed, either choice
-// loses writes: step then returns an error that asks the operator to choose through AdoptVariable.
-func (f *adoptionFacts) step() (adoptionStep, error) {
-	// A valid choice contains a hash of the current files. So a variable that is forgotten in a Compose file does not
-	// apply to other files, and cannot discard later data.
+// id returns a hash of the files and the words. A choice names it, so a variable that is forgotten in a Compose file
+// acts only once, and cannot discard later data.
+func (f *adoptionFacts) id(words ...any) string {
 	sum := sha256.New()
 	for _, file := range f.files {
-		_, _ = sum.Write([]byte(file.SHA256)) // never fails
+		words = append(words, file.SHA256)
 	}
-	id, variable := hex.EncodeToString(sum.Sum(nil)[:4]), config.EnvName(AdoptVariable)
-	keep, replace := "keep-"+id, "replace-"+id
+	_, _ = fmt.Fprintln(sum, words...) // never fails
+	return hex.EncodeToString(sum.Sum(nil)[:4])
+}
 
+// keep is the choice of KataKV's data. It ends with the next snapshot, after which the same files can be a restore.
+func (f *adoptionFacts) keep() string { return "keep-" + f.id(f.generation, f.record.Sequence) }
+
+// replace is the choice of the files. It ends with the data that it replaces.
+func (f *adoptionFacts) replace() string { return "replace-" + f.id(f.generation) }
+
+func assignment(choice string) string { return config.EnvName(AdoptVariable) + "=" + choice }
+
+// putByUser reports whether new files can be a restore: they have appeared where the node would have noticed them.
+func (f *adoptionFacts) putByUser() bool {
+	return f.watched && !f.clustered && len(redisfiles.Except(f.record.Unknown(f.files), f.record.Ignored)) > 0
+}
+
+// step decides whether this start loads Redis's data files, declines them, or leaves KataKV's data as it is. An empty
+// node loads files that were not declined earlier. New files replace data without a question only if that loses no
+// write which a Redis would have kept. Otherwise step returns an error that asks the operator to choose through
+// AdoptVariable.
+func (f *adoptionFacts) step() (adoptionStep, error) {
 	if !f.state.HasData {
 		switch none := len(f.files) == 0 && !f.incomplete; {
-		case none && f.state.Loading && f.choice != keep:
+		case none && f.state.Loading && f.choice != f.keep():
 			return 0, fmt.Errorf("the adoption of Redis's data was interrupted, and its files are no longer in %s. "+
-				"Put them back, or start without data: set %s=%s", f.dir, variable, keep)
-		case none, f.record.Declined != nil && len(unknownFiles(f.files, f.record.Declined)) == 0:
+				"Put them back, or start without data: set %s", f.dir, assignment(f.keep()))
+		case none, f.record.Declined != nil && len(redisfiles.Except(f.files, f.record.Declined)) == 0:
 			return declineFiles, nil
 		}
 		return loadFiles, nil
 	}
-	var names []string
-	for _, file := range unknownFiles(f.files, f.record.all()) {
-		names = append(names, file.Name)
-	}
+	unknown := f.record.Unknown(f.files)
 	switch {
-	case f.choice == replace && !f.clustered && len(unknownFiles(f.files, f.record.Adopted)) > 0: // also after keep
+	case f.choice == f.replace() && !f.clustered && len(f.files) > 0:
 		return loadFiles, nil
-	case names == nil:
+	case len(unknown) == 0:
 		return leaveData, nil
-	case f.choice == keep:
+	case f.choice == f.keep(), f.unpacked: // files that the copy lacks are left over from later
 		return declineFiles, nil
+	case f.putByUser() && (f.saved || f.empty):
+		return loadFiles, nil
 	}
-	loading := fmt.Sprintf("to load Redis's files and DELETE KataKV's data, set %s=%s", variable, replace)
+	loading := "to load Redis's files in place of KataKV's data, which is set aside, set " + assignment(f.replace())
 	if f.clustered {
 		loading = "to load Redis's files into the cluster, keep the data and then run 'katakv import'"
 	}
 	return 0, fmt.Errorf("%s has files of Redis that are new or have changed since KataKV created its data in %s: "+
-		"%s. Nothing was changed. Choose one and start again:\n"+
-		"  - to keep KataKV's data, set %s=%s, or move Redis's files away\n  - %s",
-		f.dir, f.data, strings.Join(names, ", "), variable, keep, loading)
+		"%s. That data may have later writes, so nothing was replaced. Choose one and start again:\n"+
+		"  - to keep KataKV's data, set %s, or move Redis's files away\n  - %s",
+		f.dir, f.data, describeFiles(unknown), assignment(f.keep()), loading)
+}
+
+// describeFiles returns the names of files, and when the newest was written.
+func describeFiles(files []redisfiles.Fingerprint) string {
+	var names []string
+	for _, file := range files {
+		names = append(names, file.Name)
+	}
+	return strings.Join(names, ", ") + " of " + lastWritten(files).Format(time.RFC3339)
+}
+
+func lastWritten(files []redisfiles.Fingerprint) (last time.Time) {
+	for _, file := range files {
+		if file.Written.After(last) {
+			last = file.Written
+		}
+	}
+	return last
 }

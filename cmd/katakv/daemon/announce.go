@@ -46,6 +46,7 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 func (a *announcer) encoderFor(kind discovery.Port) func() string {
 	return func() string {
 		announcement := discovery.Announcement{Port: kind, Process: a.process, Addresses: a.addresses}
+		announcement.Tunnels = kind == discovery.Plain
 		if m := a.node.Topology().Map; m != nil {
 			sum := sha256.Sum256([]byte(m.Cluster.String())) // unauthenticated clients need not learn the id
 			announcement.ClusterTag = hex.EncodeToString(sum[:8])

@@ -5,21 +5,16 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"io"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/replay"
-	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
 // convertMemoryBytes is the memory of the node that replays an AOF for an import. It is enough for search indexes.
@@ -56,39 +51,6 @@ func ConvertAOF(
 	if err != nil {
 		return c, err
 	}
-	_, err = backup.ExportRDB(l.ctx, file, localSnapshots{node: l.node}, backup.ExportOptions{})
+	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), backup.ExportOptions{})
 	return c, errors.Join(err, file.Close())
-}
-
-// localSnapshots is the part of a [backup.SnapshotSource] that an RDB export uses, for a single node in this process.
-type localSnapshots struct {
-	backup.Source
-	node *node.Node
-}
-
-func (s localSnapshots) Look(context.Context) (*backup.Cluster, error) {
-	m := s.node.Topology().Map
-	return &backup.Cluster{FeatureLevel: m.FeatureLevel, Settings: m.Settings}, nil
-}
-
-// TakeSnapshot pins a consistent snapshot of the local node for the RDB export. The shards need no addresses, because
-// OpenSnapshot reads them within this process.
-func (s localSnapshots) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
-	id, pinned, err := s.node.Backups.TakeSnapshot(ctx)
-	snapshot := &backup.Snapshot{ID: id}
-	for _, p := range pinned {
-		snapshot.Shards = append(snapshot.Shards, backup.PinnedShard{Shard: p.Shard, Index: p.Index})
-	}
-	return snapshot, err
-}
-
-// OpenSnapshot streams the pinned shards from the local node through a pipe. The rate is set so high that it does not
-// throttle. An error of the sender reaches the reader as a read error.
-func (s localSnapshots) OpenSnapshot(
-	ctx context.Context, _ string, id internode.SnapshotID, shards []katakv.ShardID, _ int,
-) (io.ReadCloser, error) {
-	in, out := io.Pipe()
-	request := backup.SnapshotRequest{ID: id, Shards: shards, BytesPerSecond: math.MaxInt32}
-	go func() { out.CloseWithError(s.node.Backups.SendSnapshot(ctx, request, out)) }()
-	return in, nil
 }

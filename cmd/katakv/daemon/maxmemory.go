@@ -95,11 +95,8 @@ func readLimitRecord(path string) (record limitRecord, first bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return record, true, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(data, &record)
-	}
-	if err != nil {
-		err = fmt.Errorf("read %s (delete the file if it is damaged): %w", path, err)
+	if err == nil && json.Unmarshal(data, &record) != nil { // a damaged file counts as none
+		return limitRecord{}, true, nil
 	}
 	return record, false, err
 }

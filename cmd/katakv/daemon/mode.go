@@ -25,6 +25,12 @@ type mode interface {
 	configure(ctx context.Context, n *node.Node, ports ...*server.Server) error
 	// announce reports that the ports have started.
 	announce(w io.Writer, n *node.Node, ports *openPorts)
+	// rdbWriter returns the writer of snapshots.
+	rdbWriter(n *node.Node) rdbWriter
+	// beginServing is called just before the ports start, and endServing when those that accept writes have closed.
+	// It returns the note for [datadir.RecordStop].
+	beginServing(ctx context.Context, n *node.Node)
+	endServing(n *node.Node, failed bool) string
 }
 
 // native is the mode of `katakv serve`.
@@ -36,6 +42,12 @@ type native struct {
 func (native) adjustPort(*server.Config) {}
 
 func (native) renames() *access.Renames { return nil }
+
+func (s native) rdbWriter(n *node.Node) rdbWriter { return rdbWriter{node: n, cfg: s.cfg} }
+
+func (native) beginServing(context.Context, *node.Node) {}
+
+func (native) endServing(*node.Node, bool) string { return "" }
 
 // configure applies the password of `katakv serve --single` at startup: it replaces the default user's passwords in the
 // cluster map. Without a configured password, the stored ones stay.

@@ -24,6 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -38,6 +39,10 @@ type redisServer struct {
 	dataPath string
 	// maxClients is zero for the default.
 	maxClients int
+
+	shutdown *shutdownRequests
+	found    foundFiles
+	host     *snapshotHost
 }
 
 // newRedisServer prepares the mode of `katakv redis-server`: it reads the configured users, and converts Redis's
@@ -50,11 +55,13 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 		return nil, err
 	}
 	r := &redisServer{cfg: cfg, logger: logger, users: users, dataPath: cfg.Data}
+	r.shutdown = &shutdownRequests{stop: shutdown, how: redis.OnSignal}
 	r.maxClients = min(redis.MaxClients, server.MostConnections())
 	r.directives = server.Directives{
 		Renames: &redis.Renames, Databases: redis.Databases,
 		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
-		Shutdown: shutdown, Reported: redis.Reported(),
+		Shutdown: r.shutdown.add, Reported: redis.Reported(),
+		Saver: saving.New(saving.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger),
 	}
 	r.directives.ProtectedMode.Store(redis.ProtectedMode)
 	if redis.Accounts.File != "" {
@@ -97,14 +104,19 @@ func (r *redisServer) needsPassword() bool {
 // to stop.
 func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	// Redis's files are opened before the drop, because only root may be able to read them.
-	adoption, err := inspectRedisData(r.cfg, r.logger)
-	if err == nil {
-		err = dropPrivileges(r.cfg, r.logger)
-	}
+	data, err := openRedisData(r.cfg.Redis.Files(), r.dataPath)
 	if err != nil {
 		return err
 	}
+	defer data.close()
+	if err := dropPrivileges(r.cfg, r.logger); err != nil {
+		return err
+	}
+	if err := applyRecovery(r.cfg.Data, r.logger); err != nil {
+		return err
+	}
 	r.warnOfUnreadableFiles()
+	adoption := &adoption{redisData: data}
 	adoption.answerLoading = func(ctx context.Context) {
 		loading.Serve(ctx, loading.Config{
 			Listener: ports.plain.share(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
@@ -112,7 +124,24 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),
 		})
 	}
-	return adoption.run(ctx, r.cfg, r.logger)
+	r.found, err = adoption.run(ctx, r.cfg, r.logger)
+	return err
+}
+
+// snapshotChoice returns the advice for loading Redis's files in place of data that is refused, or "" if there are
+// none.
+func (r *redisServer) snapshotChoice(ctx context.Context) string {
+	data, err := openRedisData(r.cfg.Redis.Files(), r.dataPath)
+	if err != nil {
+		return ""
+	}
+	defer data.close()
+	facts, err := data.gather(ctx, r.cfg.Data, slog.New(slog.DiscardHandler))
+	if err != nil || len(facts.files) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("to set this data aside and load %s, without later writes, set %s",
+		describeFiles(facts.files), assignment(facts.replace()))
 }
 
 // warnOfUnreadableFiles warns about the ACL and TLS files that became unreadable when the server dropped root's

@@ -31,6 +31,8 @@ type Config struct {
 	NewCluster *bootstrap.Options
 	// Answering, unless nil, is called when the Redis port begins to answer, also with LOADING. It may be called twice.
 	Answering func()
+	// AsValkey is set if the program was started as valkey-server.
+	AsValkey bool
 }
 
 func (c *Config) reportAnswering() {
@@ -62,7 +64,10 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	if cfg.Redis == nil {
-		return serve(ctx, cfg, ports, native{cfg, out.Logger}, out)
+		if err = applyRecovery(cfg.Data, out.Logger); err == nil {
+			err = serve(ctx, cfg, ports, native{cfg, out.Logger}, out)
+		}
+		return adviseSingleNode(err, cfg, func() string { return "" })
 	}
 	ctx, shutdown := context.WithCancel(ctx)
 	defer shutdown()
@@ -71,12 +76,12 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	defer redis.writePIDFile()()
-	if err := redis.prepareData(ctx, ports); ctx.Err() != nil {
+	if err = redis.prepareData(ctx, ports); ctx.Err() != nil {
 		return nil
-	} else if err != nil {
-		return err
+	} else if err == nil {
+		err = serve(ctx, cfg, ports, redis, out)
 	}
-	return serve(ctx, cfg, ports, redis, out)
+	return adviseSingleNode(err, cfg, func() string { return redis.snapshotChoice(ctx) })
 }
 
 // serve opens the node, builds the Redis, Sentinel and HTTP servers on the open ports, and runs them until ctx ends or
@@ -88,10 +93,11 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	if err != nil {
 		return err
 	}
-	n, err := openNode(cfg, ports, logger)
+	n, err := openRestored(cfg, ports, logger)
 	if err != nil {
 		return err
 	}
+	var httpServer *admin.Server
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
@@ -101,7 +107,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
-			LimitedBytes: n.SharedBytes,
+			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary,
+			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) },
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -123,7 +130,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
 		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
-	httpServer := admin.New(admin.Config{
+	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(),
@@ -134,6 +141,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		ports.closeClientPorts()
 		return stopNode(n, err, n.Stop)
 	}
+	mode.beginServing(ctx, n)
 	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
 	mode.announce(out.Stdout, n, ports)
 	cfg.reportAnswering() // the process that launched a daemon may exit now
@@ -147,17 +155,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
-	// First the client ports answer their running requests and close. Then the node hands its leadership over, so that
-	// clients of other nodes are not disturbed. The HTTP port stops last, to report the node's health until then.
-	return stopNode(n, failure, func() {
-		group.Go(clusterServer.Stop)
-		group.Go(plainServer.Stop)
-		group.Go(kv.Stop)
-		group.Wait()
-		sentinelServer.Stop()
-		n.Stop()
-		httpServer.Stop()
-		logger.Info("stopped")
+	return shutDown(n, cfg, mode, failure, logger, servers{
+		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
 	})
 }
 
@@ -181,9 +180,11 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 	n.Start()
 	n.Changes.CatchUp(ctx)
 	if cfg.Single {
-		return prepareSingle(ctx, n, cfg, configure, logger)
+		if err := prepareSingle(ctx, n, cfg, configure, logger); err != nil {
+			return err
+		}
 	}
-	return nil
+	return recordStart(n, cfg.Data, logger)
 }
 
 // startAll starts the servers of the client ports. The cluster and HTTP ports may be closed under `katakv

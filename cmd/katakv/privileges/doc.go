@@ -1,7 +1,7 @@
 // Package privileges turns a server that a container has started as root into an unprivileged one.
 //
-// The server becomes user and group [ID], as in the official Redis images. Only its own data directory changes its
-// owner, so Redis's files beside it stay as they are.
+// The server becomes user and group [ID], as in the official Redis images. That user gets the data directory, Redis's
+// directory and Redis's data files. Other files there stay as they are.
 //
 // Compose files often leave root only some of its capabilities:
 //

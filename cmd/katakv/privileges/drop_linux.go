@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 	"unsafe"
 
@@ -19,6 +20,22 @@ func Possible() bool { return os.Geteuid() == 0 && has(unix.CAP_SETUID) && has(u
 func Early(dir string) bool {
 	info, err := os.Stat(dir)
 	return err == nil && info.Sys().(*syscall.Stat_t).Uid == ID && !(has(unix.CAP_DAC_OVERRIDE) && has(unix.CAP_CHOWN))
+}
+
+// HandOver makes user [ID] the owner of Redis's directory and of the named entries with their contents, as the official
+// images do. A directory that everybody may write to keeps its owner, and so does the root directory. Errors are
+// ignored: the user may be able to write anyway, and a snapshot reports it if not.
+func HandOver(dir string, names ...string) {
+	info, err := os.Stat(dir)
+	if err != nil || !has(unix.CAP_CHOWN) {
+		return
+	}
+	for _, name := range names {
+		_ = chownTree(filepath.Join(dir, name))
+	}
+	if info.Sys().(*syscall.Stat_t).Uid != ID && info.Mode().Perm()&0o002 == 0 && dir != "/" {
+		_ = os.Chown(dir, ID, -1)
+	}
 }
 
 // Drop switches a server that was started as root to user [ID], without supplementary groups and capabilities. If the

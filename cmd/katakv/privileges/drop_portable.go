@@ -8,5 +8,8 @@ func Possible() bool { return false }
 // Early reports whether [Drop] must precede all use of Redis's directory.
 func Early(string) bool { return false }
 
+// HandOver does nothing on this platform.
+func HandOver(string, ...string) {}
+
 // Drop does nothing on this platform.
 func Drop(data string, _ ...string) (string, error) { return data, nil }

@@ -39,6 +39,7 @@ type options struct {
 	scan             bool
 	pattern          string
 	count            int
+	rdbFile          string
 	version          bool
 }
 
@@ -74,6 +75,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.scan, "scan", false, "list keys with SCAN")
 	f.StringVar(&o.pattern, "pattern", "*", "with --scan: key `pattern`")
 	f.IntVar(&o.count, "count", 10, "with --scan: `keys` per request")
+	f.StringVar(&o.rdbFile, "rdb", "", "write a snapshot to `file`; - is standard output")
 	f.BoolVar(&o.version, "version", false, "print the version")
 	f.BoolVar(&o.version, "v", false, "same as --version")
 	return f

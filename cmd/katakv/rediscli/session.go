@@ -67,8 +67,8 @@ type session struct {
 	conn      *conn // nil: not connected
 }
 
-// run parses the command line of redis-cli, and runs the mode that it selects: help, version, --scan, commands from
-// standard input, or the command in the arguments.
+// run parses the command line of redis-cli, and runs the mode that it selects: help, version, --scan, --rdb, commands
+// from standard input, or the command in the arguments.
 func (s *session) run(args []string) (err error) {
 	flags := s.flags()
 	switch err := flags.Parse(args); {
@@ -93,6 +93,8 @@ func (s *session) run(args []string) (err error) {
 	switch {
 	case s.scan:
 		return s.listKeys()
+	case s.rdbFile != "":
+		return s.fetchRDB()
 	case len(command) == 0:
 		return s.readCommands()
 	case s.lastArgFromStdin:

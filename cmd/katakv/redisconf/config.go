@@ -16,6 +16,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -41,6 +43,9 @@ type Config struct {
 	// Dir contains Redis's data files, which the other fields of this group select and describe.
 	Dir, DBFilename, AppendFilename, AppendDirname string
 	AppendOnly, AOFLoadTruncated, RDBChecksum      bool
+	SavePoints                                     saving.Points
+	// OnSignal says whether a stop by a signal takes a snapshot.
+	OnSignal saving.Shutdown
 
 	Databases    int
 	MaxMemory    placement.DatabaseLimit // maxmemory and its policy
@@ -98,6 +103,7 @@ func defaults() (*Config, error) {
 		Port: defaultPort, Bind: []BindAddress{{Host: "0.0.0.0"}, {Host: "::", Optional: true}},
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
 		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
+		SavePoints:       saving.DefaultPoints(),
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
 		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
 		Parameters: []Parameter{{"notify-keyspace-events", ""}, {"search-default-dialect", "1"}},
@@ -120,6 +126,14 @@ func Load(args []string, stdin io.Reader) (*Config, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// Files returns the directives that select Redis's data files.
+func (c *Config) Files() redisfiles.Settings {
+	return redisfiles.Settings{
+		Dir: c.Dir, DBFilename: c.DBFilename, AppendOnly: c.AppendOnly, AppendFilename: c.AppendFilename,
+		AppendDirname: c.AppendDirname,
+	}
 }
 
 // Given reports whether the configuration contains a directive.
@@ -173,5 +187,6 @@ func (c *Config) Reported() map[string]string {
 		"dir": c.Dir, "bind": strings.Join(hosts, " "), "port": fmt.Sprint(c.Port), "tls-port": fmt.Sprint(c.TLS.Port),
 		"unixsocket": c.UnixSocket, "unixsocketperm": fmt.Sprintf("%o", c.UnixSocketMode),
 		"logfile": c.LogFile, "pidfile": c.PIDFile, "aclfile": c.Accounts.File, "enable-debug-command": c.DebugCommand,
+		"dbfilename": c.DBFilename, "appendfilename": c.AppendFilename, "appenddirname": c.AppendDirname,
 	}
 }

@@ -48,11 +48,12 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := []any{c.Port, c.MaxClients, c.DBFilename, c.LogFile, c.Bind, c.Ignored}
+	got := []any{c.Port, c.MaxClients, c.DBFilename, c.LogFile, c.Bind, c.Ignored, c.SavePoints.String()}
 	want := []any{
 		3, 2, "b.rdb", filepath.Join(dir, "data", "log"),
 		[]BindAddress{{"0.0.0.0", false}, {"::1", true}},
-		[]string{"io-threads", "save"},
+		[]string{"io-threads"},
+		"60 1",
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -187,6 +188,19 @@ func TestQuotedValuesSurvive(t *testing.T) {
 		c, err := loadText(line + "\nrequirepass \"" + quoted.String() + `"`)
 		if err == nil && c.Accounts.Password != password.String() {
 			t.Fatalf("after %q: got the password %q, want %q", line, c.Accounts.Password, password.String())
+		}
+	}
+}
+
+func TestSavePoints(t *testing.T) {
+	for text, want := range map[string]string{
+		"port 1": "3600 1 300 100 60 10000", "save 9 1\nsave 8 2 7 3": "9 1 8 2 7 3", "save 9 1\nsave \"\"": "",
+		`save "9 1"`: "9 1",
+	} {
+		if c, err := loadText(text); err != nil {
+			t.Errorf("%q: %v", text, err)
+		} else if got := c.SavePoints.String(); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

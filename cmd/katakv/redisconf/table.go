@@ -62,10 +62,12 @@ var table = []directive{
 
 	// Data.
 	{names: "dir", set: single(setDir), note: "KataKV's data is in the subdirectory `katakv`."},
-	{names: "appendonly", set: yesNo(func(c *Config) *bool { return &c.AppendOnly }), note: forAdoption},
-	{names: "dbfilename", set: fileName(func(c *Config) *string { return &c.DBFilename }), note: forAdoption},
-	{names: "appendfilename", set: fileName(func(c *Config) *string { return &c.AppendFilename }), note: forAdoption},
-	{names: "appenddirname", set: fileName(func(c *Config) *string { return &c.AppendDirname }), note: forAdoption},
+	{names: "save", set: addSavePoints, note: forSnapshots},
+	{names: "appendonly", set: yesNo(func(c *Config) *bool { return &c.AppendOnly }), note: forSnapshots},
+	{names: "dbfilename", set: fileName(func(c *Config) *string { return &c.DBFilename }), note: forSnapshots},
+	{names: "appendfilename", set: fileName(func(c *Config) *string { return &c.AppendFilename }), note: forSnapshots},
+	{names: "appenddirname", set: fileName(func(c *Config) *string { return &c.AppendDirname }), note: forSnapshots},
+	{names: "shutdown-on-sigterm", set: setOnSignal, note: "It also applies to `SIGINT`."},
 	{names: "aof-load-truncated", set: yesNo(func(c *Config) *bool { return &c.AOFLoadTruncated }), note: forAdoption},
 	{names: "rdbchecksum", set: yesNo(func(c *Config) *bool { return &c.RDBChecksum }), note: forAdoption},
 	{names: "databases", set: single(setDatabases), note: "At most 16."},
@@ -107,11 +109,11 @@ var table = []directive{
 
 	{
 		class: irrelevant, note: "Every write is synced to disk before it is acknowledged.",
-		names: "save appendfsync stop-writes-on-bgsave-error rdbcompression rdb-del-sync-files " +
+		names: "appendfsync stop-writes-on-bgsave-error rdbcompression rdb-del-sync-files " +
 			"rdb-save-incremental-fsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage " +
 			"auto-aof-rewrite-min-size aof-use-rdb-preamble aof-timestamp-enabled aof-rewrite-incremental-fsync " +
 			"aof-disable-auto-gc aof-load-corrupt-tail-max-size rdb-version-check sanitize-dump-payload " +
-			"shutdown-timeout shutdown-on-sigint shutdown-on-sigterm",
+			"shutdown-timeout shutdown-on-sigint",
 	},
 	{
 		class: irrelevant, note: "Values are stored on disk, in other encodings.",
@@ -229,4 +231,7 @@ var table = []directive{
 	},
 }
 
-const forAdoption = "Only affects [which data is adopted](redis-data.md)."
+const (
+	forAdoption  = "Only affects [which data is adopted](redis-data.md)."
+	forSnapshots = "See [snapshots](snapshots.md)."
+)

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -244,4 +245,30 @@ var builtInModules = []string{
 
 func isBuiltInModule(args []string) bool {
 	return len(args) > 0 && slices.Contains(builtInModules, strings.ToLower(filepath.Base(args[0])))
+}
+
+// addSavePoints applies the directive save. As in Redis, the first one replaces the defaults, later ones add to it, and
+// an empty one removes all.
+func addSavePoints(c *Config, name string, args []string) error {
+	points, err := saving.ParsePoints(strings.Join(args, " "))
+	if points == nil || !c.Given(name) {
+		c.SavePoints = nil
+	}
+	c.SavePoints = append(c.SavePoints, points...)
+	return err
+}
+
+// setOnSignal applies the directive shutdown-on-sigterm. Its other flags concern replicas and failed snapshots, for
+// which a stop never waits.
+func setOnSignal(c *Config, _ string, args []string) error {
+	c.OnSignal = saving.SaveIfEnabled
+	for flag := range strings.FieldsSeq(strings.ToLower(strings.Join(args, " "))) {
+		switch flag {
+		case "save":
+			c.OnSignal = saving.ForceSave
+		case "nosave":
+			c.OnSignal = saving.NoSave
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -61,6 +62,7 @@ var redisEquivalents = func() []*command.Spec {
 	for _, name := range names {
 		all[lookup("kata|"+name).ID()] = lookup(name)
 	}
+	all[lookup("kata|http").ID()] = lookup("sync") // both reveal all data
 	return all
 }()
 
@@ -193,6 +195,14 @@ func (u *User) MayRunOnAll(name string) bool {
 		}
 	}
 	return false
+}
+
+// MayReadAllWith reports whether one set of the user's rules allows a command and reading all keys.
+func (u *User) MayReadAllWith(name string) bool {
+	spec := lookup(name)
+	return slices.ContainsFunc(u.selectors, func(s selector) bool {
+		return s.readsAll() && s.commands.allows(spec, nil)
+	})
 }
 
 // MayRead reports whether the user may GET a key.

@@ -176,7 +176,8 @@ func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 // whose password could be set.
 func (a *authorizer) checkRemote(r *http.Request, user *access.User) error {
 	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	if !a.protected || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
+	tunneled := r.Context().Value(tunnelKey{}) != nil
+	if !a.protected || tunneled || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
 		!a.auth.DeniesRemote(user, r.RemoteAddr) {
 		return nil
 	}

@@ -93,6 +93,18 @@ func New(config Config) *Server {
 	users.Renames = config.Renames
 	h := newHandler(&authorizer{config.Backend, users, config.Protected})
 	h.exposed = config.Exposed
+	server := newHTTPServer(config.Logger,
+		reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))))
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return context.WithValue(ctx, connectionKey{}, conn)
+	}
+	server.ConnState = func(conn net.Conn, state http.ConnState) {
+		unused.track(conn, state)
+		// Between requests, any output is net/http's own error response, which boundedConn converts to JSON.
+		if bounded, ok := conn.(*boundedConn); ok && state == http.StateIdle {
+			bounded.answering.Store(false)
+		}
+	}
 	return &Server{
 		handler:  h,
 		config:   config,
@@ -100,25 +112,19 @@ func New(config Config) *Server {
 		stopping: stopping,
 		listener: newBoundedListener(config.Listener,
 			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
-		http: &http.Server{
-			Handler:           reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))),
-			ReadHeaderTimeout: readHeaderTimeout,
-			ReadTimeout:       readTimeout,
-			WriteTimeout:      writeTimeout,
-			IdleTimeout:       idleTimeout,
-			MaxHeaderBytes:    maxHeaderBytes,
-			ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-				return context.WithValue(ctx, connectionKey{}, conn)
-			},
-			ConnState: func(conn net.Conn, state http.ConnState) {
-				unused.track(conn, state)
-				// Between requests, any output is net/http's own error response, which boundedConn converts to JSON.
-				if bounded, ok := conn.(*boundedConn); ok && state == http.StateIdle {
-					bounded.answering.Store(false)
-				}
-			},
-			ErrorLog: slog.NewLogLogger(config.Logger.Handler(), slog.LevelDebug),
-		},
+		http: server,
+	}
+}
+
+func newHTTPServer(logger *slog.Logger, handler http.Handler) *http.Server {
+	return &http.Server{
+		Handler:           handler,
+		ReadHeaderTimeout: readHeaderTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
 }
 

@@ -136,8 +136,8 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 		if errors.As(err, &wrapped) {
 			err = wrapped.Unwrap()
 		}
-		// After a timeout or cancellation, the hint about a wrong port would mislead.
-		if ctx.Err() != nil {
+		// After a timeout, a cancellation or a refused tunnel, the hint about a wrong port would mislead.
+		if refused, _ := Refused(err); refused || ctx.Err() != nil {
 			return nil, err
 		}
 		return nil, fmt.Errorf(

@@ -19,22 +19,31 @@ type ClientOptions struct {
 
 type clientOptionsKey struct{}
 
-// sharedClients keeps one HTTP client with TLS for each one without: a restore sends many requests over the same
-// connections.
+// sharedClients keeps one HTTP client with TLS, and one for Redis ports, for each one without: a restore sends many
+// requests over the same connections.
 type sharedClients struct {
 	ClientOptions
 	mu      sync.Mutex
-	clients map[*http.Client]*http.Client
+	clients map[clientKey]*http.Client
+	// tunneled has the addresses of [UseRedisPort].
+	tunneled map[string]bool
+}
+
+type clientKey struct {
+	base     *http.Client
+	tunneled bool
 }
 
 // WithClientOptions returns a context for [Fetch], [Change] and [BeginAudit], which then use these options.
 func WithClientOptions(ctx context.Context, access ClientOptions) context.Context {
-	return context.WithValue(ctx, clientOptionsKey{},
-		&sharedClients{ClientOptions: access, clients: make(map[*http.Client]*http.Client)})
+	return context.WithValue(ctx, clientOptionsKey{}, &sharedClients{
+		ClientOptions: access, clients: make(map[clientKey]*http.Client), tunneled: make(map[string]bool),
+	})
 }
 
 // applyClientOptions adds the credentials from the request's context to the request, and returns the client to send it
-// with. With TLS that is a copy of client, which is cached so that later requests reuse its connections.
+// with. With TLS or a Redis port that is a copy of client, which is cached so that later requests reuse its
+// connections.
 func applyClientOptions(request *http.Request, client *http.Client) *http.Client {
 	access, ok := request.Context().Value(clientOptionsKey{}).(*sharedClients)
 	if !ok {
@@ -43,16 +52,21 @@ func applyClientOptions(request *http.Request, client *http.Client) *http.Client
 	if access.User != "" || access.Password != "" {
 		request.SetBasicAuth(cmp.Or(access.User, katakv.DefaultUser), access.Password)
 	}
-	if access.TLS == nil {
-		return client
-	}
-	request.URL.Scheme = "https"
 	access.mu.Lock()
 	defer access.mu.Unlock()
-	if access.clients[client] == nil {
-		transport := client.Transport.(*http.Transport).Clone()
-		transport.TLSClientConfig = access.TLS
-		access.clients[client] = &http.Client{Transport: transport}
+	key := clientKey{client, access.tunneled[request.URL.Host]}
+	if access.TLS == nil && !key.tunneled {
+		return client
 	}
-	return access.clients[client]
+	if !key.tunneled { // a tunnel is inside the TLS of the Redis port
+		request.URL.Scheme = "https"
+	}
+	if access.clients[key] == nil {
+		transport := client.Transport.(*http.Transport).Clone()
+		if transport.TLSClientConfig = access.TLS; key.tunneled {
+			transport.DialContext = access.dialTunnel
+		}
+		access.clients[key] = &http.Client{Transport: transport}
+	}
+	return access.clients[key]
 }

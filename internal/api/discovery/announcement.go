@@ -29,13 +29,15 @@ type Announcement struct {
 	Addresses map[Port][]string
 	// SeparateDatabase0 means that the plain port and the cluster port show different keys as database 0.
 	SeparateDatabase0 bool
+	// Tunnels means that this port has the command KATA HTTP.
+	Tunnels bool
 }
 
 // Encode returns the value of [Header], in the syntax of a URL query.
 func (a Announcement) Encode() string {
 	values := url.Values{
 		"port": {string(a.Port)}, "process": {a.Process}, "cluster-tag": {a.ClusterTag},
-		"separate-database-0": {strconv.FormatBool(a.SeparateDatabase0)},
+		"separate-database-0": {strconv.FormatBool(a.SeparateDatabase0)}, "tunnels": {strconv.FormatBool(a.Tunnels)},
 	}
 	for port, addresses := range a.Addresses {
 		values[string(port)] = addresses
@@ -52,7 +54,7 @@ func decode(header string) (a Announcement, ok bool) {
 	}
 	return Announcement{
 		Port: Port(values.Get("port")), Process: values.Get("process"), ClusterTag: values.Get("cluster-tag"),
-		SeparateDatabase0: values.Get("separate-database-0") == "true",
+		SeparateDatabase0: values.Get("separate-database-0") == "true", Tunnels: values.Get("tunnels") == "true",
 		Addresses: map[Port][]string{
 			Cluster: values[string(Cluster)], Plain: values[string(Plain)], HTTP: values[string(HTTP)],
 		},

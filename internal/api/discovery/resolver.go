@@ -37,6 +37,8 @@ type Resolver struct {
 	TLS *tls.Config
 	// SameNode rejects the ports of other nodes of the cluster, to which a load balancer or port mapping may lead.
 	SameNode bool
+	// Tunnel says that the command can use a plain port if the HTTP port is closed or unreachable.
+	Tunnel bool
 }
 
 // Result is the outcome of resolving one address.
@@ -49,6 +51,8 @@ type Result struct {
 	Announced bool
 	// Problem says why Address is probably unusable; nil if nothing suggests that.
 	Problem error
+	// Tunneled says that Address is a plain port, which must carry the HTTP requests.
+	Tunneled bool
 }
 
 // ResolveAll probes the addresses that a user gave to a command, and replaces each by the port of the same node or
@@ -71,6 +75,9 @@ func (r Resolver) ResolveAll(ctx context.Context, addresses []string) []Result {
 	each(addresses, func(i int) {
 		results[i].Answered, results[i].Announced = answers[i].connected, answers[i].announced
 		results[i].Address, results[i].Problem = r.resolve(ctx, addresses[i], answers[i], want)
+		if r.Tunnel && answers[i].Tunnels && results[i].Problem != nil {
+			results[i].Problem, results[i].Tunneled = nil, true
+		}
 	})
 	return results
 }

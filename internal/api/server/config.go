@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -122,6 +123,10 @@ type Config struct {
 	Search *ft.Service
 	// Directives is nil unless the node runs as `katakv redis-server`.
 	Directives *Directives
+	// Snapshot returns a temporary RDB file with all data, for SYNC; nil: that is refused.
+	Snapshot func(context.Context) (io.ReadSeekCloser, error)
+	// ServeHTTP serves a connection after KATA HTTP, until it is closed; nil: that is refused.
+	ServeHTTP func(net.Conn)
 
 	// The following have defaults, used when they are zero.
 	MaxConnections int

@@ -55,8 +55,10 @@ type conn struct {
 	interruptedUntil time.Time
 	tornReads        router.TornReads
 	// closing makes the connection end once its replies are written.
-	closing   bool
-	replyMode replyMode
+	closing bool
+	// handedOver is set once SHUTDOWN has given the socket away, and replica once the client has shown that it is one.
+	handedOver, replica bool
+	replyMode           replyMode
 	// fastPathHit says that the last batch had only reads, which the fast path answered.
 	fastPathHit bool
 	submitted   submitted
@@ -113,8 +115,9 @@ func (c *conn) serve() {
 			break
 		}
 	}
-	c.push.Close(lingerTimeout)
-	c.net.linger()
+	if c.push.Close(lingerTimeout); !c.handedOver {
+		c.net.linger()
+	}
 }
 
 // read waits for the next input that the fast path does not answer itself. Input that was read ahead into the backlog
@@ -326,7 +329,9 @@ func (c *conn) useSettings(topology *router.Topology) {
 // close closes the socket and releases the connection's memory and subscriptions. Only the connection's goroutine calls
 // it.
 func (c *conn) close() {
-	_ = c.net.Close()
+	if !c.handedOver {
+		_ = c.net.Close()
+	}
 	c.writing.Store(false)
 	c.transaction.end()
 	c.push.Close(lingerTimeout)

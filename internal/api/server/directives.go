@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
@@ -14,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -34,8 +34,10 @@ type Directives struct {
 	AllChannels bool
 	// ACLFile is nil if there is none.
 	ACLFile ACLFile
-	// Shutdown asks the node to stop, and returns at once.
-	Shutdown func()
+	// Saver writes snapshots into Redis's files.
+	Saver *saving.Saver
+	// Shutdown asks the node to stop, and returns at once. It takes over the connection of the client that has asked.
+	Shutdown func(how saving.Shutdown, client net.Conn)
 	// Reported has further values for CONFIG GET.
 	Reported map[string]string
 }
@@ -57,6 +59,7 @@ func (s *Server) useDirectives(table *parameters.Config) {
 		s.renames = d.Renames
 	}
 	table.SharedMaxMemory, table.ProtectedMode, table.Directives = true, &d.ProtectedMode, d.Reported
+	table.Saver = d.Saver
 }
 
 // Configure sets parameters as CONFIG SET does; see [parameters.Table.Configure].
@@ -109,13 +112,14 @@ func (c *conn) resolve(args [][]byte) (*command.Spec, *katakv.Error) {
 var (
 	debugSpec, _    = command.Lookup([]byte("debug"))
 	shutdownSpec, _ = command.Lookup([]byte("shutdown"))
+	bgsaveSpec, _   = command.Lookup([]byte("bgsave"))
+	rewriteSpec, _  = command.Lookup([]byte("bgrewriteaof"))
 	selectSpec, _   = command.Lookup([]byte("select"))
 	aclSpec, _      = command.Lookup([]byte("acl"))
 )
 
 // resolveWithDirectives looks up a command under `katakv redis-server`, whose Redis configuration can rename or disable
-// commands and restrict DEBUG. It also accepts SHUTDOWN, ACL LOAD and ACL SAVE, which [command.Resolve] rejects. It may
-// change args[0].
+// commands and restrict DEBUG. It also accepts some commands that [command.Resolve] rejects. It may change args[0].
 func (c *conn) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Error) {
 	d := c.server.config.Directives
 	if !d.Renames.Translate(args) {
@@ -136,11 +140,11 @@ func (c *conn) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Erro
 	return spec, d.Renames.CheckIndirect(spec, args)
 }
 
-// enables returns the command that args name if only `katakv redis-server` accepts it: SHUTDOWN, and ACL LOAD and ACL
-// SAVE if there is an ACL file. Otherwise it returns nil.
+// enables returns the command that args name if only `katakv redis-server` accepts it: SHUTDOWN, BGSAVE,
+// BGREWRITEAOF, and ACL LOAD and ACL SAVE if there is an ACL file. Otherwise it returns nil.
 func (d *Directives) enables(args [][]byte) *command.Spec {
 	spec, _ := command.Lookup(args[0])
-	if spec == shutdownSpec {
+	if spec == shutdownSpec || spec == bgsaveSpec || spec == rewriteSpec && len(args) == 1 {
 		return spec
 	}
 	if spec == aclSpec && len(args) == 2 && d.ACLFile != nil {
@@ -201,22 +205,4 @@ func (r *request) aclSave() {
 		return
 	}
 	r.OK()
-}
-
-// shutdown is SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. The options make no difference, because all writes are
-// on disk. As in Redis, the connection closes without a reply.
-func (r *request) shutdown() {
-	for _, option := range r.Args[1:] {
-		switch strings.ToLower(string(option)) {
-		case "nosave", "save", "now", "force":
-		case "abort":
-			r.Fail("No shutdown in progress.")
-			return
-		default:
-			r.Fail("syntax error")
-			return
-		}
-	}
-	r.server.config.Directives.Shutdown()
-	r.closing = true
 }

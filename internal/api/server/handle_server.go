@@ -21,9 +21,6 @@ func (r *request) publish() {
 	}
 }
 
-// lastSave is LASTSAVE. It returns the present time, because acknowledged writes are on disk at once.
-func (r *request) lastSave() { r.W.Int(r.server.config.Now().Unix()) }
-
 // wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
 // Replicas / 2 replicas besides the leader.
 func (r *request) wait() {

@@ -93,9 +93,15 @@ var handlerNames = map[string]func(*request){
 	"swapdb":  (*request).swapDatabases,
 
 	"lolwut":   (*request).lolwut,
-	"save":     (*request).OK,
+	"save":     (*request).save,
 	"lastsave": (*request).lastSave,
 	"waitaof":  (*request).waitAOF,
+
+	"sync":      (*request).sync,
+	"replconf":  (*request).replConf,
+	"replicaof": (*request).replicaOf,
+	"slaveof":   (*request).replicaOf,
+	"kata|http": (*request).kataHTTP,
 
 	"config|set": func(r *request) { r.server.parameters.Set(&r.Request, r.db.current(), r.changedBy()...) },
 
@@ -119,9 +125,11 @@ var handlerNames = map[string]func(*request){
 	"acl|dryrun":  (*request).aclDryRun,
 
 	// These are refused except under `katakv redis-server`; see conn.resolve.
-	"acl|load": (*request).aclLoad,
-	"acl|save": (*request).aclSave,
-	"shutdown": (*request).shutdown,
+	"acl|load":     (*request).aclLoad,
+	"acl|save":     (*request).aclSave,
+	"shutdown":     (*request).shutdown,
+	"bgsave":       (*request).backgroundSave,
+	"bgrewriteaof": (*request).rewriteAOF,
 }
 
 // handlers is handlerNames by spec. Commands without a handler are data commands.

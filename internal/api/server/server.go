@@ -57,6 +57,9 @@ type Server struct {
 	renames *access.Renames
 	idle    idleTimeout
 
+	// warned has the monotonic time of each message of warnRarely.
+	warned sync.Map
+
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
@@ -88,7 +91,7 @@ func New(config Config) *Server {
 		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
 		Keys: config.Activity.NewKeyspace(s.countedRanges), Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
-		LimitedBytes: config.LimitedBytes,
+		LimitedBytes: config.LimitedBytes, Saver: s.saver(),
 	})
 	s.idle.changed = make(chan struct{}, 1)
 	table := parameters.Config{

@@ -211,3 +211,9 @@ const (
 	// Highlighting lets a node send HIGHLIGHT and SUMMARIZE to the shards of other nodes.
 	Highlighting katakv.FeatureLevel = 13
 )
+
+// Level 14.
+const (
+	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
+	SnapshotRelay katakv.FeatureLevel = 14
+)

@@ -41,6 +41,8 @@ const (
 	queryEndFeed
 	// QueryCursor reads a search cursor, from [feature.Search] on. Package ft defines its bodies.
 	QueryCursor
+	// QuerySnapshot reads a pinned snapshot, from [feature.SnapshotRelay] on. Package backups defines its bodies.
+	QuerySnapshot
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

@@ -1,5 +1,6 @@
 // Package backups takes consistent snapshots of all shards, and streams a node's data to backups, RDB exports and
-// standby clusters.
+// standby clusters. It also writes RDB files itself, for which it reads the shares of other nodes over their peer
+// ports.
 //
 // # Concurrency
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/standby"
@@ -29,6 +31,8 @@ const (
 	// viewInterval is how often it checks.
 	viewTimeout  = 5 * time.Second
 	viewInterval = 5 * time.Millisecond
+	// unlimited is the rate of a stream that stays in this process, and so is exempt from the node's limit.
+	unlimited = -1
 )
 
 var (
@@ -51,6 +55,8 @@ type Config struct {
 	BytesPerSecond int // limits each stream
 	// Fence lets a standby take its snapshots between two cuts of its primary.
 	Fence func(context.Context) standby.FenceReader
+	// Peers carries the snapshots of other nodes to this one.
+	Peers *activity.Hub
 }
 
 // Service sends a node's data.
@@ -60,11 +66,14 @@ type Service struct {
 
 	streams chan struct{} // has a token for each backup that is being sent
 	pins    pins
+	relays  relays
 }
 
 // New returns a service that has started nothing.
 func New(ctx context.Context, cfg Config) *Service {
-	return &Service{ctx: ctx, cfg: cfg, streams: make(chan struct{}, maxBackups)}
+	s := &Service{ctx: ctx, cfg: cfg, streams: make(chan struct{}, maxBackups)}
+	activity.Handle(cfg.Peers, activity.QuerySnapshot, s.relay)
+	return s
 }
 
 // Backup writes shards of which this node has replicas to w, in the format of backup.Send. All come from one engine
@@ -125,6 +134,9 @@ func (s *Service) stream(
 // request is cancelled or the node stops.
 func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan<- []byte) func([]byte) error {
 	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
+	if bytesPerSecond == unlimited {
+		limiter.BytesPerSecond = math.MaxInt32
+	}
 	return func(frame []byte) error {
 		select {
 		case <-clock.After(limiter.Delay(clock.Monotonic(), len(frame))):

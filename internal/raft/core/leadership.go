@@ -326,3 +326,6 @@ func (c *Core) Status() []Status {
 	}
 	return rows
 }
+
+// KeyWrites returns [kv.Writer.KeyWrites] for all replicas of the core.
+func (c *Core) KeyWrites() uint64 { return c.writer.KeyWrites() }

@@ -2,7 +2,7 @@ package command
 
 import "strings"
 
-// refusedAdminCommands are administration commands of Redis that are in the table only to name an alternative.
+// refusedAdminCommands are administration commands of Redis that KataKV refuses, at least in part.
 const refusedAdminCommands = "bgrewriteaof bgsave failover psync replicaof shutdown slaveof sync"
 
 // specialCategories are the ACL categories of commands whose categories in Redis do not follow from their flags and

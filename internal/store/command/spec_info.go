@@ -34,7 +34,7 @@ var infoFlags = []struct {
 				listed(s.parent.Name, "acl client config function hotkeys latency module script")
 		},
 		also: scriptCommands + " " + refusedAdminCommands + " auth debug discard exec hello monitor multi psubscribe " +
-			"punsubscribe quit reset role save ssubscribe subscribe sunsubscribe unsubscribe unwatch watch",
+			"punsubscribe quit replconf reset role save ssubscribe subscribe sunsubscribe unsubscribe unwatch watch",
 	},
 	{name: "blocking", derive: (*Spec).MayWait, also: "wait waitaof"},
 	{name: "loading", derive: hasFlag(SpecLoading)},
@@ -53,7 +53,8 @@ var infoFlags = []struct {
 	{name: "movablekeys", derive: (*Spec).Movable},
 	{
 		name: "allow_busy",
-		also: "auth discard function|kill function|stats hello multi quit reset script|kill shutdown unwatch watch",
+		also: "auth discard function|kill function|stats hello multi quit replconf reset script|kill shutdown " +
+			"unwatch watch",
 	},
 }
 

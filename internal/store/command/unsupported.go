@@ -37,7 +37,7 @@ var UnsupportedCommands = []Unsupported{
 	{"ft.add ft.del ft.get ft.mget", "documents are ordinary keys; use the hash or JSON commands"},
 	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},
 	{"pfdebug pfselftest", "it tests the internals of Redis"},
-	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
+	{"trimslots", "it belongs to the slot migration of Redis; KataKV uses Raft"},
 }
 
 // UnsupportedReason returns why KataKV lacks a command of Redis, Valkey or a module, for the "unknown command" error.

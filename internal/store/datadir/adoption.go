@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // An adoption builds a data directory from Redis's files in a subdirectory, because the parent may not be writable.
 // The name of the subdirectory says how far it is:
 //
 //	adoption-loading/      incomplete: it is discarded
-//	adoption-loaded/       complete: the data that it replaces is being deleted
+//	adoption-loaded/       complete: the data that it replaces is being moved into its replaced-*
 //	adoption-installing/   its files are being moved up
 //
 // The first rename commits the adoption. Each later step can be repeated after a crash.
@@ -37,6 +39,10 @@ type AdoptionState struct {
 	Loading, Committed bool
 	// Record describes the Redis files that the latest committed adoption loaded; empty if there was none.
 	Record string
+	// StopNote is that of [RecordStop], if the node has not run since.
+	StopNote string
+	// Unpacked is set if [UndoUnpacking] will set newer files aside.
+	Unpacked bool
 }
 
 // PeekAdoption reports how far the adoption of Redis's files into a data directory has got, and whether the directory
@@ -46,11 +52,21 @@ func PeekAdoption(path string) (AdoptionState, error) {
 	s := AdoptionState{Loading: d.has(loadingName), Committed: d.has(loadedName) || d.has(installingName)}
 	// While a committed adoption is being installed, IDENTITY may be missing or belong to the old data.
 	if !s.Committed {
-		id, _, err := Peek(path)
-		if err != nil {
+		// Damaged data counts too. Open reports the damage, unless an adoption replaces the data before.
+		switch err := d.readIdentity(); {
+		case errors.Is(err, fs.ErrNotExist):
+			s.HasData = slices.ContainsFunc(d.ownData(), isDataFile)
+		case disk.Denied(err):
 			return s, fmt.Errorf("%w%s", err, d.permissionAdvice(err))
+		default:
+			s.HasData = d.identity.Stage != preparing
 		}
-		s.HasData = !id.Empty()
+		if stop := d.readStop(); stop != nil {
+			s.StopNote = stop.Note
+			if len(d.runMarkers()) > 1 {
+				_, s.Unpacked, _ = d.unlisted(stop) // UndoUnpacking reports errors
+			}
+		}
 	}
 	s.HasData = s.HasData || s.Committed
 	// A record that has not been moved up yet is newer than the one in the directory itself.
@@ -137,11 +153,17 @@ func (a *Adoption) Discard() error {
 }
 
 // Commit replaces the node's data by the data that was built from Redis's files in the directory of [Adoption.Begin].
-// The node that built it must have stopped. record describes those Redis files, and is stored with the data.
+// The node that built it must have stopped. record describes those Redis files, and is stored with the data. Older data
+// is kept: see [Replaced].
 func (a *Adoption) Commit(record string) error {
 	built := &Dir{path: a.dir.file(loadingName), sync: a.dir.sync}
 	if err := built.replaceFile(adoptedName, []byte(record)); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(a.dir.ownData(), isDataFile) {
+		if _, err := newReplacedDir(built.path); err != nil {
+			return err
+		}
 	}
 	// The loading node does not sync its log, so all files must be made durable before the commit.
 	err := filepath.WalkDir(built.path, func(path string, _ fs.DirEntry, err error) error {
@@ -165,6 +187,11 @@ func (a *Adoption) SetRecord(record string) error {
 	return a.dir.replaceFile(adoptedName, []byte(record))
 }
 
+// SetAdoptionRecord is [Adoption.SetRecord] for the process that has the directory open.
+func SetAdoptionRecord(path, record string) error {
+	return (&Adoption{&Dir{path: path, sync: (*os.File).Sync}}).SetRecord(record)
+}
+
 // Close releases the directory.
 func (a *Adoption) Close() error { return a.dir.Close() }
 
@@ -176,15 +203,17 @@ func (a *Adoption) advance(from, to string) error {
 	return a.dir.syncDir(a.dir.path)
 }
 
-// install finishes a committed adoption of Redis's files: it deletes the node's old data, and moves the new files from
-// the subdirectory up into the data directory. It can be called again after a crash at any step.
+// install finishes a committed adoption of Redis's files: it sets the node's old data aside, and moves the new files
+// from the subdirectory up into the data directory. It can be called again after a crash at any step.
 func (a *Adoption) install() error {
 	d := a.dir
-	// The rename records that the old data is gone. Without it, a retry after a crash would also delete the new files
+	// The rename records that the old data is gone. Without it, a retry after a crash would also take the new files
 	// that were already moved up.
 	if d.has(loadedName) {
-		err := removeEntries(d.path, isReplaced)
-		if err == nil {
+		var err error
+		if aside := Replaced(d.file(loadedName)); aside != nil {
+			err = d.moveInto(filepath.Join(d.file(loadedName), aside[0]), d.ownData())
+		} else if err = removeEntries(d.path, isReplaced); err == nil {
 			err = d.syncDir(d.path)
 		}
 		if err == nil {
@@ -217,12 +246,19 @@ func (a *Adoption) install() error {
 	return nil
 }
 
-// isReplaced reports whether installing an adoption deletes the file with this name. Files that KataKV did not create
+// ownData returns the names in the directory that an adoption replaces, in order: IDENTITY precedes the data.
+func (d *Dir) ownData() []string {
+	return slices.DeleteFunc(d.namesWith(""), func(name string) bool { return !isReplaced(name) })
+}
+
+// isReplaced reports whether installing an adoption replaces the file with this name. Files that KataKV did not create
 // are kept, and so are the backups of a recovery.
 func isReplaced(name string) bool {
 	name = strings.TrimSuffix(name, temporarySuffix)
-	return isDataFile(name) && !strings.HasPrefix(name, backupPrefix) ||
-		slices.Contains([]string{identityName, failedName, joinName, adoptedName, LimitRecordName}, name)
+	return isDataFile(name) && !strings.HasPrefix(name, backupPrefix) || strings.HasPrefix(name, runPrefix) ||
+		slices.Contains([]string{
+			identityName, failedName, joinName, adoptedName, stoppedName, appliedName, LimitRecordName,
+		}, name)
 }
 
 // removeEntries removes the matching entries of a directory, in the order of their names: IDENTITY precedes the data.

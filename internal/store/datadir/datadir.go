@@ -262,8 +262,8 @@ func (d *Dir) checkMarker() error {
 	if why, old := strings.CutPrefix(reason, oldCopyPrefix); old {
 		return d.outdatedError(why)
 	}
-	return fmt.Errorf("this node stopped because its disk failed (%s), so the data in %s can no longer be trusted: "+
-		"on a healthy disk, %s", reason, d.path, katakv.RejoinAdvice)
+	return &SuspectError{fmt.Sprintf("this node stopped because its disk failed (%s), so the data in %s can no longer "+
+		"be trusted: on a healthy disk, %s", reason, d.path, katakv.RejoinAdvice)}
 }
 
 // marker reports whether the file FAILED exists, which bars the node from starting, and returns the reason in it. An
@@ -295,6 +295,8 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		case name == lockName, name == fsckName, name == identityName, name == identityName+temporarySuffix:
 		case name == joinName, name == joinName+temporarySuffix:
 		case name == adoptedName, name == adoptedName+temporarySuffix, name == loadingName:
+		case name == refusedName, name == appliedName, strings.HasPrefix(name, runPrefix),
+			strings.HasPrefix(name, replacedPrefix):
 		case bootstrapStarted && slices.Contains(initialNames, name):
 		case name == "dump.rdb", name == "appendonlydir":
 			return fmt.Errorf("data directory %s contains %q, so it belongs to Redis: adopt its data with "+

@@ -9,8 +9,12 @@
 //	FAILED          why the node no longer trusts its disk, or that the directory is an old copy. If the file
 //	                exists, even empty, the node does not start
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
-//	ADOPTED         which files of Redis the data was loaded from
+//	ADOPTED         which files of Redis the data was loaded from, and which snapshots were written
 //	adoption-*/     what an adoption of those files is building (see adoption.go)
+//	RUN-*, STOPPED  by which a single node notices a copy that was unpacked over it (see stop.go)
+//	APPLIED         how far a single node had come at its last snapshot or stop (see applied.go)
+//	REFUSED         the id of a refused start of a single node (see refusal.go)
+//	replaced-*/     data that a restore has replaced
 //	log-N/          the Raft log (raftlog)
 //	state/          the state engine (engine/pebble)
 //	state/search/   the search indexes, which are derived from it (node/indexing)

@@ -37,6 +37,8 @@ type Writer struct {
 	// openSplits are the new shards whose replicas the open batch creates, and splits the committed ones that Splits
 	// will return.
 	openSplits, splits []katakv.ShardID
+	// keyWrites is what KeyWrites returns.
+	keyWrites uint64
 	// failed is the first error. Nothing is committed after it, since the batch may hold half an entry.
 	failed error
 }
@@ -56,6 +58,10 @@ func (w *Writer) Observe(o dirtykeys.Observer) {
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.
 // Then the engine keeps the new values at hand.
 func (w *Writer) ExpectReads(on bool) { w.expectReads = on }
+
+// KeyWrites returns how often the applied entries have written or deleted a key, or a range of keys. Cached scripts do
+// not count.
+func (w *Writer) KeyWrites() uint64 { return w.keyWrites }
 
 // Apply applies the entry at index, which must follow m's applied index. data is its payload, empty for Raft's own
 // entries. It returns false if the entry has no effect because the shard's slots have changed since it was made: its
@@ -250,6 +256,9 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		}
 		m.keyCounts.record(kind, key)     // invalidates the cached key counts that the effect changes
 		m.dirtyKeys.Add(kind, key, value) // logs the changed key for search indexes
+		if layout.IsRecordKey(key) && !layout.IsScriptKey(key) {
+			w.keyWrites++
+		}
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)

@@ -181,6 +181,7 @@ var Packages = map[string]Rule{
 	"internal/ops/load":              {Goroutines: true},
 	"internal/ops/recovery":          {Pure: true},
 	"internal/ops/replay":            {Goroutines: true},
+	"internal/ops/saving":            {Goroutines: true},
 	"internal/ops/slowness":          {Pure: true},
 	"internal/ops/standby":           {Pure: true},
 	"internal/ops/recovery/survivor": {Goroutines: true},
@@ -194,6 +195,7 @@ var Packages = map[string]Rule{
 	"internal/node":             {Goroutines: true},
 	"internal/node/activity":    {Goroutines: true},
 	"internal/node/archiving":   {Goroutines: true},
+	"internal/node/backups":     {Goroutines: true},
 	"internal/node/feeds":       {Goroutines: true},
 	"internal/node/indexing":    {Goroutines: true},
 	"internal/node/membership":  {Goroutines: true},
@@ -358,7 +360,7 @@ var Owners = []Owner{
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 		"cmd/katakv/rediscli",
-		"internal/api/loading", "cmd/katakv/config",
+		"internal/api/loading", "cmd/katakv/config", "internal/api/adminapi",
 	}},
 	{"net/http", []string{
 		"examples/cdc", "cmd/katakv/kubernetes",
@@ -369,7 +371,7 @@ var Owners = []Owner{
 	}},
 	// disk and socket use files to wait in Go's poller.
 	{"os", append([]string{
-		"internal/store/disk", "internal/base/socket", "internal/base/textfile", "examples/cdc",
+		"internal/store/disk", "internal/base/socket", "internal/base/textfile", "examples/cdc", "cmd/katakv/rediscli",
 	}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},

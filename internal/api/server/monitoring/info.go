@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -32,6 +33,8 @@ type InfoConfig struct {
 	TCPPort, MaxConnections     int
 	// LimitedBytes, unless nil, returns the size that a limit of all databases applies to.
 	LimitedBytes func() (bytes int64, counted bool)
+	// Saver is nil unless the node writes snapshots.
+	Saver *saving.Saver
 }
 
 // Backend is the node as INFO uses it.

@@ -68,9 +68,12 @@ func (s *Info) clientsInfo() []InfoField {
 	}, zeros("clients_in_timeout_table")...)
 }
 
-// persistenceInfo returns the section Persistence of INFO, for tools that monitor Redis. KataKV has no RDB saves or AOF
-// rewrites, and syncs every write to the Raft log. So the values describe a healthy Redis that has just saved.
+// persistenceInfo returns the section Persistence of INFO, for tools that monitor Redis. A node without snapshots syncs
+// every write to the Raft log, so its values describe a healthy Redis that has just saved.
 func (s *Info) persistenceInfo() []InfoField {
+	if s.Saver != nil {
+		return append(zeros("loading", "async_loading"), snapshotInfo(s.Saver)...)
+	}
 	return []InfoField{
 		{"loading", "0"},
 		{"async_loading", "0"},

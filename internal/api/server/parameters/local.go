@@ -62,13 +62,8 @@ func (c *Config) localParameters() []parameter {
 // Each has the explanation that CONFIG SET gives when it rejects a change. A directive from the configuration of
 // `katakv redis-server` replaces the built-in parameter of the same name.
 func (c *Config) fixedParameters() []parameter {
-	fixed := func(name, value, howToChange string) parameter {
-		return parameter{name: name, get: func(scope) string { return value }, howToChange: howToChange}
-	}
 	all := []parameter{
 		fixed("appendfsync", "always", "every acknowledged write is on the disks of a majority"),
-		fixed("appendonly", "yes", "every acknowledged write is on the disks of a majority"),
-		fixed("save", "", "every acknowledged write is on disk already"),
 		fixed("tcp-keepalive", "15", "it is fixed"),
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
@@ -81,6 +76,10 @@ func (c *Config) fixedParameters() []parameter {
 		all = append(all, fixed(name, value, "change the configuration and restart"))
 	}
 	return all
+}
+
+func fixed(name, value, howToChange string) parameter {
+	return parameter{name: name, get: func(scope) string { return value }, howToChange: howToChange}
 }
 
 // variable returns a CONFIG parameter whose value is in the node's memory. Its set function only parses the value and

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/tracking"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -34,6 +35,7 @@ type Config struct {
 	// SharedMaxMemory makes maxmemory and its policy cover all databases.
 	SharedMaxMemory bool
 	ProtectedMode   *atomic.Bool
+	Saver           *saving.Saver
 	// Directives are reported by CONFIG GET, and cannot be changed.
 	Directives map[string]string
 }
@@ -85,7 +87,8 @@ type change struct {
 
 // New returns the parameters of a port, with their defaults.
 func New(c Config) *Table {
-	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), encodingParameters())
+	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), c.savingParameters(),
+		encodingParameters())
 	if mode := c.ProtectedMode; mode != nil {
 		all = append(all, variable("protected-mode", mode.Load, mode.Store, yesNo, parseYesNo))
 	}

@@ -3,21 +3,27 @@ package catalog
 import "github.com/katakv/katakv/internal/store/command"
 
 // savingSpecs returns the rows for Redis's persistence and replication commands. KataKV syncs and replicates every
-// write itself, so each of them either returns at once or is refused with a message that names the alternative.
+// write itself, so those that are refused name the alternative.
 func savingSpecs() []*command.Spec {
 	const (
 		role = "the cluster chooses leaders and copies data by itself; see `katakv drain`, `katakv move` and " +
 			"`katakv set replicas=N`"
-		saved = "every acknowledged write is on disk already, and files are kept short by themselves; for a copy of " +
-			"the data use `katakv backup`"
+		saved = "every acknowledged write is on disk already, and only `katakv redis-server` writes Redis's files; " +
+			"for a copy of the data use `katakv backup` or `redis-cli --rdb`"
+		replica = "KataKV cannot be the primary of a Redis replica; for failover grow to three nodes, and for a copy " +
+			"in Redis use `katakv export --follow`"
 	)
+	replicaOf := func(name, since string) *command.Spec {
+		return command.ServerSpec(name, 3, command.SpecAdmin|command.SpecStale, "NO ONE", since, "O(1)",
+			"Returns OK on a primary. Replicating from another server is refused")
+	}
 	return []*command.Spec{
-		command.ServerSpec("save", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(1)",
-			"Returns OK: every acknowledged write is on disk already. It makes no file"),
+		command.ServerSpec("save", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
+			"Writes dump.rdb under katakv redis-server. Otherwise it returns OK and writes no file"),
 		command.ServerSpec("lastsave", 1, command.SpecAdmin|connectionFlags, "", "1.0.0", "O(1)",
-			"Returns the present time: every write acknowledged before it is on disk"),
-		{Name: "bgsave", Arity: -1, Refusal: saved},
-		{Name: "bgrewriteaof", Arity: 1, Refusal: saved},
+			"Returns the time of the last snapshot under katakv redis-server, and otherwise the present time"),
+		{Name: "bgsave", Arity: -1, Flags: command.SpecAdmin, Refusal: saved},
+		{Name: "bgrewriteaof", Arity: 1, Flags: command.SpecAdmin, Refusal: saved},
 		{
 			Name: "waitaof", Arity: 4, Flags: command.SpecStale, Group: command.GroupKeyspace,
 			Syntax: "numlocal numreplicas timeout", Since: "7.2.0", Complexity: "O(1)",
@@ -25,10 +31,13 @@ func savingSpecs() []*command.Spec {
 				"many others",
 		},
 		{Name: "failover", Arity: -1, Refusal: role},
-		{Name: "replicaof", Arity: 3, Refusal: role},
-		{Name: "slaveof", Arity: 3, Refusal: role},
-		{Name: "sync", Arity: 1, Refusal: role},
-		{Name: "psync", Arity: -3, Refusal: role},
+		replicaOf("replicaof", "5.0.0"),
+		replicaOf("slaveof", "1.0.0"),
+		command.ServerSpec("sync", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
+			"Sends one snapshot of all data and closes the connection, for redis-cli --rdb"),
+		command.ServerSpec("replconf", -1, command.SpecAdmin|command.SpecLoading|command.SpecStale,
+			"[option value ...]", "3.0.0", "O(1)", "Accepts the options that redis-cli --rdb sends before SYNC"),
+		{Name: "psync", Arity: -3, Refusal: replica},
 		{
 			Name: "shutdown", Arity: -1, Flags: command.SpecAdmin | command.SpecNoMulti,
 			Refusal: "stop the node's process with SIGTERM; only `katakv redis-server` accepts this command",

@@ -32,6 +32,8 @@ func kataSubcommands() []*command.Spec {
 			"Lets a connection to the cluster port use keys of several slots together, as on the plain port"),
 		command.ServerSpec("conflicts", 2, command.SpecAdmin|command.SpecStale, "", sinceRedis, "O(1)",
 			"Returns the keys for which this node's transactions over several slots have competed most"),
+		command.ServerSpec("http", 2, command.SpecAdmin|command.SpecNoMulti, "", sinceRedis, "O(1)",
+			"Turns a connection to the plain port into one for the HTTP requests of backups and restores"),
 		command.HelpSpec(sinceRedis),
 	}
 }

@@ -145,6 +145,9 @@ func PrefixOf(key []byte) byte { return key[0] | Capital }
 // IsRecordKey reports whether an engine key is that of a record.
 func IsRecordKey(key []byte) bool { return PrefixOf(key) == PrefixRecord }
 
+// IsScriptKey reports whether the engine key of a record, or the start of a range of them, is in the script cache.
+func IsScriptKey(key []byte) bool { return len(key) > SlotKeyBytes && DatabaseOf(key) == slot.Scripts }
+
 // IsSubkey reports whether an engine key is that of a subkey of a collection or long string.
 func IsSubkey(key []byte) bool { return PrefixOf(key) == PrefixSubkey }
 

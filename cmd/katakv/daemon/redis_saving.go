@@ -1,0 +1,105 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/store/datadir"
+)
+
+// farewellTimeout is how long the client of a SHUTDOWN may take to accept an error.
+const farewellTimeout = time.Second
+
+// shutdownRequests collects the SHUTDOWN commands of clients.
+type shutdownRequests struct {
+	stop func()
+
+	mu      sync.Mutex
+	how     saving.Shutdown
+	clients []net.Conn
+}
+
+// add implements [server.Directives.Shutdown]. If clients disagree, the first one decides.
+func (s *shutdownRequests) add(how saving.Shutdown, client net.Conn) {
+	s.mu.Lock()
+	if s.clients = append(s.clients, client); len(s.clients) == 1 {
+		s.how = how
+	}
+	s.mu.Unlock()
+	s.stop()
+}
+
+func (s *shutdownRequests) read() (saving.Shutdown, []net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.how, s.clients
+}
+
+// rdbWriter implements [mode].
+func (r *redisServer) rdbWriter(n *node.Node) rdbWriter {
+	return rdbWriter{node: n, cfg: r.cfg, valkey: r.found.record.Valkey || r.cfg.AsValkey}
+}
+
+// beginServing starts the snapshots.
+func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
+	mode := fs.FileMode(0o666)
+	if r.cfg.InRedisImage {
+		mode = 0o600 // the umask of the official images
+	}
+	r.host = &snapshotHost{rdbWriter: r.rdbWriter(n), logger: r.logger, Publisher: &redisfiles.Publisher{
+		Settings: r.cfg.Redis.Files(), Record: r.found.record, Mode: mode,
+		SaveRecord: func(record redisfiles.Record) error {
+			if err := datadir.SetAdoptionRecord(r.cfg.Data, record.String()); err != nil {
+				return err
+			}
+			return datadir.MarkRun(r.cfg.Data)
+		},
+		OnKept: func(path, kept string) {
+			r.logger.Warn("a snapshot replaces a file that this node did not write, so that is kept: delete it when "+
+				"you no longer need it", "file", path, "keptAs", kept)
+		},
+	}}
+	r.host.Discard(nil)
+	// The writes that the node replays from its log are no changes, so they must be counted before the saver starts.
+	current, saved := r.found.current, clock.Wall()
+	if current {
+		_, err := n.Backups.HasKeys(ctx)
+		current = err == nil
+	}
+	if written := r.found.written; !current && !written.IsZero() && written.Before(saved) {
+		saved = written
+	}
+	r.directives.Saver.Start(r.host, n.Doze, saved, current)
+}
+
+// endServing takes the final snapshot, unless the node has failed, and returns the note for the record of the stop.
+func (r *redisServer) endServing(n *node.Node, failed bool) string {
+	saver := r.directives.Saver
+	if failed {
+		r.logger.Warn("the node has failed, so Redis's files may be outdated", "saved", saver.Status().Saved)
+		return ""
+	}
+	how, clients := r.shutdown.read()
+	current, err := saver.Stop(how)
+	for _, client := range clients {
+		if err != nil { // the script that has asked must not copy the files
+			_ = client.SetWriteDeadline(clock.Wall().Add(farewellTimeout))
+			_, _ = fmt.Fprintf(client, "-ERR the server stops, but its final snapshot failed: %s\r\n",
+				strings.Join(strings.Fields(err.Error()), " "))
+		}
+	}
+	// A standby goes on receiving writes, and would stop being one by a restore.
+	current = current && n.Topology().Map.Settings.Follow == ""
+	note, _ := json.Marshal(stopNote{Saved: current, Record: r.host.Record}) // strings, numbers and times always encode
+	return string(note)
+}

@@ -1,0 +1,115 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"sync"
+	"syscall"
+
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+var errNoSpace = errors.New("it would use the disk space that the node needs for writes: free some space")
+
+// rdbWriter writes the data of a running node's cluster as RDB files.
+type rdbWriter struct {
+	node   *node.Node
+	cfg    *Config
+	valkey bool
+}
+
+// write writes a consistent snapshot to file. Unless insist is set, it makes no write fail.
+func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backup.Exported, error) {
+	options := backup.ExportOptions{Valkey: w.valkey, Info: [][2]string{
+		{"redis-ver", server.RedisVersion},
+		{"ctime", strconv.FormatInt(clock.Wall().Unix(), 10)},
+		{redisfiles.VersionInfo, w.cfg.Version},
+	}}
+	if w.valkey {
+		options.Info = append(options.Info, [2]string{redisfiles.ValkeyInfo, "1"})
+	}
+	var pace saving.Pace
+	sharesDisk := w.sharesDisk(file)
+	options.BeforeWrite = func(bytes int) error {
+		if pause := pace.Pause(clock.Monotonic(), w.node.Operations()); pause > 0 {
+			if err := clock.Sleep(ctx, pause); err != nil {
+				return err
+			}
+		}
+		if sharesDisk && w.node.SpareBytes() < int64(bytes) {
+			return errNoSpace
+		}
+		return nil
+	}
+	return backup.ExportRDB(ctx, file, w.node.Backups.SnapshotSource(insist), options)
+}
+
+// sharesDisk reports whether a file may be on the file system of the data directory.
+func (w rdbWriter) sharesDisk(file *os.File) bool {
+	a, errA := file.Stat()
+	b, errB := os.Stat(w.cfg.Data)
+	return errA != nil || errB != nil || a.Sys().(*syscall.Stat_t).Dev == b.Sys().(*syscall.Stat_t).Dev
+}
+
+// temporary implements [server.Config.Snapshot]. The head of an RDB file depends on all its values, so it cannot be
+// sent while it is written. A slow client then also keeps no old data in the engine.
+func (w rdbWriter) temporary(ctx context.Context) (io.ReadSeekCloser, error) {
+	file, err := disk.CreateUnnamed(w.cfg.Data)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.write(ctx, file, true); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// snapshotHost implements [saving.Host] with Redis's files.
+type snapshotHost struct {
+	rdbWriter
+	*redisfiles.Publisher
+	logger    *slog.Logger
+	indexNote sync.Once
+}
+
+// KeyWrites implements [saving.Host].
+func (h *snapshotHost) KeyWrites() (writes uint64, complete bool) { return h.node.KeyWrites() }
+
+// Snapshot implements [saving.Host].
+func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys, bytes int64, err error) {
+	file, err := h.Create()
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		err = fmt.Errorf("%w: make %s writable for user %d", err, h.Settings.Dir, os.Geteuid())
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	defer h.Discard(file)
+	exported, err := h.write(ctx, file, insist)
+	if err == nil { // or a start with less data than this snapshot could replace it
+		err = h.node.RecordApplied()
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	if exported.Indexes > 0 {
+		h.indexNote.Do(func() {
+			h.logger.Warn("only KataKV reads the search indexes in a snapshot: in Redis, run FT.CREATE again")
+		})
+	}
+	for _, sentence := range exported.LeftOut {
+		h.logger.Warn("LEFT OUT of the snapshot: " + sentence)
+	}
+	return exported.Keys, exported.Bytes, h.Publish(ctx, file, withAOF)
+}

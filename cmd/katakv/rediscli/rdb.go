@@ -1,0 +1,64 @@
+package rediscli
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv/internal/base/resp"
+)
+
+// fetchRDB implements --rdb: it asks for a snapshot with SYNC, and writes it to a file or, for "-", to standard output.
+// It does not offer "capa eof", so every server announces the length.
+func (s *session) fetchRDB() error {
+	if _, err := s.send("REPLCONF", "rdb-only", "1"); err != nil { // a server may refuse the option
+		return s.report(err)
+	}
+	if _, err := s.conn.Write(resp.AppendCommandStrings(nil, "SYNC")); err != nil {
+		return s.report(err)
+	}
+	in := bufio.NewReader(s.conn)
+	var header []byte
+	for len(header) == 0 { // the server sends empty lines while it writes the snapshot
+		line, err := in.ReadSlice('\n')
+		if err != nil {
+			return s.report(err)
+		}
+		header = bytes.TrimSpace(line)
+	}
+	size, err := strconv.ParseInt(strings.TrimPrefix(string(header), "$"), 10, 64)
+	if err != nil {
+		return fmt.Errorf("SYNC with master failed: %s", header)
+	}
+	s.warnf("SYNC sent to master, writing %d bytes to '%s'", size, s.rdbFile)
+	if s.rdbFile == "-" {
+		_, err = io.CopyN(s.Stdout, in, size)
+	} else {
+		err = copyToFile(s.rdbFile, in, size)
+	}
+	if errors.Is(err, io.EOF) {
+		return errors.New("I/O Error reading RDB payload from socket")
+	} else if err != nil {
+		return err
+	}
+	s.warnf("Transfer finished with success.")
+	return nil
+}
+
+// copyToFile writes in place, as the original does: the path may be a device, a pipe or a mounted file.
+func copyToFile(path string, in io.Reader, size int64) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(file, in, size)
+	if info, _ := file.Stat(); err == nil && info != nil && info.Mode().IsRegular() {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}

@@ -1,0 +1,108 @@
+package server
+
+import (
+	"net"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/saving"
+)
+
+// warningInterval limits the warnings about commands that a script or a replica may repeat every second.
+const warningInterval = time.Minute
+
+// warnRarely logs a warning, unless the port has logged the same one within warningInterval.
+func (r *request) warnRarely(message string) {
+	now := clock.Monotonic()
+	if last, found := r.server.warned.Load(message); !found || now-last.(time.Duration) >= warningInterval {
+		r.server.warned.Store(message, now)
+		r.server.config.Logger.Warn(message, "client", r.net.RemoteAddr().String())
+	}
+}
+
+// saver returns nil unless the node runs as `katakv redis-server`.
+func (s *Server) saver() *saving.Saver {
+	if d := s.config.Directives; d != nil {
+		return d.Saver
+	}
+	return nil
+}
+
+// save is SAVE. Only this client waits for the snapshot.
+func (r *request) save() {
+	saver := r.server.saver()
+	if saver == nil {
+		r.warnRarely("SAVE wrote no file, because every write is on disk already: for a copy of the data, " +
+			"use 'katakv backup' or 'redis-cli --rdb'")
+	} else if err := saver.Save(r.server.ctx); err != nil {
+		r.Fail("the snapshot failed: " + err.Error())
+		return
+	}
+	r.OK()
+}
+
+// lastSave is LASTSAVE. Without snapshots it returns the present time, because acknowledged writes are on disk at once.
+func (r *request) lastSave() {
+	if saver := r.server.saver(); saver != nil {
+		r.W.Int(saver.Status().Saved.Unix())
+		return
+	}
+	r.W.Int(r.server.config.Now().Unix())
+}
+
+// backgroundSave is BGSAVE [SCHEDULE]. It is always scheduled if it cannot begin at once.
+func (r *request) backgroundSave() {
+	if len(r.Args) > 2 || len(r.Args) == 2 && !control.EqualFold(r.Args[1], "schedule") {
+		r.Fail("syntax error")
+		return
+	}
+	r.startSnapshot(false, "Background saving")
+}
+
+// rewriteAOF is BGREWRITEAOF.
+func (r *request) rewriteAOF() { r.startSnapshot(true, "Background append only file rewriting") }
+
+func (r *request) startSnapshot(rewrite bool, subject string) {
+	switch waits, err := r.server.saver().Background(rewrite); {
+	case err != nil:
+		r.Error(err)
+	case waits || r.InExec:
+		r.W.SimpleString(subject + " scheduled")
+	default:
+		r.W.SimpleString(subject + " started")
+	}
+}
+
+// shutdown is SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. As in Redis, the connection stays open without a reply
+// until the process exits, so a script can copy the final snapshot when redis-cli returns.
+func (r *request) shutdown() {
+	how, choices := saving.SaveIfEnabled, map[string]saving.Shutdown{"save": saving.ForceSave, "nosave": saving.NoSave}
+	for _, arg := range r.Args[1:] {
+		option := strings.ToLower(string(arg))
+		switch choice, chooses := choices[option]; {
+		case chooses && (how == saving.SaveIfEnabled || how == choice):
+			how = choice
+		case option == "now", option == "force":
+		case option == "abort":
+			r.Fail("No shutdown in progress.")
+			return
+		default:
+			r.Fail("syntax error")
+			return
+		}
+	}
+	r.server.config.Directives.Shutdown(how, r.takeSocket())
+	r.handedOver = true
+}
+
+// takeSocket sends the replies so far, and ends the Redis protocol on the connection. The caller may then use its
+// socket.
+func (r *request) takeSocket() net.Conn {
+	r.SendPartial()
+	r.closing = true
+	r.push.Close(lingerTimeout)
+	_ = r.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write
+	return r.net.Conn.Conn
+}
