@@ -2,6 +2,7 @@ package containers
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -107,7 +108,7 @@ func TestApplications(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			m, options := newMachine(t), client.Options{Password: s.password}
 			flags, dir := s.mount(t)
-			var before map[string]string
+			var before map[[sha256.Size]byte]string
 			if s.volume != "" {
 				original := m.run(officialImage, flags, s.command...)
 				m.fill(s.password)
@@ -133,7 +134,7 @@ func TestApplications(t *testing.T) {
 			c.wantUser(999)
 			c.stop()
 			if s.volume != "" {
-				wantUntouched(t, dir, before)
+				wantKept(t, dir, before)
 			}
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,28 +18,30 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// redisFiles describes a directory and all below it, except for KataKV's subdirectory.
-func redisFiles(t *testing.T, dir string) map[string]string {
+// redisFiles returns the hashes of the files below a directory, except for KataKV's subdirectory.
+func redisFiles(t *testing.T, dir string) map[[sha256.Size]byte]string {
 	t.Helper()
-	files := map[string]string{}
+	paths := map[[sha256.Size]byte]string{}
 	must(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil || path == dir+"/katakv" {
 			return cmp.Or(err, filepath.SkipDir)
 		}
-		stat := info.Sys().(*syscall.Stat_t)
-		files[path] = fmt.Sprint(stat.Uid, stat.Gid, info.Mode())
-		if info.Mode().IsRegular() {
-			files[path] += fmt.Sprintf(" %v %x", info.ModTime(), sha256.Sum256([]byte(readFile(t, path))))
+		if info.Mode().IsRegular() && info.Size() > 0 {
+			paths[sha256.Sum256([]byte(readFile(t, path)))] = path
 		}
 		return nil
 	}))
-	return files
+	return paths
 }
 
-func wantUntouched(t *testing.T, dir string, before map[string]string) {
+// wantKept checks that the contents of Redis's files are still in the volume, though snapshots have taken their names.
+func wantKept(t *testing.T, dir string, before map[[sha256.Size]byte]string) {
 	t.Helper()
-	if after := redisFiles(t, dir); !maps.Equal(after, before) {
-		t.Errorf("the volume has changed:\ngot  %v\nwant %v", after, before)
+	after := redisFiles(t, dir)
+	for hash, path := range before {
+		if after[hash] == "" {
+			t.Errorf("%s is lost", path)
+		}
 	}
 }
 
@@ -60,7 +61,7 @@ func (c *container) wantUser(id int) {
 	}
 }
 
-// TestOwnersAndModes adopts a dump from volumes with various owners, and restarts on them.
+// TestOwnersAndModes adopts a dump from volumes with various owners, restarts on them, and goes back to Redis.
 func TestOwnersAndModes(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -89,7 +90,11 @@ func TestOwnersAndModes(t *testing.T) {
 			c.start()
 			wantReply(t, m.dial(client.Options{}), "value!", "GET", "old")
 			c.stop()
-			wantUntouched(t, dir, before)
+			wantKept(t, dir, before)
+			asItsUser := []string{"--volume", dir + ":/data", "--user", fmt.Sprint(test.user), "--entrypoint", "redis-server"}
+			m.run(officialImage, append(test.flags, asItsUser...), "--protected-mode", "no")
+			wantReply(t, m.dial(client.Options{}), "value!", "GET", "old")
+			wantReply(t, m.dial(client.Options{}), "OK", "SAVE")
 		})
 	}
 }
@@ -104,11 +109,16 @@ func TestOwnerChanges(t *testing.T) {
 	must(t, os.Mkdir(dir+"/other", 0o755))
 	must(t, os.WriteFile(dir+"/other/file", nil, 0o644))
 	must(t, os.Symlink("../other", dir+"/katakv/link"))
-	before := redisFiles(t, dir)
 
 	m.run(redisImage, volume)
 	wantReply(t, m.dial(client.Options{}), "6", "APPEND", "key", "!")
-	wantUntouched(t, dir, before)
+	for _, path := range []string{dir + "/other", dir + "/other/file"} {
+		info, err := os.Stat(path)
+		must(t, err)
+		if owner := info.Sys().(*syscall.Stat_t).Uid; owner != 0 {
+			t.Errorf("%s now belongs to user %d", path, owner)
+		}
+	}
 }
 
 // TestUnwritableVolume follows the advice of the error message.

@@ -44,8 +44,15 @@ type adopter struct {
 func launchAdopter(t *testing.T, dir string, words ...string) *adopter {
 	t.Helper()
 	port := require.FreePort(t)
-	a := &adopter{addr: "127.0.0.1:" + port, logPath: filepath.Join(t.TempDir(), "log"), exited: make(chan struct{})}
-	a.cmd = exec.Command(require.Binary(t), "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", dir)
+	args := []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", dir}
+	return launchServer(t, "127.0.0.1:"+port, append(args, words...))
+}
+
+// launchServer starts a node whose plain port is at addr.
+func launchServer(t *testing.T, addr string, words []string) *adopter {
+	t.Helper()
+	a := &adopter{addr: addr, logPath: filepath.Join(t.TempDir(), "log"), exited: make(chan struct{})}
+	a.cmd = exec.Command(require.Binary(t))
 	a.cmd.Env = os.Environ()
 	for _, word := range words {
 		if strings.HasPrefix(word, "KATAKV_") {
@@ -236,8 +243,7 @@ func aofOf(commands ...string) string {
 func rdbOf(t *testing.T, pairs ...string) string {
 	t.Helper()
 	var data bytes.Buffer
-	w, err := rdb.NewWriter(&data)
-	check(t, err)
+	w := rdb.NewWriter(&data)
 	for pair := range slices.Chunk(pairs, 2) {
 		check(t, w.Add(0, []byte(pair[0]), rdb.NewString([]byte(pair[1])).Payload(), 0))
 	}

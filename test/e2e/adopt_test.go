@@ -263,14 +263,10 @@ func choiceIn(t *testing.T, log, verb string) string {
 func TestLaterStartsAfterAnAdoption(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// serves starts the node, checks the key, and then sets it.
+	// Without snapshots, KataKV's data always has writes that Redis's files lack.
 	serves := func(want, next string, words ...string) {
 		t.Helper()
-		a := adopt(t, dir, words...)
-		if got := harness.Do(t, harness.Dial(t, a.addr), "GETSET", "k", next).Text(); got != want {
-			t.Fatalf("got %q, want %q:\n%s", got, want, a.log())
-		}
-		a.stop(syscall.SIGTERM)
+		volume{t, dir, []string{"--save", ""}}.serves(want, next, syscall.SIGTERM, words...)
 	}
 	redisWrites := func(value string) { writeFiles(t, dir, map[string]string{"dump.rdb": rdbOf(t, "k", value)}) }
 
@@ -294,38 +290,6 @@ func TestLaterStartsAfterAnAdoption(t *testing.T) {
 	refusal(t, dir, []string{keep}, "move Redis's files away")
 	check(t, os.Remove(filepath.Join(dir, "dump.rdb")))
 	serves("ours 5", "ours 6")
-}
-
-// TestGoingBackToRedis follows the manual, with and without an AOF.
-func TestGoingBackToRedis(t *testing.T) {
-	t.Parallel()
-	for file, args := range map[string][]string{"dump.rdb": nil, "appendonly.aof": appendOnly} {
-		dir := t.TempDir()
-		redis := startIn(t, require.Redis, dir, args...)
-		harness.Do(t, harness.Dial(t, redis), "MSET", "old", 1, "deleted", 1)
-		shutDown(t, redis, "SAVE")
-		a := adopt(t, dir, args...)
-		conn := harness.Dial(t, a.addr)
-		harness.Do(t, conn, "DEL", "deleted")
-		harness.Do(t, conn, "RPUSH", "new", 1, 2)
-		exported := filepath.Join(dir, "katakv", "export.rdb")
-		if r := harness.RunKatakv(t, "export", exported, "--addr", a.addr); r.Code != 0 {
-			t.Fatalf("%+v", r)
-		}
-		want := contentsOf(t, a.addr)
-		a.stop(syscall.SIGTERM)
-
-		redis = loadedBy(t, require.Redis, dir, args...)
-		harness.WantGet(t, redis, "deleted", "1") // without the export, the writes since are lost
-
-		if args != nil {
-			check(t, os.Rename(filepath.Join(dir, "appendonlydir"), filepath.Join(dir, "appendonlydir.old")))
-		}
-		check(t, os.Rename(exported, filepath.Join(dir, file)))
-		if got := contentsOf(t, startIn(t, require.Redis, dir, args...)); !maps.Equal(got, want) {
-			t.Errorf("%s: got %v, want %v", file, got, want)
-		}
-	}
 }
 
 // TestInterruptedAdoption ends the process at ever later points. Whatever answers must have all of the data.

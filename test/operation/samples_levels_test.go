@@ -61,3 +61,13 @@ func checkSampleLevel12(t *testing.T, conn *client.Conn) {
 	wantReply(t, conn, []string{"0"}, "ZCOUNT", "{trim}ranks", 0, 119999)
 	wantReply(t, conn, []string{"5"}, "ZRANK", "{trim}ranks", 120005)
 }
+
+// checkSampleLevel13 checks an index with Unicode text rules and FLOAT16 vectors, and a write with a sequence of ids.
+func checkSampleLevel13(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	wantReply(t, conn, []string{"100"}, "FT.SEARCH", "quotes", "harbor", "LIMIT", 0, 0)
+	const vector = "\xd0\x54\x00\x3c" // 77 and 1
+	wantReply(t, conn, []string{"1", "quote:77"},
+		"FT.SEARCH", "quotes", "*=>[KNN 1 @v $q]", "PARAMS", 2, "q", vector, "NOCONTENT", "DIALECT", 2)
+	wantReply(t, conn, []string{"3"}, "GET", "sequenced")
+}

@@ -3,15 +3,20 @@ package operation
 import (
 	"crypto/sha1"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -28,6 +33,7 @@ var samples = []sample{
 	{"e2608343", 10, "127.0.7.2", "14886"},
 	{"ec684568", 11, "127.0.7.3", "16200"},
 	{"9d47cae9", 12, "127.0.7.4", "21001"},
+	{"c77f5db1", 13, "127.0.7.5", "31334"},
 }
 
 func TestSampleData(t *testing.T) {
@@ -71,6 +77,9 @@ func TestSampleBackupAndArchive(t *testing.T) {
 // checkSample compares a cluster with what a release of some feature level stored.
 func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 	t.Helper()
+	if level >= 13 {
+		checkSampleLevel13(t, harness.Dial(t, addr))
+	}
 	if level >= 11 {
 		checkSampleLevel11(t, harness.Dial(t, addr))
 	}
@@ -191,5 +200,35 @@ func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, com
 	sorted := func(values []string) [][]string { return slices.SortedFunc(slices.Chunk(values, size), slices.Compare) }
 	if got := flatten(harness.Do(t, conn, command...)); !slices.EqualFunc(sorted(got), sorted(want), slices.Equal) {
 		t.Errorf("%v: got %d values that differ from the %d stored ones", command, len(got), len(want))
+	}
+}
+
+// TestSampleVolume starts on the directory of a killed redis-server whose dump.rdb is from before its adoption, and then
+// on the first snapshot of that data.
+func TestSampleVolume(t *testing.T) {
+	t.Parallel()
+	const level = 13
+	dir := unpackSample(t, "volume-c77f5db1")
+	for range 2 {
+		port := require.FreePort(t)
+		server := exec.CommandContext(t.Context(), harness.Executable, "redis-server", "--dir", dir, "--bind", "127.0.0.1",
+			"--port", port, "--maxmemory", "256mb", "--user", "reader", "on", ">secret", "~*", "+@all")
+		if err := server.Start(); err != nil {
+			t.Fatal(err)
+		}
+		addr := "127.0.0.1:" + port
+		harness.Eventually(t, func() error {
+			conn, err := client.Dial(t.Context(), addr, client.Options{})
+			if err == nil {
+				defer conn.Close()
+				_, err = conn.Do(t.Context(), "SCRIPT", "LOAD", "return 17") // a snapshot has no scripts
+			}
+			return err
+		})
+		wantReply(t, harness.Dial(t, addr), []string{"redis", "katakv", ""}, "MGET", "adopted", "changed", "deleted")
+		checkSample(t, addr, level)
+		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait(), os.RemoveAll(dir+"/katakv")); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

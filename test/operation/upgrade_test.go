@@ -27,7 +27,7 @@ type upgradeSource struct {
 // upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
 // take more than the last two.
 func upgradeSources() []upgradeSource {
-	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}}
+	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}, {"c77f5db1", 13}}
 	return all[len(all)-harness.Sized(2, len(all)):]
 }
 
@@ -167,20 +167,24 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 		harness.Do(t, conn, createIndex...)
 		indexNumbers(t, conn)
 		r.wantSearches(t)
-		_, err := conn.Do(t.Context(), "FT.SEARCH", "numbers", "word7", "HIGHLIGHT")
-		if err == nil || !strings.Contains(err.Error(), "feature level 13") {
-			t.Errorf("HIGHLIGHT with an old node: got %v", err)
+	}
+	for _, gated := range []struct {
+		level   katakv.FeatureLevel
+		command []any
+		applies bool
+	}{
+		{12, createIndex, true},
+		{13, []any{"FT.SEARCH", "numbers", "word7", "HIGHLIGHT"}, hasSearch},
+		{13, []any{"FT.CREATE", "unicode", "TEXT_RULES", 2, "SCHEMA", "t", "TEXT"}, hasSearch},
+		{13, []any{"FT.HYBRID", "idx", "SEARCH", "*", "VSIM", "@v", "$v"}, true},
+		{14, []any{"SYNC"}, true},
+	} {
+		if gated.applies && previousLevel < gated.level {
+			_, err := harness.Dial(t, r.Nodes[0].Plain).Do(t.Context(), gated.command...)
+			if err == nil || !strings.Contains(err.Error(), fmt.Sprint("feature level ", gated.level)) {
+				t.Errorf("%v with an old node: got %v", gated.command, err)
+			}
 		}
-	} else if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
-		t.Errorf("FT.CREATE with an old node: got %v", err)
-	}
-	_, err := conn.Do(t.Context(), "FT.CREATE", "unicode", "TEXT_RULES", 2, "SCHEMA", "t", "TEXT")
-	if err == nil || !strings.Contains(err.Error(), "feature level") {
-		t.Errorf("TEXT_RULES 2 with an old node: got %v", err)
-	}
-	_, err = conn.Do(t.Context(), "FT.HYBRID", "idx", "SEARCH", "*", "VSIM", "@v", "$v")
-	if err == nil || !strings.Contains(err.Error(), "feature level 13") {
-		t.Errorf("FT.HYBRID with an old node: got %v", err)
 	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)

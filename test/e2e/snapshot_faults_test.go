@@ -1,0 +1,250 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/lab/faultfs"
+	"github.com/katakv/katakv/internal/lab/powercut"
+	"github.com/katakv/katakv/internal/testbed/require"
+	"github.com/katakv/katakv/test/harness"
+)
+
+func mountFaulty(t *testing.T) *faultfs.FS {
+	t.Helper()
+	require.Available(t, faultfs.Available())
+	disk, err := faultfs.Mount(t.TempDir(), t.TempDir(), faultfs.Options{})
+	check(t, err)
+	t.Cleanup(func() { check(t, disk.Unmount()) })
+	return disk
+}
+
+func mountCuttable(t *testing.T) *powercut.Disk {
+	t.Helper()
+	require.Root(t)
+	require.Tool(t, "mkfs.ext4")
+	require.Available(t, powercut.Available())
+	disk, err := powercut.Create(filepath.Join(t.TempDir(), "disk"), powercut.Options{})
+	check(t, err)
+	t.Cleanup(func() { check(t, disk.Close()) })
+	return disk
+}
+
+// wantSnapshotsOf checks that Redis loads one of two values of the key k, from the RDB file and from the AOF.
+func wantSnapshotsOf(t *testing.T, dir, previous, next string) {
+	t.Helper()
+	for layout, args := range layouts {
+		addr := loadedBy(t, require.Redis, dir, args...)
+		if got := harness.Do(t, harness.Dial(t, addr), "GET", "k").Text(); got != previous && got != next {
+			t.Fatalf("%s: got %q, want %q or %q", layout, got, previous, next)
+		}
+		shutDown(t, addr, "NOSAVE")
+	}
+}
+
+// TestSnapshotsSurviveFaults ends the node at each sync of a snapshot in turn: by a kill, and by a power cut.
+func TestSnapshotsSurviveFaults(t *testing.T) {
+	t.Parallel()
+	for _, cutsPower := range []bool{false, true} {
+		t.Run(fmt.Sprint("power cut ", cutsPower), func(t *testing.T) {
+			t.Parallel()
+			require.Available(t, faultfs.Available())
+			backing, mountpoint := t.TempDir(), t.TempDir()
+			var power *powercut.Disk
+			if cutsPower {
+				power = mountCuttable(t)
+				backing = power.Dir()
+			}
+			value := ""
+			for step, complete := uint64(1), false; !complete; step++ {
+				disk, err := faultfs.Mount(backing, mountpoint, faultfs.Options{})
+				check(t, err)
+				a := adopt(t, mountpoint, appendOnly...)
+				conn := harness.Dial(t, a.addr)
+				if got := harness.Do(t, conn, "GET", "k").Text(); got != value {
+					t.Errorf("step %d: got %q, want %q:\n%s", step, got, value, a.log())
+				}
+				harness.Do(t, conn, "SAVE")
+				previous := value
+				value = strconv.FormatUint(step, 10)
+				harness.Do(t, conn, "SET", "k", value)
+				complete = runUntilSync(t, disk, step, func() error {
+					_, err := conn.Do(t.Context(), "SAVE")
+					return err
+				}, func() {
+					check(t, a.cmd.Process.Kill())
+					if cutsPower {
+						check(t, power.Cut())
+					}
+				})
+				<-a.exited
+				harness.Eventually(t, func() error { return noOpenFiles(backing) })
+				check(t, disk.Unmount())
+				if cutsPower {
+					harness.Eventually(t, power.Restore)
+				}
+				if complete {
+					previous = value
+				}
+				wantSnapshotsOf(t, backing, previous, value)
+			}
+		})
+	}
+}
+
+// noOpenFiles fails while this process has files open in dir. The kernel tells a FUSE server of closed files in the
+// background, and no longer after an unmount.
+func noOpenFiles(dir string) error {
+	descriptors, err := filepath.Glob("/proc/self/fd/*")
+	for _, descriptor := range descriptors {
+		if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, dir+"/") {
+			return fmt.Errorf("%s is open", path)
+		}
+	}
+	return err
+}
+
+// runUntilSync runs work on a slowed disk, and calls interrupt once that many syncs have begun, or work has ended. It
+// reports whether work has succeeded.
+func runUntilSync(t *testing.T, disk *faultfs.FS, syncs uint64, work func() error, interrupt func()) (complete bool) {
+	t.Helper()
+	count := func() uint64 { c := disk.Counters(); return c.Syncs + c.DirSyncs }
+	disk.Set(faultfs.Faults{SyncDelay: 20 * time.Millisecond})
+	defer disk.Clear()
+	goal, ended := count()+syncs, make(chan error, 1)
+	go func() { ended <- work() }()
+	for count() < goal && len(ended) == 0 {
+		time.Sleep(time.Millisecond) // real time: polls a counter, more often than a sync ends
+	}
+	interrupt()
+	return <-ended == nil
+}
+
+// TestRestoreSurvivesKills kills the node at ever later syncs of a restore. The next start must finish it.
+func TestRestoreSurvivesKills(t *testing.T) {
+	t.Parallel()
+	disk := mountFaulty(t)
+	v := volume{t: t, dir: disk.Dir()}
+	v.serves("", "old", syscall.SIGTERM)
+	for step, complete := 1, false; !complete; step += harness.Sized(7, 1) {
+		v.put(rdbOf(t, "k", strconv.Itoa(step)))
+		a := launchAdopter(t, v.dir)
+		complete = runUntilSync(t, disk, uint64(step), func() error {
+			if !a.awaitServing(t) {
+				return errors.New("killed")
+			}
+			return nil
+		}, func() { a.stop(os.Kill) })
+		v.serves(strconv.Itoa(step), "old", syscall.SIGTERM)
+	}
+}
+
+// TestSnapshotsOnAFullDisk checks that a snapshot or restore without space fails alone.
+func TestSnapshotsOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	disk := mountCuttable(t)
+	v := volume{t, disk.Dir(), appendOnly}
+	a := v.start()
+	conn := harness.Dial(t, a.addr)
+	harness.Do(t, conn, "SET", "k", "saved")
+	harness.Do(t, conn, "SAVE")
+	// The engine compresses these values, and a snapshot does not.
+	large := strings.Repeat("x", 4<<20)
+	for i := range 25 {
+		harness.Do(t, conn, "SET", i, large)
+	}
+	check(t, disk.Fill(150<<20)) // the reserve is about 120 MiB
+	wantRejection(t, conn, "the disk space that the node needs", "SAVE")
+	wantRejection(t, harness.Dial(t, a.addr), "the disk space that the node needs", "SYNC")
+	harness.Do(t, conn, "SET", "k", "unsaved")
+	a.stop(syscall.SIGTERM)
+	a.wantLog(t, filesOutdated)
+	check(t, disk.Free())
+	wantSnapshotsOf(t, v.dir, "saved", "saved")
+
+	v.serves("unsaved", "kept", syscall.SIGTERM)
+	v.put(rdbOf(t, "k", "restored"))
+	check(t, disk.Fill(1<<20))
+	keep := choiceIn(t, v.refuses("cannot adopt"), "keep")
+	check(t, disk.Free())
+	v.serves("kept", "", os.Kill, keep)
+}
+
+// TestAdviceAfterAFailedSync fails one sync, which loses what it should have written, under both commands.
+func TestAdviceAfterAFailedSync(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"redis-server", "serve"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			disk := mountFaulty(t)
+			launch := func(words ...string) *adopter {
+				if command == "serve" {
+					return launchSingle(t, disk.Dir(), words...)
+				}
+				return launchAdopter(t, disk.Dir(), words...)
+			}
+			refused := func(words ...string) string {
+				t.Helper()
+				a := launch(words...)
+				if a.awaitServing(t) {
+					t.Fatalf("the start did not fail:\n%s", a.log())
+				}
+				return a.log()
+			}
+			serving := func(words ...string) (*adopter, *client.Conn) {
+				t.Helper()
+				a := launch(words...)
+				if !a.awaitServing(t) {
+					t.Fatalf("the node has exited:\n%s", a.log())
+				}
+				return a, harness.Dial(t, a.addr)
+			}
+			a, conn := serving()
+			var choices []string
+			for range 2 { // the first choice must not answer the second refusal
+				acknowledged := harness.Do(t, conn, "INCRBY", "n", 10).Int
+				disk.Set(faultfs.Faults{FailSyncs: 1, DropUnsynced: true})
+				var writing sync.WaitGroup
+				writing.Go(func() { _, _ = conn.Do(t.Context(), "SET", "unacknowledged", 1) })
+				<-a.exited
+				writing.Wait()
+				choices = []string{recoveryIn(t, refused(choices...), "retry")}
+				if a, conn = serving(choices...); harness.Do(t, conn, "INCRBY", "n", 0).Int != acknowledged {
+					t.Fatalf("an acknowledged write is lost:\n%s", a.log())
+				}
+			}
+
+			backup := filepath.Join(t.TempDir(), "backup")
+			runTool(t, harness.Executable, "backup", backup, "--addr", a.addr)
+			a.stop(os.Kill)
+			data := disk.Dir()
+			if command != "serve" {
+				data += "/katakv"
+			}
+			damages["no engine"](t, data)
+			a, _ = serving(recoveryIn(t, refused(), "empty"))
+			runTool(t, harness.Executable, "restore", backup, "--addr", a.addr)
+			harness.WantGet(t, a.addr, "n", "20")
+		})
+	}
+}
+
+// launchSingle is launchAdopter for `katakv serve --single`.
+func launchSingle(t *testing.T, data string, variables ...string) *adopter {
+	t.Helper()
+	addr := require.FreeAddr(t)
+	return launchServer(t, addr, slices.Concat([]string{
+		"serve", "--single", "--data", data, "--plain-listen", addr, "--peer-listen", require.FreeAddr(t),
+		"--cluster-listen", require.FreeAddr(t), "--http-listen", require.FreeAddr(t),
+	}, variables))
+}
