@@ -32,7 +32,7 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 
 	t.Log("RDB export")
 	exported := harness.RunKatakv(t, "export", rdb, "--addr", primary.Nodes[0].HTTP)
-	harness.WantTold(t, "export", exported.Stderr+exported.Stdout, "LEFT OUT: search indexes", "35 keys")
+	harness.WantTold(t, "export", exported.Stderr+exported.Stdout, `LEFT OUT: search index "idx"`, "in Redis", "35 keys")
 	if data, err := os.ReadFile(rdb); err != nil || bytes.Contains(data, []byte("definitions")) {
 		t.Errorf("the RDB file has the definitions as a key, or: %v", err)
 	}
