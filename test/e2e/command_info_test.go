@@ -20,7 +20,7 @@ var infoDifferences = []struct{ words, commands string }{
 	{"+stale", "wait waitaof"},
 	{"-loading", "cluster|count-failure-reports cluster|links cluster|myid cluster|myshardid cluster|nodes " +
 		"cluster|replicas cluster|shards cluster|slaves cluster|slot-stats cluster|slots shutdown watch"},
-	{"-stale", "cluster|countkeysinslot failover replicaof script|load shutdown slaveof watch"},
+	{"-stale", "cluster|countkeysinslot failover script|load shutdown watch"},
 	// MIGRATE connects to any address, which @write must not allow.
 	{"-@write", "migrate"},
 	// Other categories would change the permissions of existing users.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -213,11 +212,15 @@ func TestAdviceAfterAFailedSync(t *testing.T) {
 			var choices []string
 			for range 2 { // the first choice must not answer the second refusal
 				acknowledged := harness.Do(t, conn, "INCRBY", "n", 10).Int
-				disk.Set(faultfs.Faults{FailSyncs: 1, DropUnsynced: true})
-				var writing sync.WaitGroup
-				writing.Go(func() { _, _ = conn.Do(t.Context(), "SET", "unacknowledged", 1) })
+				harness.Eventually(t, func() error { // the sync may be that of a file which the node just writes again
+					disk.Set(faultfs.Faults{FailSyncs: 1, DropUnsynced: true})
+					if _, err := conn.Do(t.Context(), "SET", "other", 1); err == nil {
+						return errors.New("the log still works")
+					}
+					return nil
+				})
 				<-a.exited
-				writing.Wait()
+				disk.Clear()
 				choices = []string{recoveryIn(t, refused(choices...), "retry")}
 				if a, conn = serving(choices...); harness.Do(t, conn, "INCRBY", "n", 0).Int != acknowledged {
 					t.Fatalf("an acknowledged write is lost:\n%s", a.log())

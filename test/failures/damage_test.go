@@ -292,13 +292,17 @@ func TestCorruptedStateFile(t *testing.T) {
 			case <-time.After(harness.Patience):
 				t.Fatal("the node with the damaged table neither ends nor says why")
 			}
-			log := lastLine(victim)
+			log, advice := lastLine(victim), "rejoin the cluster as a new one"
+			if test.nodes == 1 { // its choices follow, one on each line
+				tail := victim.LogTail()
+				log, advice = tail[strings.LastIndex(tail, "\nkatakv: ")+1:], "KATAKV_RECOVER=empty-"
+			}
 			for _, words := range []string{"katakv: ", "corrupt file ", ".sst: ", "checksum mismatch"} {
 				if !strings.Contains(log, words) {
 					t.Errorf("the node does not say %q in its last words: %q", words, log)
 				}
 			}
-			harness.WantFailure(t, 1, "rejoin the cluster as a new one", victim.Args()...)
+			harness.WantFailure(t, 1, advice, victim.Args()...)
 			if sound := c.Nodes[1:]; len(sound) > 0 {
 				harness.Eventually(t, func() error { return firstDifference(t, all, sound[0].Plain) })
 				all.Read(t, sound...)

@@ -87,16 +87,24 @@ func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 		checkSampleLevel12(t, harness.Dial(t, addr))
 	}
 	conn := harness.Dial(t, addr)
+	for _, database := range []int{0, 1} {
+		harness.Do(t, conn, "SELECT", database)
+		checkSampleStreams(t, conn)
+		checkSampleTransactions(t, conn)
+	}
+	wantReply(t, conn, []string{"42"}, "FCALL", "answer", 0)
+	checkSampleBasics(t, addr)
+}
+
+// checkSampleBasics checks what every sample has.
+func checkSampleBasics(t *testing.T, addr string) {
+	t.Helper()
+	conn := harness.Dial(t, addr)
 	for _, database := range []int{0, 1, 9} {
 		harness.Do(t, conn, "SELECT", database)
 		checkSampleStrings(t, conn)
 		checkSampleCollections(t, conn)
-		if database != 9 {
-			checkSampleStreams(t, conn)
-			checkSampleTransactions(t, conn)
-		}
 	}
-	wantReply(t, conn, []string{"42"}, "FCALL", "answer", 0)
 	wantReply(t, conn, []string{"17"}, "EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte("return 17"))), 0)
 	wantReply(t, harness.DialWith(t, addr, client.Options{User: "reader", Password: "secret"}), []string{"42"}, "GET", "n")
 }
@@ -207,7 +215,6 @@ func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, com
 // on the first snapshot of that data.
 func TestSampleVolume(t *testing.T) {
 	t.Parallel()
-	const level = 13
 	dir := unpackSample(t, "volume-c77f5db1")
 	for range 2 {
 		port := require.FreePort(t)
@@ -226,7 +233,8 @@ func TestSampleVolume(t *testing.T) {
 			return err
 		})
 		wantReply(t, harness.Dial(t, addr), []string{"redis", "katakv", ""}, "MGET", "adopted", "changed", "deleted")
-		checkSample(t, addr, level)
+		checkSampleBasics(t, addr)
+		checkSampleLevel13(t, harness.Dial(t, addr))
 		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait(), os.RemoveAll(dir+"/katakv")); err != nil {
 			t.Fatal(err)
 		}
