@@ -129,22 +129,39 @@ func runUntilSync(t *testing.T, disk *faultfs.FS, syncs uint64, work func() erro
 	return <-ended == nil
 }
 
-// TestRestoreSurvivesKills kills the node at ever later syncs of a restore. The next start must finish it.
-func TestRestoreSurvivesKills(t *testing.T) {
+// TestRestoreSurvivesCrashes ends the node at ever later syncs of a restore, in turn by a kill and by a power cut. The
+// next start must finish the restore.
+func TestRestoreSurvivesCrashes(t *testing.T) {
 	t.Parallel()
-	disk := mountFaulty(t)
-	v := volume{t: t, dir: disk.Dir()}
+	require.Available(t, faultfs.Available())
+	power, mountpoint := mountCuttable(t), t.TempDir()
+	v := volume{t: t, dir: power.Dir()}
 	v.serves("", "old", syscall.SIGTERM)
 	for step, complete := 1, false; !complete; step += harness.Sized(7, 1) {
 		v.put(rdbOf(t, "k", strconv.Itoa(step)))
-		a := launchAdopter(t, v.dir)
+		harness.Eventually(t, power.Restore) // syncs that file
+		disk, err := faultfs.Mount(v.dir, mountpoint, faultfs.Options{})
+		check(t, err)
+		a := launchAdopter(t, mountpoint)
 		complete = runUntilSync(t, disk, uint64(step), func() error {
 			if !a.awaitServing(t) {
 				return errors.New("killed")
 			}
 			return nil
-		}, func() { a.stop(os.Kill) })
-		v.serves(strconv.Itoa(step), "old", syscall.SIGTERM)
+		}, func() {
+			if a.cmd.Process.Kill() != nil {
+				t.Errorf("step %d: the node has exited:\n%s", step, a.log())
+			}
+			if step%2 == 0 {
+				check(t, power.Cut())
+			}
+		})
+		<-a.exited
+		harness.Eventually(t, func() error { return noOpenFiles(v.dir) })
+		check(t, disk.Unmount())
+		harness.Eventually(t, power.Restore)
+		v.serves(strconv.Itoa(step), "old", syscall.SIGTERM).wantLog(t, "the snapshot is complete")
+		removing("replaced-*")(t, v.dir+"/katakv") // or they would fill the disk
 	}
 }
 
