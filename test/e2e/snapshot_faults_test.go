@@ -87,8 +87,7 @@ func TestSnapshotsSurviveFaults(t *testing.T) {
 					}
 				})
 				<-a.exited
-				harness.Eventually(t, func() error { return noOpenFiles(backing) })
-				check(t, disk.Unmount())
+				unmountIdle(t, disk, backing)
 				if cutsPower {
 					harness.Eventually(t, power.Restore)
 				}
@@ -101,16 +100,20 @@ func TestSnapshotsSurviveFaults(t *testing.T) {
 	}
 }
 
-// noOpenFiles fails while this process has files open in dir. The kernel tells a FUSE server of closed files in the
-// background, and no longer after an unmount.
-func noOpenFiles(dir string) error {
-	descriptors, err := filepath.Glob("/proc/self/fd/*")
-	for _, descriptor := range descriptors {
-		if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, dir+"/") {
-			return fmt.Errorf("%s is open", path)
+// unmountIdle unmounts a disk once it has closed its files in backing. The kernel tells a FUSE server of closed files
+// in the background, and no longer after an unmount.
+func unmountIdle(t *testing.T, disk *faultfs.FS, backing string) {
+	t.Helper()
+	harness.Eventually(t, func() error {
+		descriptors, err := filepath.Glob("/proc/self/fd/*")
+		for _, descriptor := range descriptors {
+			if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, backing+"/") {
+				return fmt.Errorf("%s is open", path)
+			}
 		}
-	}
-	return err
+		return err
+	})
+	check(t, disk.Unmount())
 }
 
 // runUntilSync runs work on a slowed disk, and calls interrupt once that many syncs have begun, or work has ended. It
@@ -157,8 +160,7 @@ func TestRestoreSurvivesCrashes(t *testing.T) {
 			}
 		})
 		<-a.exited
-		harness.Eventually(t, func() error { return noOpenFiles(v.dir) })
-		check(t, disk.Unmount())
+		unmountIdle(t, disk, v.dir)
 		harness.Eventually(t, power.Restore)
 		v.serves(strconv.Itoa(step), "old", syscall.SIGTERM).wantLog(t, "the snapshot is complete")
 		removing("replaced-*")(t, v.dir+"/katakv") // or they would fill the disk

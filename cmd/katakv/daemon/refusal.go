@@ -76,14 +76,18 @@ func adviseSingleNode(err error, cfg *Config, snapshot func() string) error {
 	if _, m, _ := datadir.Peek(cfg.Data); m != nil && len(m.Nodes) > 1 || m == nil && !cfg.StandsAlone() {
 		return err
 	}
-	advice := "choose one and start again:"
-	id, failure := datadir.RecordRefusal(cfg.Data)
-	if failure != nil {
-		advice = fmt.Sprintf("make the data directory writable (%v), and start again for the choices", failure)
-		return errors.New(strings.Replace(err.Error(), katakv.RejoinAdvice, advice, 1))
+	return errors.New(strings.Replace(err.Error(), katakv.RejoinAdvice, singleNodeChoices(err, cfg, snapshot), 1))
+}
+
+// singleNodeChoices records a refusal, and returns the choices that it leaves.
+func singleNodeChoices(refusal error, cfg *Config, snapshot func() string) string {
+	id, err := datadir.RecordRefusal(cfg.Data)
+	if err != nil {
+		return fmt.Sprintf("make the data directory writable (%v), and start again for the choices", err)
 	}
+	advice := "choose one and start again:"
 	variable := config.EnvName(RecoverVariable) + "="
-	if _, suspect := errors.AsType[*datadir.SuspectError](err); suspect {
+	if _, suspect := errors.AsType[*datadir.SuspectError](refusal); suspect {
 		advice += "\n  - to start with this data as it is, provided that the disk works, set " +
 			variable + retryChoice + id
 	}
@@ -97,5 +101,5 @@ func adviseSingleNode(err error, cfg *Config, snapshot func() string) error {
 		advice += "\n  - to set this data aside, and to start empty for 'katakv restore', set " +
 			variable + emptyChoice + id
 	}
-	return errors.New(strings.Replace(err.Error(), katakv.RejoinAdvice, advice, 1))
+	return advice
 }

@@ -108,8 +108,8 @@ func (s *Set) FromValkey() bool {
 	return len(s.Files) > 0 && (s.Files[0].hasInfo("valkey-ver") || s.Files[0].hasInfo(ValkeyInfo))
 }
 
-// WrittenByKataKV reports whether a path is that of a snapshot from any node.
-func WrittenByKataKV(path string) bool {
+// writtenByKataKV reports whether a path is that of a snapshot from any node.
+func writtenByKataKV(path string) bool {
 	f, err := open(path)
 	if err != nil {
 		return false

@@ -66,12 +66,11 @@ func (p *Publisher) Discard(file *os.File) {
 
 // InPlace reports whether the latest snapshot is still the RDB file, and with withAOF also the AOF.
 func (p *Publisher) InPlace(withAOF bool) bool {
-	for _, appendOnly := range []bool{false, withAOF} {
-		if files, _ := p.inspect(appendOnly); p.Record.Latest == "" || !p.Record.AreLatest(files) {
-			return false
-		}
+	isLatest := func(appendOnly bool) bool {
+		files, _ := p.inspect(appendOnly)
+		return p.Record.AreLatest(files)
 	}
-	return true
+	return p.Record.Latest != "" && isLatest(false) && (!withAOF || isLatest(true))
 }
 
 // Publish makes the complete snapshot in a file from Create the RDB file, and with withAOF also the AOF.
@@ -251,7 +250,7 @@ func (p *Publisher) replaceAOF(snapshot, base string) error {
 	}
 	// A crash or an unpacked copy may have left further snapshots. Errors only cost space until the next one.
 	for _, path := range append(old, slices.DeleteFunc(p.aofPaths(), func(path string) bool {
-		return !strings.HasSuffix(path, baseSuffix) || !WrittenByKataKV(path)
+		return !strings.HasSuffix(path, baseSuffix) || !writtenByKataKV(path)
 	})...) {
 		if path != base {
 			_ = os.Remove(path)

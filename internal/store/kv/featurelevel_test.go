@@ -32,7 +32,7 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 func TestNoDocumentsBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
 	l.evaluator.FeatureLevel = 11
-	payload := string(rdb.NewModule("ReJSON-RL", 3, []byte("1")).Payload())
+	payload := string(new(rdb.Encoder).Module("ReJSON-RL", 3, []byte("1")).Payload())
 	for _, call := range [][]string{{"json.set", "k", "$", "1"}, {"restore", "k", "0", payload}} {
 		args := append([]string{"return redis.pcall(unpack(ARGV))", "1", "k"}, call...)
 		if data, replies := l.propose(t, noon, do("eval", args...)); data != nil || !strings.Contains(replies, "needs feature level 12") {

@@ -63,11 +63,6 @@ func (d *decoder) moduleID() (string, int) {
 	return string(name), int(id & (1<<10 - 1))
 }
 
-// NewModule returns an Encoder with the whole value of a Redis module's data type, for DUMP.
-func NewModule(name string, version int, texts ...[]byte) *Encoder {
-	return new(Encoder).Module(name, version, texts...)
-}
-
 // Module encodes the whole value of a Redis module's data type, which consists of the strings texts. name has nine
 // letters, which form the type's 64-bit id together with version, at six bits each.
 func (e *Encoder) Module(name string, version int, texts ...[]byte) *Encoder {

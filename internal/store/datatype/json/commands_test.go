@@ -172,7 +172,7 @@ func TestLimits(t *testing.T) {
 func TestDumpAndRestore(t *testing.T) {
 	s := newStore(t)
 	payload := func(version int, text string) string {
-		return string(rdb.NewModule(rdb.DocumentModule, version, []byte(text)).Payload())
+		return string(new(rdb.Encoder).Module(rdb.DocumentModule, version, []byte(text)).Payload())
 	}
 	for _, text := range []string{`{"b": 1, "a": 2}`, "[" + strings.Repeat("1, ", 9999) + "2]"} {
 		s.Call("RESTORE", "k", "0", payload(3, text), "REPLACE")
