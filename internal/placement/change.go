@@ -60,6 +60,9 @@ type Change struct {
 	SetMultiKeyCommands *SetMultiKeyCommands `json:"setMultiKeyCommands,omitempty"`
 	SetSearchDialect    *SetSearchDialect    `json:"setSearchDialect,omitempty"`
 
+	SetBusyReplyThreshold *SetBusyReplyThreshold `json:"setBusyReplyThreshold,omitempty"`
+	SetScriptTimeout      *SetScriptTimeout      `json:"setScriptTimeout,omitempty"`
+
 	SetArchive      *SetArchive      `json:"setArchive,omitempty"`
 	SetArchiveKeep  *SetArchiveKeep  `json:"setArchiveKeep,omitempty"`
 	SetHistoryBytes *SetHistoryBytes `json:"setHistoryBytes,omitempty"`

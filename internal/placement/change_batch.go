@@ -78,7 +78,7 @@ func combinable(s step) bool {
 	switch s.(type) {
 	case *SetReplicas, *SetLeaderPlacement, *SetHold, *SetDeadAfter, *SetAuditEvery, *SetAutoSplit, *SetSplitBytes,
 		*SetMoves, *SetPlainDatabase0, *SetKeyspaceEvents, *SetMaxBytes, *SetEviction, *SetMaxValueBytes,
-		*SetSearchDialect,
+		*SetSearchDialect, *SetBusyReplyThreshold, *SetScriptTimeout,
 		*SetPipelineOrder, *SetMultiKeyCommands, *SetArchive, *SetArchiveKeep, *SetHistoryBytes, *SetFeed,
 		*SetFeedStreams, *SetMaxFeatureLevel, *ChangeUsers:
 		return true

@@ -124,6 +124,11 @@ type Settings struct {
 	// SearchDefaultDialect applies to search queries without DIALECT.
 	SearchDefaultDialect SearchDialect `json:"searchDefaultDialect,omitempty"`
 
+	// BusyReplyThreshold and ScriptTimeout are zero for their defaults. [Settings.BusyAfter] and
+	// [Settings.ScriptTimeLimit] return the effective values.
+	BusyReplyThreshold BusyThreshold `json:"busyReplyThreshold,omitempty"`
+	ScriptTimeout      time.Duration `json:"scriptTimeout,omitempty"`
+
 	// LeaderPlacement chooses whether leaders follow the clients.
 	LeaderPlacement LeaderPlacement `json:"leaderPlacement,omitempty"`
 

@@ -88,7 +88,7 @@ func (s Settings) validate() error {
 	if s.Moves < 0 || s.Moves > MaxMoves {
 		return fmt.Errorf("settings: %d moves at a time, want 1 to %d", s.Moves, MaxMoves)
 	}
-	if err := s.Limits.validate(); err != nil {
+	if err := errors.Join(s.Limits.validate(), s.validateScripts()); err != nil {
 		return err
 	}
 	if !s.Consistency.Valid() {

@@ -131,6 +131,22 @@ var Settings = []Setting{
 		},
 	},
 	{
+		"busy-reply-threshold", "DURATION", "5s",
+		"how long a script runs before other clients get BUSY; 0 lets them wait",
+		func(value string) (placement.Change, error) {
+			d, err := time.ParseDuration(value)
+			return placement.Change{SetBusyReplyThreshold: &placement.SetBusyReplyThreshold{Threshold: d}}, err
+		},
+	},
+	{
+		"script-timeout", "DURATION", "1m",
+		"how long a script runs before it is ended and rolled back, 10ms to 1h",
+		func(value string) (placement.Change, error) {
+			d, err := time.ParseDuration(value)
+			return placement.Change{SetScriptTimeout: &placement.SetScriptTimeout{Timeout: d}}, err
+		},
+	},
+	{
 		"notify-keyspace-events", "CLASSES", "none",
 		"keyspace notifications, as in Redis: KEA for most events, Ex for expired keys",
 		func(value string) (placement.Change, error) {

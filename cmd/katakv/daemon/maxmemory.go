@@ -9,25 +9,19 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
-const (
-	// headroomShare is the fraction of the adopted data, as a divisor, by which a raised limit exceeds it. Without any,
-	// the first write would be refused or evict a key.
-	headroomShare = 4
-	// upgradeTimeout is how long a start waits for the feature level of an earlier release's data to rise.
-	upgradeTimeout = 10 * time.Second
-)
+// headroomShare is the fraction of the adopted data, as a divisor, by which a raised limit exceeds it. Without any, the
+// first write would be refused or evict a key.
+const headroomShare = 4
 
 // limitRecord is the file in which a start records Redis's maxmemory (Configured) and the limit that it has set
 // (Applied). They differ if the limit was raised to fit the existing data.
@@ -52,9 +46,6 @@ func applyMaxMemory(
 		return err
 	}
 	next := limitRecord{Configured: wanted.MaxBytes, Applied: wanted.MaxBytes}
-	if stored != wanted {
-		awaitSharedLimit(ctx, n) // after an upgrade, the feature level may not allow a shared limit yet
-	}
 	switch {
 	case wanted.MaxBytes == 0:
 	case last == limitRecord{Configured: wanted.MaxBytes, Applied: stored.MaxBytes}:
@@ -99,13 +90,6 @@ func readLimitRecord(path string) (record limitRecord, first bool, err error) {
 		return limitRecord{}, true, nil
 	}
 	return record, false, err
-}
-
-// awaitSharedLimit waits until the feature level allows a shared limit. If it does not rise, setting one fails.
-func awaitSharedLimit(ctx context.Context, n *node.Node) {
-	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
-	defer cancel()
-	clock.Poll(ctx, leaderPollInterval, func() bool { return n.Topology().Map.FeatureLevel >= feature.SharedLimit })
 }
 
 // measureData returns the total size of all databases, for comparison with maxmemory at startup. Leaders count sizes

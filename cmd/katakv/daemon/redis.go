@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -22,6 +23,8 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/loading"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -177,6 +180,9 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	for _, parameter := range r.cfg.Redis.Parameters {
 		values[parameter.Name] = parameter.Value
 	}
+	if awaitUpgrade(ctx, n) < feature.LongScripts { // releases below that level started with this directive
+		delete(values, "busy-reply-threshold")
+	}
 	if err := applyMaxMemory(ctx, n, r.cfg.Data, r.cfg.Redis.MaxMemory, r.logger); err != nil {
 		return err
 	}
@@ -186,6 +192,21 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 		}
 	}
 	return nil
+}
+
+// upgradeTimeout is how long a start waits for the feature level of an earlier release's data to rise.
+const upgradeTimeout = 10 * time.Second
+
+// awaitUpgrade waits until the feature level has risen as far as it can, since directives may need the new level. It
+// returns the level.
+func awaitUpgrade(ctx context.Context, n *node.Node) katakv.FeatureLevel {
+	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
+	defer cancel()
+	clock.Poll(ctx, leaderPollInterval, func() bool {
+		m := n.Topology().Map
+		return m.FeatureLevel >= min(katakv.MaxFeatureLevel, cmp.Or(m.Settings.MaxFeatureLevel, katakv.MaxFeatureLevel))
+	})
+	return n.Topology().Map.FeatureLevel
 }
 
 // configureUsers replaces the cluster's users by those of Redis's configuration. A standby is the exception: it has the

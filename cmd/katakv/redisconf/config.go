@@ -106,9 +106,13 @@ func defaults() (*Config, error) {
 		SavePoints:       saving.DefaultPoints(),
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
 		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
-		Parameters: []Parameter{{"notify-keyspace-events", ""}, {"search-default-dialect", "1"}},
-		Syslog:     Syslog{Ident: "redis", Facility: "local0"},
-		given:      map[string]bool{},
+		// script-timeout is not reset: a configuration that Redis must also accept cannot contain it.
+		Parameters: []Parameter{
+			{"notify-keyspace-events", ""}, {"search-default-dialect", "1"},
+			{"busy-reply-threshold", fmt.Sprint(placement.DefaultBusyThreshold.Milliseconds())},
+		},
+		Syslog: Syslog{Ident: "redis", Facility: "local0"},
+		given:  map[string]bool{},
 	}, err
 }
 

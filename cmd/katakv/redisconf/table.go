@@ -74,6 +74,8 @@ var table = []directive{
 	{names: "maxmemory", set: single(setMaxMemory)},
 	{names: "maxmemory-policy", set: single(setEviction), note: "Except `allkeys-lrm` and `volatile-lrm`."},
 	{names: "proto-max-bulk-len", set: single(setMaxBulk), note: "At most, and by default, `64mb`."},
+	{names: "busy-reply-threshold lua-time-limit", set: setBusyThreshold},
+	{names: "script-timeout", set: parameter, note: "[Only KataKV has it](#katakvs-own-settings)."},
 	{names: "search-default-dialect", set: parameter},
 	{names: "notify-keyspace-events", set: parameter, note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", set: capped(parameters.MaxTrackedKeys, true)},
@@ -143,9 +145,9 @@ var table = []directive{
 			"min-string-size-avoid-copy-reply-threaded tcp-backlog mptcp vset-force-single-threaded-execution",
 	},
 	{
-		class: irrelevant, note: "Client buffers, scripts and logs have fixed limits.",
-		names: "client-output-buffer-limit client-query-buffer-limit maxmemory-clients busy-reply-threshold " +
-			"lua-time-limit lua-replicate-commands lua-enable-deprecated-api lua-enable-insecure-api acllog-max-len " +
+		class: irrelevant, note: "Client buffers and logs have fixed limits, and scripts a fixed API.",
+		names: "client-output-buffer-limit client-query-buffer-limit maxmemory-clients " +
+			"lua-replicate-commands lua-enable-deprecated-api lua-enable-insecure-api acllog-max-len " +
 			"slowlog-entry-max-argc slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize",
 	},
 	{

@@ -136,6 +136,11 @@ func capped(most int, zeroIsUnlimited bool) setter {
 	}
 }
 
+// setBusyThreshold records busy-reply-threshold and its alias under one name, so that the later directive wins.
+func setBusyThreshold(c *Config, _ string, args []string) error {
+	return parameter(c, "busy-reply-threshold", args)
+}
+
 // setBind applies the directive bind, which replaces the list of listen addresses. As in Redis, a leading "-" marks an
 // address that the machine may lack, and "*" and "::*" stand for all IPv4 and all IPv6 interfaces.
 func setBind(c *Config, _ string, args []string) error {

@@ -216,4 +216,7 @@ const (
 const (
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
 	SnapshotRelay katakv.FeatureLevel = 14
+	// LongScripts adds the settings for scripts that run long to the cluster map: busyReplyThreshold, scriptTimeout,
+	// setBusyReplyThreshold and setScriptTimeout.
+	LongScripts katakv.FeatureLevel = 14
 )

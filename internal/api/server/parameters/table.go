@@ -88,7 +88,7 @@ type change struct {
 // New returns the parameters of a port, with their defaults.
 func New(c Config) *Table {
 	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), c.savingParameters(),
-		encodingParameters())
+		scriptParameters(), encodingParameters())
 	if mode := c.ProtectedMode; mode != nil {
 		all = append(all, variable("protected-mode", mode.Load, mode.Store, yesNo, parseYesNo))
 	}
