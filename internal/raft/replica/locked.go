@@ -34,7 +34,8 @@ func (w *writePath) block(req *Request) {
 	req.scheduledAt = w.evaluator.BlockedUntil()
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
 	w.blocked.tried = append(w.blocked.tried, req) // moves to blocked.requests once the entry is accepted
-	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
+	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys) ||
+		w.evaluator.BlockedOnAllKeys()
 	w.refuseParticipants()
 }
 

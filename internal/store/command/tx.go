@@ -143,13 +143,6 @@ type Keyspace interface {
 	// Flush deletes the keys of the database in the slots of w, or those of all databases if all is set. Its result is
 	// that of Walk.
 	Flush(w Walk, all bool) (next int)
-	// Ask returns the reply of any shard to a read, on a workspace. The reply is not validated, and does not show the
-	// workspace's own writes. Ask returns false if the command must stop: its operation is then refused and executed
-	// again with the reply, unless its [Reach] is OneSlot.
-	Ask(op Operation) (Reply, bool)
-	// WrittenKeys visits the keys of the database whose writes the replies of Ask do not show yet. existed says whether
-	// the key was there before. visit must not write.
-	WrittenKeys(visit func(key []byte, existed bool, now KeyInfo))
 	// DatabaseZero returns the database that the client calls 0, on a workspace.
 	DatabaseZero() uint8
 	// InDatabase calls do with another database as that of the command.

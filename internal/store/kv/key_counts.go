@@ -35,21 +35,26 @@ func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 // cache is created on first use, so that writes to databases that nobody counts cost nothing.
 func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
-		db := ops[i].DB
-		if !keyspace.AsksKeyCounts(&ops[i]) || slot.Internal(db) {
-			continue
+		if keyspace.AsksKeyCounts(&ops[i]) || ops[i].MayHaveScripts() {
+			m.shareKeyCounts(frozen, ops[i].DB)
 		}
-		if m.keyCounts == nil {
-			m.keyCounts = new(keyCountIndexes)
-		}
-		if m.keyCounts[db] == nil {
-			m.keyCounts[db] = new(keycounts.Index)
-		}
-		if frozen.keyCountViews == nil {
-			frozen.keyCountViews = make(map[uint8]*keycounts.View)
-		}
-		frozen.keyCountViews[db] = m.keyCounts[db].View()
 	}
+}
+
+func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
+	if slot.Internal(db) {
+		return
+	}
+	if m.keyCounts == nil {
+		m.keyCounts = new(keyCountIndexes)
+	}
+	if m.keyCounts[db] == nil {
+		m.keyCounts[db] = new(keycounts.Index)
+	}
+	if frozen.keyCountViews == nil {
+		frozen.keyCountViews = make(map[uint8]*keycounts.View)
+	}
+	frozen.keyCountViews[db] = m.keyCounts[db].View()
 }
 
 // KeyCounts implements [command.Tx]. It counts the keys of the command's database in the slots of w, and finds the

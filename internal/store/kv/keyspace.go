@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 const (
@@ -39,7 +40,7 @@ func (t *tx) OperationSlot() katakv.Slot { return t.op.Slot() }
 // that are not applied yet, for commands such as SCAN and KEYS. It returns the slot after the last visited one, or 0 if
 // it stopped early or was refused.
 func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) (next int) {
-	if !t.ownsSlot(w.First) {
+	if t.refusal != nil || !t.ownsSlot(w.First) {
 		return 0
 	}
 	w.Last = min(w.Last, t.shard.meta.Slots.Last)
@@ -87,7 +88,7 @@ func recordSpan(database uint8, w *command.Walk) (engine.Span, bool) {
 type walker struct {
 	tx        *tx
 	visit     func(s katakv.Slot, key []byte, v command.KeyInfo) bool
-	unapplied []string // engine keys with unapplied writes that are still to be visited, ascending
+	unapplied *subkeytree.Cursor // records with unapplied writes that are still to be visited
 	stopped   bool
 	failure   error
 	// keys and bytes are how much may still be read; 0 means no limit.
@@ -124,7 +125,8 @@ func (k *walker) stored(key, data []byte) bool {
 		return false
 	}
 	// An unapplied write or flush supersedes the stored record. The next call of upTo visits the new value.
-	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.view.cleared(key) {
+	if bytes.Equal(k.unapplied.Key(), key) || k.tx.view.cleared(key) {
+		k.tx.meter.step()
 		return true
 	}
 	r, err := k.tx.view.decodeRecord(data)
@@ -139,6 +141,10 @@ func (k *walker) stored(key, data []byte) bool {
 // continues counts one record of the given size against the limits of a brief walk, and reports whether the walk
 // continues. Every walkedAtOnce records it also checks whether the request was canceled.
 func (k *walker) continues(size int) bool {
+	if !k.tx.mayWalkOn() {
+		k.stopped = true
+		return false
+	}
 	k.seen++
 	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {
 		k.failure = errUnwanted
@@ -151,12 +157,34 @@ func (k *walker) continues(size int) bool {
 	return !k.stopped
 }
 
+// mayWalkOn counts a record that a walk has read. It refuses a script or transaction that only reads if that must
+// continue outside the core, or if the state has changed. Other long walks begin outside the core, on a snapshot.
+func (t *tx) mayWalkOn() bool {
+	m := &t.meter
+	if m.step(); t.op == nil || t.op.UsesKeyspace() {
+		return true
+	}
+	switch {
+	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent():
+		m.refuse(errChanged)
+	case m.subkeysLeft == 1:
+		m.refuse(errTakesTooLong)
+	case m.subkeysLeft > 1:
+		m.subkeysLeft--
+	}
+	return m.refusal == nil
+}
+
 // upTo visits the keys with unapplied writes that sort before an engine key, or all remaining ones if key is nil. That
 // merges them into the engine's scan in order. It reports whether the walk continues.
 func (k *walker) upTo(key []byte) bool {
-	for len(k.unapplied) > 0 && !k.stopped && k.failure == nil && (key == nil || k.unapplied[0] < string(key)) {
-		next := []byte(k.unapplied[0])
-		k.unapplied = k.unapplied[1:]
+	for !k.stopped && k.failure == nil {
+		next := k.unapplied.Key()
+		if next == nil || key != nil && string(next) >= string(key) {
+			break
+		}
+		k.unapplied.Advance()
+		k.tx.meter.step()
 		f := k.tx.lookup(layout.ClientKey(next))
 		k.take(next, &f.record, f.present)
 	}
@@ -182,8 +210,9 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		return 0
 	}
 	slots := slot.Range{First: w.First, Last: min(w.Last, t.shard.meta.Slots.Last)}
-	// If a split has taken some of a participant's slots, the coordinator divides the transaction anew.
-	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) {
+	// If a split has taken some of a participant's slots, the coordinator divides the transaction anew. A script
+	// is repeated across shards.
+	if (t.locks.inParticipant || t.Reach() == command.OwnShard) && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) {
 		return 0
 	}
 	// A transaction participant that is being prepared locks everything that it will flush.
@@ -207,7 +236,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 			spans = append(spans, layout.DatabaseSpan(prefix, t.database, home))
 		}
 	}
-	t.last = found{}
+	t.last, t.script.listings = found{}, nil
 	t.eval.pending.clearRanges(spans)
 	return int(slots.Last) + 1
 }

@@ -40,6 +40,8 @@ type lockGuard struct {
 	// blocker is the lock because of which the last command was refused, and key the key that it wanted.
 	blocker *locks.Lock
 	key     UsedKey
+	// allKeys is set if the last command waits for all locks of some slots, and is not a participant itself.
+	allKeys bool
 	// scheduledAt is the time for which the last command waits instead, if blocker is nil.
 	scheduledAt int64
 }
@@ -86,23 +88,24 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 }
 
 func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
-	g.blocker, g.key = l, UsedKey{database, string(key)}
+	g.blocker, g.key, g.allKeys = l, UsedKey{database, string(key)}, false
 	g.refuse(errLocked)
 }
 
 // awaitsTransactions reports whether a command that needs all keys of some slots has to wait for transactions there,
-// and refuses it if so. Reads outside an evaluator never wait here: the replica, which knows when they arrived, has
-// already held them back for the transactions that were prepared before.
+// and refuses it if so. Outside an evaluator, only scripts and transactions wait here. The replica, which knows when
+// other reads arrived, has already held them back for the transactions that were prepared before.
 func (t *tx) awaitsTransactions(slots slot.Range) bool {
 	if t.sandbox != nil {
 		t.refuse(errOnlyCopies)
 		return true
 	}
-	if t.eval == nil {
+	if t.eval == nil && (t.op == nil || !t.op.MayHaveScripts()) {
 		return false
 	}
 	if l := t.locks.held().InSlots(slots); l != nil {
 		t.locks.block(t.database, nil, l)
+		t.locks.allKeys = !t.locks.inParticipant
 		return true
 	}
 	if t.locks.acquiring != nil && t.database != 0 {
@@ -170,6 +173,10 @@ func AskLeader() command.Reply { return command.ErrorReply(errLocked) }
 // Blocked reports whether the last call of Execute has stopped before an operation because that uses a key that a
 // transaction has locked. Execute it again once [Evaluator.Releases] returns another number.
 func (e *Evaluator) Blocked() bool { return e.blocked }
+
+// BlockedOnAllKeys reports whether the reason for [Evaluator.Blocked] is a command, such as SCAN in a script, that
+// needs all keys of some slots.
+func (e *Evaluator) BlockedOnAllKeys() bool { return e.blocked && e.tx.locks.allKeys }
 
 // Releases counts how often transactions have released their keys.
 func (e *Evaluator) Releases() int { return e.participant.releases + e.reservations.releases }

@@ -131,6 +131,7 @@ func (t *tx) runScript(
 type runningScript struct {
 	reads      *scripting.ReadRecorder // nil unless the operation reports reads
 	limitation *katakv.Error           // of the last command
+	listings   *listings               // nil until a command lists keys
 	// run is runForScript as a function value, which would otherwise take an allocation for each script.
 	run func(*command.Operation) (command.Reply, bool)
 }

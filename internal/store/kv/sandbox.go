@@ -1,13 +1,13 @@
 package kv
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -39,8 +39,8 @@ type SandboxHost interface {
 	// MayGuess is called before a command. If it returns true, Guess follows, and may replace the command's result.
 	MayGuess(op *command.Operation) bool
 	Guess(op *command.Operation, reply command.Reply) (guess command.Reply, ok bool)
-	// Ask returns a shard's reply to a read. If that is not available yet, it refuses the run.
-	Ask(op command.Operation) (reply command.Reply, ok bool, err error)
+	// List completes a new answer with the replies of the shards. If those are not available yet, it refuses the run.
+	List(a *keyspace.Answer) error
 	// Staged returns the staging key that has a complete copy of a collection for the key to, or nil. stageable reports
 	// whether Stage can make one, which refuses the run.
 	Staged(source layout.ValueID, database uint8, to []byte) (key []byte, stageable bool)
@@ -161,51 +161,10 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	return reply, ok
 }
 
-// Ask implements [command.Tx]. In a sandbox, it returns another shard's reply to a read, or false if the reply must be
-// fetched first. A shard cannot send such a request, and always returns false. If the operation may use several slots,
-// it is refused with ErrLacksSlots, so that the node repeats it in the cross-shard executor.
-func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
-	if t.sandbox != nil {
-		reply, ok, err := t.sandbox.host.Ask(op)
-		t.fail(err, "list the keys of another shard")
-		return reply, ok
-	}
-	if t.Reach() == command.OwnShard {
-		t.refuse(command.ErrLacksSlots)
-	}
-	return command.Reply{}, false
-}
-
 // DatabaseZero implements [command.Tx].
 func (t *tx) DatabaseZero() uint8 {
 	if s := t.sandbox; s != nil {
 		return s.limits.DatabaseZero
 	}
 	return 0
-}
-
-// WrittenKeys implements [command.Tx]. It visits each key of the command's database that the sandbox has written, with
-// whether the key existed before and what it holds now. Commands such as KEYS and DBSIZE use it to correct the replies
-// of the shards, which lack those writes. Outside a sandbox it visits nothing.
-func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInfo)) {
-	if t.sandbox == nil {
-		return
-	}
-	d := &t.eval.pending
-	for i := range d.list {
-		engineKey := d.list[i].Key
-		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {
-			continue
-		}
-		key := bytes.Clone(layout.ClientKey(engineKey))
-		// A key may be in the list several times. It is visited once, at its last write.
-		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
-			continue
-		}
-		t.last = found{}
-		t.readStored(layout.SlotOf(engineKey), key, engineKey)
-		existed := t.last.present
-		t.last = found{}
-		visit(key, existed, t.Find(key))
-	}
 }

@@ -147,7 +147,7 @@ func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord
 
 func (a *standbyApplier) hasRecords(slots slot.Range) (found bool) {
 	for _, span := range layout.RecordSpans(slots) {
-		found = found || len(a.unapplied(span)) > 0 || a.storesAny(span)
+		found = found || a.unapplied(span).Key() != nil || a.storesAny(span)
 	}
 	return found
 }

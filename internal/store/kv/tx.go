@@ -96,6 +96,7 @@ func (t *tx) bind(m *ShardState, recent *Recent, d *pendingEntry) {
 func (t *tx) begin() {
 	t.last, t.refusal, t.opened, t.limitsReply, t.deletes = found{}, nil, false, false, false
 	t.meter.begin()
+	t.script.listings = nil
 	t.dating.since, t.locks.passed = command.Version{}, txn.Reservation{}
 }
 
@@ -337,6 +338,7 @@ func (t *tx) mayWrite(key []byte) bool {
 	if t.shard.meta.Step.Pending {
 		t.eval.rebaseKey(t.database, key)
 	}
+	t.trackCount(key)
 	return true
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // verdict says whether the current command is refused. All components of a [tx] share one, so that commands need not
@@ -116,26 +117,37 @@ func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 	return engine.Reader.Get
 }
 
-// unapplied returns the engine keys in a span that the proposed entries or the pending entry write or delete, sorted
-// and without duplicates. A walk over keys merges them into its scan of the engine.
-func (v *view) unapplied(span engine.Span) []string {
+// sortedRecords holds the engine keys of the records that the proposed entries and the first upTo writes of the pending
+// entry write or delete.
+type sortedRecords struct {
+	tree *subkeytree.Tree
+	upTo int
+}
+
+func (s *sortedRecords) add(kind layout.Effect, key, _ []byte) {
+	if layout.IsRecordKey(key) && kind != layout.EffectDeleteRange {
+		s.tree.ReplaceOrInsert(subkeytree.Subkey{Key: key})
+	}
+}
+
+// unapplied returns the records in a span that the proposed entries or the pending entry write or delete. A walk over
+// keys merges them into its scan of the engine. Each call sorts only the writes since the last one.
+func (v *view) unapplied(span engine.Span) *subkeytree.Cursor {
 	if v.pending == nil {
-		return nil
+		return subkeytree.NewCursor(nil, span, false)
 	}
-	var keys []string
-	collect := func(_ layout.Effect, key, _ []byte) {
-		if span.Contains(key) {
-			keys = append(keys, string(key))
+	s := v.pending.others.records
+	if s == nil {
+		s = &sortedRecords{tree: subkeytree.New()}
+		for i := range v.overlay.layers {
+			v.overlay.layers[i].each(s.add)
 		}
+		v.pending.others.records = s
 	}
-	for i := range v.overlay.layers {
-		v.overlay.layers[i].each(collect)
+	for ; s.upTo < len(v.pending.list); s.upTo++ {
+		s.add(v.pending.list[s.upTo].Effect, v.pending.list[s.upTo].Key, nil)
 	}
-	for i := range v.pending.list {
-		collect(0, v.pending.list[i].Key, nil)
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	return subkeytree.NewCursor(s.tree, span, false)
 }
 
 // cleared reports whether an unapplied range deletion includes a key.

@@ -26,6 +26,7 @@ type host struct {
 	local workspace.Source
 	// rounds counts rounds of requests, traffic the bytes of their replies and of writes. largest is the largest entry.
 	rounds, traffic, largest int
+	runs                     int
 	events                   []string
 	// afterRound runs after each round of requests, unless it is nil.
 	afterRound func()
@@ -61,6 +62,7 @@ func (h *host) send(op command.Operation) command.Reply {
 func (h *host) execute(m workspace.Member) workspace.Result {
 	h.t.Helper()
 	for {
+		h.runs++
 		result := h.ws.Execute(m, h.clock, h.local)
 		if !result.Incomplete {
 			return result

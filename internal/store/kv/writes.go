@@ -65,11 +65,13 @@ type writes struct {
 type index struct {
 	byKey keytable.Table[int]
 	upTo  int
+	// records is for walks over keys; nil until the first one.
+	records *sortedRecords
 }
 
 func (x *index) clear() {
 	x.byKey.Clear()
-	x.upTo = 0
+	x.upTo, x.records = 0, nil
 }
 
 // replaced is the earlier value of the write at a position.

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
 // MaxStoredBytes is the limit on values of a store, unless a test sets another one.
@@ -22,10 +23,10 @@ const MaxStoredBytes = 100
 
 // Store is a shard in a map. It holds commands to the contract of [Tx].
 type Store struct {
-	command.Tx // for commands between nodes, which it does not execute
-	t          testing.TB
-	Records    map[string]kata.Record
-	Expiries   map[string]int64
+	keyspace.Lister // for commands between nodes, which it does not execute
+	t               testing.TB
+	Records         map[string]kata.Record
+	Expiries        map[string]int64
 	// collections are of keys that hold no string.
 	collections map[string]stored
 	random      uint64
@@ -359,6 +360,25 @@ func (s *Store) Walk(w command.Walk, visit func(at katakv.Slot, key []byte, v co
 	}
 	return int(w.Last) + 1
 }
+
+// List implements [keyspace.Lister].
+func (s *Store) List(q keyspace.Query) (keyspace.KeyPage, *katakv.Error) {
+	a := keyspace.NewAnswer(q)
+	a.Collect(s)
+	return a.Page, a.Err
+}
+
+// CountKeys implements [keyspace.Lister].
+func (s *Store) CountKeys(slot.Range) int64 { return int64(len(s.Records)) }
+
+// OwnWrite implements [keyspace.Lister].
+func (s *Store) OwnWrite([]byte) (now command.KeyInfo, written bool) { return now, false }
+
+// ScanBuffer implements [keyspace.Lister].
+func (s *Store) ScanBuffer() *keyspace.ScanBuffer { return new(keyspace.ScanBuffer) }
+
+// InParticipant implements [keyspace.Lister].
+func (s *Store) InParticipant() bool { return false }
 
 // Used implements [command.Tx].
 func (s *Store) Used([]byte) (idle int64, frequency uint8, known bool) { return 3000, 5, true }

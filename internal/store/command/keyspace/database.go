@@ -5,28 +5,9 @@ import (
 	"iter"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
-
-// databaseSlot returns the slot of the command's database, or an error for database 0, which has no single slot.
-func databaseSlot(tx command.Tx) (katakv.Slot, *katakv.Error) {
-	if tx.Database() == 0 {
-		return 0, errSpread
-	}
-	return slot.In(tx.Database(), nil), nil
-}
-
-// homeOf returns the slot that contains all keys of the command's database that match the pattern, for KEYS and SCAN. A
-// nil pattern matches every key. It returns an error if there is no such slot, or if the operation may not use it.
-func homeOf(tx command.Tx, pattern []byte) (katakv.Slot, *katakv.Error) {
-	at, ok := onlySlot(tx.Database(), pattern)
-	if ok && (tx.Database() != 0 || at == tx.OperationSlot() || tx.Reach() != command.OneSlot) {
-		return at, nil
-	}
-	return 0, errSpreadPattern
-}
 
 // KeyOfListedSlot returns a key by which to route a transaction that has KEYS or SCAN on database 0, but no keys. If
 // the pattern begins with a hash tag, as {user1}:* does, all matching keys share a slot with its literal prefix, which
@@ -62,19 +43,13 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Counts keys: of the slots this node leads on the cluster port, of all on the plain port",
 })
 
-// databaseSize executes DBSIZE. A script or transaction that may use several shards collects the counts through a
-// listing. Otherwise it counts the keys in the database's only slot, and fails for the sharded database 0.
+// databaseSize executes DBSIZE in a script or transaction.
 func databaseSize(tx command.Tx, _ [][]byte) command.Reply {
-	if l, ok := newListing(tx, nil); ok {
-		n, err := l.size()
-		return command.ReplyUnless(err, command.IntReply(n))
-	}
-	at, err := databaseSlot(tx)
+	l, err := newListing(tx, nil)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	n, _ := countKeys(tx, command.Walk{First: at, Last: at})
-	return command.IntReply(n)
+	return command.IntReply(l.tx.CountKeys(l.slots))
 }
 
 // countKeys counts the keys of a walk. next is the result of [command.Keyspace.Walk].
@@ -93,23 +68,14 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the keys that match a pattern, up to a size limit; use SCAN for more",
 })
 
-// keys executes KEYS. A script or transaction that may use several shards collects the keys through a listing.
-// Otherwise all matching keys must be in one slot, which it walks. A result that exceeds the limit of a reply is an
-// error.
+// keys executes KEYS in a script or transaction.
 func keys(tx command.Tx, args [][]byte) command.Reply {
-	if l, ok := newListing(tx, args[1]); ok {
-		found, err := l.keys(args[1])
-		return command.ReplyUnless(err, command.TextsReply(found))
-	}
-	at, err := homeOf(tx, args[1])
+	l, err := newListing(tx, args[1])
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	page, err := listKeys(tx, command.Walk{First: at, Last: at}, args[1], katakv.MaxReplyBytes, katakv.MaxCommandArgs)
-	if err != nil {
-		return command.ErrorReply(tooManyKeys(katakv.MaxReplyBytes))
-	}
-	return page.Keys.reply()
+	found, err := l.keys(args[1])
+	return command.ReplyUnless(err, command.TextsReply(found))
 }
 
 // listKeys walks a range of slots and returns up to maxKeys keys that match a pattern, for KEYS. maxBytes is what is
@@ -162,18 +128,13 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Deletes all keys of the database, on all nodes",
 })
 
-// flushDatabase executes FLUSHDB. A script or transaction that may use several shards deletes the keys through a
-// listing. Otherwise it flushes the database's only slot, and fails for the sharded database 0.
+// flushDatabase executes FLUSHDB in a script or transaction.
 func flushDatabase(tx command.Tx, _ [][]byte) command.Reply {
-	if l, ok := newListing(tx, nil); ok {
-		return command.ReplyUnless(l.flush(), command.OKReply())
-	}
-	at, err := databaseSlot(tx)
+	l, err := newListing(tx, nil)
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	tx.Flush(command.Walk{First: at, Last: at}, false)
-	return command.OKReply()
+	return command.ReplyUnless(l.flush(), command.OKReply())
 }
 
 // KeyPage is the reply of one shard for its part of a database.
@@ -223,12 +184,4 @@ func (l KeyList) All() iter.Seq[[]byte] {
 			rest = rest[size+int(n):]
 		}
 	}
-}
-
-func (l KeyList) reply() command.Reply {
-	array := []command.Reply{}
-	for key := range l.All() {
-		array = append(array, command.BulkReply(key))
-	}
-	return command.Reply{Kind: command.ReplyArray, Array: array}
 }

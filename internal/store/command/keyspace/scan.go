@@ -34,6 +34,10 @@ const (
 	defaultCount = 10
 )
 
+// pageBytes returns the size at which a page for count keys ends. Only the read-ahead of scripts exceeds maxScanBytes,
+// because [ParseScan] limits COUNT.
+func pageBytes(count int) int { return min(max(count, maxScanBytes), maxReadAhead) }
+
 // ScanCursor returns the cursor of the keys in slot s whose CRC-32C is hash.
 func ScanCursor(s int, hash uint32) uint64 { return uint64(s)<<hashBits | uint64(hash) }
 
@@ -128,15 +132,17 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
 })
 
-// scan executes SCAN in a script or transaction. If that may use several shards, it collects the keys through a
-// listing. Otherwise all matching keys must be in one slot, which it walks. Internally a cursor is a slot and a
-// CRC-32C, but in a database other than 0, which has only one slot, clients see only the CRC-32C.
+// scan executes SCAN in a script or transaction. Internally a cursor is a slot and a CRC-32C, but in a database other
+// than 0, which has only one slot, clients see only the CRC-32C.
 func scan(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := ParseScan(args)
 	if o.Pattern == nil {
 		o.Pattern = []byte("*")
 	}
-	l, sharded := newListing(tx, o.Pattern)
+	l, err := newListing(tx, o.Pattern)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
 	// Convert the client's cursor to an internal one. In database 0, skip the slots before the first that can match.
 	switch first := ScanCursor(int(l.slots.First), 0); {
 	case tx.Database() == 0:
@@ -146,35 +152,14 @@ func scan(tx command.Tx, args [][]byte) command.Reply {
 	default:
 		o.Cursor = ScanEnd
 	}
-	if sharded {
-		found, next, err := l.scan(o)
-		cursor := command.BulkReply(ClientCursor(tx.Database(), next))
-		return command.ReplyUnless(err,
-			command.Reply{Kind: command.ReplyArray, Array: []command.Reply{cursor, command.TextsReply(found)}})
+	page := l.tx.ScanBuffer().page
+	if l.tx.InParticipant() {
+		page = listing.scan
 	}
-	at, err := homeOf(tx, o.Pattern)
-	if err != nil {
-		return command.ErrorReply(err)
-	}
-	page := KeyPage{Next: ScanEnd}
-	if ScanSlot(o.Cursor) == at {
-		w := command.Walk{First: at, Last: at, Hash: uint32(o.Cursor), Brief: true}
-		// If the limited (brief) walk cannot advance the cursor, repeat it without the limit.
-		if page, err = o.page(tx, w); err == nil && page.Next == o.Cursor {
-			w.Brief = false
-			page, err = o.page(tx, w)
-		}
-		if err != nil {
-			return command.ErrorReply(err)
-		}
-	}
-	if ScanSlot(page.Next) != at {
-		page.Next = ScanEnd
-	}
-	return command.Reply{
-		Kind:  command.ReplyArray,
-		Array: []command.Reply{command.BulkReply(ClientCursor(tx.Database(), page.Next)), page.Keys.reply()},
-	}
+	found, next, err := page(l, o)
+	cursor := command.BulkReply(ClientCursor(tx.Database(), next))
+	return command.ReplyUnless(err,
+		command.Reply{Kind: command.ReplyArray, Array: []command.Reply{cursor, command.TextsReply(found)}})
 }
 
 // ClientCursor formats an internal SCAN cursor, which is a slot and a hash, for the client. The end of the scan becomes
@@ -195,21 +180,21 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns a random key, or nil if the database is empty",
 })
 
-// randomKey executes RANDOMKEY. A script or transaction that may use several shards uses a listing. Otherwise the
-// database must have a single slot, whose keys are in hash order: it returns the first key at or after a random hash,
-// and wraps around to hash 0 if there is none.
+// randomKey executes RANDOMKEY in a script or transaction. On a shard, the keys of a database other than 0 are in hash
+// order: it returns the first key at or after a random hash, and wraps around to hash 0 if there is none.
 func randomKey(tx command.Tx, _ [][]byte) command.Reply {
-	if l, ok := newListing(tx, nil); ok {
+	l, err := newListing(tx, nil)
+	if err != nil {
+		return command.ErrorReply(err)
+	}
+	if l.onWorkspace() || tx.Database() == 0 {
 		key, err := l.randomKey()
 		if key == nil {
 			return command.ReplyUnless(err, command.Reply{})
 		}
 		return command.BulkReply(key)
 	}
-	at, err := databaseSlot(tx)
-	if err != nil {
-		return command.ErrorReply(err)
-	}
+	at := l.slots.First
 	var found command.Reply
 	for _, from := range []uint32{uint32(tx.Random()), 0} {
 		if found.Kind == command.ReplyNil {
@@ -289,7 +274,7 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 	s.found = append(s.found, candidate{hash, bytes.Clone(key)})
 	// Bound the memory for a large slot by leaving its higher hashes to later pages. Keys with one hash share a cursor
 	// and cannot be divided, so too many of those are an error.
-	if s.bytes += len(key); s.bytes > 2*maxScanBytes && s.unordered {
+	if s.bytes += len(key); s.bytes > 2*pageBytes(s.Count) && s.unordered {
 		s.dropHighHashes()
 	}
 	if s.bytes > MaxListedBytes {
@@ -305,7 +290,7 @@ var errCollisions = katakv.Errorf(katakv.CodeTooLarge,
 // at the cursor next. Without brief, the walk has no read limit, so the page ends after one group.
 func (s *scanner) endGroup(next uint64, brief bool) bool {
 	s.closeGroup()
-	if !s.full && (int(s.page.Count) >= s.Count || len(s.page.Keys) >= maxScanBytes || !brief) {
+	if !s.full && (int(s.page.Count) >= s.Count || len(s.page.Keys) >= pageBytes(s.Count) || !brief) {
 		s.full, s.page.Next = true, next
 	}
 	return !s.full
@@ -320,7 +305,7 @@ func (s *scanner) closeGroup() {
 	most := max(s.Count, s.seen/maxSlotPages)
 	for i := range s.found {
 		another := i > 0 && s.found[i].hash != s.found[i-1].hash
-		if another && (i >= most || len(s.page.Keys) >= maxScanBytes) {
+		if another && (i >= most || len(s.page.Keys) >= pageBytes(s.Count)) {
 			s.hashLimit = uint64(s.found[i].hash)
 			break
 		}
@@ -337,7 +322,7 @@ func (s *scanner) closeGroup() {
 func (s *scanner) dropHighHashes() {
 	s.sort()
 	for i, size := 0, 0; i < len(s.found); i++ {
-		if i > 0 && size >= maxScanBytes && s.found[i].hash != s.found[i-1].hash {
+		if i > 0 && size >= pageBytes(s.Count) && s.found[i].hash != s.found[i-1].hash {
 			s.hashLimit = uint64(s.found[i].hash)
 			clear(s.found[i:])
 			s.found, s.bytes = s.found[:i], size

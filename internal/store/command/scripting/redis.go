@@ -229,9 +229,6 @@ func (r *scriptRun) call(args [][]byte) command.Reply {
 	if !spec.AllowedInTransaction() || spec.Flags.Has(command.SpecScript) {
 		return command.ErrorReply(errScriptNever)
 	}
-	if spec.Name == "scan" {
-		args = r.widenScan(args)
-	}
 	return r.callShard(spec, r.database, args)
 }
 

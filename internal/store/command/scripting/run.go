@@ -61,8 +61,6 @@ type scriptRun struct {
 	allowOOM bool
 	// database is the one that the script has selected, at first that of its client.
 	database uint8
-	// scans counts the script's calls of SCAN.
-	scans int
 	// slot is the only one whose keys the script may use, if its [command.Reach] is OneSlot.
 	slot katakv.Slot
 	// protocol is the version of RESP (2 or 3) whose types the script gets as replies.

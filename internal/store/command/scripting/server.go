@@ -82,22 +82,6 @@ func (r *scriptRun) flushAll(args [][]byte) command.Reply {
 	return reply
 }
 
-// maxScanDoublings bounds how often [scriptRun.widenScan] doubles COUNT, and maxWidenedCount the result. It lies below
-// the 8,000 values that a script can unpack.
-const maxScanDoublings, maxWidenedCount = 16, 4096
-
-// widenScan returns the arguments of a SCAN in a cross-shard script, with COUNT doubled for each earlier SCAN of the
-// script. On a workspace, each page costs a request to a shard and a new run of the script, so a loop over small pages
-// would take quadratic time. The appended COUNT overrides the script's own.
-func (r *scriptRun) widenScan(args [][]byte) [][]byte {
-	o, err := keyspace.ParseScan(args)
-	doublings := min(r.scans, maxScanDoublings)
-	if r.scans++; err != nil || doublings == 0 || o.Count >= maxWidenedCount || r.tx.Reach() != command.AllShards {
-		return args
-	}
-	return append(args, []byte("count"), syntax.Number(uint64(min(o.Count<<doublings, maxWidenedCount))))
-}
-
 // maxPublished limits the elements of scriptRun.published, two for each message, because the messages are kept in
 // memory until the script ends.
 const maxPublished = 20_000

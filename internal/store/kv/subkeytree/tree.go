@@ -126,6 +126,17 @@ func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
 	return &Cursor{from: from, span: span, down: down, each: 1}
 }
 
+// Key returns the cursor's current key, or nil at the end.
+func (c *Cursor) Key() []byte {
+	if p := c.next(); p != nil {
+		return p.Key
+	}
+	return nil
+}
+
+// Advance moves past the key that Key has returned.
+func (c *Cursor) Advance() { c.taken = c.taken[1:] }
+
 // next returns the cursor's current subkey without consuming it, or nil at the end. It reads another batch from the
 // tree when necessary.
 func (c *Cursor) next() *Subkey {

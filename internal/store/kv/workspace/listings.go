@@ -16,9 +16,8 @@ import (
 // [Workspace.withoutAbsentKeys] has filtered.
 func (w *Workspace) readAbsentListedKey() bool {
 	for _, a := range w.needs.answers {
-		page, _ := keyspace.DecodeKeyPage(&a.reply) // an error lists no keys
-		for key := range page.Keys.All() {
-			if r := w.group.byKey[keyOf(a.database, key)]; r != nil && !r.present() {
+		for key := range a.Page.Keys.All() {
+			if r := w.group.byKey[keyOf(a.Query.Database, key)]; r != nil && !r.present() {
 				return true
 			}
 		}
@@ -29,17 +28,12 @@ func (w *Workspace) readAbsentListedKey() bool {
 // withoutAbsentKeys filters a shard's reply to KEYS or SCAN in a cross-shard script: it removes the keys that the
 // script would find absent, such as those that have expired since. It reads the removed keys through the transaction,
 // so that the commit validates their absence.
-func (w *Workspace) withoutAbsentKeys(listing command.Reply) (command.Reply, error) {
-	page, err := keyspace.DecodeKeyPage(&listing)
-	if err != nil {
-		return listing, nil // the shard's error is the reply
-	}
+func (w *Workspace) withoutAbsentKeys(listing keyspace.KeyList) (kept keyspace.KeyList, _ error) {
 	tx := w.sandbox.Tx()
-	var kept []byte
-	for key := range page.Keys.All() {
+	for key := range listing.All() {
 		k, err := w.newest(keyOf(tx.Database(), key), layout.AppendRecordKey(nil, tx.Database(), key))
 		if err != nil {
-			return listing, err
+			return nil, err
 		}
 		// Exists adds a key to the read set, so it is called only for a key that may be absent. A key that would have
 		// to be fetched stays in the listing.
@@ -48,25 +42,25 @@ func (w *Workspace) withoutAbsentKeys(listing command.Reply) (command.Reply, err
 			kept = command.AppendBytes(kept, key)
 		}
 	}
-	page.Keys = kept // Count stays: it determines the next request of a SCAN, whose reply may be cached already
-	return page.Reply(), nil
+	return kept, nil
 }
 
-// Ask implements [kv.SandboxHost]. It returns a shard's reply to a read that lists or counts keys, as for KEYS or SCAN
-// in a cross-shard script. The workspace cannot wait for the network. So the first call queues the read, aborts the run
-// and returns false, and the repeated run finds the reply under the encoded operation.
-func (w host) Ask(op command.Operation) (reply command.Reply, ok bool, err error) {
-	encoded := command.AppendOperation(nil, &op)
-	if a, ok := w.needs.answers[string(encoded)]; ok {
-		if w.needs.filtersListings {
-			a.reply, err = w.withoutAbsentKeys(a.reply)
+// List implements [kv.SandboxHost]. The workspace cannot wait for the network. So the first call queues the query and
+// aborts the run, and the repeated run finds the answer.
+func (w host) List(a *keyspace.Answer) (err error) {
+	n := &w.needs
+	switch known := n.answers[a.Query]; {
+	case known == nil:
+		if n.answers == nil {
+			n.answers = make(map[keyspace.Query]*keyspace.Answer)
 		}
-		return a.reply, true, err
-	}
-	own, _, err := command.DecodeOperation(encoded) // a copy that the script cannot change
-	if err == nil {
-		w.needs.questions = append(w.needs.questions, own)
+		n.answers[a.Query], n.questions = a, append(n.questions, a)
+	case known.Complete():
+		if *a = *known; n.filtersListings {
+			a.Page.Keys, err = w.withoutAbsentKeys(a.Page.Keys)
+		}
+		return err
 	}
 	w.abortRun()
-	return reply, false, err
+	return nil
 }

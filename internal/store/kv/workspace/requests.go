@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -46,20 +47,14 @@ var (
 type needs struct {
 	keys  []*keyFetch
 	byKey map[kv.UsedKey]*keyFetch
-	// questions are the reads of [host.Ask] without a reply. answers has the replies by encoded operation.
-	questions []command.Operation
-	answers   map[string]listed
+	// answers are those to the running member's queries, and questions the ones that are not complete yet.
+	answers   map[keyspace.Query]*keyspace.Answer
+	questions []*keyspace.Answer
 	// filtersListings is set once the running member has found a listed key absent.
 	filtersListings bool
 	copies          []*stagedCopy
 	// sent has the function that takes the reply to each of the last requests.
 	sent []func(*command.Reply) *katakv.Error
-}
-
-// listed is the reply to a question about the keys of a database.
-type listed struct {
-	database uint8
-	reply    command.Reply
 }
 
 // keyFetch is what is missing of a key: its record if state is nil, and otherwise subkeys of that state.
@@ -206,14 +201,11 @@ func (w *Workspace) Requests() (requests []command.Operation) {
 			return cmp.Or(errorOf(reply), take(reply))
 		})
 	}
-	for _, op := range n.questions {
-		add(op.DB, op, func(reply *command.Reply) *katakv.Error {
-			n.answers[string(command.AppendOperation(nil, &op))] = listed{op.DB, *reply}
+	for _, a := range n.questions {
+		add(a.Query.Database, a.Request(), func(reply *command.Reply) *katakv.Error {
+			a.Add(reply)
 			return nil
 		})
-	}
-	if n.answers == nil && len(n.questions) > 0 {
-		n.answers = make(map[string]listed)
 	}
 	for _, c := range n.copies {
 		c.addRequests(w, add)
@@ -244,10 +236,7 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 	}
 	n.sent = nil
 	n.keys = slices.DeleteFunc(n.keys, func(need *keyFetch) bool { return n.byKey[need.id] == nil })
-	n.questions = slices.DeleteFunc(n.questions, func(op command.Operation) bool {
-		_, answered := n.answers[string(command.AppendOperation(nil, &op))]
-		return answered
-	})
+	n.questions = slices.DeleteFunc(n.questions, (*keyspace.Answer).Complete)
 	if w.CachedBytes() > maxWorkspaceBytes {
 		return errLargeWorkspace
 	}

@@ -1,0 +1,157 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+var _ keyspace.Lister = (*tx)(nil)
+
+// listings is what a script keeps between its calls of SCAN and DBSIZE.
+type listings struct {
+	scan keyspace.ScanBuffer
+	// count is the last result of DBSIZE in database. existed has the keys that were written since, and whether count
+	// includes them. It is nil if there is no count.
+	database uint8
+	count    int64
+	existed  map[string]bool
+}
+
+// maxUncountedKeys limits listings.existed. After more writes, DBSIZE counts anew.
+const maxUncountedKeys = 1 << 16
+
+func (t *tx) listings() *listings {
+	if t.script.listings == nil {
+		t.script.listings = new(listings)
+	}
+	return t.script.listings
+}
+
+// ScanBuffer implements [keyspace.Lister].
+func (t *tx) ScanBuffer() *keyspace.ScanBuffer { return &t.listings().scan }
+
+// InParticipant implements [keyspace.Lister].
+func (t *tx) InParticipant() bool { return t.locks.inParticipant }
+
+// List implements [keyspace.Lister]. A shard's error refuses the whole operation, except for a result that is too
+// large, which fails only the command.
+func (t *tx) List(q keyspace.Query) (keyspace.KeyPage, *katakv.Error) {
+	t.opened = !t.InParticipant() // the keys count toward the size of the reply
+	a := keyspace.NewAnswer(q)
+	if t.sandbox != nil {
+		t.fail(t.sandbox.host.List(a), "list the keys of another shard")
+	} else if t.ownsSlots(q.Slots) {
+		a.Collect(t)
+	}
+	if a.Err != nil && a.Err.Code != katakv.CodeTooLarge {
+		t.refuse(a.Err) // keeps the code, by which clients know whether to retry
+	}
+	if t.refusal != nil {
+		return keyspace.KeyPage{}, t.refusal
+	}
+	return a.Page, a.Err
+}
+
+func (t *tx) ownsSlots(slots slot.Range) bool {
+	return t.ownsSlot(slots.First) && t.ownsSlot(slots.Last)
+}
+
+// OwnWrite implements [keyspace.Lister].
+func (t *tx) OwnWrite(key []byte) (now command.KeyInfo, written bool) {
+	if t.eval == nil {
+		return now, false
+	}
+	t.key = layout.AppendRecordKey(t.key[:0], t.database, key)
+	if _, written = t.eval.pending.find(t.key); written {
+		now = t.Find(key)
+	}
+	return now, written
+}
+
+// WalkOwnWrites implements [keyspace.Lister].
+func (t *tx) WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) {
+	if span, some := recordSpan(t.database, &w); some {
+		k := walker{tx: t, visit: visit, unapplied: t.view.unapplied(span)}
+		k.upTo(nil)
+	}
+}
+
+// CountKeys implements [keyspace.Lister].
+func (t *tx) CountKeys(slots slot.Range) int64 {
+	l := t.listings()
+	if l.existed == nil || l.database != t.database {
+		l.database, l.count, l.existed = t.database, t.countAnew(slots), nil
+	}
+	for key, existed := range l.existed {
+		l.count += countChange(existed, t.Exists([]byte(key)))
+	}
+	l.existed = make(map[string]bool)
+	return max(l.count, 0)
+}
+
+func countChange(existed, exists bool) int64 {
+	return command.FlagReply(exists).Int - command.FlagReply(existed).Int
+}
+
+// trackCount must be called before a key is written, so that the script's next DBSIZE need not count anew.
+func (t *tx) trackCount(key []byte) {
+	l := t.script.listings
+	if l == nil || l.existed == nil || l.database != t.database || command.IsStaging(key) {
+		return
+	}
+	if _, known := l.existed[string(key)]; !known {
+		last := t.last // the caller may still use it
+		l.existed[string(key)] = t.Exists(key)
+		t.last = last
+	}
+	if len(l.existed) > maxUncountedKeys {
+		l.existed = nil
+	}
+}
+
+// countAnew counts the applied keys, from the cached key counts if possible, and corrects the result by the writes that
+// are not applied yet.
+func (t *tx) countAnew(slots slot.Range) int64 {
+	w := command.Walk{First: slots.First, Last: slots.Last}
+	span, _ := recordSpan(t.database, &w)
+	if t.sandbox != nil {
+		page, _ := t.List(keyspace.CountQuery(t.database, slots))
+		return page.Count + t.countUnapplied(span, t)
+	}
+	if !t.ownsSlots(slots) || t.awaitsTransactions(slots) {
+		return 0
+	}
+	if t.eval == nil || t.view.deletedIn(span, t.eval.pending.cleared) != nil {
+		counts, _ := t.KeyCounts(w)
+		return counts.Keys
+	}
+	state := t.shard.FrozenAt(t.clock.time())
+	t.shard.shareKeyCounts(state, t.database)
+	applied := &tx{view: view{reader: t.view.reader}, meter: meter{busy: t.meter.busy}, database: t.database}
+	applied.bind(state, &state.recent, nil)
+	applied.begin()
+	counts, _ := applied.KeyCounts(w)
+	n := counts.Keys + t.countUnapplied(span, applied)
+	t.fail(applied.failure, "count keys")
+	t.refuse(applied.refusal)
+	return n
+}
+
+// countUnapplied returns by how much the unapplied writes change the number of keys in a span. applied reads the state
+// before them.
+func (t *tx) countUnapplied(span engine.Span, applied *tx) (change int64) {
+	for writes := t.view.unapplied(span); writes.Key() != nil && t.refusal == nil; writes.Advance() {
+		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) {
+			t.meter.step()
+			applied.last = found{}
+			applied.readStored(layout.SlotOf(writes.Key()), key, writes.Key())
+			existed := applied.last.present
+			change += countChange(existed, t.Exists(key))
+		}
+	}
+	return change
+}
