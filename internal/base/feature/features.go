@@ -219,4 +219,7 @@ const (
 	// LongScripts adds the settings for scripts that run long to the cluster map: busyReplyThreshold, scriptTimeout,
 	// setBusyReplyThreshold and setScriptTimeout.
 	LongScripts katakv.FeatureLevel = 14
+	// HeldMemory limits the memory that a command holds, instead of what it reads. An older leader would exceed its
+	// read limits when it executes a prepared participant again.
+	HeldMemory katakv.FeatureLevel = 14
 )

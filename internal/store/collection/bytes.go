@@ -22,6 +22,7 @@ func Bytes(store Store, samples int) int {
 // sampledBytes returns the size of the subkeys in [from, to). If there are too many to read, it extrapolates from the
 // first few, assuming one subkey for each element.
 func sampledBytes(store Store, from, to []byte, samples int) int {
+	defer store.Pass(store.Pass(true))
 	seen, bytes, all := 0, 0, true
 	store.Ascend(from, to, func(name, value []byte) bool {
 		if all = seen < samples && bytes < maxSampledBytes; all {

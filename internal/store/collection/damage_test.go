@@ -168,7 +168,7 @@ func useList(rng *rand.Rand, s *collectiontest.Store, n int) {
 		case 5:
 			l.Remove(list.Right, element(i), 1)
 		case 6:
-			l.Elements(i, n)
+			l.Ascend(i, func([]byte) bool { return true })
 		case 7:
 			if i+1 < l.Len() {
 				l.Trim(i, 1)

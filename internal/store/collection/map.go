@@ -84,7 +84,7 @@ func (m *Map) Len() int { return max(m.size-m.countExpired(), 0) }
 // Get returns the value of a name.
 func (m *Map) Get(name []byte) (value []byte, found bool) {
 	e, found := m.lookup(name)
-	if !found || m.isExpired(e.expireAt) {
+	if !found || m.isExpired(e.expireAt) || !m.store.Hold(len(e.Value)) {
 		return nil, false
 	}
 	return e.Value, true
@@ -92,8 +92,8 @@ func (m *Map) Get(name []byte) (value []byte, found bool) {
 
 // Has reports whether an element exists.
 func (m *Map) Has(name []byte) bool {
-	_, found := m.Get(name)
-	return found
+	e, found := m.lookup(name)
+	return found && !m.isExpired(e.expireAt)
 }
 
 // lookup returns an element, even if it has expired.

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// pageSize is how many names Intersect reads at a time if it has a limit.
+	// pageSize is how many names CountCommon reads at a time if it has a limit.
 	pageSize = 256
 	// lookupCost is how many elements a scan visits in the time of one lookup.
 	lookupCost = 8
@@ -16,9 +16,12 @@ const (
 // CanRead is [Meter.CanRead] for n elements.
 func (m *Map) CanRead(n int) bool { return !m.hasSubkeys() || m.store.CanRead(n) }
 
+// Meter returns the meter of the command.
+func (m *Map) Meter() Meter { return m.store }
+
 // Names returns all names. The caller owns them.
 func (m *Map) Names() [][]byte {
-	if !m.CanRead(m.size) {
+	if !m.CanRead(m.size) || !m.store.Hold(m.size*ValueBytes) {
 		return nil
 	}
 	names := make([][]byte, 0, min(m.size, MaxExpected))
@@ -32,61 +35,82 @@ func (m *Map) Names() [][]byte {
 // filter returns the names that are in m if present is true, for an intersection, or else those that are not, for a
 // difference. It reuses the memory of names.
 func (m *Map) filter(names [][]byte, present bool) [][]byte {
-	has := m.Has
-	// With many names, one scan of m into memory is cheaper than a lookup for each.
+	has := func(i int) bool { return m.Has(names[i]) }
+	// With many names, one scan of m is cheaper than a lookup for each.
 	if len(names) > lookupCost && m.size < lookupCost*len(names) {
+		defer m.store.Pass(m.store.Pass(true))
 		if !m.CanRead(m.size) {
 			return nil
 		}
-		all := make(map[string]bool, min(m.size, MaxExpected))
+		found := make([]bool, len(names))
+		index := NewIndex(len(names), func(i int) []byte { return names[i] })
 		m.All(func(name, _ []byte) bool {
-			all[string(name)] = true
+			if i, ok := index.Find(name); ok {
+				found[i] = true
+			}
 			return true
 		})
-		has = func(name []byte) bool { return all[string(name)] }
+		has = func(i int) bool { return found[i] }
 	}
-	return slices.DeleteFunc(names, func(name []byte) bool { return has(name) != present })
+	kept := names[:0]
+	for i, name := range names {
+		if has(i) == present {
+			kept = append(kept, name)
+		}
+	}
+	return kept
 }
 
-// Intersect returns the members that all sets have, up to limit of them unless limit is 0. It takes the candidates from
-// the smallest set. With a limit it reads that set page by page, so that it can stop early.
-func Intersect(sets []*Map, limit int) [][]byte {
-	sets = slices.SortedStableFunc(slices.Values(sets), func(a, b *Map) int { return cmp.Compare(a.size, b.size) })
+func bySize(sets []*Map) []*Map {
+	return slices.SortedStableFunc(slices.Values(sets), func(a, b *Map) int { return cmp.Compare(a.size, b.size) })
+}
+
+// Intersect returns the members that all sets have. It holds only the candidates, which it takes from the smallest set.
+func Intersect(sets []*Map) [][]byte {
+	sets = bySize(sets)
+	names := sets[0].Names()
+	for _, other := range sets[1:] {
+		names = other.filter(names, true)
+	}
+	return names
+}
+
+// CountCommon returns how many members all sets have, up to limit unless that is 0. With a limit it reads the smallest
+// set page by page, so that it can stop early.
+func CountCommon(sets []*Map, limit int) (n int) {
 	if limit == 0 {
-		names := sets[0].Names()
-		for _, other := range sets[1:] {
-			names = other.filter(names, true)
-		}
-		return names
+		return len(Intersect(sets))
 	}
+	sets = bySize(sets)
+	defer sets[0].store.Pass(sets[0].store.Pass(true))
 	if !sets[0].CanRead(min(limit, sets[0].size)) {
-		return nil
+		return 0
 	}
-	var names [][]byte
-	for cursor, more := uint64(0), true; more && len(names) < limit; more = cursor > 0 {
+	for cursor, more := uint64(0), true; more && n < limit; more = cursor > 0 {
 		var page [][]byte
 		cursor = sets[0].Scan(cursor, pageSize, func(name, _ []byte) { page = append(page, bytes.Clone(name)) })
 		for _, other := range sets[1:] {
 			page = slices.DeleteFunc(page, func(name []byte) bool { return !other.Has(name) })
 		}
-		names = append(names, page...)
+		n += len(page)
 	}
-	return names[:min(len(names), limit)]
+	return min(n, limit)
 }
 
-// Unite returns the union of the sets, or nil if the command is refused because it would read too much.
+// Unite returns the union of the sets, or nil if the command is refused because it would hold too much.
 func Unite(sets []*Map) [][]byte {
 	if len(sets) == 1 {
 		return sets[0].Names()
 	}
 	var names [][]byte
 	seen := map[string]bool{}
+	defer sets[0].store.Pass(sets[0].store.Pass(true))
 	for _, m := range sets {
 		if !m.CanRead(m.size) {
 			return nil
 		}
 		m.All(func(name, _ []byte) bool {
-			if !seen[string(name)] {
+			if !seen[string(name)] && m.store.Hold(2*(ValueBytes+len(name))) {
 				seen[string(name)] = true
 				names = append(names, bytes.Clone(name))
 			}

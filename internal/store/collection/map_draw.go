@@ -12,18 +12,28 @@ type Element struct{ Name, Value []byte }
 // drawCost is how many elements a scan visits in the time of one call of [Map.Random].
 const drawCost = 64
 
+// drawnBytes is the memory of a drawn element, and of its name and value in the reply, without their bytes.
+const drawnBytes = 3 * ValueBytes
+
+// keep returns a copy of an element that a scan passes over, and charges its bytes.
+func (m *Map) keep(name, value []byte) Element {
+	m.store.Hold(len(name) + len(value)) // a refusal ends the scan
+	return Element{bytes.Clone(name), bytes.Clone(value)}
+}
+
 // Draw returns n random elements, with repetitions, for HRANDFIELD and SRANDMEMBER with a negative count. It returns
 // none if the map is empty. A few elements of a large map are sampled one by one; otherwise one scan is cheaper.
 func (m *Map) Draw(n int, random func() uint64) []Element {
 	size := m.Len()
-	if size == 0 {
+	if size == 0 || !m.store.Hold(n*drawnBytes) {
 		return nil
 	}
+	defer m.store.Pass(m.store.Pass(true))
 	drawn := make([]Element, 0, n)
 	if m.hasSubkeys() && n < m.size/drawCost {
 		for len(drawn) < n {
 			name, value, found := m.Random(random)
-			if !found {
+			if !found || !m.store.Hold(len(name)+len(value)) {
 				return nil
 			}
 			drawn = append(drawn, Element{name, value})
@@ -42,7 +52,7 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 	position := 0
 	m.All(func(name, value []byte) bool {
 		if len(draws) > 0 && draws[0].position == position {
-			e := Element{bytes.Clone(name), bytes.Clone(value)}
+			e := m.keep(name, value)
 			for ; len(draws) > 0 && draws[0].position == position; draws = draws[1:] {
 				drawn[draws[0].answer] = e
 			}
@@ -58,15 +68,16 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	left := m.Len()
 	n = min(n, left)
-	if n == 0 || !m.CanRead(n) {
+	if n == 0 || !m.CanRead(n) || !m.store.Hold(n*drawnBytes) {
 		return nil
 	}
+	defer m.store.Pass(m.store.Pass(true))
 	drawn := make([]Element, 0, n)
 	if m.hasSubkeys() && n < m.size/drawCost {
 		seen := make(map[string]bool, n)
 		for range 2*n + drawCost { // few are drawn twice, unless names were chosen to have similar hashes
 			name, value, found := m.Random(random)
-			if found && !seen[string(name)] {
+			if found && !seen[string(name)] && m.store.Hold(len(name)+len(value)) {
 				seen[string(name)] = true
 				drawn = append(drawn, Element{name, value})
 			}
@@ -79,7 +90,7 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	m.All(func(name, value []byte) bool {
 		// Selection sampling: taking each element with probability (still wanted) / (still unseen) gives exactly n.
 		if random()%uint64(left) < uint64(n-len(drawn)) {
-			drawn = append(drawn, Element{bytes.Clone(name), bytes.Clone(value)})
+			drawn = append(drawn, m.keep(name, value))
 		}
 		left--
 		return len(drawn) < n

@@ -66,6 +66,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 		})
 		return name, value, found
 	}
+	defer m.store.Pass(m.store.Pass(true))
 	// Below feature level 12, where there is no budget, an older leader may have to repeat the draw. So the draw must
 	// use that leader's method, which follows.
 	if m.isSet && m.store.Budget() != nil {

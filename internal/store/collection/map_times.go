@@ -72,6 +72,7 @@ func (m *Map) updateNextExpiry() {
 // in order of time, and name is that of the element's subkey.
 func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 	if m.hasSubkeys() {
+		defer m.store.Pass(m.store.Pass(true))
 		m.store.Ascend([]byte{expiryPrefix}, nil, func(subkey, _ []byte) bool {
 			if len(subkey) < 1+timeBytes {
 				m.store.Damaged("corrupt expiry index: truncated time")

@@ -1,14 +1,25 @@
 package collection
 
-// Meter limits the work of a command, during which the other commands of its core wait.
+// ValueBytes is the memory of one value in a reply, without its bytes. An entry of a Go map, or an element that is
+// being sorted, takes about as much.
+const ValueBytes = 72
+
+// Meter limits the memory that a command holds. The bytes of all subkeys that a scan visits count as held, unless the
+// command passes over them. The command itself charges everything else that grows with the data.
 type Meter interface {
-	// CanRead reports whether the command may read this many more subkeys, and refuses the command if not. With zero it
-	// only reports whether the command has not been refused yet.
+	// Hold charges memory that the command is about to allocate. It reports whether the command may, and refuses it if
+	// not. A negative number returns memory.
+	Hold(bytes int) bool
+	// Pass sets whether the command only passes over what it scans, and returns the previous setting. A function that
+	// keeps little of its scans begins with: defer m.Pass(m.Pass(true)).
+	Pass(on bool) (before bool)
+	// CanRead refuses the command early if it could not read and keep this many more elements, and charges nothing.
+	// It reports whether the command may continue. With zero it only reports whether the command has not been refused.
 	CanRead(subkeys int) bool
 	// CanReturn reports whether a reply may hold this many values and bytes, and refuses the command if not.
 	CanReturn(values, bytes int) bool
-	// Skim calls read under a much higher read limit. It is for scans that do little with each subkey, and that bound
-	// what they keep by other means.
+	// Skim passes over what read scans. Below feature level 14, where reads are limited, it also raises that limit. So
+	// it is only for the scans that older releases skim too.
 	Skim(read func())
 	// Budget returns the budget that all commands of the transaction or script share. It is nil if the store needs
 	// all elements removed one by one.
@@ -59,6 +70,12 @@ func CheaperToRewrite(kept, keptBytes, deleted, deletedBytes int) bool {
 
 // Unmetered is the [Meter] of a store without limits.
 type Unmetered struct{}
+
+// Hold implements [Meter].
+func (Unmetered) Hold(int) bool { return true }
+
+// Pass implements [Meter].
+func (Unmetered) Pass(bool) bool { return false }
 
 // CanRead implements [Meter].
 func (Unmetered) CanRead(int) bool { return true }

@@ -4,7 +4,7 @@ package collection
 // sorted by name. Reads see earlier writes of the same command. Returned slices must not be changed, and heads and
 // values that were passed in must not change until the Raft entry of the command is made. Names are copied.
 //
-// A command that reads more than a reply may hold is refused. The Store then reports everything as absent, and the
+// A command that exceeds a limit of its [Meter] is refused. The Store then reports everything as absent, and the
 // command's result is ignored.
 type Store interface {
 	Meter

@@ -26,8 +26,8 @@ func (v KeyInfo) Found() bool { return v.Type != TypeNone }
 // is built.
 //
 // A command must read strings before its first write. It may read and write collections in any order, if it has opened
-// one before its first write. A command that returns an error must not have written anything. If a command reads or
-// returns more than fits into one reply, it is refused whatever its function returns, and its writes are undone.
+// one before its first write. A command that returns an error must not have written anything. If a command holds too
+// much memory or returns too much, it is refused whatever its function returns, and its writes are undone.
 type Tx interface {
 	// Find returns the type, size, revision and expiry of a key.
 	Find(key []byte) KeyInfo
@@ -42,6 +42,10 @@ type Tx interface {
 	// Read returns the bytes from (inclusive) to to (exclusive) of a string; both must be within it. The result may be
 	// shared and must not be changed.
 	Read(key []byte, from, to int) []byte
+	// Peek is Read for bytes that the command neither returns nor keeps, so that they do not add up to its limits.
+	Peek(key []byte, from, to int) []byte
+	// Hold is [collection.Meter.Hold].
+	Hold(bytes int) bool
 
 	// Collection returns the elements of a key that holds a collection of type t. For an absent key it returns an empty
 	// collection; the key exists once elements are written.

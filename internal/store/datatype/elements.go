@@ -3,7 +3,6 @@ package datatype
 import (
 	"bytes"
 	"math"
-	"slices"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -15,30 +14,29 @@ import (
 )
 
 // ElementsOf returns the names of all elements of a hash or set, their values, or both alternating, for commands such
-// as HGETALL and SMEMBERS. If the map exceeds the read limit, it returns nil and the store refuses the command.
-func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
-	const presized = 1024 // elements; a large map may be refused before it is read
+// as HGETALL and SMEMBERS.
+func ElementsOf(tx command.Tx, kind command.ReplyKind, m *collection.Map, names, values bool) command.Reply {
 	size := m.Len()
+	expected := size
+	if names && values {
+		expected *= 2
+	}
+	array := command.NewArray(tx, kind, expected)
+	meter := m.Meter()
+	defer meter.Pass(meter.Pass(true))
 	if !m.CanRead(size) {
-		return nil
+		return command.Reply{}
 	}
-	var array []command.Reply
-	if n := min(size, presized); names && values {
-		array = slices.Grow(array, 2*n)
-	} else {
-		array = slices.Grow(array, n)
-	}
-	// name and value are valid only during the callback, so they are copied.
 	m.All(func(name, value []byte) bool {
 		if names {
-			array = append(array, command.BulkReply(bytes.Clone(name)))
+			array.AddBulk(name)
 		}
 		if values {
-			array = append(array, command.BulkReply(append([]byte{}, value...)))
+			array.AddBulk(value)
 		}
 		return true
 	})
-	return array
+	return array.Reply()
 }
 
 // HasElement implements HEXISTS and SISMEMBER.

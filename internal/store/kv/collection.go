@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// maxVisitedSubkeys limits the subkeys that one command reads. Reading so many takes a second on Pebble, during
-	// which other commands may have to wait.
-	maxVisitedSubkeys = 1 << 20
 	// maxBriefSubkeys is how much of collections is read while other commands wait: about a millisecond's worth. A
 	// subkey counts once, and once more for each briefSubkeyBytes.
 	maxBriefSubkeys, briefSubkeyBytes = 4096, 512
@@ -34,8 +31,6 @@ var (
 		Message: "the read is too large for the fast path: retry it",
 	}
 	errChanged     = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
-	errManySubkeys = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedSubkeys)}
 	errLargeChange = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the command changes more than %d MiB: nothing was changed; modify fewer elements per command",
 		maxChangeBytes>>20)}
@@ -91,7 +86,7 @@ func (c *elements) load() *layout.Record {
 	if c.record = f.record; f.borrowed {
 		c.record.Payload = append([]byte{}, f.record.Payload...)
 	}
-	c.tx.meter.mayReadMore(len(c.record.Payload))
+	c.tx.meter.mayPass(len(c.record.Payload))
 	return &c.record
 }
 
@@ -148,7 +143,7 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 			value, found = t.view.readBeforePending(t.key, t.view.subkeyGetter())
 		}
 	}
-	if !t.meter.mayReadMore(len(value)) {
+	if !t.meter.mayPass(len(value)) {
 		return nil, false
 	}
 	return value, found
@@ -285,7 +280,7 @@ func (c *elements) Ascend(from, to []byte, visit func(name, value []byte) bool) 
 
 // Names implements [collection.Store].
 func (c *elements) Names(from, to []byte, visit func(name []byte) bool) {
-	c.walk(from, to, false, func(name, _ []byte) bool { return c.tx.meter.mayReadMore(len(name)) && visit(name) })
+	c.walk(from, to, false, func(name, _ []byte) bool { return c.tx.meter.mayPass(len(name)) && visit(name) })
 }
 
 // Descend implements [collection.Store].
@@ -298,7 +293,7 @@ func (c *elements) Descend(from, to []byte, visit func(name, value []byte) bool)
 func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
 	if r := c.load(); c.mayScan(r) {
 		if name, value, found = c.cache().Last(r.ValueID(c.tx.database, c.slot), from, to); found {
-			return name, value, c.tx.meter.mayReadMore(len(name) + len(value))
+			return name, value, c.tx.meter.mayPass(len(name) + len(value))
 		}
 	}
 	return collection.LastByDescend(c, from, to)

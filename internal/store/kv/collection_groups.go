@@ -58,7 +58,7 @@ func (c *elements) pack(g collection.Group) []byte {
 		err := c.tx.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
 		c.tx.fail(err, "read a collection")
 	})
-	if !c.tx.meter.mayReadMore(len(packed)) {
+	if !c.tx.meter.mayPass(len(packed)) {
 		return nil
 	}
 	return packed

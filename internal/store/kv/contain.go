@@ -31,8 +31,9 @@ func (t *tx) call(op *command.Operation) command.Reply {
 			t.refuse(errAbandoned)
 		}
 	}()
+	held := t.meter.held
 	reply := op.Spec.Exec(t, op.Args)
-	returned = true
+	t.meter.held, returned = held+reply.Bytes(), true // all else that the command has held is garbage now
 	return reply
 }
 

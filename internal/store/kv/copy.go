@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -115,10 +116,13 @@ func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record,
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
+		if size > maxChangeBytes {
+			t.refuse(errLargeChange)
+		}
 		copied := t.eval.pending.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
 		t.eval.pending.set(copied, bytes.Clone(value))
 		r.Written = min(r.Written+1, layout.ManySubkeys)
-		return t.meter.mayReadMore(len(key) + len(value))
+		return t.meter.mayReadMore(len(key)+len(value)) && t.meter.hold(collection.ValueBytes)
 	}), "copy a collection")
 	return !bounded || size <= maxInlineCopyBytes
 }

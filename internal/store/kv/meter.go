@@ -1,20 +1,23 @@
 package kv
 
 import (
-	"fmt"
+	"cmp"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
-// maxSkimmedSubkeys and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM.
-// Other writes wait meanwhile, and must not reach the request timeout.
-const maxSkimmedSubkeys, maxSkimmedBytes = 1 << 23, 1 << 30
+// MaxHeldBytes limits the memory that one command or transaction holds, unless its node is small. The largest reply
+// takes 384 MiB if its values are tiny. The rest is for the elements from which it is computed.
+const MaxHeldBytes = 512 << 20
 
-var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-	"the command scans more than %d elements or %d MiB: nothing was changed; remove fewer elements at a time",
-	maxSkimmedSubkeys, maxSkimmedBytes>>20)}
+// CommandMemory is what a node allows the commands of clients.
+type CommandMemory struct {
+	// HeldBytes limits one command or transaction; zero means MaxHeldBytes.
+	HeldBytes int
+}
 
 // meter enforces the limits on what commands read and return.
 type meter struct {
@@ -28,7 +31,8 @@ type meter struct {
 	stateCheck  StateCheck
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
-	busy *func() // [Evaluator.Busy]; nil outside an evaluator
+	eval *Evaluator // nil if commands may only read
+	busy *func()    // [Evaluator.Busy]; nil outside an evaluator
 	// passSteps are the steps of all operations since [Evaluator.EndPass].
 	passSteps int
 }
@@ -38,16 +42,17 @@ type meter struct {
 type replySize struct {
 	own, used, most int
 	tooMuch         *katakv.Error
+	// held is the memory of the current command, with the earlier replies of its transaction. mostHeld limits it.
+	held, mostHeld int
 }
 
 // work counts the current operation's work on collections.
 type work struct {
-	steps            int // reads and writes of subkeys
-	subkeys, visited int // reads, and their bytes
-	budget           collection.Budget
-	// skimming is set during [elements.Skim]. Reads are then counted in skimmedSubkeys and skimmedBytes instead.
-	skimming                     bool
-	skimmedSubkeys, skimmedBytes int
+	steps  int // reads and writes of subkeys
+	budget collection.Budget
+	// passing is set while the command does not keep what it reads.
+	passing bool
+	reads   legacyReads
 }
 
 // removalBudget is a variable so that tests can lower it.
@@ -55,8 +60,25 @@ var removalBudget = collection.RemovalBudget
 
 // begin resets what belongs to the previous operation.
 func (m *meter) begin() {
-	m.replySize = replySize{used: m.used, most: maxOperationReplyBytes, tooMuch: errTooMuch}
+	m.replySize = replySize{used: m.used, most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: MaxHeldBytes}
 	m.work = work{budget: collection.Budget{Left: removalBudget}}
+}
+
+// limitTo applies a node's limits to an operation of a client. Requests between nodes, such as for a page of a backup,
+// have sizes of their own, which every node must accept.
+func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
+	if op.Spec.Group != "" || op.Spec.HasCommands {
+		m.mostHeld = cmp.Or(memory.HeldBytes, MaxHeldBytes)
+	}
+}
+
+// restart begins a new count for a command of a script: with its reply, the command may hold most bytes, and is
+// otherwise refused with tooMuch. It does nothing below feature level 14, where all commands of a script count
+// together.
+func (m *meter) restart(most int, tooMuch *katakv.Error) {
+	if !m.limitsReads() {
+		m.replySize = replySize{most: most, tooMuch: tooMuch, mostHeld: most}
+	}
 }
 
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
@@ -79,32 +101,70 @@ func (m *meter) step() {
 	}
 }
 
-// CanRead implements [collection.Meter].
-func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
+// committed reports whether a committed transaction participant is being applied. It has passed the limits of the node
+// that prepared it, which may have more memory than this one.
+func (m *meter) committed() bool { return m.eval != nil && m.eval.pending.trial != nil }
 
-func (m *meter) canRead(subkeys int) bool {
-	if m.subkeys+subkeys > maxVisitedSubkeys {
-		m.refuse(errManySubkeys)
+// fits reports whether the command may hold n more bytes, and refuses it if not.
+func (m *meter) fits(n int) bool {
+	if m.held+n > m.mostHeld && m.refusal == nil && !m.committed() {
+		m.refuse(m.outOfMemory())
 	}
 	return m.refusal == nil
 }
 
-// CanReturn implements [collection.Meter].
-func (c *elements) CanReturn(values, bytes int) bool {
-	if values*replyBytes+bytes > maxOperationReplyBytes {
-		c.tx.refuse(errTooMuch)
+// outOfMemory returns the error for a command that exceeds mostHeld.
+func (m *meter) outOfMemory() *katakv.Error {
+	if m.tooMuch != errTooMuch {
+		return m.tooMuch
 	}
-	return c.tx.refusal == nil
+	remedy := "read fewer elements at a time"
+	if m.mostHeld < MaxHeldBytes {
+		remedy += ", or give the node more memory"
+	}
+	return katakv.Errorf(katakv.CodeTooLarge,
+		"the command needs more than %d MiB of memory, and nothing was changed: %s", m.mostHeld>>20, remedy)
 }
 
-// Skim implements [collection.Meter]. Below feature level 12 the usual limits apply, because an older leader may have
-// to execute a transaction participant again that this one has prepared.
-func (c *elements) Skim(read func()) {
+// hold charges n bytes that the command is about to allocate, and reports whether it may.
+func (m *meter) hold(n int) bool {
+	m.held += n
+	return m.fits(0)
+}
+
+// Hold implements [command.Tx].
+func (t *tx) Hold(bytes int) bool { return t.meter.hold(bytes) }
+
+// Hold implements [collection.Meter].
+func (c *elements) Hold(bytes int) bool { return c.tx.meter.hold(bytes) }
+
+// CanRead implements [collection.Meter].
+func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
+
+func (m *meter) canRead(subkeys int) bool {
+	if m.limitsReads() && m.reads.subkeys+subkeys > maxVisitedSubkeys {
+		m.refuse(errManySubkeys)
+	}
+	if m.passing {
+		return m.refusal == nil
+	}
+	return m.fits(subkeys * collection.ValueBytes)
+}
+
+// CanReturn implements [collection.Meter].
+func (c *elements) CanReturn(values, bytes int) bool {
 	m := &c.tx.meter
-	before := m.skimming
-	m.skimming = c.tx.eval == nil || c.Budget() != nil
-	read()
-	m.skimming = before
+	if values*replyBytes+bytes > max(m.most, maxOperationReplyBytes) && !m.committed() {
+		m.refuse(m.tooMuch)
+	}
+	return m.fits(values*collection.ValueBytes + bytes)
+}
+
+// Pass implements [collection.Meter].
+func (c *elements) Pass(on bool) (before bool) {
+	m := &c.tx.meter
+	before, m.passing = m.passing, on
+	return before
 }
 
 // Budget implements [collection.Meter].
@@ -121,7 +181,7 @@ func (c *elements) Budget() *collection.Budget {
 func (m *meter) addToReply(n int) bool {
 	m.own += n
 	switch {
-	case m.own > m.most:
+	case m.own > m.most && !m.committed():
 		m.refuse(m.tooMuch)
 	case m.used > 0 && m.used+m.own > katakv.MaxReplyBytes:
 		m.refuse(errNoCapacity)
@@ -129,14 +189,19 @@ func (m *meter) addToReply(n int) bool {
 	return m.refusal == nil
 }
 
-// mayReadMore counts one subkey of n bytes that a command has read, and reports whether the command may continue. It
-// refuses the command if that has exceeded a read limit, would delay other requests for too long, was canceled, or
-// reads a state that has changed meanwhile.
-func (m *meter) mayReadMore(n int) bool {
-	if m.step(); m.skimming {
-		m.skimmedSubkeys, m.skimmedBytes = m.skimmedSubkeys+1, m.skimmedBytes+n
-	} else {
-		m.visited, m.subkeys = m.visited+n, m.subkeys+1
+// stepBytes is how many bytes take as long to read as one small subkey takes to find.
+const stepBytes = 16 << 10
+
+// mayReadMore counts one subkey of n bytes that a command has read, and reports whether the command may continue. The
+// bytes count as held, unless the command only passes over them.
+func (m *meter) mayReadMore(n int) bool { return m.mayPass(n) && (m.passing || m.hold(n)) }
+
+// mayPass counts the work of reading n bytes, and reports whether the command may continue. It refuses the command if
+// that would delay other requests for too long, was canceled, or reads a state that has changed meanwhile.
+func (m *meter) mayPass(n int) bool {
+	round := m.steps / visitedAtOnce
+	for range 1 + n/stepBytes {
+		m.step()
 	}
 	if m.subkeysLeft > 0 {
 		// Zero means no limit, so 1 stands for an exhausted budget.
@@ -148,13 +213,9 @@ func (m *meter) mayReadMore(n int) bool {
 		m.refuse(errChanged)
 	case m.subkeysLeft == 1:
 		m.refuse(errTakesTooLong)
-	case m.visited > maxOperationReplyBytes:
-		m.refuse(errTooMuch)
-	case m.subkeys > maxVisitedSubkeys:
-		m.refuse(errManySubkeys)
-	case m.skimmedSubkeys > maxSkimmedSubkeys || m.skimmedBytes > maxSkimmedBytes:
-		m.refuse(errLongScan)
-	case m.steps%visitedAtOnce == 0 && m.goOn != nil && !m.goOn():
+	case m.limitsReads():
+		m.refuse(m.reads.count(n))
+	case m.steps/visitedAtOnce != round && m.goOn != nil && !m.goOn():
 		m.fail(errUnwanted, "read a collection")
 	}
 	return m.refusal == nil

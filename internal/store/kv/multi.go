@@ -89,7 +89,7 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 		before = t.eval.pending.beginSavepoint()
 	}
 	outer := t.meter.replySize
-	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch}
+	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: outer.mostHeld}
 	reply, counts := t.runScript(do)
 	t.meter.replySize = outer
 	t.meter.addToReply(valueBytes(&reply))

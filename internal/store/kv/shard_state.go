@@ -51,6 +51,8 @@ type ShardState struct {
 
 	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
 	PublishesMisses bool
+	// Memory limits the commands on this replica.
+	Memory CommandMemory
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.
 	audited katakv.Index
@@ -95,7 +97,7 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
-		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses,
+		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory,
 	}
 }
 

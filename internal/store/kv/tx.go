@@ -85,7 +85,7 @@ var (
 
 // bind connects the components of t for a shard. t must not be copied afterwards. d is nil if commands may only read.
 func (t *tx) bind(m *ShardState, recent *Recent, d *pendingEntry) {
-	t.shard, t.meter.verdict = m, &t.verdict
+	t.shard, t.meter.verdict, t.meter.eval = m, &t.verdict, t.eval
 	t.view.verdict, t.view.meta, t.view.pending = &t.verdict, &m.meta, d
 	t.clock.meta, t.clock.pending, t.clock.needsLater = &m.meta, d, false
 	t.locks.verdict, t.locks.recent, t.locks.pending = &t.verdict, recent, d
@@ -114,6 +114,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 		return command.ErrorReply(errNoLeader)
 	}
 	t.database, t.op = op.DB, op
+	t.meter.limitTo(t.shard.Memory, op)
 	// A savepoint has a cost, so it is made only if the command may be refused after a write: one of several keys may
 	// be damaged, the entry may overflow, or a key may be locked or reserved. Other commands on strings change little
 	// more than the largest value, which always fits into a small entry.
@@ -307,9 +308,26 @@ func valueOf(r *layout.Record) command.KeyInfo {
 // the reply. Of a long string it reads only the chunks in that range.
 func (t *tx) Read(key []byte, from, to int) []byte {
 	f := t.lookup(key)
-	if !t.meter.addToReply(to - from) {
+	if !t.meter.addToReply(to-from) || !t.meter.hold(to-from) {
 		return nil
 	}
+	return t.readString(key, f, from, to)
+}
+
+// Peek implements [command.Tx].
+func (t *tx) Peek(key []byte, from, to int) []byte {
+	if t.meter.limitsReads() {
+		return t.Read(key, from, to)
+	}
+	f := t.lookup(key)
+	if !t.meter.mayPass(to-from) || !t.meter.fits(to-from) {
+		return nil
+	}
+	return t.readString(key, f, from, to)
+}
+
+// readString returns the bytes [from, to) of the string that was found under a key.
+func (t *tx) readString(key []byte, f *found, from, to int) []byte {
 	switch {
 	case f.record.IsCollection():
 		t.refuse(errWrongType)

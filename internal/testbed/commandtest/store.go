@@ -420,3 +420,9 @@ func Show(r *command.Reply) string {
 	}
 	return "[" + strings.Join(elements, " ") + "]"
 }
+
+// Peek implements [command.Tx].
+func (s *Store) Peek(key []byte, from, to int) []byte { return s.Read(key, from, to) }
+
+// Hold implements [command.Tx].
+func (*Store) Hold(int) bool { return true }

@@ -142,7 +142,7 @@ func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values 
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	return command.Reply{Kind: shape, Array: datatype.ElementsOf(h, fields, values)}
+	return datatype.ElementsOf(tx, shape, h, fields, values)
 }
 
 var _ = commands.Add(&command.Spec{

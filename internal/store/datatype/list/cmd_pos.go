@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -84,11 +85,12 @@ func positions(l *List, wanted []byte, o *positionsOptions) []command.Reply {
 	if o.rank < 0 {
 		index, step, skip, visit = l.Len()-1, -1, -o.rank-1, l.Descend
 	}
+	defer l.store.Pass(l.store.Pass(true))
 	var found []command.Reply
 	compared := int64(0)
 	visit(index, func(element []byte) bool {
 		if bytes.Equal(element, wanted) {
-			if skip--; skip < 0 {
+			if skip--; skip < 0 && l.store.Hold(collection.ValueBytes) {
 				found = append(found, command.IntReply(int64(index)))
 			}
 		}

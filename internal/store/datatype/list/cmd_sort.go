@@ -173,7 +173,7 @@ func elementsToSort(
 	add := func(element []byte) { elements = append(elements, sortedElement{element: bytes.Clone(element)}) }
 	v := tx.Find(key)
 	sortable := v.Type == command.TypeList || v.Type == command.TypeSet || v.Type == command.TypeSortedSet
-	if sortable && !tx.Collection(key, v.Type).CanRead(v.Size) {
+	if sortable && (!tx.Collection(key, v.Type).CanRead(v.Size) || !tx.Hold(v.Size*collection.ValueBytes)) {
 		return nil, v.Type, nil
 	}
 	switch v.Type {
@@ -291,7 +291,9 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 			return append([]byte{}, value...)
 		}
 	case !inHash && v.Type == command.TypeString:
-		return append([]byte{}, tx.Read(key, 0, v.Size)...)
+		if tx.Hold(v.Size) {
+			return append([]byte{}, tx.Peek(key, 0, v.Size)...)
+		}
 	}
 	return nil
 }
@@ -300,7 +302,11 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 // of the patterns, nil where there is none. With STORE, the result is written to the destination as a list, and the
 // reply is its length.
 func (o *sortOptions) returnOrStore(tx command.Tx, args [][]byte, elements []sortedElement) command.Reply {
-	values := make([][]byte, 0, len(elements)*max(len(o.get), 1))
+	n := len(elements) * max(len(o.get), 1)
+	if !tx.Hold((n - len(elements)) * collection.ValueBytes) { // the first value of each element takes its place
+		return command.Reply{}
+	}
+	values := make([][]byte, 0, n)
 	for i := range elements {
 		if len(o.get) == 0 {
 			values = append(values, elements[i].element)

@@ -178,9 +178,21 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the elements from one index to another",
 })
 
-func listRange(_ command.Tx, args [][]byte, l *List) command.Reply {
+func listRange(tx command.Tx, args [][]byte, l *List) command.Reply {
 	first, n := spanOf(l, args)
-	return command.TextsReply(l.Elements(first, n))
+	if l.tree == nil {
+		return command.TextsReply(l.packed[first : first+n])
+	}
+	defer l.store.Pass(l.store.Pass(true))
+	array := command.NewArray(tx, command.ReplyArray, n)
+	if n > 0 && l.store.CanRead(n) {
+		l.Ascend(first, func(element []byte) bool {
+			array.AddBulk(element)
+			n--
+			return n > 0
+		})
+	}
+	return array.Reply()
 }
 
 var _ = commands.Add(&command.Spec{

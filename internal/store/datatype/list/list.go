@@ -197,6 +197,7 @@ func (l *List) Set(index int, element []byte) {
 // InsertBeside inserts an element before (Left) or after (Right) the first one that equals pivot, for LINSERT. It
 // reports whether the pivot was found. The journal records the insertion as a Redis command, for CDC and copies.
 func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
+	defer l.store.Pass(l.store.Pass(true))
 	// index counts the elements that will precede the new one, which includes the pivot for Right.
 	index := 0
 	l.Ascend(0, func(other []byte) bool {
@@ -296,21 +297,4 @@ func (l *List) Trim(index, n int) {
 		return
 	}
 	l.trimTree(index, n)
-}
-
-// Elements returns up to n elements from an index on, for LRANGE. If they exceed the read limit, it returns nil and the
-// store refuses the command.
-func (l *List) Elements(index, n int) [][]byte {
-	if l.tree == nil {
-		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]
-	}
-	if n = min(n, l.size-index); n <= 0 || !l.store.CanRead(n) {
-		return nil
-	}
-	elements := make([][]byte, 0, min(n, collection.MaxExpected))
-	l.Ascend(index, func(element []byte) bool {
-		elements = append(elements, bytes.Clone(element))
-		return len(elements) < n
-	})
-	return elements
 }

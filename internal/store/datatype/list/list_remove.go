@@ -137,6 +137,9 @@ func (l *List) replaceAll(elements [][]byte) {
 	l.packed, l.tree, l.size = elements, nil, 0
 }
 
+// matchBytes is the memory of a position in a slice that grows by doubling.
+const matchBytes = 16
+
 // matches is the result of searching a list for equal elements.
 type matches struct {
 	positions []position
@@ -159,7 +162,7 @@ func (l *List) search(from End, element []byte, n int) (m matches) {
 			// After the n-th match, one more element is visited and counted as kept, because it may become the new end.
 			if m.complete = len(m.positions) < n; m.complete && bytes.Equal(other, element) {
 				m.positions = append(collection.Doubled(m.positions, 1), p)
-				return true
+				return l.store.Hold(matchBytes)
 			}
 			if m.first == 0 || p < m.first {
 				m.first = p

@@ -233,7 +233,12 @@ func TestListRemovesManyAtOnce(t *testing.T) {
 			m.want = m.want[first : first+n]
 		}
 		l.Save()
-		m.same(list.Open(m.store).Elements(0, len(m.want)), m.want, "all")
+		var all [][]byte
+		list.Open(m.store).Ascend(0, func(element []byte) bool {
+			all = append(all, slices.Clone(element))
+			return true
+		})
+		m.same(all, m.want, "all")
 		m.check()
 	}
 }

@@ -12,7 +12,7 @@ import (
 var (
 	_ = commands.Add(setAlgebraSpecs("sinter", "the intersection of sets",
 		"O(N*M) for M sets, of which the smallest has N members",
-		func(sets []*collection.Map) [][]byte { return collection.Intersect(sets, 0) })...)
+		collection.Intersect)...)
 	_ = commands.Add(setAlgebraSpecs("sunion", "the union of sets", "O(N) for N members in all sets",
 		collection.Unite)...)
 	_ = commands.Add(setAlgebraSpecs("sdiff", "the difference of sets",
@@ -107,5 +107,5 @@ func countIntersection(tx command.Tx, args [][]byte) command.Reply {
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	return command.IntReply(int64(len(collection.Intersect(sets, limit))))
+	return command.IntReply(int64(collection.CountCommon(sets, limit)))
 }

@@ -70,8 +70,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns all members of a set",
 })
 
-func setMembers(_ command.Tx, _ [][]byte, s *collection.Map) command.Reply {
-	return command.Reply{Kind: command.ReplySet, Array: datatype.ElementsOf(s, true, false)}
+func setMembers(tx command.Tx, _ [][]byte, s *collection.Map) command.Reply {
+	return datatype.ElementsOf(tx, command.ReplySet, s, true, false)
 }
 
 var _ = commands.Add(&command.Spec{

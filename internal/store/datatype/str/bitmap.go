@@ -35,7 +35,7 @@ func parseBitOffset(text []byte) (int, *katakv.Error) {
 func readPadded(tx command.Tx, key []byte, size, at, n int) []byte {
 	data := make([]byte, n)
 	if at < size {
-		copy(data, tx.Read(key, at, min(at+n, size)))
+		copy(data, tx.Peek(key, at, min(at+n, size)))
 	}
 	return data
 }
@@ -173,13 +173,13 @@ const chunkBytes = 256 << 10
 func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f func(at int, chunk []byte) bool) {
 	from, to := int(first/8), int(last/8)
 	for at := from; first <= last && at <= to; {
-		// The first and the last byte are chunks of their own. They are masked in a copy, because the result of Read
+		// The first and the last byte are chunks of their own. They are masked in a copy, because the result of Peek
 		// must not be changed.
 		end := at + 1
 		if at != from && at != to {
 			end = min(at+chunkBytes, to)
 		}
-		chunk := tx.Read(key, at, end)
+		chunk := tx.Peek(key, at, end)
 		if len(chunk) == 0 { // the command read too much, and is refused whatever it returns
 			return
 		}

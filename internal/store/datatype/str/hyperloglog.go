@@ -24,7 +24,7 @@ func readHyperLogLog(tx command.Tx, key []byte) (hyperloglog.Sketch, *katakv.Err
 	case v.Type != command.TypeString:
 		return nil, command.ErrWrongType
 	}
-	h := hyperloglog.Sketch(tx.Read(key, 0, v.Size))
+	h := hyperloglog.Sketch(tx.Peek(key, 0, v.Size))
 	if !h.Valid() {
 		return nil, errNoHyperLogLog
 	}

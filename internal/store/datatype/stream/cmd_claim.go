@@ -117,7 +117,7 @@ func (c *claimer) entry(id ID) (reply command.Reply, found bool) {
 		}
 		return false
 	})
-	return reply, found
+	return c.stream.keep(reply), found
 }
 
 // take transfers a pending entry to the claiming consumer, and appends entry to the command's reply.

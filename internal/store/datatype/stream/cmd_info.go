@@ -135,8 +135,8 @@ func pendingInFull(g *Group, of *Consumer, count int64) command.Reply {
 		if of == nil {
 			entry = append(entry, command.BulkReply(p.Owner()))
 		}
-		reply.Array = append(reply.Array, command.Reply{Kind: command.ReplyArray, Array: append(entry,
-			command.IntReply(p.DeliveredAt), command.IntReply(int64(p.Deliveries)))})
+		reply.Array = append(reply.Array, g.stream.keep(command.Reply{Kind: command.ReplyArray, Array: append(entry,
+			command.IntReply(p.DeliveredAt), command.IntReply(int64(p.Deliveries)))}))
 		return int64(len(reply.Array)) != count
 	})
 	return reply

@@ -134,10 +134,10 @@ func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Repl
 			if p.Consumer == nil {
 				idle = -1
 			}
-			reply.Array = append(reply.Array, command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+			reply.Array = append(reply.Array, s.keep(command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 				idReply(p.ID), command.BulkReply(p.Owner()), command.IntReply(idle),
 				command.IntReply(int64(p.Deliveries)),
-			}})
+			}}))
 		}
 		return int64(len(reply.Array)) < o.count
 	})

@@ -119,7 +119,7 @@ type entryWalk func(from, to ID, visit func(Entry) bool)
 func entriesReply(s *Stream, visit entryWalk, from, to ID, count int64) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	visit(from, to, func(e Entry) bool {
-		reply.Array = append(reply.Array, entryReply(e))
+		reply.Array = append(reply.Array, s.keep(entryReply(e)))
 		return int64(len(reply.Array)) != count &&
 			(len(reply.Array) != manyEntries || entriesFit(s, visit, from, to, count))
 	})

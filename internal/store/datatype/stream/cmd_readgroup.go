@@ -147,7 +147,7 @@ func (r *groupRead) add(entries []command.Reply, e Entry, idle int64, deliveries
 		entry.Array = append(entry.Array, command.IntReply(idle), command.IntReply(int64(deliveries)))
 	}
 	r.delivered += entry.Bytes()
-	return append(entries, entry)
+	return append(entries, r.stream.keep(entry))
 }
 
 // wantsMore reports whether another entry may follow these.
@@ -221,7 +221,7 @@ func (r *groupRead) pending(s *Stream, g *Group, c *Consumer, now int64) (entrie
 			again = append(again, p)
 			return false
 		})
-		entries = append(entries, entry)
+		entries = append(entries, s.keep(entry))
 		return int64(len(entries)) != r.Count
 	})
 	for _, p := range again {

@@ -48,6 +48,12 @@ func entryReply(e Entry) command.Reply {
 	}
 }
 
+// keep charges the memory of a part of the command's reply, and returns that part. A refusal ends the scan.
+func (s *Stream) keep(part command.Reply) command.Reply {
+	s.store.Hold(part.Bytes())
+	return part
+}
+
 // checkStreamAdd validates the arguments of XADD. It also rejects IDMP or IDMPAUTO with an explicit id. The parser
 // accepts that combination, because [Replayed] must parse it in Redis's replication stream.
 func checkStreamAdd(args [][]byte) *katakv.Error {

@@ -28,6 +28,7 @@ func (s *Stream) remove(id ID) bool {
 			s.tail, s.ownsTail = rest, true
 		}
 	} else {
+		defer s.store.Pass(s.store.Pass(true))
 		var name, rest []byte
 		left := 0
 		s.store.Ascend(blockLowerBound(id), []byte(entriesEnd), func(subkey, block []byte) bool {

@@ -53,13 +53,20 @@ type dumpedParts struct {
 	consumers [][]*Consumer // of each group
 }
 
+// dumpedIDBytes is about what an entry without its fields, or a pending entry, adds to a payload.
+const dumpedIDBytes = 16
+
 // Len implements [rdb.StreamParts].
 func (d *dumpedParts) Len() int { return d.stream.Len() }
 
 // EachEntry implements [rdb.StreamParts].
 func (d *dumpedParts) EachEntry(yield func(rdb.Entry) bool) {
 	d.stream.Ascend(ID{}, MaxID, func(e Entry) bool {
-		return yield(rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
+		size := dumpedIDBytes
+		for _, text := range e.Fields {
+			size += 2 + len(text) // with its lengths in a listpack
+		}
+		return d.stream.store.Hold(size) && yield(rdb.Entry{ID: rdb.ID(e.ID), Fields: e.Clone().Fields})
 	})
 }
 
@@ -74,7 +81,8 @@ func (d *dumpedParts) Pending(group, consumer int) (int, iter.Seq[rdb.Pending]) 
 	}
 	return count, func(yield func(rdb.Pending) bool) {
 		g.EachPending(ID{}, owner, func(p Pending) bool {
-			return yield(rdb.Pending{ID: rdb.ID(p.ID), DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries})
+			return d.stream.store.Hold(dumpedIDBytes) &&
+				yield(rdb.Pending{ID: rdb.ID(p.ID), DeliveredAt: p.DeliveredAt, Deliveries: p.Deliveries})
 		})
 	}
 }

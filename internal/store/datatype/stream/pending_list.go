@@ -111,6 +111,7 @@ func (l *pendingList) openSubkey(id ID) {
 		}
 	}
 	l.save()
+	defer l.stream.store.Pass(l.stream.store.Pass(true))
 	l.opened, l.from, l.upTo, l.entries = true, id, id, nil
 	l.stream.store.Descend(l.prefix, append(l.subkeyName(id), 0), func(name, value []byte) bool {
 		l.from, l.entries = l.read(name, value)
@@ -198,6 +199,7 @@ func (l *pendingList) delete(id ID) {
 // subkey that holds from, which may also have lower ids. It reads the store, so cached changes are saved first. visit
 // must not change anything.
 func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
+	defer l.stream.store.Pass(l.stream.store.Pass(true))
 	l.openSubkey(from)
 	l.save()
 	l.stream.store.Ascend(l.subkeyName(l.from), prefixEnd(l.prefix), func(name, value []byte) bool {

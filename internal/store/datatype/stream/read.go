@@ -27,7 +27,7 @@ func (e *Entry) Clone() Entry {
 
 // Ascend visits the entries between two ids, both inclusive, until visit returns false. It reads the blocks in
 // subkeys, and then the last block (the tail), which is in the head. An entry is valid during the call of visit,
-// which must not write to the store.
+// which must not write to the store, and must charge what it keeps.
 //
 // from is raised to the stream's first id, because trimmed entries may still be in their block.
 func (s *Stream) Ascend(from, to ID, visit func(Entry) bool) {
@@ -37,6 +37,7 @@ func (s *Stream) Ascend(from, to ID, visit func(Entry) bool) {
 	if s.size == 0 || to.Less(from) {
 		return
 	}
+	defer s.store.Pass(s.store.Pass(true))
 	more := true
 	within := func(e Entry) bool {
 		if !e.ID.Less(from) {
@@ -65,6 +66,7 @@ func (s *Stream) Descend(from, to ID, visit func(Entry) bool) {
 	if s.size == 0 || to.Less(from) {
 		return
 	}
+	defer s.store.Pass(s.store.Pass(true))
 	more := true
 	reverse := func(block []byte) bool {
 		var entries []Entry

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -47,11 +48,7 @@ func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algeb
 				if err != nil {
 					return command.ErrorReply(err)
 				}
-				reply := elementsReply{scores: c.scores}
-				for _, e := range c.combine() {
-					reply.add(e)
-				}
-				return reply.reply()
+				return scoredReply(tx, c.combine(), c.scores)
 			},
 			Summary: "Returns " + result,
 		},
@@ -164,24 +161,24 @@ func (c *combination) combine() []Scored {
 	if c.algebra != difference {
 		slices.SortStableFunc(c.inputs, func(a, b input) int { return cmp.Compare(a.size(), b.size()) })
 	}
+	meter := c.inputs[0].meter()
+	defer meter.Pass(meter.Pass(true))
 	var elements []Scored
-	if c.algebra == union {
+	switch {
+	case c.algebra == union:
 		elements = c.unite()
-	} else {
-		first := c.inputs[0].all()
+	case c.limit > 0:
+		elements = c.firstCommon()
+	default:
+		elements = c.inputs[0].all()
+		candidates := len(elements)
 		for i := range c.inputs[1:] {
-			if c.limit == 0 { // with a limit, the loop below may end after a few lookups
-				c.inputs[1+i].preloadScores(len(first))
-			}
+			in := &c.inputs[1+i]
+			elements = c.filter(elements, in, in.size() <= lookupCost*candidates)
 		}
-		for _, e := range first {
-			if c.keeps(&e) {
-				elements = append(elements, e)
-			}
-			if c.limit > 0 && len(elements) == c.limit {
-				break
-			}
-		}
+	}
+	if !meter.CanRead(0) {
+		return nil
 	}
 	slices.SortFunc(elements, func(a, b Scored) int {
 		if a.Score != b.Score {
@@ -193,7 +190,7 @@ func (c *combination) combine() []Scored {
 }
 
 // unite computes ZUNION: the members of all inputs, unordered, with their scores combined by AGGREGATE. The inputs
-// must be sorted by size. It returns nil if they exceed the command's read limit, which fails the command.
+// must be sorted by size. The command is refused if the result takes too much memory.
 func (c *combination) unite() []Scored {
 	last := len(c.inputs) - 1 // the largest; no input follows it, so its members need not be added to the map
 	if last == 0 {
@@ -203,10 +200,11 @@ func (c *combination) unite() []Scored {
 	for i := range c.inputs {
 		size += c.inputs[i].size()
 	}
-	if !c.inputs[last].canRead(size) {
+	meter, least := c.inputs[last].meter(), c.inputs[last].size()
+	if !c.inputs[last].canRead(size) || !meter.Hold(least*scoredBytes) {
 		return nil
 	}
-	elements, places := make([]Scored, 0, size), make(map[string]int, size-c.inputs[last].size())
+	elements, places := make([]Scored, 0, least), make(map[string]int, c.inputs[last-1].size())
 	var members textArena
 	for i := range c.inputs {
 		c.inputs[i].each(func(member []byte, score float64) {
@@ -214,29 +212,59 @@ func (c *combination) unite() []Scored {
 				elements[at].Score = c.aggregate(elements[at].Score, score)
 				return
 			}
-			if i < last {
+			if i < last && meter.Hold(collection.ValueBytes+len(member)) {
 				places[string(member)] = len(elements)
 			}
-			elements = append(elements, Scored{Member: members.clone(member), Score: score})
+			if meter.Hold(len(member)) {
+				elements = append(elements, Scored{Member: members.clone(member), Score: score})
+			}
 		})
 	}
 	return elements
 }
 
-// keeps reports whether an element of the first input belongs to the result: for an intersection, all other inputs
-// must have its member, and for a difference, none. For an intersection, it also aggregates the other inputs' scores
-// into e.Score.
-func (c *combination) keeps(e *Scored) bool {
-	for i := range c.inputs[1:] {
-		score, found := c.inputs[1+i].score(e.Member)
-		if found == (c.algebra == difference) {
-			return false
-		}
-		if found {
-			e.Score = c.aggregate(e.Score, score)
+// filter keeps the elements whose members another input has, for an intersection, and aggregates their scores. For a
+// difference it keeps the others. It either scans the input, or looks up each member. It reuses the memory of elements.
+func (c *combination) filter(elements []Scored, in *input, scan bool) []Scored {
+	found := make([]bool, len(elements))
+	match := func(i int, score float64) { found[i], elements[i].Score = true, c.aggregate(elements[i].Score, score) }
+	if scan && in.canRead(in.size()) {
+		index := collection.NewIndex(len(elements), func(i int) []byte { return elements[i].Member })
+		in.eachStored(func(member []byte, score float64) {
+			if i, ok := index.Find(member); ok {
+				match(i, in.times(score))
+			}
+		})
+	} else {
+		for i := range elements {
+			if score, ok := in.score(elements[i].Member); ok {
+				match(i, score)
+			}
 		}
 	}
-	return true
+	kept := elements[:0]
+	for i, e := range elements {
+		if found[i] == (c.algebra == intersection) {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// firstCommon returns up to c.limit elements of the first input whose members all others have.
+func (c *combination) firstCommon() []Scored {
+	candidates := c.inputs[0].all()
+	common := candidates[:0]
+	for _, e := range candidates {
+		lacks := func(in input) bool {
+			_, found := in.score(e.Member)
+			return !found
+		}
+		if len(common) < c.limit && !slices.ContainsFunc(c.inputs[1:], lacks) {
+			common = append(common, e)
+		}
+	}
+	return common
 }
 
 var _ = commands.Add(&command.Spec{

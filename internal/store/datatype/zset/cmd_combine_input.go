@@ -14,12 +14,13 @@ type input struct {
 	set    *collection.Map
 	weight float64
 	counts bool // AGGREGATE COUNT: every score counts as 1
-	// scores caches the scores of all members. It is nil if so few are needed that looking up each is faster.
-	scores map[string]float64
 }
 
 // lookupCost is how many elements can be read in sequence in the time of one lookup.
 const lookupCost = 8
+
+// scoredBytes is the memory of an element without its member, with its share of a [collection.Index].
+const scoredBytes = 48
 
 func openInput(tx command.Tx, key []byte) (input, *katakv.Error) {
 	if tx.Find(key).Type == command.TypeSet {
@@ -36,6 +37,13 @@ func (in *input) size() int {
 	return in.sorted.Len()
 }
 
+func (in *input) meter() collection.Meter {
+	if in.set != nil {
+		return in.set.Meter()
+	}
+	return in.sorted.store
+}
+
 // canRead is [collection.Meter.CanRead] for n elements.
 func (in *input) canRead(n int) bool {
 	if in.set != nil {
@@ -48,36 +56,11 @@ func (in *input) canRead(n int) bool {
 // of a plain set has the score 1. Infinity times zero gives NaN, which is returned unchanged, because Redis's
 // intersection aggregates it that way.
 func (in *input) score(member []byte) (score float64, found bool) {
-	if in.scores != nil {
-		score, found = in.scores[string(member)]
-		return in.times(score), found
-	}
 	if in.set != nil {
 		return in.weight, in.set.Has(member)
 	}
 	score, found = in.sorted.Score(member)
 	return in.times(score), found
-}
-
-// preloadScores reads a whole input of ZINTER or ZDIFF into a map, if one sequential scan is cheaper than the given
-// number of point lookups. Otherwise it does nothing, and members are looked up one by one. If it chooses the scan and
-// that would exceed the read limit, the command is refused. Members of a plain set have the score 1.
-func (in *input) preloadScores(members int) {
-	if in.size() > lookupCost*members || !in.canRead(in.size()) {
-		return
-	}
-	in.scores = make(map[string]float64, in.size())
-	if in.set != nil {
-		in.set.All(func(name, _ []byte) bool {
-			in.scores[string(name)] = 1
-			return true
-		})
-		return
-	}
-	in.sorted.Visit(Range{Limit: -1}, func(e Scored) bool {
-		in.scores[string(e.Member)] = e.Score
-		return true
-	})
 }
 
 func (in *input) weighted(score float64) float64 { return orZero(in.times(score)) }
@@ -115,15 +98,18 @@ func greater(a, b float64) float64 {
 }
 
 // all returns copies of all elements of an input of ZUNION or a similar command, with weighted scores. It returns nil
-// if they exceed the command's read limit, which fails the command.
+// if they take too much memory, which fails the command.
 func (in *input) all() []Scored {
-	if !in.canRead(in.size()) {
+	meter := in.meter()
+	if !in.canRead(in.size()) || !meter.Hold(in.size()*scoredBytes) {
 		return nil
 	}
 	elements := make([]Scored, 0, in.size())
 	var members textArena
 	in.each(func(member []byte, score float64) {
-		elements = append(elements, Scored{Member: members.clone(member), Score: score})
+		if meter.Hold(len(member)) {
+			elements = append(elements, Scored{Member: members.clone(member), Score: score})
+		}
 	})
 	return elements
 }
@@ -131,15 +117,20 @@ func (in *input) all() []Scored {
 // each visits all elements of an input of ZUNION or a similar command, with their scores times the input's weight.
 // Members of a plain set have the score 1. A member is valid only during the call of visit.
 func (in *input) each(visit func(member []byte, score float64)) {
+	in.eachStored(func(member []byte, score float64) { visit(member, in.weighted(score)) })
+}
+
+// eachStored is each without the weight.
+func (in *input) eachStored(visit func(member []byte, score float64)) {
 	if in.set != nil {
 		in.set.All(func(name, _ []byte) bool {
-			visit(name, in.weighted(1))
+			visit(name, 1)
 			return true
 		})
 		return
 	}
 	in.sorted.Visit(Range{Limit: -1}, func(e Scored) bool {
-		visit(e.Member, in.weighted(e.Score))
+		visit(e.Member, e.Score)
 		return true
 	})
 }

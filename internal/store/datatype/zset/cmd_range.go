@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -155,23 +156,24 @@ func (c rangeCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	found := elementsReply{scores: r.scores}
-	if c.store == 0 && r.by == byRank {
-		first, last := ranksWithin(r.first, r.last, s.Len())
-		found.expect(last - first + 1)
-	}
-	var elements []Scored
-	s.VisitAll(r.within(s), func(e Scored) {
-		if c.store > 0 {
-			elements = append(elements, Scored{Member: slices.Clone(e.Member), Score: e.Score})
-		} else {
-			found.add(e)
-		}
-	})
+	defer s.store.Pass(s.store.Pass(true))
+	selected := r.within(s)
 	if c.store > 0 {
+		var elements []Scored
+		s.VisitAll(selected, func(e Scored) {
+			if tx.Hold(collection.ValueBytes + len(e.Member)) {
+				elements = append(elements, Scored{Member: slices.Clone(e.Member), Score: e.Score})
+			}
+		})
 		return storeScored(tx, args[1], elements, "zrangestore")
 	}
-	return found.reply()
+	expected := 0
+	if r.by == byRank {
+		expected = selected.Limit
+	}
+	found := newElementsReply(tx, r.scores, expected)
+	s.VisitAll(selected, found.add)
+	return found.Reply()
 }
 
 // within converts the parsed arguments of a range command into a Range of the set s. A range by rank becomes a skip

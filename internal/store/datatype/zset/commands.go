@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -197,15 +198,11 @@ func sortedRandom(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if n < -datatype.MaxRandomElements {
 		return command.ErrorReply(datatype.ErrManyRandom)
 	}
-	// A failed CanRead rejects the command for exceeding the read limit, so the empty reply is never sent.
-	if !s.CanRead(int(min(n, int64(s.Len())))) {
+	// A failed check refuses the command, so the empty reply is never sent.
+	if count := int(min(n, int64(s.Len()))); !s.CanRead(count) || !tx.Hold(max(count, -count)*collection.ValueBytes) {
 		return command.Reply{}
 	}
-	reply := elementsReply{scores: len(args) > 3}
-	for _, e := range s.AtRanks(randomRanks(tx, s.Len(), n)) {
-		reply.add(e)
-	}
-	return reply.reply()
+	return scoredReply(tx, s.AtRanks(randomRanks(tx, s.Len(), n)), len(args) > 3)
 }
 
 // randomRanks returns random numbers from 0 to size-1: up to n different ones in ascending order, or exactly -n that
@@ -240,32 +237,29 @@ func randomRanks(tx command.Tx, size int, n int64) []int {
 // elementsReply collects members, and their scores if scores is set, for a reply. It copies them, because they are
 // valid only while the sorted set is read.
 type elementsReply struct {
+	command.Array
 	scores bool
-	array  []command.Reply
 }
 
-// maxExpectedMembers bounds the capacity that a reply allocates before the members are read: the command may yet be
-// refused.
-const maxExpectedMembers = 1024
-
-// expect allocates capacity for n members.
-func (r *elementsReply) expect(n int) {
-	if n = min(n, maxExpectedMembers); r.scores {
-		n *= 2
+// newElementsReply begins a reply for which n members are expected.
+func newElementsReply(tx command.Tx, scores bool, n int) elementsReply {
+	if scores {
+		return elementsReply{command.NewArray(tx, command.ReplyPairs, 2*n), true}
 	}
-	r.array = slices.Grow(r.array, n)
+	return elementsReply{Array: command.NewArray(tx, command.ReplyArray, n)}
 }
 
 func (r *elementsReply) add(e Scored) {
-	r.array = append(r.array, command.BulkReply(append([]byte{}, e.Member...)))
-	if r.scores {
-		r.array = append(r.array, command.DoubleReply(e.Score))
+	if r.AddBulk(e.Member); r.scores {
+		r.Add(command.DoubleReply(e.Score))
 	}
 }
 
-func (r *elementsReply) reply() command.Reply {
-	if r.scores {
-		return command.Reply{Kind: command.ReplyPairs, Array: r.array}
+// scoredReply returns elements as a reply.
+func scoredReply(tx command.Tx, elements []Scored, scores bool) command.Reply {
+	reply := newElementsReply(tx, scores, len(elements))
+	for _, e := range elements {
+		reply.add(e)
 	}
-	return command.Reply{Kind: command.ReplyArray, Array: r.array}
+	return reply.Reply()
 }

@@ -122,7 +122,7 @@ func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(errPolygonCost)
 	}
 	if s.target == nil {
-		return s.reply(found)
+		return s.reply(tx, found)
 	}
 	event, elements := "geosearchstore", make([]Scored, len(found))
 	if g.circleArgs > 0 {
@@ -337,6 +337,7 @@ func (s *geoSearch) search() []geoMatch {
 	if s.set == nil {
 		return nil
 	}
+	defer s.set.store.Pass(s.set.store.Pass(true))
 	enough := func() bool { return s.any && int64(len(found)) >= s.count || s.edgeTests > maxEdgeTests }
 	for _, scores := range s.area.ScoreRanges() {
 		if enough() {
@@ -345,18 +346,33 @@ func (s *geoSearch) search() []geoMatch {
 		from, to := BeforeScore(scores.From), BeforeScore(scores.To)
 		s.set.Visit(Range{From: from, To: to, Limit: -1}, func(e Scored) bool {
 			if metres, within := s.area.Contains(geo.PositionOf(e.Score)); within {
-				found = append(found, geoMatch{
-					Scored{Member: append([]byte{}, e.Member...), Score: e.Score},
-					metres,
-				})
+				found = s.add(found, geoMatch{e, metres})
 			}
 			s.edgeTests += len(s.area.Vertices)
 			return !enough()
 		})
 	}
-	if !s.set.CanRead(0) { // the scan exceeded the read limit, so the command fails anyway
+	if !s.set.CanRead(0) { // the scan exceeded a limit, so the command fails anyway
 		return nil
 	}
+	return s.best(found)
+}
+
+// add appends a copy of a match. With COUNT it drops the matches that cannot be among the best, once they are as many.
+func (s *geoSearch) add(found []geoMatch, match geoMatch) []geoMatch {
+	if s.count > 0 && int64(len(found)/2) >= s.count {
+		for _, dropped := range found[len(s.best(found)):] {
+			s.set.store.Hold(-scoredBytes - len(dropped.Member))
+		}
+		found = found[:s.count]
+	}
+	s.set.store.Hold(scoredBytes + len(match.Member)) // a refusal ends the scan
+	match.Member = append([]byte{}, match.Member...)
+	return append(found, match)
+}
+
+// best sorts matches by distance if an order is set, and returns the first COUNT.
+func (s *geoSearch) best(found []geoMatch) []geoMatch {
 	if s.order != 0 {
 		slices.SortStableFunc(found, func(a, b geoMatch) int { return s.order * cmp.Compare(a.metres, b.metres) })
 	}
@@ -368,14 +384,14 @@ func (s *geoSearch) search() []geoMatch {
 
 // reply builds the reply of a geo search. Each match is a plain member name, or with WITHDIST, WITHHASH or WITHCOORD
 // an array of the name and those values. Their order is fixed, as in Redis, whatever the order of the options.
-func (s *geoSearch) reply(found []geoMatch) command.Reply {
-	array := make([]command.Reply, len(found))
-	for i, f := range found {
-		array[i] = command.BulkReply(f.Member)
+func (s *geoSearch) reply(tx command.Tx, found []geoMatch) command.Reply {
+	array := command.NewArray(tx, command.ReplyArray, len(found))
+	for _, f := range found {
 		if !s.withDistance && !s.withHash && !s.withPosition {
+			array.Add(command.BulkReply(f.Member))
 			continue
 		}
-		parts := []command.Reply{array[i]}
+		parts := []command.Reply{command.BulkReply(f.Member)}
 		if s.withDistance {
 			parts = append(parts, command.BulkReply(formatFixed(f.metres/s.unit, 4)))
 		}
@@ -385,7 +401,7 @@ func (s *geoSearch) reply(found []geoMatch) command.Reply {
 		if s.withPosition {
 			parts = append(parts, positionReply(geo.PositionOf(f.Score)))
 		}
-		array[i] = command.Reply{Kind: command.ReplyArray, Array: parts}
+		array.Add(command.Reply{Kind: command.ReplyArray, Array: parts})
 	}
-	return command.Reply{Kind: command.ReplyArray, Array: array}
+	return array.Reply()
 }

@@ -187,6 +187,7 @@ const walkedRanks = 128
 // them in ascending order, and continues one scan while the next rank is near, which is cheaper than a seek. Elements
 // that cannot be read stay empty.
 func (s *SortedSet) AtRanks(ranks []int) []Scored {
+	defer s.store.Pass(s.store.Pass(true))
 	elements, wanted := make([]Scored, len(ranks)), make([]int, len(ranks))
 	for i := range wanted {
 		wanted[i] = i
@@ -199,7 +200,8 @@ func (s *SortedSet) AtRanks(ranks []int) []Scored {
 		rank := ranks[wanted[0]]
 		s.Visit(Range{Skip: rank, Limit: -1}, func(e Scored) bool {
 			for again := false; len(wanted) > 0 && ranks[wanted[0]] == rank; again, wanted = true, wanted[1:] {
-				if again && s.tree != nil && !s.store.MayRead(len(e.Member)) { // repeats count as reads too
+				// Repeats count as reads too.
+				if again && s.tree != nil && !s.store.MayRead(len(e.Member)) || !s.store.Hold(len(e.Member)) {
 					wanted = nil
 					break
 				}

@@ -158,6 +158,8 @@ func (d *Document) read(name subkeyName) []byte {
 	if len(data) == 0 {
 		d.damaged("corrupt document: missing page or index bucket")
 	}
-	d.Spend(pageWork + len(data))
+	if d.Spend(pageWork+len(data)) && !d.store.Hold(len(data)) {
+		d.err = errUnreadable
+	}
 	return data
 }
