@@ -217,7 +217,8 @@ const (
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
 	SnapshotRelay katakv.FeatureLevel = 14
 	// LongScripts adds the settings for scripts that run long to the cluster map: busyReplyThreshold, scriptTimeout,
-	// setBusyReplyThreshold and setScriptTimeout.
+	// setBusyReplyThreshold and setScriptTimeout. Scripts, also in participants, have no fixed limits. Nodes send each
+	// other kills of scripts, and errors with CodeBusy.
 	LongScripts katakv.FeatureLevel = 14
 	// HeldMemory limits the memory that a command holds, instead of what it reads. An older leader would exceed its
 	// read limits when it executes a prepared participant again.

@@ -220,7 +220,7 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 // receiveGossip stores a peer's status message, and passes what has changed to the router and the cores. If the peer
 // has a newer cluster map, this node requests it. If the peer newly suspects other nodes, this node probes them too.
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
-	stopped, slow := false, false
+	stopped, slow, busy := false, false, false
 	var disk space.Status
 	var suspected []katakv.NodeID
 	var reindexing []katakv.ShardID
@@ -228,7 +228,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		before := m.lastGossip[from]
 		if before != nil {
 			stopped, disk, slow = before.Stopping, before.Disk(), before.Latency.Slow()
-			reindexing = before.Reindexing
+			reindexing, busy = before.Reindexing, before.Busy
 			// The peer has left out its measurements because they are unchanged.
 			if g.SameMeasured && !before.SameMeasured {
 				g.Measured, g.SameMeasured = before.Measured, false
@@ -249,6 +249,9 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	})
 	if g.Stopping != stopped {
 		m.onEveryCore(func(c *core.Core) { c.SetStopping(from, g.Stopping) })
+	}
+	if g.Busy != busy {
+		m.onEveryCore(func(c *core.Core) { c.SetBusy(from, g.Busy) })
 	}
 	if g.Latency.Slow() != slow {
 		m.onEveryCore(func(c *core.Core) { c.SetSlow(from, g.Latency.Slow()) })

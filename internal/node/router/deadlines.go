@@ -141,13 +141,14 @@ func (d *deadlines) healthy() bool {
 }
 
 // grantGrace gives a write that has missed its deadline for being proposed another graceTime, and reports whether it
-// did. It does so only in a healthy cluster: there the write has waited for a locked key, a busy leader or a leader
-// transfer, and most applications do not retry an error. The write must have a client connection that can be checked
-// before it is resent, and no earlier attempt of unknown outcome (doubtful). Blocking commands get no grace. All
-// extensions end before the final deadline, at which the outcome would be unknown.
+// did. It does so only in a healthy cluster or behind large work: then the write has waited for a locked key, a busy
+// leader or a leader transfer, and most applications do not retry an error. The write must have a client connection
+// that can be checked before it is resent, and no earlier attempt of unknown outcome (doubtful). Blocking commands get
+// no grace. All extensions end before the final deadline, at which the outcome would be unknown.
 func (d *deadlines) grantGrace(g *group) bool {
 	extra := max(*d.now-g.sendBy, 0) + graceTime
-	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.allowSendUntil(g, g.sendBy+extra) {
+	delayed := d.healthy() || g.state != waiting && d.allowedOvertime() > 0
+	if !delayed || g.doubtful || g.waits || g.batch.Client == nil || !d.allowSendUntil(g, g.sendBy+extra) {
 		return false
 	}
 	if g.sendBy += extra; g.request.Until != 0 {
@@ -269,6 +270,9 @@ func (d *deadlines) extendRead(g *group) bool {
 		if !g.request.Operations[i].CountsKeys() {
 			most = maxReadTime
 		}
+	}
+	if slices.ContainsFunc(g.request.Operations, func(op command.Operation) bool { return op.MayHaveScripts() }) {
+		most += d.scriptTime()
 	}
 	gone := g.batch != nil && g.batch.Client != nil && g.batch.Client.Gone()
 	if gone || time.Duration(g.extended)*d.timeout >= most {

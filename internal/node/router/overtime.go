@@ -5,15 +5,17 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A command on a very large collection holds the cores of its shard's replicas for seconds, and through locks it delays
-// other shards too. That is no failure. So while a node reports such work and the cluster is healthy, requests get
-// overtime: they wait beyond the request timeout.
+// other shards too. That is no failure. So while a live node reports such work, requests get overtime: they wait beyond
+// the request timeout. That also holds if another node has failed, when every quorum may need the busy one.
 
 // maxOvertime is the overtime after which a request gets no more. It is several times what the largest commands take.
+// The time that a script may take is added.
 const maxOvertime = 30 * time.Second
 
 // SetBusy records whether a node, which may be this one, has a core with large work.
@@ -29,18 +31,26 @@ func (r *Router) EndOvertime() { r.deadlines.busy = nil }
 
 // allowedOvertime returns how much overtime requests may have now.
 func (d *deadlines) allowedOvertime() time.Duration {
-	isMember := func(id katakv.NodeID) bool { return d.cluster.topology.Node(id) != nil }
-	if d.healthy() && slices.ContainsFunc(d.busy, isMember) {
-		return maxOvertime
+	lives := func(id katakv.NodeID) bool { return d.cluster.topology.Node(id) != nil && !d.cluster.suspects[id] }
+	if slices.ContainsFunc(d.busy, lives) {
+		return maxOvertime + d.scriptTime()
+	}
+	return 0
+}
+
+// scriptTime returns how long a script may hold up a request.
+func (d *deadlines) scriptTime() time.Duration {
+	if m := d.cluster.topology.Map; m != nil && m.FeatureLevel >= feature.LongScripts {
+		return m.Settings.ScriptTimeLimit()
 	}
 	return 0
 }
 
 // grantOvertime extends a request's deadline to one request timeout from now, and reports whether it did. It does so
-// only while a node of a healthy cluster reports large work, such as deleting a huge collection, and up to maxOvertime.
+// only while a live node reports large work, such as deleting a huge collection, and up to maxOvertime.
 // The caller must then move the group to the end of d.active. The time in which writes may be proposed does not change.
 func (d *deadlines) grantOvertime(g *group) bool {
-	if g.overtime >= d.allowedOvertime() || g.doubtful || g.takesRestorePoint() {
+	if g.overtime >= d.allowedOvertime() || d.cluster.suspects[g.tried] || g.doubtful || g.takesRestorePoint() {
 		return false
 	}
 	if b := g.batch; b != nil && (b.Meta || b.Client != nil && b.Client.Gone()) {

@@ -26,11 +26,11 @@ func startBehindLargeWork(h *harness, atomic *router.Atomic, ops ...command.Oper
 
 func TestOvertimeEnds(t *testing.T) {
 	for name, end := range map[string]func(*harness, *client){
-		"the work is done":    func(h *harness, _ *client) { h.router.SetBusy(2, false) },
-		"a node is suspected": func(h *harness, _ *client) { h.router.Suspect(3) },
-		"the client has gone": func(_ *harness, c *client) { c.gone = true },
-		"the node stops":      func(h *harness, _ *client) { h.router.EndOvertime() },
-		"at its limit":        func(h *harness, _ *client) { h.tick(30 * time.Second) },
+		"the work is done":           func(h *harness, _ *client) { h.router.SetBusy(2, false) },
+		"the busy node is suspected": func(h *harness, _ *client) { h.router.Suspect(2) },
+		"the client has gone":        func(_ *harness, c *client) { c.gone = true },
+		"the node stops":             func(h *harness, _ *client) { h.router.EndOvertime() },
+		"at its limit":               func(h *harness, _ *client) { h.tick(90 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)

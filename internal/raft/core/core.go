@@ -83,6 +83,8 @@ type Config struct {
 	Warn func(message string)
 	// Busy is [replica.Config.Busy]. It must not block.
 	Busy func()
+	// Scripts is [replica.Config.Scripts].
+	Scripts command.ScriptSupervisor
 	// Indexes follow the changes of keys; nil: there are none.
 	Indexes Indexes
 }
@@ -198,6 +200,8 @@ type Core struct {
 	fullChanged bool
 	// slow are the nodes that are much slower than their peers.
 	slow map[katakv.NodeID]bool
+	// busy are the other nodes that report large work.
+	busy map[katakv.NodeID]bool
 	// reindexing has the shards whose search indexes each node is rebuilding.
 	reindexing map[katakv.NodeID][]katakv.ShardID
 	// retiring are the replicas that have to leave their shards or are quarantined. They lead only until another
@@ -228,6 +232,7 @@ func New(cfg Config) *Core {
 		stopping:    make(map[katakv.NodeID]bool),
 		full:        make(map[katakv.NodeID]bool),
 		reserves:    make(map[katakv.NodeID]space.Reserve),
+		busy:        make(map[katakv.NodeID]bool),
 		slow:        make(map[katakv.NodeID]bool),
 		reindexing:  make(map[katakv.NodeID][]katakv.ShardID),
 		retiring:    make(map[katakv.ReplicaID]bool),
@@ -275,6 +280,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Seed:           c.cfg.Seed,
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
+		Scripts:        c.cfg.Scripts,
 		Backlogged:     c.backlogged,
 		SubkeyCache:    c.subkeyCache,
 		Now:            &c.now,

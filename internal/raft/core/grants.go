@@ -30,6 +30,12 @@ func (p *grants) Suspects(member katakv.ReplicaID) bool {
 	return len(p.core.suspects) > 0 && p.core.suspects[p.core.nodeOf[member]]
 }
 
+// Busy reports whether the node of a member reports large work.
+func (p *grants) Busy(member katakv.ReplicaID) bool { return p.core.busy[p.core.nodeOf[member]] }
+
+// SetBusy sets whether another node reports large work, such as a long script.
+func (c *Core) SetBusy(node katakv.NodeID, busy bool) { c.busy[node] = busy }
+
 // OldGrantsMayHold reports whether lease grants from an earlier run of this node may still last.
 func (p *grants) OldGrantsMayHold() bool { return p.core.now.Monotonic < p.core.cfg.OldGrantsUntil }
 

@@ -81,6 +81,7 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator = kv.NewEvaluator(w.cfg.Engine, w.raft.state)
 		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, w.cfg.Busy
 		w.evaluator.Subscribers = w.cfg.Subscribers
+		w.evaluator.Supervise(w.cfg.Scripts)
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
 		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)
 	}

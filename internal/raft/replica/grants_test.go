@@ -22,3 +22,5 @@ func (noGrants) Suspects(katakv.ReplicaID) bool { return false }
 
 // OldGrantsMayHold returns false.
 func (noGrants) OldGrantsMayHold() bool { return false }
+
+func (noGrants) Busy(katakv.ReplicaID) bool { return false }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -38,17 +39,19 @@ func (r *Replica) markBusyIfLarge(e *raftpb.Entry) {
 }
 
 // excuseFollowers keeps Raft's quorum check from deposing a leader whose followers are silent only because they are
-// applying a large entry. During the grace period, it fakes a heartbeat response from each follower that has the entry
-// and whose node still answers probes. That is safe: a heartbeat response without a context confirms no read, and
-// leases do not depend on it.
+// applying a large entry, or their nodes report other large work. It fakes a heartbeat response from each such follower
+// whose node still answers probes. That is safe: a heartbeat response without a context confirms no read, and leases do
+// not depend on it.
 func (r *Replica) excuseFollowers() {
 	large := r.committed.large
-	if !r.raft.leads || r.cfg.now().Monotonic >= large.until {
+	applying := r.cfg.now().Monotonic < large.until
+	busy := func(id uint64) bool { return r.cfg.Grants.Busy(katakv.ReplicaID(id)) }
+	if !r.raft.leads || !applying && !slices.ContainsFunc(r.raft.voters(), busy) {
 		return
 	}
 	var excused []uint64
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if !p.RecentActive && p.Match >= large.index && !r.cfg.silent(katakv.ReplicaID(id)) {
+		if !p.RecentActive && (applying && p.Match >= large.index || busy(id)) && !r.cfg.silent(katakv.ReplicaID(id)) {
 			excused = append(excused, id)
 		}
 	})

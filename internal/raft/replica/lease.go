@@ -27,6 +27,8 @@ type Grants interface {
 	Node(member katakv.ReplicaID) katakv.NodeID
 	// Suspects reports whether the node of a member seems to be down or unreachable.
 	Suspects(member katakv.ReplicaID) bool
+	// Busy reports whether the node of a member reports large work, during which the member may not answer.
+	Busy(member katakv.ReplicaID) bool
 	// OldGrantsMayHold reports whether grants that this node gave before its last start may still hold.
 	OldGrantsMayHold() bool
 }

@@ -16,6 +16,9 @@ const maxQuickArguments = 2000
 // LongRead is a request that counts keys, or reads very many keys or a large collection. That would delay the other
 // requests of the core. So the request leaves the core with a snapshot of the engine, and another goroutine answers it.
 type LongRead struct {
+	// Scripts, if set before Answer, lets scripts run long.
+	Scripts command.ScriptSupervisor
+
 	done        Completion // without the replies
 	view        engine.Snapshot
 	state       *kv.ShardState
@@ -80,6 +83,7 @@ func (c *LongRead) Drop() Completion {
 func (c *LongRead) Answer(goOn func() bool) Completion {
 	answers := kv.NewAnswers(c.view)
 	answers.While(goOn)
+	answers.Supervise(c.Scripts)
 	if c.reads {
 		answers.SetPresentTime(c.latest)
 		// A strong read must not return a key that may have expired since the last entry: the leader decides that.

@@ -59,6 +59,8 @@ type Config struct {
 	Warn func(message string)
 	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
 	Busy func()
+	// Scripts supervises the scripts that a leader evaluates; nil: they have fixed limits.
+	Scripts command.ScriptSupervisor
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
 	Backlogged func(katakv.ShardID) bool
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.

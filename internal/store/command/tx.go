@@ -92,6 +92,9 @@ type Tx interface {
 	// if a command was refused because it reads too much. The writes are kept only if do returns counts = true and no
 	// command was refused. Attempt returns the reply of do.
 	Attempt(do func(run func(op *Operation) (Reply, bool)) (reply Reply, counts bool)) Reply
+	// GovernScript returns the limits for the script that do of Attempt is about to run. If it returns nil, the script
+	// must end within fixed limits that are the same on every node.
+	GovernScript(ScriptProgram) ScriptGovernor
 	// ScriptRules returns [Operation.ScriptRules] of the operation.
 	ScriptRules() []byte
 	// FeatureLevel returns the cluster's feature level. It is known only to operations that may write.

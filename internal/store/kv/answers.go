@@ -43,6 +43,9 @@ func (a *Answers) Done() { a.From(nil) }
 // While sets a function that long reads call from time to time. Once it returns false, they stop with an error.
 func (a *Answers) While(goOn func() bool) { a.tx.meter.goOn = goOn }
 
+// Supervise lets scripts run long, under a supervisor.
+func (a *Answers) Supervise(s command.ScriptSupervisor) { a.tx.supervisor = s }
+
 // SetLatestTime sets the highest time that the shards' leaders may have reached by now. If a read meets a key that
 // expires before that, [NeedsLeader] is true of its reply, and the leader has to answer it by a later clock.
 // Without SetLatestTime, reads are answered by the time in the state.

@@ -154,6 +154,9 @@ func (e *Evaluator) CacheSubkeys(pool *subkeycache.Pool) {
 	e.pending.cache = pool.NewCache()
 }
 
+// Supervise lets scripts run long, under a supervisor; nil: they have fixed limits.
+func (e *Evaluator) Supervise(s command.ScriptSupervisor) { e.tx.supervisor = s }
+
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
@@ -371,6 +374,11 @@ func (e *Evaluator) Applied(index katakv.Index) {
 
 // revision returns the revision for the next record of the entry.
 func (e *Evaluator) revision() katakv.Revision {
+	// Nobody sees the states within a script, so a long one may repeat a revision. That leaves the remaining positions
+	// to the values that it creates, each of which needs its own.
+	if d := &e.pending; d.position > 2*fullPosition && e.tx.script.governor.tx != nil && !e.tx.locks.inParticipant {
+		return katakv.NewRevision(d.index, d.position-1)
+	}
 	_, revision := e.nextRevision()
 	return revision
 }

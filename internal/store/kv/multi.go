@@ -92,7 +92,11 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: outer.mostHeld}
 	reply, counts := t.runScript(do)
 	t.meter.replySize = outer
-	t.meter.addToReply(valueBytes(&reply))
+	values := valueBytes(&reply)
+	// Millions of tiny elements would not fit into a message to another node either.
+	if t.meter.addToReply(values) && values+overheadBytes(&reply) > maxOperationReplyBytes && !t.meter.committed() {
+		t.refuse(errTooMuch)
+	}
 	t.last, t.opened = found{}, false
 	if t.eval != nil {
 		t.eval.pending.endSavepoint(before, counts)
@@ -112,9 +116,9 @@ func (t *tx) runScript(
 	if t.op.ReportsReads {
 		t.script.reads = scripting.NewReadRecorder(t.op)
 	}
+	defer t.script.end() // also after a panic
 	reply, counts = do(t.script.run)
 	reads, limitation := t.script.reads, t.script.limitation
-	t.script = runningScript{run: t.script.run}
 	// If the script has failed at a limit that Redis does not have, an enclosing transaction must abort. The
 	// transaction recognizes that by the error code.
 	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
@@ -132,8 +136,14 @@ type runningScript struct {
 	reads      *scripting.ReadRecorder // nil unless the operation reports reads
 	limitation *katakv.Error           // of the last command
 	listings   *listings               // nil until a command lists keys
+	governor   scriptGovernor
 	// run is runForScript as a function value, which would otherwise take an allocation for each script.
 	run func(*command.Operation) (command.Reply, bool)
+}
+
+func (s *runningScript) end() {
+	s.governor.end()
+	*s = runningScript{run: s.run}
 }
 
 // runForScript executes one command that a script calls, in the command's own database. It records the command's reads
@@ -144,12 +154,14 @@ func (t *tx) runForScript(op *command.Operation) (command.Reply, bool) {
 		t.script.reads.Record(op)
 	}
 	database := t.useDatabase(op.DB)
-	reply, ok := t.nextOrGuess(op)
+	t.script.governor.beginCommand()
+	reply, _ := t.nextOrGuess(op)
+	t.script.governor.endCommand()
 	t.database = database
 	if t.script.limitation = nil; reply.HitsLimitation() {
 		t.script.limitation = reply.Err
 	}
-	return reply, ok
+	return reply, t.refusal == nil
 }
 
 // ScriptRules implements [command.Tx].

@@ -20,11 +20,12 @@ import (
 
 // place is a shard with the slots of a and b, whose log is applied at once.
 type place struct {
-	t     *testing.T
-	e     engine.Engine
-	m     *kv.ShardState
-	w     *kv.Writer
-	clock int64
+	t       *testing.T
+	e       engine.Engine
+	m       *kv.ShardState
+	w       *kv.Writer
+	clock   int64
+	scripts command.ScriptSupervisor
 }
 
 func newPlace(t *testing.T) *place {
@@ -36,6 +37,7 @@ func newPlace(t *testing.T) *place {
 func (p *place) do(ops ...command.Operation) string {
 	p.t.Helper()
 	evaluator := kv.NewEvaluator(p.e, p.m)
+	evaluator.Supervise(p.scripts)
 	data, replies := evaluate(p.t, evaluator, p.m.Meta().Applied+1, p.clock, ops...)
 	applyEntry(p.t, p.w, p.m, data)
 	if len(replies) < len(ops) {
@@ -82,6 +84,7 @@ func (p *place) prepare(participant *txn.Participant) txn.ParticipantAnswer {
 func evaluateAndApply(p *place, op command.Operation) (blocked bool, replies []command.Reply) {
 	p.t.Helper()
 	evaluator := kv.NewEvaluator(p.e, p.m)
+	evaluator.Supervise(p.scripts)
 	data, replies := evaluate(p.t, evaluator, p.m.Meta().Applied+1, p.clock, op)
 	applyEntry(p.t, p.w, p.m, data)
 	return evaluator.Blocked(), replies

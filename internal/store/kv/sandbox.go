@@ -60,6 +60,8 @@ type SandboxLimits struct {
 	DatabaseZero uint8
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
+	// Scripts is for [Evaluator.Supervise].
+	Scripts command.ScriptSupervisor
 	// LoadTime is for [Evaluator.SetLoadTime].
 	LoadTime int64
 }
@@ -82,6 +84,7 @@ func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}})
 	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
 	e.Journals, e.Subscribers = limits.Journals, limits.Subscribers
+	e.Supervise(limits.Scripts)
 	e.SetLoadTime(limits.LoadTime)
 	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
 	e.tx.sandbox = &Sandbox{limits: limits, host: host, e: e}

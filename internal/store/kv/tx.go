@@ -46,6 +46,8 @@ type tx struct {
 	changes int
 	random  random
 	script  runningScript
+	// supervisor watches scripts; nil: they have fixed limits.
+	supervisor command.ScriptSupervisor
 
 	key []byte // buffer for engine keys
 }
@@ -367,10 +369,15 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	e, s := t.eval, slot.In(t.database, key)
-	if len(value) > layout.ChunkBytes && !t.eval.records.mayCreate() {
+	var creation, revision katakv.Revision
+	switch {
+	case len(value) <= layout.ChunkBytes:
+		revision = e.revision()
+	case e.records.mayCreate():
+		creation, revision = e.nextRevision()
+	default:
 		return 0
 	}
-	creation, revision := e.nextRevision()
 	// The old record is read only to delete its subkeys and its expiry marker. A marker that stayed would delete the
 	// new value at the old expiry time. In a slot without either, the write is blind.
 	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {

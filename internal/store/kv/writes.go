@@ -230,10 +230,14 @@ func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revisi
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
+// maxKeyBufferBytes ends the doubling of the buffer for keys. A script may replace the same few writes millions of
+// times, and only their latest keys are needed.
+const maxKeyBufferBytes = 256 << 10
+
 // reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
 func (w *writes) reserveKeyBytes(size int) {
 	if cap(w.keys)-len(w.keys) < size {
-		w.keys = make([]byte, 0, max(2*cap(w.keys), size))
+		w.keys = make([]byte, 0, max(min(2*cap(w.keys), maxKeyBufferBytes), size))
 	}
 }
 
@@ -301,6 +305,10 @@ func (w *writes) put(next layout.Write) {
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {
+	// Each replacement below a savepoint is remembered for a rollback, which a script may repeat without end.
+	if at < w.kept && len(w.replaced) >= maxKeptWrites {
+		return false
+	}
 	// A record of an annotated participant must stay, or CDC would attribute the later write to its transaction. A
 	// subkey must not move in front of a range deletion, which would delete it.
 	key := w.list[at].Key

@@ -35,6 +35,18 @@ func (a *arena) reset() {
 	a.frames.reset()
 }
 
+// close sends the run's further values to the heap. The arena keeps garbage alive, which is only harmless while the run
+// has allocated little.
+func (a *arena) close() {
+	a.strings.close()
+	a.tables.close()
+	a.values.close()
+	a.nodes.close()
+	a.functions.close()
+	a.cells.close()
+	a.upvalues.close()
+}
+
 // slab hands out zero values from its capacity, and from the heap when that is used up.
 type slab[T any] []T
 
@@ -56,6 +68,8 @@ func (s *slab[T]) add(v T) *T {
 	return p
 }
 
+func (s *slab[T]) close() { *s = (*s)[:cap(*s)] }
+
 func (s *slab[T]) reset() {
 	clear(*s)
 	*s = (*s)[:0]
@@ -75,17 +89,18 @@ func (s *State) Reset(limits Limits, globals, stringMethods *Table) {
 	clear(s.segments[0][:min(s.used, len(s.segments[0]))])
 	clear(s.segments[1:])
 	*shared = sharedState{
-		stepsLeft: limits.Steps, bytesLeft: limits.Bytes, globals: globals, stringMeta: stringMethods, arena: a,
+		account: account{stepsLeft: limits.Steps, bytesLeft: limits.Bytes},
+		main:    s, globals: globals, stringMeta: stringMethods, arena: a,
 	}
 	*s = State{sharedState: shared, frames: s.frames[:0], segments: s.segments[:1]}
 }
 
 // newString returns a string without counting its memory.
-func (s *State) newString(text string) Value {
+func (s *State) newString(text string, origin stringOrigin) Value {
 	if s == nil {
 		return String(text)
 	}
-	return Value{ref: s.arena.strings.add(str{text: text})}
+	return Value{ref: s.arena.strings.add(str{text: text, origin: origin})}
 }
 
 // newTable returns an empty table without counting its memory.

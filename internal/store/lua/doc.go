@@ -5,9 +5,9 @@
 //	results, err := state.Run(chunk)
 //
 // The result of a chunk depends only on its source, the globals and what their functions return. Every step and every
-// allocated byte is counted, so a chunk that runs too long or takes too much memory stops at the same place wherever it
-// runs. The functions next and pairs visit the keys of a table in the order of Lua 5.1, because the replies of scripts
-// depend on it.
+// allocated byte is counted. With [Limits], a chunk that takes too much stops at the same place wherever it runs. A
+// [Governor] instead decides while the chunk runs, and is told how much memory it holds. The functions next and pairs
+// visit the keys of a table in the order of Lua 5.1, because the replies of scripts depend on it.
 //
 // These parts of Lua are left out: files, processes, the debug library, and string.dump. Go collects the garbage.
 //

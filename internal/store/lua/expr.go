@@ -225,7 +225,7 @@ func (e *concatExpr) eval(f *frame) Value {
 			b.WriteString(text)
 		}
 		s.top = before
-		return s.newString(b.String())
+		return s.newString(b.String(), allocated)
 	}
 	v := values[0]
 	for i := 1; i < len(values); i++ {
@@ -286,6 +286,7 @@ func (e *tableExpr) eval(f *frame) Value {
 	}
 	t := s.NewTable(constructorSize(positional), constructorSize(e.named))
 	before, n, stored := s.top, 0, 0
+	s.reserve(1)[0] = Value{ref: t} // so that a measurement finds what functions have returned for its fields
 	values := t.array
 	if e.named > 0 {
 		values = s.reserve(positional) // separate, since fields with keys may set the same positions of the array

@@ -53,7 +53,7 @@ func (t *Table) Clone() *Table {
 // depend on earlier runs.
 func (s *State) Adopt(t *Table) {
 	s.Alloc(tableBytes + len(t.nodes)*nodeBytes + len(t.array)*valueBytes)
-	t.id = s.newID()
+	t.id, t.mark = s.newID(), 0
 }
 
 // ArgumentError raises the error that the n-th argument of a function is wrong; the first one is 1.
@@ -444,5 +444,6 @@ func (s *State) load(name, source string) []Value {
 	if err != nil {
 		return []Value{Nil, s.String(err.Error())}
 	}
+	s.Retain(chunk.Bytes)
 	return s.Return(Value{ref: &Function{proto: chunk.main, id: s.newID()}})
 }

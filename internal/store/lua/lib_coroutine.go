@@ -1,6 +1,9 @@
 package lua
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // coroutine is a coroutine of Lua. It has a Go stack of its own, but never runs in parallel: the caller that resumes it
 // waits until it yields or ends.
@@ -88,6 +91,9 @@ func (s *State) newCoroutine(arguments []Value, function string) *coroutine {
 	if argument(arguments, 1).AsFunction() == nil {
 		s.ArgumentError(1, function, "Lua function expected")
 	}
+	if s.governor != nil {
+		s.coroutines = slices.DeleteFunc(s.coroutines, (*coroutine).releaseIfDead)
+	}
 	if len(s.coroutines) >= maxCoroutines {
 		s.Errorf("too many coroutines")
 	}
@@ -148,6 +154,16 @@ func (c *coroutine) run(s *State, arguments []Value) ([]Value, *Error) {
 		c.status = "suspended"
 	}
 	return results, nil
+}
+
+// releaseIfDead frees the stacks of a coroutine that has ended, and reports whether it has.
+func (c *coroutine) releaseIfDead() bool {
+	if c.status != "dead" {
+		return false
+	}
+	c.stop()
+	*c = coroutine{id: c.id, status: c.status}
+	return true
 }
 
 // endCoroutines ends all suspended coroutines of the run, which frees their Go stacks.

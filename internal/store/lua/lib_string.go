@@ -1,6 +1,9 @@
 package lua
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 var stringFunctions = map[string]Native{
 	"len": func(s *State, arguments []Value) []Value {
@@ -52,11 +55,11 @@ func stringRepeat(s *State, arguments []Value) []Value {
 	if n <= 0 || text == "" {
 		return s.Return(String(""))
 	}
-	if n > s.bytesLeft/len(text) {
+	if n > math.MaxInt32/len(text) {
 		panic(limitExceeded{ErrBytes})
 	}
 	s.Alloc(n*len(text) + stringBytes)
-	return s.Return(String(strings.Repeat(text, n)))
+	return s.Return(s.newString(strings.Repeat(text, n), allocated))
 }
 
 // sliceRange converts the arguments of string.sub and string.byte to a range of positions within a text; the first is
@@ -79,7 +82,7 @@ func stringSub(s *State, arguments []Value) []Value {
 	if from > to {
 		return s.Return(String(""))
 	}
-	return s.Return(s.String(text[from-1 : to]))
+	return s.Return(s.Substring(text[from-1 : to]))
 }
 
 // stringByte implements Lua's string.byte(text, from, to): it returns the codes of those bytes as separate values. The
@@ -175,7 +178,7 @@ func stringGMatch(s *State, arguments []Value) []Value {
 	}
 	from := 0
 	s.Alloc(functionBytes)
-	return s.Return(NewFunction("gmatch_aux", func(s *State, _ []Value) []Value {
+	iterator := NewFunction("gmatch_aux", func(s *State, _ []Value) []Value {
 		// Another coroutine, which has a State of its own, may call the iterator.
 		m.state = s
 		for ; from <= len(m.text); from++ {
@@ -190,7 +193,9 @@ func stringGMatch(s *State, arguments []Value) []Value {
 			}
 		}
 		return nil
-	}))
+	})
+	iterator.AsFunction().upvalues = []*cell{{arguments[0]}, {arguments[1]}} // so that a measurement finds them
+	return s.Return(iterator)
 }
 
 // stringGSub implements Lua's string.gsub(text, pattern, replacement, limit). It returns the text with up to limit

@@ -60,7 +60,7 @@ func tableConcat(s *State, arguments []Value) []Value {
 }
 
 // tableInsert implements Lua's table.insert(table, [position,] value). Without a position it appends. Otherwise it
-// first shifts the later elements up. The shift is charged to the script's step limit in advance, since a very negative
+// first shifts the later elements up. The shift is charged to the script's steps as it goes, since a very negative
 // position would make it arbitrarily long.
 func tableInsert(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "insert")
@@ -70,8 +70,8 @@ func tableInsert(s *State, arguments []Value) []Value {
 	case 2:
 	case 3:
 		at = s.IntArgument(arguments, 2, "insert")
-		s.Spend(max(end-at, 0))
 		for i := max(end, at); i > at; i-- {
+			s.Spend(1)
 			s.rawSet(t, Int(i), t.Index(i-1))
 		}
 	default:

@@ -204,7 +204,7 @@ func (s *State) concat(a, b Value, fromA, fromB expr) Value {
 	y, both := b.ToText()
 	if ok && both {
 		s.Alloc(len(x) + len(y) + stringBytes)
-		return String(x + y)
+		return s.newString(x+y, allocated)
 	}
 	handler := s.metamethod(a, metaConcat)
 	if handler.IsNil() {

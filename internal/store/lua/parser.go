@@ -191,7 +191,7 @@ func (p *parser) statement() stmt {
 		p.expect("do")
 		body := p.loop()
 		p.expectClosing("end", "while", line)
-		return &whileStmt{condition, body}
+		return &whileStmt{condition, body, p.iterationCost()}
 	case "do":
 		p.advance()
 		body := p.block()
@@ -231,6 +231,12 @@ func (p *parser) statement() stmt {
 	return p.expressionStatement()
 }
 
+// iterationCost returns the steps for each evaluation of the current loop's condition. A short one costs a single step.
+func (p *parser) iterationCost() int {
+	const freeNodes = 8
+	return max(p.nodes-freeNodes, 1)
+}
+
 // loop reads the body of a loop, in which break is allowed.
 func (p *parser) loop() block {
 	p.function.loops++
@@ -266,7 +272,7 @@ func (p *parser) repeatStatement(line int) stmt {
 	condition := p.expression()
 	p.function.loops--
 	p.function.active = p.function.active[:visible]
-	return &repeatStmt{body, condition}
+	return &repeatStmt{body, condition, p.iterationCost()}
 }
 
 // forStatement parses a numeric loop (for i = from, to, step) or a generic one (for k, v in values) of Lua. The loop

@@ -349,7 +349,7 @@ func (m *matcher) capture(i, from, to int) Value {
 		if i > 0 {
 			m.state.Errorf("invalid capture index")
 		}
-		return m.state.String(m.text[from:to])
+		return m.state.Substring(m.text[from:to])
 	}
 	switch m.captures[i].length {
 	case unfinished:
@@ -357,7 +357,7 @@ func (m *matcher) capture(i, from, to int) Value {
 	case position:
 		return Int(m.captures[i].from + 1)
 	}
-	return m.state.String(m.captureText(i))
+	return m.state.Substring(m.captureText(i))
 }
 
 // results returns the captures of the Lua pattern match from..to as the results of a string function. If the pattern

@@ -2,20 +2,6 @@ package lua
 
 import "fmt"
 
-// Limits bound a run. Beyond them it ends with [ErrSteps] or [ErrBytes], which scripts cannot catch.
-type Limits struct {
-	// Steps bounds the number of executed syntax nodes, plus the work of native functions.
-	Steps int
-	// Bytes bounds all allocations together, including memory that is no longer in use.
-	Bytes int
-}
-
-// The errors of runs that exceed their limits.
-var (
-	ErrSteps = fmt.Errorf("the script takes too many steps")
-	ErrBytes = fmt.Errorf("the script takes too much memory")
-)
-
 // Error is an error that a script has raised, and that scripts can catch.
 type Error struct {
 	Value Value
@@ -29,9 +15,6 @@ func (e *Error) Error() string {
 	return text
 }
 
-// limitExceeded is the panic of a run that exceeds a limit. Scripts can catch no panic other than *Error.
-type limitExceeded struct{ err error }
-
 // Native is a function written in Go. Its arguments and results are valid until the next call.
 type Native func(s *State, arguments []Value) []Value
 
@@ -42,6 +25,7 @@ type Function struct {
 	proto    *proto
 	upvalues []*cell
 	id       uint32
+	mark     mark
 }
 
 // NewFunction returns a native function as a value. The name appears in messages.
@@ -73,6 +57,9 @@ type State struct {
 	used      int        // how much of the first segment may hold values
 	line      int        // of the current call or operation
 	coroutine *coroutine // nil: the main one
+	// temporary is what the current statements of all running functions have allocated. Intermediate results and the
+	// buffers of native functions are only on Go's stack, where a measurement cannot find them.
+	temporary int
 	// byNative says that the next call comes from a native function, and fromNative that the current native function
 	// was called by another one.
 	byNative, fromNative bool
@@ -83,11 +70,12 @@ type State struct {
 
 // sharedState is the state that all coroutines of a run share.
 type sharedState struct {
-	stepsLeft, bytesLeft int // what is left of the limits
-	globals              *Table
-	stringMeta           *Table
-	ids                  uint32
-	arena                arena // empty until the first Reset
+	account
+	main       *State
+	globals    *Table
+	stringMeta *Table
+	ids        uint32
+	arena      arena // empty until the first Reset
 	// seed is the state of math.random, once seeded is set.
 	seed   uint64
 	seeded bool
@@ -114,42 +102,18 @@ type frame struct {
 	oneResult [1]Value
 	calledAt  int // line
 	byNative  bool
+	// outerTemporary is [State.temporary] at the call.
+	outerTemporary int
 }
 
 // New returns a run with globals, which may be frozen, and the metatable of strings.
 func New(limits Limits, globals, stringMethods *Table) *State {
 	s := &State{sharedState: &sharedState{
-		stepsLeft: limits.Steps, bytesLeft: limits.Bytes, globals: globals, stringMeta: stringMethods,
+		account: account{stepsLeft: limits.Steps, bytesLeft: limits.Bytes}, globals: globals, stringMeta: stringMethods,
 	}}
-	s.segments = [][]Value{make([]Value, stackSlots)}
+	s.main, s.segments = s, [][]Value{make([]Value, stackSlots)}
 	return s
 }
-
-// Spend subtracts steps from those that are left. It ends the run if there are not enough.
-func (s *State) Spend(steps int) {
-	if s == nil {
-		return
-	}
-	if s.stepsLeft -= steps; s.stepsLeft < 0 {
-		panic(limitExceeded{ErrSteps})
-	}
-}
-
-// Alloc charges bytes to the script's memory limit, and ends the run if that is exceeded, or if the size has overflowed
-// to a negative number. Call it before allocating. It also charges steps, since filling the memory takes time. A nil
-// state counts nothing.
-func (s *State) Alloc(bytes int) {
-	if s == nil {
-		return
-	}
-	if s.bytesLeft -= bytes; s.bytesLeft < 0 || bytes < 0 {
-		panic(limitExceeded{ErrBytes})
-	}
-	s.stepsLeft -= bytes / bytesPerStep
-}
-
-// bytesPerStep is how many bytes are written in about the time of one step.
-const bytesPerStep = 64
 
 // newID returns an id for a table, function or coroutine. Ids take the place of addresses, which would differ between
 // runs.
@@ -164,7 +128,13 @@ func (s *State) newID() uint32 {
 // String returns a string, whose memory it counts.
 func (s *State) String(text string) Value {
 	s.Alloc(len(text) + stringBytes)
-	return s.newString(text)
+	return s.newString(text, allocated)
+}
+
+// Substring is [State.String] for a text that shares its memory with a longer one.
+func (s *State) Substring(text string) Value {
+	s.Alloc(len(text) + stringBytes)
+	return s.newString(text, sliced)
 }
 
 // NewTable returns a table of this run with capacity for array elements and for other keys. It counts the memory.
@@ -218,7 +188,7 @@ func (s *State) Where(level int) string {
 // Line returns the line of the current call or operation.
 func (s *State) Line() int { return s.line }
 
-// Run executes a chunk. The error is an [*Error], [ErrSteps] or [ErrBytes].
+// Run executes a chunk. The error is an [*Error], [ErrSteps], [ErrBytes] or [ErrStopped].
 func (s *State) Run(c *Chunk) (results []Value, err error) {
 	return s.RunWith(func() *Table { return s.globals }, c)
 }
@@ -233,8 +203,10 @@ func (s *State) RunFunction(globals func() *Table, function Value, arguments fun
 	return s.run(globals, func() []Value { return s.callValue(function, arguments()) })
 }
 
-// Metered calls f, which charges work to the limits after a run. The error is [ErrSteps] or [ErrBytes].
-func (s *State) Metered(f func()) error {
+// Metered calls f, which charges work on the result of a run to its limits. The error is as for Run.
+func (s *State) Metered(result Value, f func()) error {
+	s.temporary = 0
+	s.reserve(1)[0] = result
 	_, err := s.run(func() *Table { return s.globals }, func() []Value { f(); return nil })
 	return err
 }
@@ -259,6 +231,7 @@ func (s *State) run(globals func() *Table, body func() []Value) (results []Value
 		}
 	}()
 	s.globals = globals()
+	s.temporary = 0
 	return body(), nil
 }
 
@@ -343,6 +316,7 @@ func (s *State) call(f *Function, arguments []Value) []Value {
 	}
 	fr := s.frames[s.depth]
 	fr.function, fr.calledAt, fr.byNative, fr.varargs, fr.results = f, s.line, byNative, nil, nil
+	fr.outerTemporary = s.temporary
 	s.depth++
 	s.height += f.proto.height
 	before := s.top
@@ -358,7 +332,7 @@ func (s *State) call(f *Function, arguments []Value) []Value {
 	s.top = before
 	s.height -= f.proto.height
 	s.depth--
-	s.line = fr.calledAt
+	s.line, s.temporary = fr.calledAt, fr.outerTemporary
 	return fr.results
 }
 

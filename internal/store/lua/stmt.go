@@ -49,10 +49,12 @@ type (
 	whileStmt struct {
 		condition expr
 		body      block
+		cost      int // of an iteration, without the body
 	}
 	repeatStmt struct {
 		body      block
 		condition expr
+		cost      int
 	}
 	// numericForStmt is the numeric for loop.
 	numericForStmt struct {
@@ -74,12 +76,21 @@ type (
 // to the script's step limit first, so expressions need not count their own steps.
 func (b block) exec(f *frame) completion {
 	for i := range b {
-		f.state.Spend(b[i].cost)
+		f.begin(b[i].cost)
 		if s := b[i].exec(f); s != normal {
 			return s
 		}
 	}
 	return normal
+}
+
+// begin charges the steps of a statement or iteration, and releases the temporaries of the previous one.
+func (f *frame) begin(steps int) {
+	s := f.state
+	s.temporary = f.outerTemporary
+	if s.stepsLeft -= steps; s.stepsLeft < 0 {
+		s.renewSteps()
+	}
 }
 
 func (s *doStmt) exec(f *frame) completion { return s.body.exec(f) }
@@ -242,7 +253,7 @@ func (s *ifStmt) exec(f *frame) completion {
 // with an empty body.
 func (s *whileStmt) exec(f *frame) completion {
 	for s.condition.eval(f).isTrue() {
-		f.state.Spend(1)
+		f.begin(s.cost)
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
 		}
@@ -254,7 +265,7 @@ func (s *whileStmt) exec(f *frame) completion {
 // even an endless loop with an empty body.
 func (s *repeatStmt) exec(f *frame) completion {
 	for {
-		f.state.Spend(1)
+		f.begin(s.cost)
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
 		}
@@ -281,7 +292,7 @@ func (s *numericForStmt) exec(f *frame) completion {
 		step = number(s.step, "step")
 	}
 	for i := from; step > 0 && i <= to || step <= 0 && i >= to; i += step {
-		f.state.Spend(1)
+		f.begin(1)
 		f.declare(s.variable, Number(i))
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
@@ -294,11 +305,18 @@ func (s *numericForStmt) exec(f *frame) completion {
 // its state, and the previous first result. Each iteration calls the function with the other two, until its first
 // result is nil. The arguments are put on the Lua stack, which avoids an allocation.
 func (s *genericForStmt) exec(f *frame) completion {
-	var control [3]Value
-	copy(control[:], f.evalAll(s.values))
+	before := f.state.top
+	control := f.state.reserve(3)
+	copy(control, f.evalAll(s.values))
+	c := s.iterate(f, control)
+	f.state.top = before
+	return c
+}
+
+func (s *genericForStmt) iterate(f *frame, control []Value) completion {
 	state := f.state
 	for {
-		state.Spend(1)
+		f.begin(1)
 		state.line = s.line
 		before := state.top
 		arguments := state.reserve(2)

@@ -21,6 +21,7 @@ type Table struct {
 	meta *Table
 	// frozen says that the table must not change any more.
 	frozen bool
+	mark   mark
 	id     uint32
 }
 

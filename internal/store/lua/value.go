@@ -22,7 +22,18 @@ type str struct {
 	text   string
 	hash   uint32
 	hashed bool
+	origin stringOrigin
+	mark   mark
 }
+
+// stringOrigin says whose memory the text of a string is.
+type stringOrigin uint8
+
+const (
+	uncounted stringOrigin = iota // not that of a run, as for a constant
+	allocated
+	sliced // that of a longer text
+)
 
 // Mark is a value that equals only itself. Scripts see it as a light userdata, for which tostring returns Text.
 type Mark struct{ Text string }
@@ -54,7 +65,9 @@ func String(text string) Value { return Value{ref: &str{text: text}} }
 // Constant returns a string whose hash is already computed, so that goroutines may share it. Its memory is not counted.
 func Constant(text string) Value { return constant(text) }
 
-func constant(text string) Value { return Value{ref: &str{text, hashOf(text), true}} }
+func constant(text string) Value {
+	return Value{ref: &str{text: text, hash: hashOf(text), hashed: true}}
+}
 
 // IsNil reports whether v is nil.
 func (v Value) IsNil() bool { return v.ref == nil }

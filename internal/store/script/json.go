@@ -52,6 +52,7 @@ func newJSONModule(s *lua.State, _ []lua.Value) []lua.Value {
 	functions := jsonModule(strconv.Itoa(int(n)) + " ").functions()
 	t := s.NewTable(0, len(functions)+len(jsonFields))
 	s.Alloc(len(functions) * functionBytes)
+	s.Retain(len(functions) * functionBytes)
 	lua.Register(t, functions)
 	addJSONFields(t)
 	return s.Return(lua.TableValue(t))

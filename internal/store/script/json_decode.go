@@ -211,7 +211,7 @@ func (d *jsonDecoder) string() jsonToken {
 		case '"':
 			d.at++
 			if text == nil {
-				return jsonToken{jsonString, d.state.String(d.text[from : d.at-1]), begin}
+				return jsonToken{jsonString, d.state.Substring(d.text[from : d.at-1]), begin}
 			}
 			return jsonToken{jsonString, d.state.String(string(append(text, d.text[from:d.at-1]...))), begin}
 		case '\\':

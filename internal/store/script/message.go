@@ -216,13 +216,13 @@ func (m *messageReader) value(depth int) lua.Value {
 	case c <= 0x9f:
 		return m.table(int(c&15), false, depth)
 	case c <= 0xbf:
-		return m.state.String(m.take(int(c & 31)))
+		return m.state.Substring(m.take(int(c & 31)))
 	case c == 0xc0:
 		return lua.Nil
 	case c == 0xc2 || c == 0xc3:
 		return lua.Bool(c == 0xc3)
 	case c >= 0xc4 && c <= 0xc6:
-		return m.state.String(m.take(int(m.number(1 << (c - 0xc4)))))
+		return m.state.Substring(m.take(int(m.number(1 << (c - 0xc4)))))
 	case c == 0xca:
 		return lua.Number(float64(math.Float32frombits(uint32(m.number(4)))))
 	case c == 0xcb:
@@ -236,7 +236,7 @@ func (m *messageReader) value(depth int) lua.Value {
 		unused := 64 - 8*bytes
 		return lua.Number(float64(int64(m.number(bytes)<<unused) >> unused))
 	case c >= 0xd9 && c <= 0xdb:
-		return m.state.String(m.take(int(m.number(1 << (c - 0xd9)))))
+		return m.state.Substring(m.take(int(m.number(1 << (c - 0xd9)))))
 	case c == 0xdc || c == 0xdd:
 		return m.table(int(m.number(2<<(c-0xdc))), false, depth)
 	case c == 0xde || c == 0xdf:

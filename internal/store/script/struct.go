@@ -201,13 +201,13 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 		switch option {
 		case 'x':
 		case 'c':
-			values = append(values, s.String(data[at:at+size]))
+			values = append(values, s.Substring(data[at:at+size]))
 		case 's':
 			size = strings.IndexByte(data[at:], 0)
 			if size < 0 {
 				s.Errorf("unfinished string in data")
 			}
-			values = append(values, s.String(data[at:at+size]))
+			values = append(values, s.Substring(data[at:at+size]))
 			size++
 		case 'f':
 			values = append(values, lua.Number(float64(math.Float32frombits(uint32(l.read(data[at:at+size]))))))

@@ -138,6 +138,9 @@ func (s *Store) FeatureLevel() katakv.FeatureLevel { return katakv.MaxFeatureLev
 // CountSubscribers implements [command.Tx].
 func (s *Store) CountSubscribers([]byte, bool, *command.MatchBudget) int { return 0 }
 
+// GovernScript implements [command.Tx]. Scripts have fixed limits.
+func (s *Store) GovernScript(command.ScriptProgram) command.ScriptGovernor { return nil }
+
 // ScriptRules implements [command.Tx].
 func (s *Store) ScriptRules() []byte { return s.Rules }
 

@@ -27,7 +27,7 @@ var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the com
 	Subcommands: []*command.Spec{
 		command.HelpSpec("5.0.0"),
 		command.ServerSpec("kill", 2, 0, "", "7.0.0", "O(1)",
-			"Reports that no function is running: a step limit stops long ones"),
+			"Ends the long-running functions of all nodes, and rolls back their writes"),
 	},
 })
 
@@ -51,7 +51,7 @@ func scriptSubcommands() []*command.Spec {
 		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",
 			"Returns for each script whether EVALSHA would find it"),
 		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts"),
-		row("kill", 2, "", "O(1)", "Reports that no script is running: a step limit stops long ones"),
+		row("kill", 2, "", "O(1)", "Ends the long-running scripts of all nodes, and rolls back their writes"),
 		{
 			Name: "debug", Arity: 3, Syntax: "<YES | SYNC | NO>", Since: "3.2.0",
 			Refusal: "a script runs where its shard's leader is; return what you want to see",

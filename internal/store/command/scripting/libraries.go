@@ -252,7 +252,7 @@ func describeFunction(f *script.Function) command.Reply {
 }
 
 // functionStats executes FUNCTION STATS: it returns the numbers of libraries and functions. running_script is always
-// nil: a function blocks its core until it returns or reaches its limits, so this command never sees one running.
+// nil: the shard that stores the libraries does not know what other shards run.
 func functionStats(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
 	return command.Reply{Kind: command.ReplyMap, Array: []command.Reply{
 		text("running_script"),

@@ -95,6 +95,15 @@ func (p *program) names() (name, chunk string) {
 	return p.function.Name, script.LibraryChunkName
 }
 
+// Name implements [command.ScriptProgram].
+func (p *program) Name() string {
+	name, _ := p.names()
+	return name
+}
+
+// IsFunction implements [command.ScriptProgram].
+func (p *program) IsFunction() bool { return p.function != nil }
+
 // textTable returns texts as a Lua array of strings, for KEYS and ARGV. The strings share one allocation.
 func textTable(s *lua.State, texts [][]byte) lua.Value {
 	t, all := s.NewSequence(len(texts)), joinTexts(texts)

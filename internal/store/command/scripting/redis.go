@@ -189,6 +189,10 @@ func callRedis(s *lua.State, arguments []lua.Value, protected bool) []lua.Value 
 	if problem == nil {
 		reply = r.call(args)
 	}
+	if reply.HitsLimitation() && reply.Err.Code == katakv.CodeTooLarge {
+		r.refused, _ = scriptCommand(args)
+		r.tooLarge = reply.Err
+	}
 	v := replyToLua(s, &reply, r.protocol)
 	if reply.Kind == command.ReplyError && !protected {
 		s.Throw(v)

@@ -42,6 +42,7 @@ var errDeepReply = &katakv.Error{Code: katakv.CodeScript, Message: "ERR reached 
 func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	s.Spend(1)
 	if text, ok := v.AsString(); ok {
+		s.Alloc(len(text)) // a result may repeat one string many times
 		return command.BulkReply([]byte(text))
 	}
 	if n, ok := v.AsNumber(); ok {

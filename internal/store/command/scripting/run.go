@@ -12,15 +12,13 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// scriptLimits stop a script that takes too long. The core that executes a script does nothing else meanwhile, and the
-// other nodes replace a leader that is silent for 0.9 s. With these limits a script takes at most 0.1 to 0.4 s,
-// measured on two cores. They count steps instead of time, so that a script stops at the same point wherever it is
-// executed.
+// scriptLimits apply to a script that has no [command.ScriptGovernor], as below [feature.LongScripts]. An older leader
+// may have to execute the script again, and has the same limits. They end a script within 0.4 s.
 var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
 
 var scriptStates = script.States[scriptRun]{Limits: scriptLimits}
 
-// scriptCallSteps is the least number of steps that a call of a command costs. It limits a script to 80,000 commands.
+// scriptCallSteps is the least number of steps that a call of a command costs. So a governor is polled every few calls.
 const scriptCallSteps = 500
 
 // Authorizer decides which commands a script may call. Its zero value allows all.
@@ -56,6 +54,10 @@ type scriptRun struct {
 	run       func(op *command.Operation) (command.Reply, bool)
 	authorize Authorizer
 	readOnly  bool
+	governor  command.ScriptGovernor // nil: scriptLimits apply
+	// tooLarge is the last error of a command that has exceeded a size limit, and refused is that command.
+	tooLarge *katakv.Error
+	refused  *command.Spec
 	// allowOOM lets the script call any command in a full database. As in Redis, it is set if the script has declared
 	// the flag, and once the script has called a write command, even one that failed or changed nothing.
 	allowOOM bool
@@ -158,17 +160,35 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	}()
 	p, state := &r.program, r.state
 	r.run = run
+	if r.governor = r.tx.GovernScript(p); r.governor != nil {
+		state.Govern(r.governor)
+	}
 	results, err := p.run(r)
 	if err == nil && len(results) > 0 {
-		err = state.Metered(func() { reply = luaToReply(state, results[0], 0) })
+		err = state.Metered(results[0], func() { reply = luaToReply(state, results[0], 0) })
 	}
 	if err != nil {
-		return command.ErrorReply(p.error(state, err)), false
+		return command.ErrorReply(r.reportTooLarge(p.error(state, err))), false
 	}
+	r.reportTooLarge(nil)
 	if len(r.published) > 0 {
 		reply = command.Reply{Kind: command.ReplyPublishing, Array: append([]command.Reply{reply}, r.published...)}
 	}
 	return reply, true
+}
+
+// reportTooLarge makes a command's refusal at a size limit visible to operators, and returns the script's error, which
+// may be nil. If the script has failed with that refusal, its error gets back the code that Lua has lost, and the
+// client's node reports it. Otherwise the script has caught it, and the governor does.
+func (r *scriptRun) reportTooLarge(failure *katakv.Error) *katakv.Error {
+	switch {
+	case r.tooLarge == nil:
+	case failure != nil && strings.HasPrefix(failure.Message, r.tooLarge.Message):
+		return &katakv.Error{Code: katakv.CodeTooLarge, Message: failure.Message}
+	case r.governor != nil:
+		r.governor.Swallowed(r.refused, r.tooLarge)
+	}
+	return failure
 }
 
 // oneLine replaces line breaks, which an error or simple string of the protocol must not contain.

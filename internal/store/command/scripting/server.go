@@ -82,8 +82,8 @@ func (r *scriptRun) flushAll(args [][]byte) command.Reply {
 	return reply
 }
 
-// maxPublished limits the elements of scriptRun.published, two for each message, because the messages are kept in
-// memory until the script ends.
+// maxPublished limits the elements of scriptRun.published, two for each message, if the script has no governor that
+// counts their memory.
 const maxPublished = 20_000
 
 var (
@@ -99,7 +99,7 @@ func (r *scriptRun) publish(args [][]byte) command.Reply {
 	switch {
 	case r.readOnly: // a read may be retried, and would publish twice
 		return command.ErrorReply(errScriptWrites)
-	case len(r.published) >= maxPublished:
+	case r.governor == nil && len(r.published) >= maxPublished:
 		return command.ErrorReply(errManyPublished)
 	case len(args[1]) > katakv.MaxKeyBytes || len(args[2]) > katakv.MaxValueBytes: // other nodes could not decode it
 		return command.ErrorReply(errLargeMessage)
@@ -110,6 +110,8 @@ func (r *scriptRun) publish(args [][]byte) command.Reply {
 		// In the reply, this kind marks a shard channel.
 		channel.Kind = command.ReplyStatus
 	}
+	r.state.Alloc(2 * replyCost)
+	r.state.Retain(2*replyCost + len(args[1]) + len(args[2]))
 	r.published = append(r.published, channel, command.BulkReply(args[2]))
 	return command.IntReply(int64(r.tx.CountSubscribers(args[1], sharded, &r.matching)))
 }
