@@ -67,6 +67,8 @@ const (
 	CodeClosed
 	// CodeFull means that the database has reached its limit, and nothing is evicted from it. Not applied.
 	CodeFull
+	// CodeBusy means that a script has held the shard for longer than the setting busy-reply-threshold. Not applied.
+	CodeBusy
 	codeCount
 )
 
@@ -112,6 +114,7 @@ var codes = [codeCount]struct {
 	CodeGroupExists:  {"group-exists", "BUSYGROUP", 409},
 	CodeClosed:       {"closed", "READONLY", 409},
 	CodeFull:         {"full", "OOM", 507},
+	CodeBusy:         {"busy", "BUSY", 503},
 }
 
 // public drops the two high bits, with which nodes refine a code among themselves.

@@ -102,7 +102,7 @@ func (e *ReplyError) Is(target error) bool {
 // notApplied are the prefixes that a server uses only for operations that were certainly not applied.
 var notApplied = func() map[string]bool {
 	prefixes := map[string]bool{ // those of Redis that are no code of KataKV
-		"ASK": true, "BUSY": true, "EXECABORT": true, "MASTERDOWN": true, "NOPROTO": true, "NOREPLICAS": true,
+		"ASK": true, "EXECABORT": true, "MASTERDOWN": true, "NOPROTO": true, "NOREPLICAS": true,
 		"NOTBUSY": true, "OOM": true, "READONLY": true, "WRONGPASS": true,
 	}
 	for code := katakv.Code(0); code.Valid(); code++ {

@@ -185,6 +185,7 @@ func (n *Node) buildCore(
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	// markBusy lets the core announce large work, so that its slow pass does not count as a hang.
 	cfg.Busy, cfg.Indexes = l.markBusy, m.indexes
+	cfg.Scripts = n.Supervisor.OnCore(l.attend)
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/node/steering"
+	"github.com/katakv/katakv/internal/node/supervisor"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -38,6 +39,7 @@ type components struct {
 	Search        *queries.Service
 	Standby       *standby.Standby
 	Steering      *steering.Director
+	Supervisor    *supervisor.Supervisor
 
 	admission   *membership.Admission
 	auditor     *auditor
@@ -66,12 +68,16 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scripts.New(n, n.Search)
+	n.Supervisor = supervisor.New(supervisor.Config{
+		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Peers: n.Activity, Logger: n.cfg.Logger,
+		Refused: func(string, *katakv.Error) {},
+	})
 	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
-		Lock: &sync.Mutex{},
+		Lock: &sync.Mutex{}, Scripts: n.Supervisor,
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // Defaults.
@@ -28,8 +29,8 @@ const (
 	DefaultSnapshotBytesPerSecond = 64 << 20
 )
 
-// defaultMemoryBytes is for nodes in tests; the program always sets a limit.
-const defaultMemoryBytes = 1 << 30
+// defaultMemoryBytes and defaultScriptBytes are for nodes in tests; the program always sets limits.
+const defaultMemoryBytes, defaultScriptBytes = 1 << 30, 256 << 20
 
 // Config builds a node. Zero values mean the defaults above, and those of the packages to which they are passed on.
 type Config struct {
@@ -64,6 +65,8 @@ type Config struct {
 
 	// MemoryBytes is the limit for the whole process, within which search indexes must stay.
 	MemoryBytes int64
+	// ScriptMemory is what one script may take.
+	ScriptMemory command.ScriptMemory
 	// MachineBytes is the memory of the machine or container; 0: unknown.
 	MachineBytes int64
 
@@ -96,6 +99,7 @@ func (cfg *Config) setDefaults() {
 	cfg.TickInterval = cmp.Or(cfg.TickInterval, DefaultTickInterval)
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, katakv.DefaultRequestTimeout)
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
+	cfg.ScriptMemory.HeldBytes = cmp.Or(cfg.ScriptMemory.HeldBytes, defaultScriptBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)
 	if cfg.Dial == nil {

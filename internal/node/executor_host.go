@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// maxComputingLanes limits how many lanes run commands at a time, because a script may take 128 MiB.
+// maxComputingLanes limits how many lanes run commands at a time, which bounds the memory of scripts.
 const maxComputingLanes = 8
 
 // driverLife is how long a goroutine that has driven one lane stays available for further lanes. Growing a new stack

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -164,6 +165,33 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	b.mu.batches = 0
 	b.mu.Unlock()
 	return events, since
+}
+
+// takeIf removes and returns the selected events, which must not be Raft batches. Deferred writes are included.
+func (b *inbox) takeIf(selected func(machine.Event) bool) (taken []machine.Event) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.stampLocked()
+	b.mu.events = slices.DeleteFunc(b.mu.group.release(b.mu.events), func(e machine.Event) bool {
+		takes := selected(e)
+		if takes {
+			taken = append(taken, e)
+		}
+		return takes
+	})
+	return taken
+}
+
+// dropRaftBacklog drops the queued Raft batches if they have reached their limit, and Raft sends what is missing again.
+// Otherwise a long pass would block the peers' connections, and the probes on them.
+func (b *inbox) dropRaftBacklog() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mu.batches >= maxInboxBatches {
+		b.mu.events = slices.DeleteFunc(b.mu.events, func(e machine.Event) bool { return e.Raft != nil })
+		b.mu.batches = 0
+		b.notFull.Broadcast()
+	}
 }
 
 // close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that no

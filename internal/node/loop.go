@@ -195,6 +195,7 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		return
 	}
 	n, asked := l.node, clock.BootByNow()
+	c.Scripts = n.Supervisor
 	goOn := func() bool { return n.ctx.Err() == nil }
 	answer := func() {
 		if clock.BootByNow()-asked > longQueueWait && !n.machine.Awaited(c.Request()) {

@@ -191,7 +191,7 @@ func askCores[T any](n *Node, read func(*core.Core) T) (answers []T) {
 	}
 	for _, l := range m.loops {
 		answer := make(chan T, 1)
-		if !l.Put(machine.Event{Do: func(c *core.Core) error { answer <- read(c); return nil }}) {
+		if !l.Put(machine.Event{Observes: true, Do: func(c *core.Core) error { answer <- read(c); return nil }}) {
 			return nil
 		}
 		select {

@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
-// maxReadingScripts limits how many scripts that only read run at a time, because each may take 128 MiB. Scripts that
+// maxReadingScripts limits how many scripts that only read run at a time, which bounds their memory. Scripts that
 // write run one after the other on each core.
 const maxReadingScripts = 8
 

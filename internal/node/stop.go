@@ -80,6 +80,7 @@ func (n *Node) markIfUntrustworthy(err error) error {
 // requests that wait for those replicas. For giveUpGrace, requests are still forwarded to other nodes. Without GiveUp,
 // the shards would accept no writes until all clients of this node have been disconnected.
 func (n *Node) GiveUp() {
+	n.Supervisor.BeginShutdown()
 	n.unlessEngineFails(func() {
 		if m := n.backend.Load(); m != nil {
 			n.closeCores(m)
@@ -111,6 +112,7 @@ func (n *Node) unlessEngineFails(work func()) {
 // twice.
 func (n *Node) Stop() {
 	n.stopOnce.Do(func() {
+		n.Supervisor.BeginShutdown()
 		n.cancel()
 		n.unlessEngineFails(n.stopAll)
 		n.unlessEngineFails(n.transport.Stop) // its goroutines read the engine for other nodes

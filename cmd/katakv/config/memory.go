@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
@@ -106,6 +107,8 @@ type Memory struct {
 	// holds. CommandBytes limits one command or transaction, and UnreadBytes the large replies that wait for clients
 	// (zero: the default).
 	InputBytes, CommandBytes, UnreadBytes int
+	// Script is what one script may take.
+	Script command.ScriptMemory
 	// Small is set below MinMemoryBytes. Such a node keeps its memory low at some cost in speed, and empties its caches
 	// when it is idle. Only maxmemory, a container's limit or the setting itself makes a node small.
 	Small bool
@@ -123,6 +126,9 @@ const smallUncountedBytes = 44 << 20
 
 // A command needs commandCopies times its size, in addition to commandBaseBytes for the rest of a small node.
 const commandCopies, commandBaseBytes = 6, 72 << 20
+
+// scriptShare is the part of a node's memory, as a divisor, that one script may hold. The caches leave twice that.
+const scriptShare = 4
 
 // minCommandBytes is a value of the default size with its key. Every node accepts that.
 const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.DefaultMaxValueBytes
@@ -149,6 +155,11 @@ func (c *Config) Memory() Memory {
 	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
+	}
+	// A script must be able to pass the largest argument on to a command.
+	m.Script.HeldBytes = max(int(m.SearchBytes/scriptShare), 2*m.CommandBytes)
+	if m.CommandBytes < katakv.MaxCommandBytes {
+		m.Script.ChangeBytes = m.CommandBytes
 	}
 	// The input budget must admit the largest command, however small the node is.
 	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)

@@ -115,6 +115,8 @@ type Config struct {
 	Announce func() string
 	// DropIndexes, unless nil, is called after a flush of one database, or of all. id may be nil.
 	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error
+	// KillScripts executes SCRIPT KILL and FUNCTION KILL; nil: they find nothing.
+	KillScripts func(ctx context.Context, functions bool) *katakv.Error
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

@@ -84,7 +84,10 @@ func New(config Config) *Server {
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
-	s.keyspace = &fanout.Port{Context: s.ctx, Backend: config.Backend, Now: config.Now, DropIndexes: config.DropIndexes}
+	s.keyspace = &fanout.Port{
+		Context: s.ctx, Backend: config.Backend, Now: config.Now, DropIndexes: config.DropIndexes,
+		KillScripts: config.KillScripts,
+	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{

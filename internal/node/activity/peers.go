@@ -43,6 +43,8 @@ const (
 	QueryCursor
 	// QuerySnapshot reads a pinned snapshot, from [feature.SnapshotRelay] on. Package backups defines its bodies.
 	QuerySnapshot
+	// QueryKillScripts kills scripts, from [feature.LongScripts] on. Package supervisor defines its bodies.
+	QueryKillScripts
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

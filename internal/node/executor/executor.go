@@ -49,6 +49,8 @@ type Config struct {
 	Timeout time.Duration
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
+	// Scripts is [kv.SandboxLimits.Scripts].
+	Scripts command.ScriptSupervisor
 	// LoadTime is [kv.SandboxLimits.LoadTime].
 	LoadTime int64
 }

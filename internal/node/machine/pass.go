@@ -22,6 +22,8 @@ type Event struct {
 	Durable uint64 // the log batches up to this one are durable
 
 	Do func(*core.Core) error
+	// Observes is set if Do only reads the status of the core, and so may also run while a script interrupts a pass.
+	Observes bool
 	// tick is set if Do advances Raft's timers.
 	tick bool
 }

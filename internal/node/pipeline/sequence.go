@@ -272,7 +272,7 @@ func postpone(calls []router.Call) {
 func Interrupts(err *katakv.Error) bool {
 	switch err.Code {
 	case katakv.CodeTryAgain, katakv.CodeClusterDown, katakv.CodeNotLeader, katakv.CodeLoading, katakv.CodeUnknown,
-		katakv.CodeInternal:
+		katakv.CodeInternal, katakv.CodeBusy:
 		return true
 	}
 	return false

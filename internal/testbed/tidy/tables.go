@@ -68,6 +68,7 @@ var Packages = map[string]Rule{
 	"internal/testbed/redisproc": {TestHelp: true, Goroutines: true},
 	"internal/testbed/require":   {TestHelp: true},
 	"internal/testbed/resptest":  {TestHelp: true, Goroutines: true},
+	"internal/node/supervisor":   {Goroutines: true},
 	"internal/base/session":      {Pure: true},
 	"internal/base/slot":         {Pure: true},
 	"internal/base/subcode":      {Pure: true},

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/supervisor"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/script"
@@ -98,10 +99,15 @@ func (d Database) scriptFlush(r *control.Request) {
 	}
 }
 
-// scriptKill is SCRIPT KILL. It never finds a script to end: a script blocks the core of its shard until its own limits
-// end it.
+// scriptKill answers SCRIPT KILL and FUNCTION KILL.
 func (d Database) scriptKill(r *control.Request) {
-	r.W.Error("NOTBUSY No scripts in execution right now.")
+	err := supervisor.ErrNotBusy
+	if kill := d.Port.KillScripts; kill != nil {
+		err = kill(d.Port.Context, r.Spec.Parent().Name == "function")
+	}
+	if !r.Failed(err) {
+		r.OK()
+	}
 }
 
 var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,

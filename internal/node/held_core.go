@@ -1,0 +1,37 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+)
+
+// attend is called on the core, in the middle of a pass that a long script prolongs. It does what cannot wait for the
+// script's end: it keeps the node's leaderships, answers status queries, and refuses clients' requests with busy unless
+// that is nil.
+func (l *coreLoop) attend(busy *katakv.Error) {
+	l.markBusy()
+	l.dropRaftBacklog()
+	var refused []replica.Completion
+	urgent := func(e machine.Event) bool { return e.Observes || busy != nil && fromClient(e.Request) }
+	for _, e := range l.takeIf(urgent) {
+		if e.Observes {
+			l.node.Fail(e.Do(l.core))
+		} else {
+			refused = append(refused, replica.Completion{Request: e.Request, Err: busy})
+		}
+	}
+	l.node.coreAnswered(refused)
+}
+
+// fromClient reports whether a request, which may be nil, has a client's commands. Requests between nodes, such as the
+// steps of a transaction, wait for a script instead.
+func fromClient(r *replica.Request) bool {
+	return r != nil && r.Cancels == nil && slices.ContainsFunc(r.Operations, func(op command.Operation) bool {
+		return !op.Internal && (op.Spec.Group != "" || txn.Of(&op) != nil)
+	})
+}
