@@ -185,6 +185,11 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		n.awaitBlocking(ctx, w)
 		return
 	}
+	if w.batch.Urgent {
+		n.route(ctx, w)
+		<-w.done
+		return
+	}
 	size := n.inflightBytes(w.batch.Calls)
 	if err := n.inflight.Acquire(ctx, size); err != nil {
 		w.batch.Refuse(errOverloaded)

@@ -216,6 +216,8 @@ const (
 const (
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
 	SnapshotRelay katakv.FeatureLevel = 14
+	// ShardReservations lets an executor reserve all keys of a shard, for a script that uses very many.
+	ShardReservations katakv.FeatureLevel = 14
 	// LongScripts adds the settings for scripts that run long to the cluster map: busyReplyThreshold, scriptTimeout,
 	// setBusyReplyThreshold and setScriptTimeout. Scripts, also in participants, have no fixed limits. Nodes send each
 	// other kills of scripts, and errors with CodeBusy.

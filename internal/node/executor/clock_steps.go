@@ -31,7 +31,7 @@ func (l *Lane) requireOneClock(o *workspace.Outcome) {
 	for _, m := range l.members {
 		age = max(age, l.age(m))
 	}
-	from, until := o.Time-l.schedule.lead-maxShardSkew, o.Time+age.Milliseconds()+maxShardSkew
+	from, until := o.Time-l.schedule.lead-maxShardSkew, o.Time+age.Milliseconds()+commitTime(o)+maxShardSkew
 	if len(o.Writes) == 0 {
 		from = 0 // an idle shard would need a log entry to show that it has reached a time
 	}

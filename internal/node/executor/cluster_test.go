@@ -33,6 +33,7 @@ type cluster struct {
 	writer  *kv.Writer
 	shards  [2]*kv.ShardState
 	leaders [2]*kv.Evaluator
+	x       *executor.Executor
 	lane    *executor.Lane
 	// runTime is how long the executor takes to run its commands once.
 	runTime time.Duration
@@ -78,11 +79,33 @@ func (c *cluster) step(i int, distance time.Duration) {
 	c.leaders[i] = kv.NewEvaluator(c.engine, shard)
 }
 
-func (c *cluster) Drive(l *executor.Lane) { c.lane = l }
+// Drive keeps the lane of the request for run. Further lanes renew its reservations, and run at once.
+func (c *cluster) Drive(l *executor.Lane) {
+	if c.lane == nil {
+		c.lane = l
+		return
+	}
+	for b := l.Next(); b != nil; b = l.Next() {
+		c.executeBatch(b)
+	}
+}
+
+func (c *cluster) executeBatch(b *router.Batch) {
+	if b.Atomic != nil {
+		routertest.Execute(c, *b)
+		return
+	}
+	for i := range b.Calls {
+		b.Calls[i].Reply, _, _ = c.Execute(&b.Calls[i].Operation)
+	}
+}
 
 func (c *cluster) Compute(run func(engine.Reader)) {
 	run(nil)
-	c.Now += c.runTime
+	for left := c.runTime; left > 0; left -= time.Second {
+		c.Now += min(left, time.Second)
+		c.x.Tick()
+	}
 }
 
 func (c *cluster) HomeOf(s katakv.Slot) katakv.Slot { return s / halfSlots * halfSlots }
@@ -155,13 +178,15 @@ func (c *cluster) run(commands []command.Operation, others func(*cluster), limit
 	for _, op := range commands {
 		request.Calls = append(request.Calls, router.Call{Operation: op})
 	}
-	executor.New(executor.Config{Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout}).Submit(request, func() {})
+	c.x, c.lane = executor.New(executor.Config{Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout}), nil
+	c.x.Submit(request, func() {})
 	var spent effort
 	for b := c.lane.Next(); b != nil; b = c.lane.Next() {
 		if c.Now += 20 * time.Millisecond; others != nil {
 			others(c)
 		}
 		switch name := b.Calls[len(b.Calls)-1].Operation.Spec.Name; {
+		case len(b.Calls) == 1 && name == "unreservekey": // waits for the scheduled time
 		case b.Atomic != nil, name == "watchkeys":
 			spent.validations++
 		case name == "fetch":
@@ -170,13 +195,8 @@ func (c *cluster) run(commands []command.Operation, others func(*cluster), limit
 		if spent.validations > limit.validations || spent.fetchRounds > limit.fetchRounds {
 			c.t.Fatalf("unfinished after %+v, want at most %+v", spent, limit)
 		}
-		if b.Atomic != nil {
-			routertest.Execute(c, *b)
-			continue
-		}
-		for i := range b.Calls {
-			b.Calls[i].Reply, _, _ = c.Execute(&b.Calls[i].Operation)
-		}
+		c.executeBatch(b)
+		c.x.Tick()
 	}
 	c.t.Logf("%+v", spent)
 	return request.Calls

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -34,8 +35,13 @@ func (l *Lane) seal() {
 		l.retry()
 		return
 	}
+	l.protectCommit(&o, func() { l.awaitSchedule(&o, func() { l.finish(&o) }) })
+}
+
+// finish commits or validates a sealed group.
+func (l *Lane) finish(o *workspace.Outcome) {
 	// If write commands have changed nothing, a no-op write lets a read-only or full cluster still refuse them.
-	probes := l.admissionProbes(&o)
+	probes := l.admissionProbes(o)
 	for _, m := range l.members {
 		// The reply is stored by the same transaction as the writes. Stored separately, it could be missing after a
 		// commit, and a retry would execute the member again.
@@ -44,8 +50,8 @@ func (l *Lane) seal() {
 		}
 	}
 	// These make the commit fail if the time that the commands have used is too far from the shards' time.
-	l.limitTime(&o)
-	l.requireOneClock(&o)
+	l.limitTime(o)
+	l.requireOneClock(o)
 	l.require(probes, func([]router.Call) {
 		switch {
 		case len(o.Writes) > 0:
@@ -79,9 +85,9 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 }
 
 // limitTime makes the commit fail if the group's time, from which the commands have computed expiry times and stream
-// ids, is more than maxTimeError from a shard's time. It attaches that range to one watched key. After a mismatch, the
-// next attempt takes its time from the shards. Below feature.WatchLimits it removes all time ranges instead, because
-// older leaders do not support them.
+// ids, was more than maxTimeError from a shard's time. As in Redis, the time stands still while a script runs. It
+// attaches that range to one watched key. After a mismatch, the next attempt takes its time from the shards. Below
+// feature.WatchLimits it removes all time ranges instead, because older leaders do not support them.
 func (l *Lane) limitTime(o *workspace.Outcome) {
 	switch {
 	case l.limits.FeatureLevel < feature.WatchLimits:
@@ -89,10 +95,9 @@ func (l *Lane) limitTime(o *workspace.Outcome) {
 			o.Watched[i].From, o.Watched[i].Until = 0, 0
 		}
 	case o.UsedTime && l.reservation.time == 0 && len(o.Writes) > 0 && len(o.Watched) > 0:
-		w := &o.Watched[0]
-		if w.From = max(w.From, o.Time-maxTimeError); w.Until == 0 || w.Until > o.Time+maxTimeError {
-			w.Until = o.Time + maxTimeError
-		}
+		w, elapsed := &o.Watched[0], l.host.Monotonic()-l.progress.began
+		until := o.Time + elapsed.Milliseconds() + commitTime(o) + maxTimeError
+		w.From, w.Until = max(w.From, o.Time-maxTimeError), min(cmp.Or(w.Until, until), until)
 	}
 }
 
@@ -106,9 +111,11 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		l.retry()
 		return
 	}
+	l.stopRenewing(false)
 	releases, others := l.releasesIn(watched, writes)
 	// A shard delays a prepare until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
+	atomic.Alone = atomic.Alone || l.reservation.renewal != nil // others must keep their deadlines
 	// If this group has closely followed the previous one, the next probably will too. Reservations mean that other
 	// writers are waiting for the keys.
 	atomic.Followed = l.committedAt != 0 && l.host.Monotonic()-l.committedAt < router.MaxDecisionDelay &&
@@ -134,6 +141,24 @@ func stateOf(w txn.WatchedIn) command.Operation {
 	return inDatabase(w.DB, txn.Watch([]txn.Watched{w.Watched}))
 }
 
+// checkReads reads the states of watched keys from the leaders, and calls then with them if none has changed.
+func (l *Lane) checkReads(watched []txn.WatchedIn, then func([]router.Call)) {
+	reads := make([]command.Operation, len(watched))
+	for i := range watched {
+		reads[i] = stateOf(watched[i])
+	}
+	l.require(reads, func(calls []router.Call) {
+		for i := range watched {
+			w, state := &watched[i], &calls[i].Reply.Array[0]
+			if state.Kind == command.ReplyNil || txn.WatchedAs(w.Key, state.Int).Revision != w.Revision {
+				l.conflicted(watched)
+				return
+			}
+		}
+		then(calls)
+	})
+}
+
 // validate checks at the leaders that the keys read by a read-only group of requests still have the same revisions, and
 // then answers the requests. It writes no log entry. second is set for the second round of checks.
 //
@@ -142,20 +167,12 @@ func stateOf(w txn.WatchedIn) command.Operation {
 // in between. A second round then confirms that nothing has changed since the first. A single key needs no second
 // round, because one read is atomic.
 func (l *Lane) validate(watched []txn.WatchedIn, second bool) {
-	reads := make([]command.Operation, len(watched))
-	for i := range watched {
-		reads[i] = stateOf(watched[i])
-	}
-	l.require(reads, func(calls []router.Call) {
+	l.checkReads(watched, func(calls []router.Call) {
 		var served []katakv.Served
 		absent := false
 		for i := range watched {
-			w, state := &watched[i], &calls[i].Reply.Array[0]
-			now := txn.WatchedAs(w.Key, state.Int)
-			if state.Kind == command.ReplyNil || now.Revision != w.Revision {
-				l.conflicted(watched)
-				return
-			}
+			w := &watched[i]
+			now := txn.WatchedAs(w.Key, calls[i].Reply.Array[0].Int)
 			w.AbsentSince, absent = now.AbsentSince, absent || w.Revision == 0 || w.From != 0
 			if !slices.Contains(served, calls[i].Served) {
 				served = append(served, calls[i].Served)

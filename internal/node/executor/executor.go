@@ -73,8 +73,12 @@ type queue struct {
 	// keys has the lane's entries in Executor.byKey, each with the last group that has used it.
 	keys   map[kv.UsedKey]uint64
 	groups uint64
-	// progressed is when the lane last started, or received the replies to a batch.
+	// progressed is when the lane last started, sent a batch, or received its replies.
 	progressed time.Duration
+	// working is set while the lane runs commands, and while it sends what a slow run needs. The waiting requests then
+	// stay: in another lane, each would repeat the same work on the same backlog.
+	working bool
+	renewal *renewal // nil unless long reservations are being renewed
 	// A detached lane accepts no further requests, and closes when it is done.
 	idle, detached, closed bool
 	fetched                int
@@ -204,24 +208,32 @@ func (x *Executor) account(l *Lane, bytes int) (fits bool) {
 	return fits
 }
 
-// Tick closes lanes that have been idle for long. It also requeues the waiting requests of a lane that makes no
-// progress, because they may not need the shard that the lane waits for. Call it about ten times a second.
+// Tick renews long reservations, and closes lanes that have been idle for long. It also requeues the waiting requests
+// of a lane that makes no progress, because they may not need the shard that the lane waits for. Call it about ten
+// times a second.
 func (x *Executor) Tick() {
 	var stuck []*member
+	var renewers []*Lane
 	now := x.cfg.Host.Monotonic()
 	x.locked(func() {
 		for _, l := range x.lanes {
+			if r := l.queue.renewal; r != nil && !r.running && now >= r.due {
+				renewers = append(renewers, x.renewerLocked(r, now))
+			}
 			switch q := &l.queue; {
 			case q.closed:
 			case q.idle && now-q.progressed > laneLinger:
 				x.closeLocked(l)
-			case !q.idle && now-q.progressed > router.ProposeTimeout(x.cfg.Timeout)/2:
+			case !q.idle && !q.working && now-q.progressed > router.ProposeTimeout(x.cfg.Timeout)/2:
 				x.detachLocked(l)
 				stuck, q.waiting = append(stuck, q.waiting...), nil
 			}
 		}
 		x.lanes = slices.DeleteFunc(x.lanes, func(l *Lane) bool { return l.queue.closed })
 	})
+	for _, l := range renewers {
+		x.cfg.Host.Drive(l)
+	}
 	for _, m := range stuck {
 		// A request that needs a group of its own and has stalled twice gets a lane of its own.
 		m.isolated, m.stalled = m.isolated || m.stalled && m.alone, true

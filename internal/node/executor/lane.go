@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
@@ -56,7 +57,7 @@ type attempt struct {
 // returns nil once no request is left and the lane is idle. The previous batch must have its replies.
 func (l *Lane) Next() *router.Batch {
 	now := l.host.Monotonic()
-	l.executor.locked(func() { l.queue.progressed = now })
+	l.executor.locked(func() { l.queue.progressed, l.queue.working = now, true })
 	for l.out = nil; l.out == nil; {
 		step := l.step
 		if l.step = nil; step != nil {
@@ -68,6 +69,8 @@ func (l *Lane) Next() *router.Batch {
 		}
 		l.step = l.begin
 	}
+	now, working := l.host.Monotonic(), l.slow() || l.large()
+	l.executor.locked(func() { l.queue.progressed, l.queue.working = now, working })
 	return l.out
 }
 
@@ -189,6 +192,7 @@ func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then 
 		return
 	}
 	l.out = &router.Batch{Mode: router.Forward, Calls: calls, Atomic: atomic, Client: clients(l.members)}
+	l.out.Urgent = l.reservation.Priority == txn.LongReservation
 	if len(l.members) == 1 {
 		l.out.Journey = l.members[0].batch.Journey
 	}

@@ -80,7 +80,7 @@ type member struct {
 	// expiries counts those of them during which a key has expired. lead is the [schedule.lead] of the next attempt.
 	expiries int
 	lead     int64
-	// slow is set once an attempt has failed validation after its reservations had run out.
+	// slow is set once an attempt has failed validation after a slow run, or after its reservations had run out.
 	slow bool
 	// doubt is set once an attempt may have taken effect.
 	doubt *katakv.Error
@@ -150,6 +150,8 @@ func (m *member) declaredKeys() (keys []kv.UsedKey) {
 	}
 	return keys
 }
+
+func (m *member) stopped() bool { return m.result.Stopped }
 
 func (m *member) gone() bool { return m.batch.Client != nil && m.batch.Client.Gone() }
 

@@ -25,8 +25,8 @@ const (
 	reservationLife = kv.ReservationLife * time.Millisecond
 	renewAfter      = reservationLife / 3
 	// Reserving more than manyKeys takes so long that an attempt would do little but renew them. They get long
-	// reservations, which are renewed after renewManyAfter.
-	manyKeys, renewManyAfter = 4096, 3 * time.Second
+	// reservations.
+	manyKeys = 4096
 )
 
 // reservation is the [txn.Reservation] of one attempt.
@@ -38,8 +38,12 @@ type reservation struct {
 	renewed time.Duration
 	// renewedLate is set if a renewal came after the reservations had run out.
 	renewedLate bool
-	// long is set if the attempt copies much data; see [txn.LongReservation].
+	// long is set if the attempt copies much data or reserves shards; see [txn.LongReservation].
 	long bool
+	// renewal is nil unless the priority is [txn.LongReservation].
+	renewal *renewal
+	// applied is nil unless whole shards are reserved. It has the log index of each after its last write.
+	applied map[katakv.ShardID]katakv.Index
 	// time is the earliest time that the shards have reported at timeAt; zero if the attempt uses the node's clock.
 	// latest is the latest one.
 	time, latest int64
@@ -51,11 +55,30 @@ func (r *reservation) lapsed(now time.Duration) bool {
 	return r.renewedLate || len(r.keys) > 0 && now-r.renewed >= reservationLife
 }
 
+func (r *reservation) requests(keys []kv.UsedKey) []command.Operation {
+	operations := make([]command.Operation, len(keys))
+	for i, key := range keys {
+		operations[i] = txn.Reserve(key.DB, []byte(key.Key), r.Reservation)
+	}
+	return operations
+}
+
+func (r *reservation) releases() (operations []command.Operation) {
+	for _, key := range r.keys {
+		operations = append(operations, txn.Unreserve(key.DB, []byte(key.Key), r.Holder))
+	}
+	return operations
+}
+
 // reserve takes reservations (advisory locks at the leaders) before a group of requests runs, and then calls then. They
 // delay other writers, so that optimistic retries do not starve. It reserves the lane's hot keys, and all keys of
 // members that have had a conflict. While the nodes' clocks disagree it reserves the keys of all members, because the
 // replies also carry the shards' time.
 func (l *Lane) reserve(then func()) {
+	if l.large() {
+		l.reserveShards(then)
+		return
+	}
 	r, c := &l.reservation, &l.contention
 	_, agreed := l.host.ClusterTime()
 	keys := slices.Collect(maps.Keys(c.hot))
@@ -117,14 +140,10 @@ func (l *Lane) reserveForLong(then func()) {
 	})
 }
 
-// renew extends the attempt's key reservations at their leaders if that is due, and then calls then. It records whether
-// they had already expired, so that the retry after a conflict takes longer ones.
+// renew extends the attempt's short reservations at their leaders if that is due, and then calls then. It records
+// whether they had already expired, so that the retry after a conflict takes longer ones.
 func (l *Lane) renew(then func()) {
-	r, after := &l.reservation, renewAfter
-	if len(r.keys) > manyKeys {
-		after = renewManyAfter
-	}
-	if len(r.keys) > 0 && l.host.Monotonic()-r.renewed > after {
+	if r := &l.reservation; len(r.keys) > 0 && r.renewal == nil && l.host.Monotonic()-r.renewed > renewAfter {
 		r.renewedLate = r.lapsed(l.host.Monotonic())
 		l.sendReservations(r.keys, func([]router.Call) { then() })
 		return
@@ -146,16 +165,15 @@ func (l *Lane) newHolder() txn.ID {
 // fails the attempt if a shard is unavailable. It ignores other refusals, such as that of a full disk: reservations are
 // advisory, and the commit validates all reads anyway.
 func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
-	operations := make([]command.Operation, len(keys))
-	for i, key := range keys {
-		operations[i] = txn.Reserve(key.DB, []byte(key.Key), l.reservation.Reservation)
-	}
 	l.reservation.renewed = l.host.Monotonic()
-	l.ask(operations, func(calls []router.Call) {
+	l.ask(l.reservation.requests(keys), func(calls []router.Call) {
 		if err := firstError(calls); err != nil && pipeline.Interrupts(err) &&
 			err.Code.Outcome() == katakv.OutcomeNotApplied {
 			l.failed(err)
 			return
+		}
+		if l.reservation.Priority == txn.LongReservation {
+			l.keepReserved()
 		}
 		then(calls)
 	})
@@ -228,16 +246,17 @@ func (l *Lane) releasesIn(
 			others = append(others, key)
 		}
 	}
+	if l.reservation.renewal != nil { // a commit releases no shard, and may overtake a renewal
+		others = l.reservation.keys
+	}
 	return releases, others
 }
 
 // release cleans up after an attempt that has no members left: it releases the key reservations, and deletes the
 // staging keys of large copies. It ignores errors, because both expire by themselves.
 func (l *Lane) release() {
-	var releases []command.Operation
-	for _, key := range l.reservation.keys {
-		releases = append(releases, txn.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder))
-	}
-	l.attempt = attempt{}
-	l.send(append(releases, l.workspace.DiscardStaged()...), nil, func([]router.Call) {})
+	l.stopRenewing(true)
+	l.attempt = attempt{reservation: l.reservation}
+	l.ask(append(l.reservation.releases(), l.workspace.DiscardStaged()...), func([]router.Call) {})
+	l.reservation = reservation{}
 }

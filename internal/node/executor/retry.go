@@ -24,17 +24,31 @@ func (l *Lane) retry() {
 	l.release()
 }
 
+// dropStopped answers a member that must not run again, and retries the others: the workspace has its reads.
+func (l *Lane) dropStopped() {
+	l.remove(func(m *member) bool {
+		stopped := m.stopped()
+		if stopped {
+			m.reply(nil, l.host.Topology().Map.Epoch)
+		}
+		return stopped
+	})
+	l.retry()
+}
+
 // conflicted retries a group of requests that has read outdated data. watched is what it has read, if that is known. A
 // request fails instead if its timeout is over and more retries are unlikely to help: it has had too many conflicts, an
 // earlier commit has an unknown outcome, or the cluster does not support key reservations.
 func (l *Lane) conflicted(watched []txn.WatchedIn) {
-	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
+	if !l.large() {
+		l.contention.conflicted(watched, len(l.reservation.keys) > 0)
+	}
 	// If keys keep expiring during the attempts, the next one runs at a future time.
 	l.reschedule()
 	l.remove(func(m *member) bool {
 		m.conflicts++
 		// A request that has outlasted its reservations takes long ones next time.
-		m.slow = m.slow || l.reservation.lapsed(l.host.Monotonic())
+		m.slow = m.slow || l.slow() || l.reservation.lapsed(l.host.Monotonic())
 		hopeless := l.age(m) > l.executor.cfg.Timeout &&
 			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.KeyReservations)
 		if hopeless {
@@ -90,6 +104,8 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 		return true
 	case err.Code == katakv.CodeReused: // another attempt of the same request has committed
 		return m.id != nil && l.age(m) < timeout
+	case err.Code == katakv.CodeTooLarge: // another run would be as expensive, and almost certainly as large
+		return false
 	case err.Code == katakv.CodeFull:
 		// A script that may handle the OOM error runs once more, and then gets that error from the command that it
 		// calls.
@@ -97,5 +113,5 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 		return m.full
 	}
 	m.conflicts++ // the refusal may be due to outdated data, so it counts only after a run on current data
-	return m.conflicts == 1 && m.swap == nil && l.progress.runs <= maxRuns
+	return m.conflicts == 1 && m.swap == nil
 }

@@ -36,11 +36,15 @@ var (
 // progress is how far an attempt has run its members.
 type progress struct {
 	began        time.Duration
+	longestRun   time.Duration
 	finished     int // members
 	runs         int // of the next member
 	explorations int
 	replyBytes   int
 }
+
+// slow reports whether a run has taken so long that short reservations might not outlast another one and its commit.
+func (l *Lane) slow() bool { return l.progress.longestRun > renewAfter }
 
 // run executes the commands of the group's requests optimistically on the workspace, reading from local replicas where
 // possible. If a command lacks data, run has it fetched from the leaders and is called again. Once all requests have
@@ -54,12 +58,15 @@ func (l *Lane) run() {
 		l.swapDatabases(l.members[0])
 		return
 	}
-	complete := false
+	complete, began := false, l.host.Monotonic()
 	l.host.Compute(func(snapshot engine.Reader) {
 		local := l.localReplicas(snapshot)
 		complete = l.expectReserved(local) && l.runMembers(local)
 	})
+	l.progress.longestRun = max(l.progress.longestRun, l.host.Monotonic()-began)
 	switch {
+	case slices.ContainsFunc(l.members, (*member).stopped):
+		l.dropStopped()
 	case complete && !l.joinOlderLane():
 		l.seal()
 	case complete:
@@ -74,9 +81,9 @@ func (l *Lane) run() {
 
 // localReplicas returns a function that gives the workspace this node's engine snapshot for a slot, or nil if the slot
 // must be read from its leader. Stale data is safe, because the commit validates every read. After several conflicts
-// there is no such function, since the local replicas may lag far behind.
+// there is no such function, since the local replicas may lag far behind, unless their shards are reserved.
 func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
-	if snapshot == nil || l.conflicts > maxLocalConflicts {
+	if snapshot == nil || l.conflicts > maxLocalConflicts && l.reservation.applied == nil {
 		return nil
 	}
 	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*layout.Meta)
@@ -92,7 +99,8 @@ func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
 			meta, metas[shard.ID] = &read, &read
 		}
 		// The map may be ahead of the disk: the replica may not have been created or split yet.
-		if meta.Replica != replica.ID || meta.Slots == nil || !meta.Slots.Contains(s) {
+		if meta.Replica != replica.ID || meta.Slots == nil || !meta.Slots.Contains(s) ||
+			meta.Applied < l.reservation.applied[shard.ID] {
 			return nil
 		}
 		return snapshot
@@ -120,6 +128,9 @@ func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 		if m.result = l.workspace.Execute(m.Member, now, local); len(m.result.Keys) > 0 {
 			m.keys = m.result.Keys
 		}
+		if m.stopped() {
+			return false
+		}
 		if m.result.Incomplete {
 			p.runs++
 			l.explore(now, local)
@@ -142,7 +153,7 @@ func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 // requests remain, or after maxExplorations.
 func (l *Lane) explore(now int64, local workspace.Source) {
 	rest := l.members[l.progress.finished:]
-	if len(rest) <= 2 || l.progress.explorations == maxExplorations {
+	if len(rest) <= 2 || l.progress.explorations == maxExplorations || l.large() {
 		return
 	}
 	l.progress.explorations++
@@ -188,7 +199,7 @@ func (l *Lane) fetch() {
 func (l *Lane) joinOlderLane() (joined bool) {
 	x := l.executor
 	x.locked(func() {
-		joined = !l.queue.detached && slices.ContainsFunc(l.members, func(m *member) bool {
+		joined = !l.queue.detached && l.reservation.applied == nil && slices.ContainsFunc(l.members, func(m *member) bool {
 			other := x.oldestLaneLocked(m.keys)
 			return !m.moved && other != nil && other.number < l.number && !other.queue.idle
 		})

@@ -2,6 +2,9 @@ package executor
 
 import (
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/workspace"
 )
 
@@ -56,10 +59,30 @@ func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	return len(o.Watched) > 0
 }
 
+// awaitSchedule calls then once the group's time is at most maxCommitLead ahead. A lane has no timer, so it waits for
+// scheduled transactions that do nothing.
+func (l *Lane) awaitSchedule(o *workspace.Outcome, then func()) {
+	_, now := l.shardTimes()
+	if l.schedule.lead == 0 || o.Time-now <= maxCommitLead+minLead || l.limits.FeatureLevel < feature.ClockSteps {
+		then()
+		return
+	}
+	w := o.Watched[0]
+	w.Watched = txn.Watched{Key: w.Key, OnlyTime: true, From: min(now+maxCommitLead, o.Time-maxCommitLead)}
+	wait := &router.Atomic{Watched: []txn.WatchedIn{w}, Reserved: true, Alone: true}
+	l.send([]command.Operation{txn.Unreserve(w.DB, w.Key, txn.ID{})}, wait, func([]router.Call) {
+		if wait.Err != nil || wait.Changed {
+			then()
+			return
+		}
+		l.awaitSchedule(o, then)
+	})
+}
+
 // reschedule handles a conflict during which a key that the group had read has expired. Reservations cannot prevent
 // expiry. So after expiriesBeforeSchedule such conflicts, a request runs at a future time, and the shards validate it
-// at exactly that time. The lead is twice the duration of this attempt. It is at least minLead, and is capped so that
-// the commit is not sent more than maxCommitLead ahead.
+// at exactly that time. The lead is twice the duration of this attempt. It is at least minLead, and leaves at most
+// maxCommitLead for the commit.
 func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()
@@ -67,9 +90,13 @@ func (l *Lane) reschedule() {
 	if !expired || !clocksAgree || l.limits.FeatureLevel < feature.ScheduledParticipants {
 		return
 	}
-	lead := max(min(2*(now-s.ranAt), s.sealedAt-s.ranAt+maxCommitLead), minLead)
+	run := s.sealedAt - s.ranAt
+	if l.limits.FeatureLevel >= feature.ClockSteps { // a run that ends early can wait
+		run *= 2
+	}
+	lead := max(min(2*(now-s.ranAt), run+maxCommitLead), minLead)
 	for _, m := range l.members {
-		if m.expiries++; m.expiries >= expiriesBeforeSchedule {
+		if m.expiries++; m.expiries >= expiriesBeforeSchedule || l.large() {
 			m.lead = lead
 		}
 	}

@@ -66,7 +66,7 @@ func (a *admission) hold(b *Batch, now time.Duration) bool {
 // With nil, the batch may start. Changes of the cluster map, traced batches, and the cluster's own requests to a named
 // shard are never held back.
 func (a *admission) fullLoad(b *Batch) *load {
-	if b.Meta || b.Journey != nil {
+	if b.Meta || b.Journey != nil || b.Urgent {
 		return nil
 	}
 	for i := range b.Calls {

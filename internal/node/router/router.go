@@ -56,6 +56,9 @@ type Batch struct {
 	// RetryWrites gives every write a request id, so that the router can retry it after a leader failure. It is for
 	// callers that do not retry themselves, and costs a record in the shard for each write.
 	RetryWrites bool
+	// Urgent is set if other requests wait for the caller's long reservations. The batch must not queue behind them, so
+	// it bypasses admission control. Its prepares may be large, and have no deadline for being proposed.
+	Urgent bool
 	// Caller is for the submitter; the router does not use it.
 	Caller any
 

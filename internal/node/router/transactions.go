@@ -161,7 +161,9 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 		clients := t.Clients()
 		b.Client = transactionClients(clients)
 		for _, m := range clients { // the earliest deadline counts
-			if outer := m.Caller.(*Batch); m.Idempotent == nil && outer.Received != 0 {
+			if outer := m.Caller.(*Batch); outer.Urgent {
+				b.Received = 0
+			} else if m.Idempotent == nil && outer.Received != 0 {
 				b.Received = min(b.Received, outer.Received+m.Delay)
 			}
 			// Its client may have given up meanwhile.

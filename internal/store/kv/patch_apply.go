@@ -16,6 +16,7 @@ import (
 // primary cluster, and emits the patch's keyspace events. It returns the key's new revision, or zero if there is none.
 func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 	t.allowRollback()
+	t.meter.step()
 	defer t.useDatabase(t.useDatabase(p.DB))
 	switch {
 	case p.Kind == patch.KindFlush:

@@ -138,6 +138,7 @@ func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, un
 	t.locks.inParticipant = true
 	defer func() { t.locks.inParticipant = false }()
 	for _, w := range p.Watched {
+		t.meter.step()
 		t.database, t.last = w.DB, found{}
 		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Invalidated(t) {
 			return nil, false

@@ -21,7 +21,7 @@ import (
 //	eviction                prefers other keys
 //	expired hash fields     are deleted later, because that changes the revision
 //
-// So no cycle of waiting operations can form.
+// So no cycle of waiting operations can form. The reservation of a whole shard overrides those of its keys.
 
 const (
 	// ReservationLife is how long a reservation lasts unless it is renewed, in milliseconds of the shard's clock. If
@@ -46,6 +46,9 @@ type reservation struct {
 	txn.Reservation
 	until int64
 }
+
+// wholeShard stands for any [txn.ShardKey] in reservations.byKey.
+var wholeShard = UsedKey{Key: txn.WholeDatabase}
 
 // reservedLock stands for any reservation where a lock is expected. No transaction may wait for it.
 var reservedLock = &locks.Lock{Repeats: math.MaxUint64}
@@ -76,8 +79,11 @@ func (e *Evaluator) BlockedByReservation() bool {
 	return e.blocked && e.tx.locks.blocker == reservedLock
 }
 
-// of returns the reservation of a key or of its database.
+// of returns the reservation of a key, of its database or of the shard.
 func (all *reservations) of(database uint8, key []byte, now int64) (reservation, bool) {
+	if r, found := all.find(wholeShard, now); found {
+		return r, true
+	}
 	r, found := all.find(UsedKey{database, string(key)}, now)
 	if !found && database != 0 {
 		return all.find(UsedKey{database, txn.WholeDatabase}, now)
@@ -114,18 +120,23 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 // the key's revision. The lock exists only in the leader's memory and expires by itself. If another holder has
 // precedence, the command waits. If the table is full, the key is not reserved, which only risks a retry of the
 // executor.
-func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
+func (t *tx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revision) {
 	all, now := &t.eval.reservations, t.eval.pending.state.Clock
-	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
+	id, r := t.reservationKey(key), reservation{wanted, now + ReservationLife}
 	if wanted.Priority >= txn.LongReservation {
 		r.until = now + longReservationLife
 	}
-	if held, found := all.find(id, now); found && !r.precedes(&held) {
+	shard, shardHeld := all.find(wholeShard, now)
+	held, found := all.find(id, now)
+	switch {
+	case found && !r.precedes(&held), id != wholeShard && shardHeld && shard.Holder != r.Holder:
 		t.locks.block(t.database, key, reservedLock)
-		return 0
+	case id != wholeShard:
+		revision = t.Find(key).Revision
+	case t.eval.Busy != nil: // the writes that wait need overtime, and so do the large prepares that follow
+		t.eval.Busy()
 	}
-	revision := t.Find(key).Revision
-	if t.refusal == nil && len(all.byKey) < maxReservations {
+	if t.refusal == nil && (len(all.byKey) < maxReservations || id == wholeShard) {
 		if all.byKey == nil {
 			all.byKey = make(map[UsedKey]reservation)
 		}
@@ -134,10 +145,20 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 	return revision
 }
 
+func (t *tx) reservationKey(key []byte) UsedKey {
+	if txn.IsShardKey(key) {
+		return wholeShard
+	}
+	return UsedKey{t.database, string(key)}
+}
+
 // Unreserve implements [command.Tx]. It releases the advisory lock on a key if holder still has it, and counts the
 // release so that blocked writes are retried.
 func (t *tx) Unreserve(key []byte, holder txn.ID) {
-	e, id := t.eval, UsedKey{t.database, string(key)}
+	e, id := t.eval, t.reservationKey(key)
+	if id == wholeShard && t.locks.inParticipant { // the coordinator may need another attempt
+		return
+	}
 	if !t.ownsSlot(slot.In(t.database, key)) || e.pending.trial != nil { // the participant's trial has released the key
 		return
 	}

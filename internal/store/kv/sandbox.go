@@ -156,7 +156,8 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	}
 	before := t.eval.pending.beginSavepoint()
 	reply, ok := t.runNested(t.mayExecute(op), op)
-	t.eval.pending.endSavepoint(before, ok || !op.Writes()) // later commands must not see half a write
+	// Later commands must not see half a write. A needless rollback would discard the indexes of all earlier writes.
+	t.eval.pending.endSavepoint(before, ok || t.eval.pending.changes == before.changes)
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
 		t.refusal, t.failure = nil, nil // the host refuses the run at its end
 		return guess, true

@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -13,7 +16,16 @@ const (
 	LongReservation = 255
 	// WholeDatabase is the key whose reservation covers all keys of a database other than 0.
 	WholeDatabase = command.StagingPrefix + "*"
+	// shardPrefix begins a [ShardKey].
+	shardPrefix = command.StagingPrefix + "shard"
 )
+
+// ShardKey returns a key of database 0 whose reservation covers all keys of the shard with some slots, in all
+// databases. It needs feature level 14.
+func ShardKey(slots slot.Range) string { return slots.Key(shardPrefix) }
+
+// IsShardKey reports whether key is a [ShardKey].
+func IsShardKey(key []byte) bool { return bytes.HasPrefix(key, []byte(shardPrefix)) }
 
 // ErrReserved refuses a write that has waited for a reserved key until its deadline. The router sends it again.
 var ErrReserved = &katakv.Error{Code: subcode.Reserved, Message: subcode.ReservedText}

@@ -23,12 +23,14 @@ type keyCache struct {
 	runs   uint64 // calls of Execute
 	// sweepAt is the number of keys at which old ones are dropped next.
 	sweepAt int
+	// bytes is the result of CachedBytes; zero if it must be computed again.
+	bytes int
 }
 
 // cachedKey is one state of a key: its record, and what is known of its subkeys.
 type cachedKey struct {
 	id kv.UsedKey
-	// record is nil if the key is absent. data is its encoded form.
+	// record is nil if the key is absent. data is its encoded form; nil if it was dropped for maxLocalBytes.
 	record *layout.Record
 	data   []byte
 	// revision is that of the record. For an absent key it is the highest revision that is known to be out of date.
@@ -62,6 +64,9 @@ const (
 	// maxKeptSubkeys and maxKeptSubkeyBytes limit the subkeys of one key that are kept for the next group. A busy queue
 	// would otherwise collect deleted subkeys without end.
 	maxKeptSubkeys, maxKeptSubkeyBytes = 2048, 4 << 20
+	// maxLocalBytes limits the records of local replicas that a group keeps. Further ones are read again from the
+	// snapshot of the run, so the group takes no further member.
+	maxLocalBytes = 16 << 20
 )
 
 // newCachedKey returns the workspace's cache entry for a key's encoded record, which comes from a leader or a local
@@ -138,10 +143,17 @@ func (k *cachedKey) coverOf(key []byte) *engine.Span {
 	return nil
 }
 
-// CachedBytes returns the approximate size of the keys that the workspace holds.
-func (w *Workspace) CachedBytes() (n int) {
-	for _, k := range w.cache.keys {
-		n += len(k.id.Key) + len(k.data) + k.subkeyBytes
+// CachedBytes returns the approximate size of the keys and listings that the workspace holds.
+func (w *Workspace) CachedBytes() int {
+	c := &w.cache
+	if c.bytes == 0 {
+		for _, k := range c.keys {
+			c.bytes += len(k.id.Key) + len(k.data) + k.subkeyBytes
+		}
+	}
+	n := c.bytes
+	for _, a := range w.needs.answers {
+		n += len(a.Page.Keys)
 	}
 	return n
 }
@@ -167,6 +179,9 @@ func (w *Workspace) read(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	if k == nil || err != nil {
 		return nil, err
 	}
+	if k.local {
+		w.group.localBytes += len(k.data)
+	}
 	r := &keyRead{key: k}
 	w.cache.keys[id], w.group.byKey[id], w.group.reads = k, r, append(w.group.reads, r)
 	// The engine key of a subkey has the value's creation revision but not the client's key, so reads need this map.
@@ -185,8 +200,8 @@ func (w *Workspace) newest(id kv.UsedKey, engineKey []byte) (*cachedKey, error) 
 	if k != nil && k.pending {
 		return k, nil
 	}
-	// Other clients may have changed a key that has been unused for this long.
-	if k != nil && k.keptAt != 0 && w.run.now-k.keptAt > keptFor {
+	// Other clients may have changed a key that has been unused for this long. One without its data is useless.
+	if k != nil && (k.keptAt != 0 && w.run.now-k.keptAt > keptFor || k.record != nil && k.data == nil) {
 		delete(w.cache.keys, id)
 		k = nil
 	}
@@ -271,8 +286,15 @@ func (w host) GetShared(key []byte) ([]byte, error) {
 		return nil, err
 	case k == nil:
 		w.miss(id, nil)
-	case k.record != nil:
-		return k.data, nil
+	case k.record == nil:
+	case k.data == nil:
+		return k.replica.Get(key)
+	default:
+		data := k.data
+		if w.group.localBytes > maxLocalBytes && k.local && k.run == w.cache.runs && !k.record.MayHaveSubkeys() {
+			k.data, k.record.Payload = nil, nil
+		}
+		return data, nil
 	}
 	return nil, engine.ErrNotFound
 }

@@ -19,6 +19,8 @@ const (
 	// A run may make guessGrowth guesses for each command by which the last round has advanced it. A loop over n keys
 	// then takes O(log n) rounds, while a script that follows a chain of keys wastes few guesses.
 	guessGrowth = 8
+	// maxIdleCommands ends an incomplete run that discovers no more keys, such as a loop until a missing key exists.
+	maxIdleCommands = 1 << 17
 	// maxSiblingBytes is about how much of a command's keys [Workspace.needSiblings] requests.
 	maxSiblingBytes = maxWorkspaceBytes / 8
 )
@@ -89,7 +91,12 @@ func (g *guesses) guess(op *command.Operation) (command.Reply, bool) {
 // MayGuess implements [kv.SandboxHost]. It reports whether the reply of the next command may be guessed if the command
 // lacks data. That begins only after runsBeforeGuessing incomplete runs.
 func (w host) MayGuess(op *command.Operation) bool {
-	w.run.missed = false
+	if w.run.missed = false; w.run.incomplete {
+		if w.run.idle++; w.run.idle > maxIdleCommands {
+			w.abortRun()
+			return false
+		}
+	}
 	return w.group.guesses.runs >= runsBeforeGuessing && op.NumKeys() > 0 && !op.MayHaveScripts()
 }
 
@@ -100,7 +107,7 @@ func (w host) MayGuess(op *command.Operation) bool {
 func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, bool) {
 	if !w.run.incomplete {
 		w.group.guesses.learn(op, reply)
-	} else if w.run.missed {
+	} else if w.run.missed && len(w.run.keys) <= maxUsedKeys {
 		w.needSiblings(op)
 		return w.group.guesses.guess(op)
 	}
@@ -110,6 +117,9 @@ func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, 
 // miss records that the running command lacks a record or subkeys, and returns the need to which it adds them.
 func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyFetch {
 	w.run.incomplete, w.run.missed = true, true
+	if w.needs.byKey[id] == nil {
+		w.run.idle = 0
+	}
 	return w.needs.of(id, state)
 }
 

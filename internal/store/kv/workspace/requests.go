@@ -198,6 +198,7 @@ func (w *Workspace) Requests() (requests []command.Operation) {
 		op, take := w.fetchRequest(need)
 		add(need.id.DB, op, func(reply *command.Reply) *katakv.Error {
 			delete(n.byKey, need.id)
+			w.cache.bytes = 0
 			return cmp.Or(errorOf(reply), take(reply))
 		})
 	}

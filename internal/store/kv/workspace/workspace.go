@@ -55,6 +55,9 @@ type Member struct {
 type Result struct {
 	// Incomplete is set if data was missing. Nothing was kept: answer the requests, and execute the member again.
 	Incomplete bool
+	// Stopped is set if the member has been rolled back at a limit, and must not run again. Its result needs no
+	// validation. Reset the workspace.
+	Stopped bool
 	// Changed is set if a watched key has another revision. [txn.Watched.AbsentSince] is passed on to the Outcome.
 	Changed bool
 	Replies []command.Reply
@@ -70,9 +73,12 @@ type group struct {
 	reads   []*keyRead
 	byKey   map[kv.UsedKey]*keyRead
 	time    int64
-	// retrying is set after an incomplete run.
+	// retrying is set after an incomplete run, and retimed counts how often such a member got a later time.
 	retrying bool
-	guesses  guesses
+	retimed  int
+	// localBytes is the size of the records that were read from local replicas.
+	localBytes int
+	guesses    guesses
 }
 
 // keyRead is a key whose state before the group matters.
@@ -92,8 +98,10 @@ type memberRun struct {
 	now        int64
 	incomplete bool
 	missed     bool // the running command has read a record or subkey that has to be fetched
-	keys       []kv.UsedKey
-	used       map[kv.UsedKey]bool
+	// idle counts the commands of an incomplete run since it has last discovered a key to fetch.
+	idle int
+	keys []kv.UsedKey
+	used map[kv.UsedKey]bool
 }
 
 const (
@@ -102,11 +110,18 @@ const (
 	// down.
 	firstWorkspaceIndex katakv.Index = 1 << 42
 	// maxRetryAge is for how long, in milliseconds, an incomplete member is executed again at the same time. A script
-	// may derive key names from the time, and would otherwise never find what was fetched for it.
+	// may derive key names from the time, and would otherwise never find what was fetched for it. It doubles
+	// whenever it is exceeded.
 	maxRetryAge = 250
+	// maxUsedKeys limits the keys of one member, each of which takes about a kilobyte until the commit.
+	maxUsedKeys = 1 << 20
 )
 
-var errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
+var (
+	errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
+	errManyKeys   = katakv.Errorf(katakv.CodeTooLarge, "the command uses more than %d keys of several shards, and "+
+		"nothing was changed: use fewer keys at a time, or give them one hash tag", maxUsedKeys)
+)
 
 // New returns an empty workspace. seed makes the random choices of commands differ from those on others.
 func New(seed uint64, limits kv.SandboxLimits) *Workspace {
@@ -123,7 +138,7 @@ func (w *Workspace) Reset() {
 }
 
 func (w *Workspace) beginGroup() {
-	w.index++
+	w.index, w.cache.bytes, w.needs.answers = w.index+1, 0, nil
 	w.sandbox.Begin(w.index)
 	w.group, w.cache.owners = group{byKey: make(map[kv.UsedKey]*keyRead)}, make(map[layout.ValueID]*cachedKey)
 }
@@ -149,16 +164,23 @@ func (w *Workspace) Explore(commands []command.Operation, now int64, local Sourc
 // find the data to fetch.
 func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Result {
 	g := &w.group
+	if g.members > 0 && g.localBytes > maxLocalBytes {
+		return Result{Err: kv.NoCapacity().Err}
+	}
 	// A repeated run keeps its time for a while, because a script may derive key names from the time, and would
 	// otherwise never find the keys that were fetched for it.
-	if g.members == 0 && (!g.retrying || now-g.time > maxRetryAge) {
+	switch {
+	case g.members > 0:
+	case !g.retrying:
 		g.time = now
+	case now-g.time > maxRetryAge<<g.retimed:
+		g.time, g.retimed = now, g.retimed+1
 	}
 	if w.limits.FeatureLevel < feature.KeyPatches {
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}
-	w.cache.runs++
+	w.cache.runs, w.cache.bytes = w.cache.runs+1, 0
 	reads := len(g.reads)
 	var result Result
 	// Only finished members count, so a repeated run makes the same random choices.
@@ -175,6 +197,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	if refusal != nil {
 		result = Result{Err: refusal}
 	}
+	result.Stopped = refusal == errManyKeys && !w.run.incomplete
 	if g.retrying = w.run.incomplete; g.retrying {
 		result = Result{Incomplete: true}
 		w.dropReads(reads)
@@ -233,6 +256,9 @@ func (w *Workspace) dropReads(n int) {
 func (w host) KeyUsed(database uint8, key []byte) {
 	if id := keyOf(database, key); !w.run.used[id] && !command.IsStaging(key) {
 		w.run.used[id], w.run.keys = true, append(w.run.keys, id)
+	}
+	if len(w.run.keys) > maxUsedKeys {
+		w.sandbox.Tx().Refuse(errManyKeys)
 	}
 }
 
