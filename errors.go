@@ -148,12 +148,23 @@ type Error struct {
 	Slot Slot
 	// Leader is the node to ask instead, with CodeMoved and CodeNotLeader; zero if unknown.
 	Leader NodeID
+
+	exhausted bool
 }
 
 // Errorf builds an Error with a formatted message.
 func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
+
+// Exhaustedf builds an Error with CodeTryAgain for a request that exceeds a capacity of the node, such as a memory
+// budget.
+func Exhaustedf(format string, args ...any) *Error {
+	return &Error{Code: CodeTryAgain, Message: fmt.Sprintf(format, args...), exhausted: true}
+}
+
+// Exhausted reports whether [Exhaustedf] has built the error, in this process.
+func (e *Error) Exhausted() bool { return e.exhausted }
 
 // Error returns the Redis prefix and the message: "CLUSTERDOWN the shard has no leader".
 func (e *Error) Error() string {

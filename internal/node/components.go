@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/queries"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
 	"github.com/katakv/katakv/internal/node/snapshots"
@@ -36,6 +37,7 @@ type components struct {
 	Invalidations *tracking.Reporter
 	Joiner        *membership.Joiner
 	PubSub        *channels.Broker
+	Refusals      *refusals.Recorder
 	Search        *queries.Service
 	Standby       *standby.Standby
 	Steering      *steering.Director
@@ -61,6 +63,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Shards: uncounted{n}, Send: h.Send,
 		Go: func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
 	})
+	n.Refusals = refusals.New()
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
 	n.Search = queries.New(n.ctx, queries.Config{

@@ -19,7 +19,7 @@ func (h host) Own() wire.Gossip {
 	disk := h.disk.status()
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.survey.own.Load(),
-		Reindexing: h.reindexing(), DiskReserve: disk.Reserve,
+		Reindexing: h.reindexing(), DiskReserve: disk.Reserve, Refusals: h.refusalGossip(),
 		Version: h.cfg.Version, DiskNearlyFull: disk.NearlyFull, ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
 		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map), Indexes: h.Search.Gossip(),

@@ -152,7 +152,7 @@ func (n *Node) Info() []Section {
 		{"expired_keys", strconv.FormatInt(n.expired.Load(), 10)},
 		{"evicted_keys", strconv.FormatUint(x.Evicted, 10)},
 	}}
-	return []Section{server, replication, storage, stats, memory}
+	return []Section{server, replication, storage, stats, memory, n.refusalInfo()}
 }
 
 // PeerStatus is what this node knows of its connection to another node.

@@ -164,6 +164,7 @@ func (n *Node) Start() {
 	n.group.Start(func() { n.Joiner.Run(m != nil) })
 	n.group.Start(func() { n.Directory.FindMissing(n.Doze) })
 	n.group.Start(n.logReadiness)
+	n.group.Start(func() { n.Refusals.Run(n.group.Stopped(), n.cfg.Logger) })
 }
 
 // Replicas returns the state of every replica on this node, ordered by core and shard. It returns nil while the node

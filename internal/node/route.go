@@ -159,7 +159,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	return answered
 }
 
-var errOverloaded = katakv.Errorf(katakv.CodeTryAgain, "the node is overloaded: try again later")
+var errOverloaded = katakv.Exhaustedf("the node is overloaded: try again later")
 
 // execute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
 func (n *Node) execute(ctx context.Context, batch router.Batch) {

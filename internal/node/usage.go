@@ -154,6 +154,7 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var full uint64
+	var refused []string
 	for round := 0; ; round++ {
 		if round%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -172,6 +173,10 @@ func (n *Node) measure() {
 		// Gossip has a bit for each database that has recently rejected a write with OOM.
 		if bits := n.fullDatabases.bits(); bits != full {
 			full = bits
+			n.machine.GossipSoon()
+		}
+		if lines := n.refusalGossip(); !slices.Equal(lines, refused) {
+			refused = lines
 			n.machine.GossipSoon()
 		}
 		n.backend.Load().indexes.LimitMemory()

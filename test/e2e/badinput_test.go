@@ -259,7 +259,7 @@ func TestValueOverTheLimit(t *testing.T) {
 		conn := harness.Dial(t, n.Plain)
 		refused(t, conn, fmt.Sprintf(tooLarge, limit+1, limit, 16),
 			"SET", "over", value)
-		refused(t, conn, fmt.Sprintf("ERR key of %d bytes is over the limit of %d bytes", len(longest)+1, len(longest)),
+		refused(t, conn, fmt.Sprintf("ERR key of %d bytes is over the limit of %d bytes: use a shorter key", len(longest)+1, len(longest)),
 			"SET", longest+"k", "v")
 		refused(t, conn, fmt.Sprintf(tooLarge, 64<<20, limit, 64),
 			"SET", "over", make([]byte, 64<<20))

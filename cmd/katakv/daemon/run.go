@@ -108,7 +108,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
-			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) },
+			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -133,7 +133,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
-		Exposed: cfg.Exposed(), Renames: mode.renames(),
+		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
 	})
 
 	configure := func() error { return mode.configure(ctx, n, plainServer, clusterServer) }

@@ -26,6 +26,6 @@ func newSentinel(
 		Listener: ports.sentinel, Backend: backend, Logger: out.Logger, MasterName: cfg.Sentinel.MasterName,
 		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
 		Open: open, MaxConnections: limit, DisconnectClients: plain.Disconnect, DismissClients: plain.Dismiss,
-		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines,
+		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines, TooManyClients: plain.RecordTooManyClients,
 	})
 }

@@ -57,6 +57,10 @@ func (s *Source) Metrics() []admin.Metric {
 		counter("katakv_audits_undecided_total",
 			"Audits led by this node in which no majority agreed.", m.Audits.Undecided),
 	}
+	for command, count := range s.Node.Refusals.Counts() {
+		rows = append(rows, counter("katakv_limit_refusals_total",
+			"Requests refused and connections closed at a limit. The log has the remedy.", count, "command", command))
+	}
 	return slices.Concat(rows, transactionMetrics(&m.Transactions), engineMetrics(&m.Engine), databaseMetrics(&m),
 		logMetrics(&m), coreMetrics(m.Times), trafficMetrics(s.Traffic()), portMetrics(s.Redis),
 		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps), searchMetrics(s.Node.Search.Metrics()))

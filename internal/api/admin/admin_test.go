@@ -106,6 +106,8 @@ func (b *fakeBackend) ImportIndexes(context.Context, []definitions.Exported) *ka
 	return nil
 }
 
+func (b *fakeBackend) RefusalsOf(katakv.NodeID) []string { return nil }
+
 func (b *fakeBackend) FullDatabasesOf(katakv.NodeID) []int { return nil }
 
 func (b *fakeBackend) CertificateExpiryOf(katakv.NodeID) time.Time { return time.Time{} }

@@ -83,6 +83,7 @@ func writeFailure(w http.ResponseWriter, r *http.Request, err error) {
 	if !errors.As(err, &coded) {
 		coded = &katakv.Error{Code: katakv.CodeInternal, Message: err.Error()}
 	}
+	httpapi.NoteRefusal(w, coded)
 	problem := httpapi.NewProblem(coded.Status(), coded.Code.String(), coded.Message)
 	if r.Method != http.MethodGet {
 		problem = httpapi.WriteProblemOf(coded)

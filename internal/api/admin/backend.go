@@ -55,6 +55,8 @@ type Backend interface {
 	// certificate expires. Zero means unknown.
 	ClockOffsetOf(id katakv.NodeID) time.Duration
 	CertificateExpiryOf(id katakv.NodeID) time.Time
+	// RefusalsOf describes the limits that a node's clients have recently run into.
+	RefusalsOf(id katakv.NodeID) []string
 	// FullDatabasesOf returns the databases that have recently rejected writes of a node's clients with OOM.
 	FullDatabasesOf(id katakv.NodeID) []int
 	// IndexBuildsOf returns how many search indexes a node is building, and their progress.

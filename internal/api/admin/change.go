@@ -62,7 +62,8 @@ func (h *handler) change(carryOut func(context.Context, placement.Change) error)
 		}
 		change, plan, err := readPlan(r.Body, h.backend.Topology(), h.backend.Survey())
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			return nil, katakv.Errorf(katakv.CodeTooLarge, "the change exceeds the limit of %d KiB", maxBodyBytes>>10)
+			return nil, katakv.Errorf(katakv.CodeTooLarge,
+				"the change exceeds the limit of %d KiB: split it into several", maxBodyBytes>>10)
 		}
 		if err != nil {
 			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)

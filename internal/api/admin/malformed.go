@@ -10,16 +10,20 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/node/refusals"
 )
 
 // textHeaders are the headers with which net/http itself answers requests that it cannot parse. These never reach a
 // handler.
 const textHeaders = "Content-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
+var errLargeHeaders = katakv.Errorf(katakv.CodeTooLarge,
+	"path and headers are larger than %d KiB: use a shorter key or fewer headers", maxHeaderBytes>>10)
+
 // malformedAnswer converts the plain-text response that net/http itself writes for an unparsable request into the JSON
 // format of all other errors. Such requests reach no handler, so data is the raw response on its way to the connection.
 // It returns nil if data is anything else.
-func malformedAnswer(data []byte) []byte {
+func (c *boundedConn) malformedAnswer(data []byte) []byte {
 	head, text, found := bytes.Cut(data, []byte(textHeaders))
 	line, _ := strings.CutSuffix(string(head), "\r\n")
 	fields := strings.SplitN(line, " ", 3) // HTTP/1.1 400 Bad Request: malformed Host header
@@ -33,7 +37,8 @@ func malformedAnswer(data []byte) []byte {
 	code, message := katakv.CodeInvalid, "malformed request: in the path, encode % as %25 and a space as %20"
 	switch _, reason, hasReason := strings.Cut(string(text), ": "); {
 	case status == http.StatusRequestHeaderFieldsTooLarge:
-		code, message = katakv.CodeTooLarge, fmt.Sprintf("path and headers are larger than %d KiB", maxHeaderBytes>>10)
+		code, message = errLargeHeaders.Code, errLargeHeaders.Message
+		c.refusals.Record(refusals.Connection, c.RemoteAddr().String(), errLargeHeaders)
 	case status == http.StatusNotImplemented:
 		code, message = katakv.CodeUnsupported,
 			"the body's Transfer-Encoding is not supported: send it chunked, or with its Content-Length"

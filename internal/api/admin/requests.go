@@ -7,8 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/refusals"
 )
 
 // other replaces unknown methods and routes in labels. Each label value is kept for ever, so clients must not be able
@@ -24,7 +26,8 @@ type requestMetrics struct {
 	count   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
 	// failed counts requests for keys that ended with a 5xx status.
-	failed atomic.Int64
+	failed   atomic.Int64
+	refusals *refusals.Recorder
 }
 
 // newRequestMetrics returns the Prometheus series for the number and latency of HTTP requests.
@@ -50,6 +53,9 @@ func (q *requestMetrics) measure(route func(*http.Request) string, next http.Han
 			labels := []string{methodOf(r), route(r), strconv.Itoa(watched.status)}
 			if watched.status >= http.StatusInternalServerError && httpapi.Owns(r) {
 				q.failed.Add(1)
+			}
+			if watched.refusal != nil {
+				q.refusals.Record(labels[0]+" "+labels[1], r.RemoteAddr, watched.refusal)
 			}
 			q.count.WithLabelValues(labels...).Inc()
 			q.seconds.WithLabelValues(labels...).Observe((clock.Monotonic() - begun).Seconds())
@@ -85,7 +91,11 @@ type statusWriter struct {
 	http.ResponseWriter
 	status  int
 	written bool
+	refusal *katakv.Error
 }
+
+// NoteRefusal is called by [httpapi.NoteRefusal].
+func (w *statusWriter) NoteRefusal(err *katakv.Error) { w.refusal = err }
 
 // WriteHeader records the first status that is not merely informational.
 func (w *statusWriter) WriteHeader(status int) {

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -68,6 +69,8 @@ type Config struct {
 	Vitals func() Vitals
 	// MaxConnections is the limit on connections; zero: DefaultMaxConnections, or fewer if few files may be open.
 	MaxConnections int
+	// Refusals gets the refusals at limits; it may be nil.
+	Refusals *refusals.Recorder
 }
 
 // Server serves one HTTP listener.
@@ -92,10 +95,13 @@ func New(config Config) *Server {
 	users := auth.New(config.Logger)
 	users.Renames = config.Renames
 	h := newHandler(&authorizer{config.Backend, users, config.Protected})
-	h.exposed = config.Exposed
+	h.exposed, h.requests.refusals = config.Exposed, config.Refusals
 	server := newHTTPServer(config.Logger,
 		reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))))
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		if bounded, ok := conn.(*boundedConn); ok {
+			bounded.refusals = config.Refusals
+		}
 		return context.WithValue(ctx, connectionKey{}, conn)
 	}
 	server.ConnState = func(conn net.Conn, state http.ConnState) {
@@ -205,7 +211,8 @@ func (l *boundedListener) Close() error {
 
 type boundedConn struct {
 	net.Conn
-	release func()
+	release  func()
+	refusals *refusals.Recorder
 	// answering is set while a handler serves a request. Other output comes from net/http itself.
 	answering atomic.Bool
 }
@@ -225,7 +232,7 @@ func answering(next http.Handler) http.Handler {
 // request, which is replaced by a JSON error. Write then still reports len(data), as io.Writer requires.
 func (c *boundedConn) Write(data []byte) (int, error) {
 	if !c.answering.Load() {
-		if answer := malformedAnswer(data); answer != nil {
+		if answer := c.malformedAnswer(data); answer != nil {
 			if _, err := c.Conn.Write(answer); err != nil {
 				return 0, err
 			}

@@ -53,6 +53,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			Silent: slices.Contains(health.Suspects, n.ID), Version: backend.VersionOf(n.ID),
 			FeatureLevel: n.FeatureLevel, CertificateExpiry: backend.CertificateExpiryOf(n.ID),
 			FullDatabases:      backend.FullDatabasesOf(n.ID),
+			Refusals:           backend.RefusalsOf(n.ID),
 			ClockOffsetSeconds: wholeSeconds(backend.ClockOffsetOf(n.ID)),
 			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
 		}

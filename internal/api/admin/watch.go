@@ -44,7 +44,7 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request) {
 	case s.permits <- struct{}{}:
 		defer func() { <-s.permits }()
 	default:
-		writeCode(w, katakv.CodeTryAgain, "too many clients watch this node: try again later, or watch another one")
+		writeFailure(w, r, katakv.Exhaustedf("too many clients watch this node: try again later, or watch another one"))
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")

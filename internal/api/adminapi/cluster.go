@@ -80,6 +80,8 @@ type NodeRow struct {
 	CertificateExpiry time.Time `json:"certificateExpiry,omitzero"`
 	// FullDatabases have rejected writes of the node's clients with OOM in the last minute.
 	FullDatabases []int `json:"fullDatabases,omitempty"`
+	// Refusals are the limits that the node's clients have run into in the last ten minutes, as "command: error".
+	Refusals []string `json:"refusals,omitempty"`
 	// IndexBuilds is the number of search indexes that the node is building, and IndexedPercent their progress.
 	IndexBuilds    int `json:"indexBuilds,omitempty"`
 	IndexedPercent int `json:"indexedPercent,omitempty"`

@@ -25,7 +25,7 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 			ArchivedUntil: n.ArchivedUntil, ArchiveError: n.ArchiveProblem, FullDatabases: n.FullDatabases,
 			ClockHeld: time.Duration(n.ClockHeldSeconds) * time.Second,
 			ClockStep: time.Duration(n.ClockStepSeconds) * time.Second,
-			SlowDisk:  n.SlowDisk, SlowNetwork: n.SlowNetwork,
+			SlowDisk:  n.SlowDisk, SlowNetwork: n.SlowNetwork, Refusals: n.Refusals,
 		}
 	}
 	for i := range v.Shards {

@@ -70,19 +70,26 @@ func RefuseForm(r *http.Request) *Problem {
 // bodyFailed converts an error from reading a request body into the response: too large, timed out, or invalid.
 func bodyFailed(err error, limit int) *Problem {
 	var tooLarge *http.MaxBytesError
-	var timeout interface{ Timeout() bool }
 	switch {
 	case errors.As(err, &tooLarge):
 		return problemOf(katakv.Errorf(katakv.CodeTooLarge,
 			"the value is over the limit of %d bytes (setting max-value-bytes): %s",
 			limit, command.ValueLimitAdvice(limit+1)))
-	case errors.As(err, &timeout) && timeout.Timeout():
-		return NewProblem(http.StatusRequestTimeout, codeTimeout, "timed out reading the body; nothing was changed: "+
-			"retry the request")
+	case isTimeout(err):
+		p := problemOf(katakv.Exhaustedf("timed out reading the body; nothing was changed: retry the request"))
+		p.Status, p.Code = http.StatusRequestTimeout, codeTimeout
+		return p
 	default:
 		return problemOf(katakv.Errorf(katakv.CodeInvalid, "read the body: %v; nothing was changed", err))
 	}
 }
+
+func isTimeout(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
+}
+
+var errStalledReader = katakv.Exhaustedf("closed a client that does not read: read responses without long pauses")
 
 // connectionWriter writes the body of an answer in chunks, each with its own deadline: a large body may take long, but
 // not a client that has stopped reading.
@@ -101,6 +108,9 @@ func (c connectionWriter) Write(data []byte) (int, error) {
 		n, err := c.w.Write(data[written:min(len(data), written+writeChunkBytes)])
 		written += n
 		if err != nil {
+			if isTimeout(err) {
+				NoteRefusal(c.w, errStalledReader)
+			}
 			return written, err
 		}
 	}

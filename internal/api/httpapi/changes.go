@@ -53,7 +53,7 @@ func (x *exchange) serveChanges() *Problem {
 	case x.api.feeds <- struct{}{}:
 		defer func() { <-x.api.feeds }()
 	default:
-		return problemOf(katakv.Errorf(katakv.CodeTryAgain,
+		return problemOf(katakv.Exhaustedf(
 			"this node has reached its limit of %d change feeds: connect to another node", maxFeeds))
 	}
 	defer f.held.shrink(0) // releases the last page's share of the memory budget

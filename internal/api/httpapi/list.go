@@ -85,6 +85,9 @@ func (x *exchange) list() *Problem {
 		}
 		problem = s.read()
 	}
+	if problem != nil {
+		NoteRefusal(w, problem.cause)
+	}
 	s.finish(out, problem)
 	_ = out.Flush()
 	return nil

@@ -8,9 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-var errNoMemory = &katakv.Error{
-	Code: katakv.CodeTryAgain, Message: "this node is busy with large values: try again later, or ask another node",
-}
+var errNoMemory = katakv.Exhaustedf("this node is busy with large values: try again later, or ask another node")
 
 // memoryBudget bounds the memory for values of all requests together. It is counted in chunks of chunkBytes.
 type memoryBudget struct {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/refusals"
 )
 
 // Problem is an error, and the body of the answer that reports it.
@@ -23,6 +24,8 @@ type Problem struct {
 	Reason string `json:"reason,omitempty"`
 	// Detail refines Code in responses of the admin API: see adminapi.Detail.
 	Detail string `json:"detail,omitempty"`
+
+	cause *katakv.Error // nil for the codes below
 }
 
 // Codes of errors that only the HTTP API has.
@@ -47,7 +50,9 @@ func NewProblem(status int, code, message string) *Problem {
 
 // problemOf converts an error that came before anything was changed.
 func problemOf(err *katakv.Error) *Problem {
-	return NewProblem(err.Status(), err.Code.String(), err.Message)
+	p := NewProblem(err.Status(), err.Code.String(), err.Message)
+	p.cause = err
+	return p
 }
 
 // WriteProblemOf converts the error of a write, which may have been applied.
@@ -67,6 +72,7 @@ func wrongMethod(w http.ResponseWriter, allowed string) *Problem {
 // Write sends the error as a JSON response. An ETag that the handler has already set is removed, or replaced by the
 // key's current revision after a failed condition.
 func (p *Problem) Write(w http.ResponseWriter) {
+	NoteRefusal(w, p.cause)
 	h := w.Header()
 	h.Del("ETag")
 	if p.Revision != "" {
@@ -76,6 +82,14 @@ func (p *Problem) Write(w http.ResponseWriter) {
 		h.Set("Retry-After", retryAfter)
 	}
 	writeJSON(w, p.Status, encode(p))
+}
+
+// NoteRefusal passes err to the port's writer if it is a refusal at a limit. The port records it under the request's
+// route. err may be nil.
+func NoteRefusal(w http.ResponseWriter, err *katakv.Error) {
+	if port, ok := w.(interface{ NoteRefusal(*katakv.Error) }); ok && err != nil && refusals.Is(err) {
+		port.NoteRefusal(err)
+	}
 }
 
 // encode returns v as JSON, for types that always can be encoded. It does not escape "&" and the like, so that

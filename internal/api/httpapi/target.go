@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // paramKey gives the key for Path + "/". It is for keys that cannot stand in a path: clients and proxies remove "." and
@@ -42,8 +43,7 @@ func keyOf(u *url.URL, base string, parameters []string) ([]byte, *katakv.Error)
 			"the key is missing: name one, as in %s/user:1; the empty key is %s/?%s=", base, base, paramKey)
 	}
 	if len(key) > katakv.MaxKeyBytes {
-		return nil, katakv.Errorf(katakv.CodeTooLarge,
-			"key of %d bytes is over the limit of %d bytes", len(key), katakv.MaxKeyBytes)
+		return nil, command.KeyTooLarge(len(key), katakv.MaxKeyBytes)
 	}
 	return []byte(key), nil
 }
@@ -106,7 +106,7 @@ func listingOf(rawQuery string) (*listing, *katakv.Error) {
 		}
 		if len(value) > katakv.MaxKeyBytes {
 			return nil, katakv.Errorf(katakv.CodeTooLarge,
-				"%s of %d bytes is over the limit of keys, %d bytes", name, len(value), katakv.MaxKeyBytes)
+				"%s of %d bytes is over the limit of keys, %d bytes: shorten it", name, len(value), katakv.MaxKeyBytes)
 		}
 	}
 	return l, nil

@@ -137,6 +137,7 @@ func (x *exchange) writeResults(steps []step, replies []command.Reply) {
 	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
 	_, _ = out.WriteString(`{"results":[` + "\n")
 	for i := range steps {
+		NoteRefusal(x.w, replies[i].Err)
 		steps[i].write(out, &replies[i])
 		if i < len(steps)-1 {
 			_ = out.WriteByte(',')

@@ -35,6 +35,8 @@ type Node struct {
 	ArchiveError  string
 	// FullDatabases have recently rejected writes of the node's clients.
 	FullDatabases []int
+	// Refusals describe the limits that the node's clients have recently run into.
+	Refusals []string
 	// SlowDisk and SlowNetwork are set while the node is avoided because it is much slower than its peers.
 	SlowDisk, SlowNetwork *Slowness
 }

@@ -63,6 +63,7 @@ var Rules = []Rule{
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},
 	{SlowNode, Warning, 0, slowNode},
 	{"stuck-locks", Warning, 0, stuckLocks},
+	{"limit-refusals", Warning, 0, limitRefusals},
 	{"archive-lag", Warning, 0, archiveLag},
 	{"standby-lag", Warning, 0, standbyLag},
 	{"standby-partial", Warning, 0, standbyPartial},

@@ -72,6 +72,9 @@ func TestFind(t *testing.T) {
 		{"full", 3, 3, func(f *facts) {
 			f.Nodes[0].FullDatabases, f.Nodes[1].FullDatabases = []int{3}, []int{0, 3}
 		}, "database-full", "Databases 0, 3 are full"},
+		{"refusals", 3, 3, func(f *facts) {
+			f.Nodes[0].Refusals, f.Nodes[2].Refusals = []string{"set: a", "get: b"}, []string{"set: a", "get: b"}
+		}, "limit-refusals", "n1, n3: set: a. get: b"},
 		{"locks", 3, 3, func(f *facts) {
 			f.Shards[1].LockedSince, f.Shards[2].LockedSince = now, now.Add(-time.Minute)
 		}, "stuck-locks", "14:04:00"},

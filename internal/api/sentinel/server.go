@@ -60,6 +60,8 @@ type Config struct {
 	// Open counts the connections of all ports of the node, and MaxConnections bounds it.
 	Open           *atomic.Int64
 	MaxConnections int
+	// TooManyClients, unless nil, is called for each client beyond that.
+	TooManyClients func(client net.Addr)
 
 	// DisconnectClients closes the connections of the plain port. It is called while a present or former master is
 	// partitioned from the majority: many clients ask a sentinel again only after they have lost their connection.
@@ -143,6 +145,9 @@ func (s *Server) serve(c *conn) {
 	defer context.AfterFunc(s.ctx, c.close)()
 	defer s.config.Open.Add(-1)
 	if s.config.Open.Add(1) > int64(s.config.MaxConnections) {
+		if s.config.TooManyClients != nil {
+			s.config.TooManyClients(c.net.RemoteAddr())
+		}
 		c.fail("max number of clients reached")
 		c.flush()
 		return

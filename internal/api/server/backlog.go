@@ -1,10 +1,10 @@
 package server
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -153,8 +153,7 @@ func (c *conn) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool 
 // refuseBacklog sends the error for a lost backlog and closes the connection. All commands before the backlog were
 // answered.
 func (c *conn) refuseBacklog() {
-	c.net.writeRaw(fmt.Sprintf("-ERR this command and all later ones were not executed: "+
+	c.closeAtLimit(katakv.Errorf(katakv.CodeTooLarge, "this command and all later ones were not executed: "+
 		"more than %d MiB of commands were buffered for clients that read no replies; read replies while you send, "+
-		"or send fewer commands at a time\r\n", c.server.config.MaxBacklogBytes>>20))
-	c.net.linger()
+		"or send fewer commands at a time", c.server.config.MaxBacklogBytes>>20))
 }

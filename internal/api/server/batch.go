@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
@@ -91,6 +92,7 @@ func (w *workspace) full() bool {
 
 func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 	c.server.recorder.CountRejected(args, err)
+	c.recordRefusal(c.specOf(args), err)
 	c.endCachingChoice()
 	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
 }
@@ -110,7 +112,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 				return err
 			}
 			if tooLarge, ok := errors.AsType[*resp.TooLargeError](err); ok {
-				c.rejectCommand(w, nil, c.tooLarge(tooLarge))
+				c.rejectTooLarge(w, tooLarge)
 				continue
 			}
 			return err
@@ -272,7 +274,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	early := w.errors
 	for i := range w.calls {
 		for len(early) > 0 && early[0].before == i {
-			control.WriteError(w.writer, topology, early[0].err)
+			w.writer.Error(early[0].err.Error())
 			early = early[1:]
 		}
 		// A postponed call has not run yet. It runs now, after the replies before it are sent.
@@ -290,7 +292,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		}
 	}
 	for _, e := range early {
-		control.WriteError(w.writer, topology, e.err)
+		w.writer.Error(e.err.Error())
 	}
 	// As in Redis, a command that is rejected inside MULTI makes EXEC abort. EXEC is a control command and ends the
 	// batch, so this always happens before it runs.
@@ -435,8 +437,7 @@ func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 			"command of %d bytes is over the limit of %d bytes: send fewer keys at a time",
 			err.Bytes, err.LimitBytes)
 	case err.Arg <= 1:
-		return katakv.Errorf(katakv.CodeTooLarge, "key of %d bytes is over the limit of %d bytes",
-			err.Bytes, c.limits.MaxKeyBytes)
+		return command.KeyTooLarge(err.Bytes, c.limits.MaxKeyBytes)
 	default:
 		return command.ValueTooLarge(err.Bytes, c.limits.MaxValueBytes)
 	}
@@ -449,6 +450,9 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 		c.writeMulti(w, &call.Reply, topology)
 	} else {
 		writeAnswer(w.writer, topology, call, w.callOptions[i])
+	}
+	if err := w.writer.TakeRefusal(); err != nil {
+		c.recordRefusal(monitoring.ClientSpec(&w.calls[i]), err)
 	}
 	c.server.recorder.LogSizes(&c.status, clientArgs(&w.calls[i]), w.writer.Len()-before)
 }

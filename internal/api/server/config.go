@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -121,6 +122,8 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
+	// Refusals gets the refusals at limits; it may be nil.
+	Refusals *refusals.Recorder
 	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
 	Search *ft.Service
 	// Directives is nil unless the node runs as `katakv redis-server`.

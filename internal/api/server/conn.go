@@ -155,7 +155,11 @@ func (c *conn) read() bool {
 		if isTimeout(err) && c.dismissed() && !c.overdue() {
 			continue
 		}
-		if !isTimeout(err) || c.dismissed() || c.unfinished() {
+		if !isTimeout(err) || c.dismissed() {
+			return false
+		}
+		if c.unfinished() {
+			c.recordRefusal(nil, errStalledSender)
 			return false
 		}
 		// The client was silent for IdleAfter and has no unfinished command: release the large buffer.
@@ -222,9 +226,7 @@ func (c *conn) accountInput() bool {
 		return true
 	}
 	if !c.server.input.resize(c.server.ctx, c.inputShare, held) {
-		c.net.writeRaw("-ERR this node holds too many bytes of unfinished commands: " +
-			"send fewer large values at a time\r\n")
-		c.net.linger()
+		c.closeAtLimit(errInputFull)
 		return false
 	}
 	c.inputShare = held

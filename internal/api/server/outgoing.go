@@ -30,8 +30,7 @@ func (c *conn) flush(w *workspace) bool {
 	}
 	err := c.deliver(c.outgoing(w.writer.Bytes()))
 	if isTimeout(err) {
-		c.server.config.Logger.Warn("closed a client that does not read",
-			"client", c.net.RemoteAddr().String(), "timeout", c.server.config.WriteTimeout)
+		c.recordRefusal(nil, errStalledReader)
 	}
 	w.writer.Reset()
 	return err == nil

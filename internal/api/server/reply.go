@@ -35,6 +35,10 @@ func (c *conn) rejectInput(w *workspace, topology *router.Topology, err error) {
 		w.writer.Raw(c.server.httpAnswer(topology))
 		return
 	}
+	// Clients that have not authenticated have far lower limits.
+	if malformed, ok := errors.AsType[*resp.ProtocolError](err); ok && malformed.TooLarge && !c.identity.signedOut() {
+		c.recordRefusal(nil, errHugeCommand)
+	}
 	w.writer.Error("ERR " + err.Error())
 }
 

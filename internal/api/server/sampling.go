@@ -213,6 +213,9 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 	op := r.withoutPrefixes(r.Spec, args)
 	now, took := r.lap()
 	r.server.recorder.CountControl(r.Spec, reply, now, took)
+	if err := r.W.TakeRefusal(); err != nil {
+		r.recordRefusal(op.Spec, err)
+	}
 	r.logIfSlow(&op, args, 0, took)
 	r.server.recorder.LogSizes(&r.status, args, r.flushed+len(reply))
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -49,8 +48,6 @@ type Server struct {
 		sync.Mutex
 		conns  map[uint64]*conn
 		lastID uint64
-		// full is set from the log message that clients are being refused until there is capacity again.
-		full bool
 	}
 
 	// renames is nil unless commands are renamed.
@@ -105,7 +102,7 @@ func New(config Config) *Server {
 	s.useDirectives(&table)
 	s.parameters = parameters.New(table)
 	s.pubsub = &pubsub.Port{
-		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Logger: config.Logger,
+		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Refusals: config.Refusals,
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
 		CountSent: s.recorder.CountSent, Find: s.findClient,
 	}
@@ -219,7 +216,7 @@ func (s *Server) accept(nc net.Conn) {
 		return
 	}
 	s.recorder.CountRefused()
-	s.logFull()
+	s.RecordTooManyClients(nc.RemoteAddr())
 	// A new socket takes one line without waiting. If it does not, the client gets no reason.
 	_ = nc.SetWriteDeadline(deadline(lingerTimeout))
 	_, _ = nc.Write([]byte(tooManyText))
@@ -241,31 +238,12 @@ func (s *Server) add(c *conn) bool {
 	return true
 }
 
-// remove unregisters a closed connection. The warning about too many clients is enabled again only below 90% of the
-// limit, so that a server near the limit does not flood the log.
+// remove unregisters a closed connection.
 func (s *Server) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c.status.id)
-	if left := s.config.Open.Add(-1); left < int64(s.config.MaxConnections)*9/10 {
-		s.mu.full = false
-	}
-}
-
-// logFull logs that clients are refused: once, until the connections have fallen by a tenth.
-func (s *Server) logFull() {
-	s.mu.Lock()
-	logged := s.mu.full
-	s.mu.full = true
-	s.mu.Unlock()
-	if !logged {
-		advice := fmt.Sprintf("raise the open file limit (ulimit -n) to allow up to %d", DefaultMaxConnections)
-		if s.config.Directives != nil {
-			advice = "raise maxclients, and the open file limit (ulimit -n) if necessary"
-		}
-		s.config.Logger.Warn("too many clients: refusing new connections; "+advice,
-			"address", s.Addr().String(), "maxclients", s.config.MaxConnections)
-	}
+	s.config.Open.Add(-1)
 }
 
 // connections returns the open connections, sorted by id.

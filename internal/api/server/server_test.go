@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -305,10 +305,10 @@ func TestOversizeKeepsTheConnection(t *testing.T) {
 			t.Errorf("got %s", got)
 		}
 	}
-	if got := c.do("SET", strings.Repeat("k", 65537), "v"); got != "-ERR key of 65537 bytes is over the limit of 65536 bytes" {
+	if got := c.do("SET", strings.Repeat("k", 65537), "v"); got != "-ERR key of 65537 bytes is over the limit of 65536 bytes: use a shorter key" {
 		t.Errorf("got %s", got)
 	}
-	if got := c.do("SET", over, "v"); got != "-ERR key of 1048577 bytes is over the limit of 65536 bytes" {
+	if got := c.do("SET", over, "v"); got != "-ERR key of 1048577 bytes is over the limit of 65536 bytes: use a shorter key" {
 		t.Errorf("got %s", got)
 	}
 	c.send(fmt.Sprintf("*%d\r\n", katakv.MaxCommandArgs+2) + strings.Repeat("$1\r\nk\r\n", katakv.MaxCommandArgs+2))
@@ -416,9 +416,9 @@ func TestMovedToUnknownNode(t *testing.T) {
 }
 
 func TestMaxConnections(t *testing.T) {
-	var log lockedBuffer
+	recorder := refusals.New()
 	n := startNode(t, router.Forward, func(c *server.Config, _ *fakeBackend) {
-		c.MaxConnections, c.Logger = 2, slog.New(slog.NewTextHandler(&log, nil))
+		c.MaxConnections, c.Refusals = 2, recorder
 	})
 	first, second := connect(t, n.address()), connect(t, n.address())
 	first.do("PING")
@@ -429,8 +429,8 @@ func TestMaxConnections(t *testing.T) {
 			t.Errorf("got %q, %v", refused, err)
 		}
 	}
-	if got := strings.Count(log.String(), "too many clients"); got != 1 {
-		t.Errorf("three refused clients were logged %d times, want once: %s", got, log.String())
+	if got := recorder.Recent(); len(got) != 1 || got[0].Count != 3 || !strings.Contains(got[0].Message, "ulimit") {
+		t.Errorf("three refused clients were recorded as %v", got)
 	}
 	first.do("QUIT")
 	if _, err := io.ReadAll(first.conn); err != nil {
@@ -446,24 +446,6 @@ func TestMaxConnections(t *testing.T) {
 		}
 	}
 	t.Error("the place of a closed connection does not become free")
-}
-
-// lockedBuffer is a log that is read while it is written.
-type lockedBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
 }
 
 func TestServersShareConnections(t *testing.T) {

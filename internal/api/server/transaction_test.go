@@ -68,7 +68,7 @@ func TestTransactionRefusesWhatIsNoPartOfIt(t *testing.T) {
 		{"SAVE", "-ERR Command not allowed inside a transaction"},
 		{"CLUSTER COUNTKEYSINSLOT 1", "-ERR Command not allowed inside a transaction"},
 		{"SET a 12345678901234567", "-ERR value of 17 bytes is over the limit of 16 bytes (setting max-value-bytes)"},
-		{"SET large 1", "-ERR key of 5 bytes is over the limit of 4 bytes"},
+		{"SET large 1", "-ERR key of 5 bytes is over the limit of 4 bytes: use a shorter key"},
 		{"MOVE a 1", "-ERR Command not allowed inside a transaction"},
 	} {
 		c.do("MULTI")

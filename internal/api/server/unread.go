@@ -16,7 +16,7 @@ import (
 // budget. Until the excess is returned, no further write that returns values begins. So clients that request large
 // values and never read them cannot fill the memory, and small replies never wait.
 
-var errUnread = katakv.Errorf(katakv.CodeTryAgain,
+var errUnread = katakv.Exhaustedf(
 	"the reply buffer of this port is full because clients read slowly; nothing was changed: try again later")
 
 // replyShare is one connection's share of the port's budget for large replies.

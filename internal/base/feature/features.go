@@ -214,6 +214,8 @@ const (
 
 // Level 14.
 const (
+	// RefusalGossip adds the limits that a node's clients have recently run into to its gossip.
+	RefusalGossip katakv.FeatureLevel = 14
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
 	SnapshotRelay katakv.FeatureLevel = 14
 	// ShardReservations lets an executor reserve all keys of a shard, for a script that uses very many.

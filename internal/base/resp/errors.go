@@ -14,6 +14,8 @@ var ErrIncomplete = errors.New("incomplete: more bytes are needed")
 type ProtocolError struct {
 	// Message is in the words of Redis, such as "invalid bulk length".
 	Message string
+	// TooLarge is set if the input may be well-formed, but is too large to skip.
+	TooLarge bool
 }
 
 // Error returns "Protocol error: invalid bulk length". Redis sends it with the prefix "ERR".
@@ -54,6 +56,8 @@ func (e *ForeignError) Error() string {
 // TooLargeError says that a command exceeded a limit and was discarded. The connection can still be used: answer the
 // error and continue with the next command.
 type TooLargeError struct {
+	// Name has the first maxNameBytes of the command's name.
+	Name string
 	// Arg is the position of the first argument that is too large, where 0 is the command's name. It is -1 if only the
 	// command as a whole is too large.
 	Arg int
@@ -75,4 +79,13 @@ func (e *TooLargeError) Error() string {
 		return fmt.Sprintf("the command has %d bytes, more than the limit of %d", e.Bytes, e.LimitBytes)
 	}
 	return fmt.Sprintf("argument %d has %d bytes, more than the limit of %d", e.Arg, e.Bytes, e.LimitBytes)
+}
+
+// maxNameBytes is more than the name of any command.
+const maxNameBytes = 32
+
+// withName appends a part of the command's name, and returns e.
+func (e *TooLargeError) withName(part []byte) *TooLargeError {
+	e.Name += string(part[:min(len(part), maxNameBytes-len(e.Name))])
+	return e
 }

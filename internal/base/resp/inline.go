@@ -15,7 +15,7 @@ func (p *Parser) inline() ([][]byte, error) {
 	line, ok := p.in.line(MaxInlineBytes + 1)
 	if !ok {
 		if len(p.in.unread()) > MaxInlineBytes {
-			return nil, protocolErrorf("too big inline request")
+			return nil, &ProtocolError{Message: "too big inline request", TooLarge: true}
 		}
 		return nil, ErrIncomplete
 	}
@@ -28,7 +28,7 @@ func (p *Parser) inline() ([][]byte, error) {
 	case !ok:
 		return nil, protocolErrorf("unbalanced quotes in request")
 	case len(args) > p.limits.MaxArgs:
-		return nil, protocolErrorf("too big inline request")
+		return nil, &ProtocolError{Message: "too big inline request", TooLarge: true}
 	}
 	if err := p.checkInline(args); err != nil {
 		return nil, err
@@ -43,11 +43,11 @@ func (p *Parser) checkInline(args [][]byte) error {
 	for i, arg := range args {
 		total += len(arg)
 		if len(arg) > p.limits.MaxBulkBytes {
-			return &TooLargeError{Arg: i, Bytes: len(arg), LimitBytes: p.limits.MaxBulkBytes}
+			return (&TooLargeError{Arg: i, Bytes: len(arg), LimitBytes: p.limits.MaxBulkBytes}).withName(args[0])
 		}
 	}
 	if total > p.limits.MaxCommandBytes {
-		return &TooLargeError{Arg: -1, Bytes: total, LimitBytes: p.limits.MaxCommandBytes}
+		return (&TooLargeError{Arg: -1, Bytes: total, LimitBytes: p.limits.MaxCommandBytes}).withName(args[0])
 	}
 	return nil
 }

@@ -190,7 +190,7 @@ func (p *Parser) beginCommand() error {
 		return err
 	}
 	if count > int64(max(p.limits.MaxArgs, p.limits.MaxSkipBytes/minArgBytes)) {
-		return protocolErrorf("invalid multibulk length")
+		return &ProtocolError{Message: "invalid multibulk length", TooLarge: true}
 	}
 	// A negative count is an empty command, as in Redis.
 	p.argsLeft = int(max(count, 0))
@@ -214,6 +214,8 @@ func (p *Parser) argument() error {
 		chunk := unread[:min(p.bulkLeft, len(unread))]
 		if p.refused == nil {
 			p.data = append(reserve(p.data, len(chunk), p.expectedBytes()), chunk...)
+		} else if p.argsLeft == p.argCount {
+			p.refused.withName(chunk)
 		}
 		p.bulkLeft -= len(chunk)
 		p.in.consume(len(chunk))
@@ -246,7 +248,7 @@ func (p *Parser) beginBulk() error {
 	}
 	most := p.limits.MaxBulkBytes
 	if length < 0 || length > int64(max(most, p.limits.MaxSkipBytes)) {
-		return protocolErrorf("invalid bulk length")
+		return &ProtocolError{Message: "invalid bulk length", TooLarge: length > 0}
 	}
 	p.inBulk = true
 	p.bulkLeft = int(length)
@@ -260,14 +262,16 @@ func (p *Parser) beginBulk() error {
 		}
 	}
 	if p.refused != nil && p.bytes > p.limits.MaxSkipBytes {
-		return protocolErrorf("invalid bulk length")
+		return &ProtocolError{Message: "invalid bulk length", TooLarge: true}
 	}
 	return nil
 }
 
 // refuse discards the current command: what was received of it, and what follows.
 func (p *Parser) refuse(why TooLargeError) {
-	p.refused = &why
+	if p.refused = &why; len(p.marks) > 0 {
+		p.refused.withName(p.data[:p.marks[0]])
+	}
 	p.data = nil
 	p.marks = p.marks[:0]
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 )
 
@@ -19,6 +20,7 @@ type Writer struct {
 	protocol     int
 	resp2Modules bool
 	buf          []byte
+	refusal      *katakv.Error
 }
 
 // NewWriter returns a writer for Protocol2 or Protocol3. It appends to buf, which it owns from then on and which may be
@@ -65,6 +67,16 @@ func (w *Writer) Reset() {
 
 // Discard removes the first n bytes, which have been sent.
 func (w *Writer) Discard(n int) { w.buf = w.buf[:copy(w.buf, w.buf[n:])] }
+
+// NoteRefusal notes that the current reply contains a refusal at a limit. The note survives [Writer.Reset], since a
+// long reply is sent in parts.
+func (w *Writer) NoteRefusal(err *katakv.Error) { w.refusal = err }
+
+// TakeRefusal removes and returns the last noted refusal, or nil.
+func (w *Writer) TakeRefusal() (err *katakv.Error) {
+	err, w.refusal = w.refusal, nil
+	return err
+}
 
 // Raw appends encoded replies.
 func (w *Writer) Raw(b []byte) { w.buf = append(w.buf, b...) }

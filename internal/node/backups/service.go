@@ -36,7 +36,7 @@ const (
 )
 
 var (
-	errBackups = katakv.Errorf(katakv.CodeTryAgain,
+	errBackups = katakv.Exhaustedf(
 		"this node is sending %d backups or exports already: try again when one is done", maxBackups)
 	errNodeStops = katakv.Errorf(katakv.CodeNotLeader, "this node is stopping: retry on another node")
 )

@@ -29,7 +29,7 @@ const (
 var (
 	errManyRuns = katakv.Errorf(katakv.CodeTooLarge, "the script needs more than %d rounds of reads from other "+
 		"nodes, and nothing was changed: name its keys in KEYS, or process fewer at a time", maxRuns)
-	errNoMemory = katakv.Errorf(katakv.CodeTryAgain,
+	errNoMemory = katakv.Exhaustedf(
 		"too many large commands on several shards are running, and nothing was changed: try again later")
 )
 

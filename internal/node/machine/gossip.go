@@ -126,6 +126,9 @@ func (m *Machine) Gossip() {
 	if t.Map.FeatureLevel < feature.DiskReserve {
 		next.DiskReserve = space.Reserve{}
 	}
+	if t.Map.FeatureLevel < feature.RefusalGossip {
+		next.Refusals = nil
+	}
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID

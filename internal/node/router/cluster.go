@@ -135,7 +135,7 @@ func (c *clusterView) unanswered(g *group) *katakv.Error {
 	if g.state == waiting && !g.leaderBusy {
 		return c.noLeader(g)
 	}
-	return katakv.Errorf(katakv.CodeTryAgain, "node %v has not answered for %v in time: it is overloaded or sending "+
+	return katakv.Exhaustedf("node %v has not answered for %v in time: it is overloaded or sending "+
 		"large replies; nothing was changed: try again later, or read less at a time",
 		g.tried, g.request.Shard)
 }

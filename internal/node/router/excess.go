@@ -147,7 +147,7 @@ func (a *admission) refuseLate(now time.Duration, out *Effects) {
 }
 
 var (
-	errExcess = katakv.Errorf(katakv.CodeTryAgain,
+	errExcess = katakv.Exhaustedf(
 		"the cluster is overloaded; nothing was changed: retry with backoff")
 	errGone = katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
 )

@@ -142,7 +142,7 @@ func (d *decoder) reply() command.Reply {
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
-//	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go]]]
+//	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal...]]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -171,7 +171,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasReserve := m.DiskReserve.Bytes > 0 || len(m.Usages) > 0
+	hasUsages := len(m.Usages) > 0 || len(m.Refusals) > 0
+	hasReserve := m.DiskReserve.Bytes > 0 || hasUsages
 	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
 		return dst
 	}
@@ -182,8 +183,14 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	if hasReserve {
 		dst = appendReserve(dst, m.DiskReserve)
 	}
-	if len(m.Usages) > 0 {
+	if hasUsages {
 		dst = appendUsages(dst, m.Usages)
+	}
+	if len(m.Refusals) > 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(m.Refusals)))
+		for _, refusal := range m.Refusals {
+			dst = appendText(dst, refusal)
+		}
 	}
 	return dst
 }
@@ -237,6 +244,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.Usages = d.usages()
+	}
+	if d.more() {
+		m.Refusals = decodeList(d, MaxRefusals, d.text)
 	}
 	return m
 }

@@ -174,7 +174,12 @@ type Gossip struct {
 	Indexes Indexes
 	// Reindexing are the shards whose search indexes the sender is rebuilding. Other nodes should lead them.
 	Reindexing []katakv.ShardID
+	// Refusals describe limits that the sender's clients have recently run into. They need feature level 14.
+	Refusals []string
 }
+
+// MaxRefusals bounds [Gossip.Refusals] to what a status can show for one node.
+const MaxRefusals = 3
 
 // Indexes describes the search indexes of a node.
 type Indexes struct {

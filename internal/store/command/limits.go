@@ -39,10 +39,15 @@ func (l Limits) Check(op *Operation) *katakv.Error {
 // CheckKey returns CodeTooLarge if the key exceeds the limit.
 func (l Limits) CheckKey(key []byte) *katakv.Error {
 	if len(key) > l.MaxKeyBytes {
-		return katakv.Errorf(katakv.CodeTooLarge, "key of %d bytes is over the limit of %d bytes",
-			len(key), l.MaxKeyBytes)
+		return KeyTooLarge(len(key), l.MaxKeyBytes)
 	}
 	return nil
+}
+
+// KeyTooLarge returns the error for a key of size bytes.
+func KeyTooLarge(size, limit int) *katakv.Error {
+	return katakv.Errorf(katakv.CodeTooLarge,
+		"key of %d bytes is over the limit of %d bytes: use a shorter key", size, limit)
 }
 
 // ValueTooLarge returns the error for a value that exceeds the limit. Both are in bytes.

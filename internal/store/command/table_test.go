@@ -305,12 +305,12 @@ func TestLimits(t *testing.T) {
 	limits := command.Limits{MaxKeyBytes: 3, MaxValueBytes: 5}
 	tests := []struct{ line, err string }{
 		{"set abc 12345", ""},
-		{"set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes"},
+		{"set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes: use a shorter key"},
 		{"set abc 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
 		{"mset a 1 b 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
 		{"setrange a 0 123456", "ERR value of 6 bytes is over the limit of 5 bytes (setting max-value-bytes): raise it with 'katakv set max-value-bytes=1MiB'"},
-		{"kata set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes"},
-		{"mget a b abcd", "ERR key of 4 bytes is over the limit of 3 bytes"},
+		{"kata set abcd 1", "ERR key of 4 bytes is over the limit of 3 bytes: use a shorter key"},
+		{"mget a b abcd", "ERR key of 4 bytes is over the limit of 3 bytes: use a shorter key"},
 	}
 	for _, tt := range tests {
 		op, err := command.Parse(commandtest.Split(tt.line))

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -97,8 +98,12 @@ func WriteNilArray(w *resp.Writer) {
 	}
 }
 
-// WriteError writes an error with its Redis prefix. A redirect names the address of the leader.
+// WriteError writes an error with its Redis prefix. A redirect names the address of the leader. A refusal at a limit is
+// noted in w, and the connection records it when the reply is complete.
 func WriteError(w *resp.Writer, topology *router.Topology, err *katakv.Error) {
+	if refusals.Is(err) {
+		w.NoteRefusal(err)
+	}
 	if err.Code != katakv.CodeMoved {
 		w.Error(err.Error())
 		return

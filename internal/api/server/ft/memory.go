@@ -51,7 +51,7 @@ func sizeClasses(nodeBytes int64) []sizeClass {
 	}
 }
 
-var errLargeQueries = katakv.Errorf(katakv.CodeTryAgain,
+var errLargeQueries = katakv.Exhaustedf(
 	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
 
 // admit runs a search query once fewer than the maximum number of queries are running in this memory class, which

@@ -97,13 +97,10 @@ func (s *statistics) countError(word string) {
 }
 
 // CountRejected counts a command that was rejected before it was executed, for INFO: the error, and a rejected call of
-// the command or subcommand if that is known. args is nil if the command could not be parsed.
+// the command or subcommand if that is known.
 func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
 	s := m.stats.Load()
 	s.countError(err.Prefix())
-	if len(args) == 0 {
-		return
-	}
 	spec, ok := command.Lookup(args[0])
 	if ok && len(args) > 1 {
 		if sub, found := spec.Subcommand(args[1]); found {

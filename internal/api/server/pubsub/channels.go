@@ -32,12 +32,12 @@ func (c *Client) Subscribe(r *control.Request) {
 	s.unannounced = true // the reply waits until the other nodes know of the change
 	for _, name := range r.Args[1:] {
 		if len(name) > katakv.MaxKeyBytes {
-			r.Fail("the channel name is over the limit of 64 KiB: use a shorter one")
+			r.Error(errLongChannel)
 			continue
 		}
 		if _, had := s.names[kind][string(name)]; !had {
 			if !c.port.Backend.Channels().Subscribe(kind, string(name), s) {
-				r.Fail("this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
+				r.Error(errManySubscriptions)
 				continue
 			}
 			s.names[kind][string(name)] = struct{}{}

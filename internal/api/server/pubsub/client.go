@@ -2,7 +2,6 @@ package pubsub
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 )
@@ -44,7 +44,7 @@ type Port struct {
 	Auth         *auth.Authenticator
 	Activity     *activity.Hub
 	Scope        activity.Scope
-	Logger       *slog.Logger
+	Refusals     *refusals.Recorder
 	WriteTimeout time.Duration
 	CountSent    func(bytes int)
 	// Find returns the client with an id, or nil.

@@ -75,8 +75,7 @@ func (m *monitor) Overflow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !m.ended && !s.closed {
-		s.port.Logger.Warn("closed a monitor that lags too far behind another node",
-			"client", s.net.RemoteAddr().String())
+		s.recordRefusal(errLaggingMonitor)
 		s.closeLocked()
 	}
 }

@@ -79,8 +79,7 @@ func (s *subscriber) Push(m *channels.Message) bool {
 // instead. While holding is set, the message is kept aside, because it must follow a reply that is not queued yet.
 func (s *subscriber) pushLocked(data []byte) bool {
 	if s.queued+len(data) > maxPushedBytes || s.port.pushed.Load() > maxTotalPushedBytes {
-		s.port.Logger.Warn("closed a subscriber or monitor that does not read",
-			"client", s.net.RemoteAddr().String(), "bytes", s.queued)
+		s.recordRefusal(errSlowSubscriber)
 		s.closeLocked()
 		return false
 	}
@@ -209,6 +208,9 @@ func (s *subscriber) send() {
 		s.mu.Unlock()
 		err := s.net.WriteWithin(s.port.WriteTimeout, chunk)
 		s.port.CountSent(len(chunk))
+		if failure, ok := errors.AsType[timeoutError](err); ok && failure.Timeout() {
+			s.recordRefusal(errSlowSubscriber)
+		}
 		s.mu.Lock()
 		s.writing = false
 		if !s.closed { // closing has released all bytes

@@ -284,7 +284,8 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 }
 
 var errCollisions = katakv.Errorf(katakv.CodeTooLarge,
-	"keys with the same CRC-32C take more than %d MiB: SCAN cannot tell them apart", MaxListedBytes>>20)
+	"keys with the same CRC-32C take more than %d MiB: SCAN cannot tell them apart; use KEYS with a pattern",
+	MaxListedBytes>>20)
 
 // endGroup moves the buffered group of keys to the SCAN page, and reports whether the page has capacity for the group
 // at the cursor next. Without brief, the walk has no read limit, so the page ends after one group.

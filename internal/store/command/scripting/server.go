@@ -87,9 +87,11 @@ func (r *scriptRun) flushAll(args [][]byte) command.Reply {
 const maxPublished = 20_000
 
 var (
-	errManyPublished = katakv.Errorf(katakv.CodeTooLarge, "a script publishes %d messages at most", maxPublished/2)
-	errLargeMessage  = katakv.Errorf(katakv.CodeTooLarge,
-		"a channel name is limited to %d bytes, and a message to %d", katakv.MaxKeyBytes, katakv.MaxValueBytes)
+	errManyPublished = katakv.Errorf(katakv.CodeTooLarge,
+		"a script publishes %d messages at most: use several scripts", maxPublished/2)
+	errLargeMessage = katakv.Errorf(katakv.CodeTooLarge,
+		"a channel name is limited to %d bytes, and a message to %d: publish less at a time",
+		katakv.MaxKeyBytes, katakv.MaxValueBytes)
 )
 
 // publish executes PUBLISH and SPUBLISH in a script, and returns the number of subscribers. It only buffers the

@@ -359,7 +359,8 @@ func (p *planner) declare(added property) {
 		p.positions[added.name] = len(p.properties)
 		p.properties = append(p.properties, added)
 	} else {
-		p.fail(katakv.Errorf(katakv.CodeTooLarge, "a row has more than %d properties", MaxProperties))
+		p.fail(katakv.Errorf(katakv.CodeTooLarge,
+			"a row has more than %d properties: load or compute fewer", MaxProperties))
 	}
 }
 

@@ -59,7 +59,8 @@ func (s *Steps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 		s.bytes += len(arg) + 1
 	}
 	if s.bytes > MaxStepBytes {
-		err = katakv.Errorf(katakv.CodeTooLarge, "the steps of FT.AGGREGATE are longer than %d bytes", MaxStepBytes)
+		err = katakv.Errorf(katakv.CodeTooLarge,
+			"the steps of FT.AGGREGATE are longer than %d bytes: use fewer or shorter steps", MaxStepBytes)
 	}
 	return w.rest, true, err
 }

@@ -28,8 +28,9 @@ var (
 	ErrChanged = katakv.Errorf(katakv.CodeTryAgain, "the index was altered or dropped during the command: retry")
 
 	errAliasIsIndex = syntax.Invalidf("Alias conflicts with an existing index name")
-	errLongName     = katakv.Errorf(katakv.CodeTooLarge, "an index name or alias is limited to %d bytes", maxNameBytes)
-	errFull         = katakv.Errorf(katakv.CodeTooLarge,
+	errLongName     = katakv.Errorf(katakv.CodeTooLarge,
+		"an index name or alias is limited to %d bytes: use a shorter one", maxNameBytes)
+	errFull = katakv.Errorf(katakv.CodeTooLarge,
 		"the definitions of all indexes would exceed %d MiB: drop unused indexes", MaxBytes>>20)
 )
 

@@ -35,7 +35,8 @@ func CompileIndexFilter(text string, column func(name string) (int, error)) (Exp
 // text is a syntax error. The length is limited because the compiled form is many times larger.
 func compile(p parser) (Expression, error) {
 	if len(p.text) > MaxTextBytes {
-		return nil, katakv.Errorf(katakv.CodeTooLarge, "the expression is longer than %d bytes", MaxTextBytes)
+		return nil, katakv.Errorf(katakv.CodeTooLarge,
+			"the expression is longer than %d bytes: split it into several steps", MaxTextBytes)
 	}
 	p.rest = p.text
 	e := p.expression(precedenceOr)

@@ -1,0 +1,28 @@
+package pubsub
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/refusals"
+)
+
+var (
+	errLongChannel = katakv.Errorf(katakv.CodeTooLarge,
+		"the channel name is over the limit of %d KiB: use a shorter one", katakv.MaxKeyBytes>>10)
+	errManySubscriptions = katakv.Errorf(katakv.CodeTooLarge,
+		"this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
+	errSlowSubscriber = katakv.Exhaustedf(
+		"closed a subscriber or monitor that does not read: read messages faster, or use a stream instead")
+	errLaggingMonitor = katakv.Exhaustedf(
+		"closed a monitor that lags too far behind another node: monitor each node on its cluster port")
+)
+
+// timeoutError is implemented by the errors of sockets.
+type timeoutError interface {
+	error
+	Timeout() bool
+}
+
+// recordRefusal records why the connection is being closed.
+func (s *subscriber) recordRefusal(err *katakv.Error) {
+	s.port.Refusals.Record(refusals.Connection, s.net.RemoteAddr().String(), err)
+}

@@ -1,0 +1,66 @@
+package server
+
+import (
+	"fmt"
+	"net"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/refusals"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// The limits at which a connection is closed.
+var (
+	errInputFull = katakv.Errorf(katakv.CodeTooLarge,
+		"this node holds too many bytes of unfinished commands: send fewer large values at a time")
+	errHugeCommand = katakv.Errorf(katakv.CodeTooLarge, "closed a client whose command is too large to skip: "+
+		"send less at a time, and use RESP instead of long inline commands")
+	errStalledSender = katakv.Exhaustedf("closed a client that stalled for %v within a large command or transaction: "+
+		"send it without pauses, and check the client's network", stalledAfter)
+	errStalledReader = katakv.Exhaustedf(
+		"closed a client that does not read: read replies without long pauses, or request less at a time")
+)
+
+// recordRefusal records err under a command, if it is a refusal at a limit. A nil spec means the whole connection.
+func (c *conn) recordRefusal(spec *command.Spec, err *katakv.Error) {
+	if !refusals.Is(err) {
+		return
+	}
+	name := refusals.Connection
+	if spec != nil {
+		name = spec.FullName()
+	}
+	c.server.config.Refusals.Record(name, c.net.RemoteAddr().String(), err)
+}
+
+// specOf returns the command that a rejected request names, without prefixes such as KATA ONCE, or nil.
+func (c *conn) specOf(args [][]byte) *command.Spec {
+	if spec, err := command.Resolve(args); err == nil {
+		return c.withoutPrefixes(spec, args).Spec
+	}
+	spec, _ := command.Lookup(args[0])
+	return spec
+}
+
+// rejectTooLarge rejects a command that the parser has skipped. Only its name is left.
+func (c *conn) rejectTooLarge(w *workspace, err *resp.TooLargeError) {
+	c.rejectCommand(w, [][]byte{[]byte(err.Name)}, c.tooLarge(err))
+}
+
+// closeAtLimit sends a last error and records it. The connection must end afterwards.
+func (c *conn) closeAtLimit(err *katakv.Error) {
+	c.recordRefusal(nil, err)
+	c.net.writeRaw("-" + err.Error() + "\r\n")
+	c.net.linger()
+}
+
+// RecordTooManyClients records that a client was refused at [Server.ConnectionLimit].
+func (s *Server) RecordTooManyClients(client net.Addr) {
+	raise := fmt.Sprintf("the open file limit (ulimit -n) to allow up to %d", DefaultMaxConnections)
+	if s.config.Directives != nil {
+		raise = "maxclients, and the open file limit (ulimit -n) if necessary"
+	}
+	s.config.Refusals.Record(refusals.Connection, client.String(), katakv.Exhaustedf(
+		"too many clients, maxclients is %d: pool connections, or raise %s", s.config.MaxConnections, raise))
+}
