@@ -137,7 +137,9 @@ func (w *writes) recordRange(span engine.Span) {
 }
 
 // hides reports whether the entry deletes a range with a key.
-func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || within(w.ranges, key) }
+func (w *writes) hides(key []byte) bool {
+	return within(w.cleared, key) || len(w.ranges) > 0 && layout.IsSubkey(key) && within(w.ranges, key)
+}
 
 // deletedRanges are ranges that unapplied entries delete.
 type deletedRanges []clearing

@@ -11,7 +11,7 @@ const (
 	// LongGap is how many deleted keys in a row make a gap that is hidden as one range.
 	LongGap = 128
 
-	// maxGaps bounds the hidden ranges that a table gets from gaps: each read of a key checks all of its ranges.
+	// maxGaps bounds the hidden ranges that a table gets from gaps: each becomes a range tombstone, which slows reads.
 	maxGaps = 16
 
 	// maxRecordedDeletions bounds the deletions that one cursor records for Prune, which blocks commits for up to a
@@ -98,7 +98,7 @@ func (c *Cursor) Prune() {
 	}
 	hidden := newest.hiddenSpans()
 	for i, r := range skipped.deletions {
-		if skipped.useless[i] || anyContains(hidden, r.key()) {
+		if skipped.useless[i] || hidden.contains(r.key()) {
 			newest.dropDeletion(r)
 		}
 	}
@@ -109,21 +109,12 @@ func (c *Cursor) Prune() {
 // older memtable and no record of the underlying engine may be live in the range. The table's own records stay
 // visible.
 //
-// It merges the range with hidden ranges that it touches. It drops the gap if maxGaps other ranges remain, because
-// each read checks all of them.
+// It merges the range with hidden ranges that it touches. It drops the gap if maxGaps other ranges remain.
 func (t *table) hideGap(gap engine.Span) {
 	t.hiddenMu.Lock()
 	defer t.hiddenMu.Unlock()
-	others := slices.DeleteFunc(slices.Clone(t.hiddenSpans()), func(s engine.Span) bool {
-		if string(s.Start) > string(gap.End) || string(gap.Start) > string(s.End) {
-			return false
-		}
-		gap.Start = slices.MinFunc([][]byte{gap.Start, s.Start}, bytes.Compare)
-		gap.End = slices.MaxFunc([][]byte{gap.End, s.End}, bytes.Compare)
-		return true
-	})
-	if len(others) < maxGaps {
-		t.hidden.Store(new(append(others, gap)))
+	if hidden := t.hiddenSpans().with(gap); len(hidden) <= maxGaps {
+		t.hidden.Store(&hidden)
 		t.committed.Add(int64(len(gap.Start) + len(gap.End))) // counts as a change for Seal
 	}
 }

@@ -37,7 +37,7 @@ func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
 			switch {
 			case !r.deleted:
 				b.Set(r.key(), r.value())
-			case anyContains(hidden, r.key()): // a range deletion makes the tombstone redundant
+			case hidden.contains(r.key()): // a range deletion makes the tombstone redundant
 			case r.deletedFirst || exists(r.key()):
 				b.Delete(r.key())
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -120,7 +119,7 @@ type table struct {
 	hiddenMu sync.Mutex
 	// hidden lists deleted ranges and gaps. Older tables and the underlying engine are not read there; the table's own
 	// records are newer than the deletion.
-	hidden atomic.Pointer[[]engine.Span]
+	hidden atomic.Pointer[spanSet]
 }
 
 // partition returns the partition with an index, or nil.
@@ -170,7 +169,7 @@ func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 			return c.result()
 		}
 	}
-	if anyContains(t.hiddenSpans(), key) {
+	if t.hiddenSpans().contains(key) {
 		return nil, Deleted
 	}
 	return nil, Unknown
@@ -259,13 +258,23 @@ func (t *table) remove(p *partition, r record) {
 	t.bytes.Add(-int64(len(r.data) + recordBytes))
 }
 
-// deleteRange applies a range deletion to the memtable. It first records the range as hidden, which masks older
-// memtables and the underlying engine, and then removes the memtable's own records in it. In the opposite order, a
+// hideRanges records the range deletions among some changes as hidden, which masks older memtables and the underlying
+// engine.
+func (t *table) hideRanges(changes []change) {
+	var spans []engine.Span
+	for i := range changes {
+		if c := &changes[i]; c.kind == changeDeleteRange {
+			spans = append(spans, engine.Span{Start: c.key(), End: c.value()})
+		}
+	}
+	t.hiddenMu.Lock()
+	defer t.hiddenMu.Unlock()
+	t.hidden.Store(new(t.hiddenSpans().with(spans...)))
+}
+
+// deleteRange removes the memtable's own records in a range, which must be hidden already. In the opposite order, a
 // concurrent reader could miss a removed key here and find an older value.
 func (t *table) deleteRange(span engine.Span) {
-	t.hiddenMu.Lock()
-	t.hidden.Store(new(append(slices.Clone(t.hiddenSpans()), span)))
-	t.hiddenMu.Unlock()
 	t.rangeDeletions.Add(1)
 	t.each(engine.Partition(span.Start), engine.Partition(span.End), func(index int, p *partition) {
 		p.Lock()
@@ -297,7 +306,7 @@ func (t *table) holdsMoreThan(span engine.Span, limit int) bool {
 }
 
 // hiddenSpans returns the hidden ranges, which the caller must not change.
-func (t *table) hiddenSpans() []engine.Span {
+func (t *table) hiddenSpans() spanSet {
 	if cleared := t.hidden.Load(); cleared != nil {
 		return *cleared
 	}
@@ -328,20 +337,4 @@ func descend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	tree.DescendLessOrEqual(searchRecord(span.End), func(r record) bool {
 		return bytes.Equal(r.key(), span.End) || inside(r)
 	})
-}
-
-// anyContains reports whether a key lies in one of the spans.
-func anyContains(spans []engine.Span, key []byte) bool {
-	_, ok := spanContaining(spans, key)
-	return ok
-}
-
-// spanContaining returns the first span that contains a key.
-func spanContaining(spans []engine.Span, key []byte) (span engine.Span, ok bool) {
-	for i := range spans {
-		if spans[i].Contains(key) {
-			return spans[i], true
-		}
-	}
-	return engine.Span{}, false
 }

@@ -52,7 +52,7 @@ func (t *Tables) Commit(b *Batch) {
 	// The lock is shared, so commits run in parallel. Views and Seal take it exclusively, to never see half a commit.
 	t.commits.RLock()
 	defer t.commits.RUnlock()
-	newest, growth := (*t.all.Load())[0], 0
+	newest, growth, hidden := (*t.all.Load())[0], 0, false
 	for group := range slices.Chunk(b.changes, prefetch.Group) {
 		hashes := newest.prefetch(group)
 		for i := range group {
@@ -60,6 +60,10 @@ func (t *Tables) Commit(b *Batch) {
 			case changeSet, changeDelete:
 				growth += newest.put(c, hashes[i])
 			case changeDeleteRange:
+				if !hidden { // all at once, because the set of hidden ranges is copied
+					newest.hideRanges(b.changes)
+					hidden = true
+				}
 				newest.deleteRange(engine.Span{Start: c.key(), End: c.value()})
 			}
 		}

@@ -19,7 +19,7 @@ type View struct {
 type layer struct {
 	table  *table
 	trees  []partitionTree // in order of partition
-	hidden []engine.Span
+	hidden spanSet
 }
 
 // partitionTree is the tree of one partition. Nobody changes it any more.
@@ -113,7 +113,7 @@ func (v *View) Get(key []byte) ([]byte, State) {
 				return r.result()
 			}
 		}
-		if anyContains(l.hidden, key) {
+		if l.hidden.contains(key) {
 			return nil, Deleted
 		}
 	}
@@ -124,7 +124,7 @@ func (v *View) Get(key []byte) ([]byte, State) {
 // not look for a record of the key itself.
 func (v *View) Hides(key []byte) (hidden engine.Span, ok bool) {
 	for i := range v.layers {
-		if hidden, ok = spanContaining(v.layers[i].hidden, key); ok {
+		if hidden, ok = v.layers[i].hidden.find(key); ok {
 			return hidden, true
 		}
 	}
@@ -198,7 +198,7 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 	value, state = first.result()
 	// A range deletion in a newer memtable deletes the record.
 	for i := range newest {
-		if anyContains(c.view.layers[i].hidden, key) {
+		if c.view.layers[i].hidden.contains(key) {
 			value, state = nil, Deleted
 		}
 	}
