@@ -14,7 +14,7 @@ import (
 // script's end: it keeps the node's leaderships, answers status queries, and refuses clients' requests with busy unless
 // that is nil.
 func (l *coreLoop) attend(busy *katakv.Error) {
-	l.markBusy()
+	l.markBusy(replica.BusyGrace)
 	l.dropRaftBacklog()
 	var refused []replica.Completion
 	urgent := func(e machine.Event) bool { return e.Observes || busy != nil && fromClient(e.Request) }

@@ -49,7 +49,9 @@ type coreLoop struct {
 }
 
 // markBusy is [core.Config.Busy]. It starts a grace period in which a slow pass does not count as a hung core.
-func (l *coreLoop) markBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
+func (l *coreLoop) markBusy(grace time.Duration) {
+	l.busyUntil.Store(max(l.busyUntil.Load(), int64(clock.BootByNow()+grace)))
+}
 
 // Busy reports whether the core has recently reported large work.
 func (l *coreLoop) Busy() bool { return clock.BootByNow() < time.Duration(l.busyUntil.Load()) }
@@ -101,6 +103,9 @@ func (l *coreLoop) pass() (running bool) {
 	}
 	ended := clock.BootByNow()
 	l.passes.record(1, ended-began)
+	if usual := int64(ended + replica.BusyGrace); l.busyUntil.Load() > usual { // a very large entry is done
+		l.busyUntil.Store(usual)
+	}
 	// The commit group has no timer. This pass may have handled the sync that the group waited for: without this check,
 	// its writes would wait for the next tick.
 	l.releaseDue(ended)

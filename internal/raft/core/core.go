@@ -82,7 +82,7 @@ type Config struct {
 	// Warn receives warnings; nil drops them.
 	Warn func(message string)
 	// Busy is [replica.Config.Busy]. It must not block.
-	Busy func()
+	Busy func(grace time.Duration)
 	// Scripts is [replica.Config.Scripts].
 	Scripts command.ScriptSupervisor
 	// Indexes follow the changes of keys; nil: there are none.

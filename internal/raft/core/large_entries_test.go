@@ -3,6 +3,7 @@ package core_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
@@ -13,7 +14,7 @@ import (
 
 // newBusyHarness returns three nodes at feature level 12, which count their reports of large work.
 func newBusyHarness(t *testing.T, busy *int) *harness {
-	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { *busy++ } })
+	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func(time.Duration) { *busy++ } })
 	m := *h.m
 	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.RangeDeletions
 	for i := range m.Nodes {

@@ -79,7 +79,7 @@ func (w *writePath) beginEvaluating() {
 	}
 	if w.evaluator == nil {
 		w.evaluator = kv.NewEvaluator(w.cfg.Engine, w.raft.state)
-		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, w.cfg.Busy
+		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, func() { w.cfg.reportBusy(0) }
 		w.evaluator.Subscribers = w.cfg.Subscribers
 		w.evaluator.Supervise(w.cfg.Scripts)
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
@@ -224,6 +224,9 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	}
 	if requests, err = w.serveClaims(requests); err != nil {
 		return nil, 0, nil, err
+	}
+	if e.Bytes() >= largeEntryBytes {
+		w.cfg.reportBusy(e.Bytes())
 	}
 	data, err = e.Entry()
 	w.waits.expired = e.Changed() // keys that this entry expires, on which clients may be blocked

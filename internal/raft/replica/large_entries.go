@@ -29,11 +29,19 @@ type largeEntry struct {
 	until time.Duration
 }
 
+// reportBusy reports large work. Building or applying an entry of entryBytes is one step, which cannot report its
+// progress, so the grace period grows by a second for each largeEntryBytes.
+func (c *Config) reportBusy(entryBytes int) {
+	if c.Busy != nil {
+		c.Busy(BusyGrace + time.Duration(entryBytes/largeEntryBytes)*time.Second)
+	}
+}
+
 // markBusyIfLarge must be called before an entry is applied. A large entry starts a grace period, in which neither this
 // core nor its followers count as hung.
 func (r *Replica) markBusyIfLarge(e *raftpb.Entry) {
 	if len(e.GetData()) >= largeEntryBytes && r.cfg.Busy != nil {
-		r.cfg.Busy()
+		r.cfg.reportBusy(len(e.GetData()))
 		r.committed.large = largeEntry{e.GetIndex(), r.cfg.now().Monotonic + BusyGrace}
 	}
 }

@@ -57,8 +57,9 @@ type Config struct {
 	Seed uint64
 	// Warn receives Raft's warnings; nil drops them.
 	Warn func(message string)
-	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry.
-	Busy func()
+	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry. The core
+	// may then be silent for grace.
+	Busy func(grace time.Duration)
 	// Scripts supervises the scripts that a leader evaluates; nil: they have fixed limits.
 	Scripts command.ScriptSupervisor
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
