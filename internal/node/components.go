@@ -73,7 +73,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.scripts = scripts.New(n, n.Search)
 	n.Supervisor = supervisor.New(supervisor.Config{
 		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Peers: n.Activity, Logger: n.cfg.Logger,
-		Refused: func(string, *katakv.Error) {},
+		Refused: func(command string, err *katakv.Error) { n.Refusals.Record(command, "", err) },
 	})
 	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}

@@ -118,3 +118,9 @@ func TestShutdownEndsALongScript(t *testing.T) {
 	}
 	harness.WantTold(t, "the script", result(), "its node is stopping")
 }
+
+func TestRefusalThatAScriptCatchesIsLogged(t *testing.T) {
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
+	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "EVAL", "redis.pcall('set', ('k'):rep(70000), 1)", 0)
+	harness.WaitForLog(t, c.Nodes[0], "key of 70000 bytes")
+}

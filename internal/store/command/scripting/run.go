@@ -183,7 +183,7 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 func (r *scriptRun) reportTooLarge(failure *katakv.Error) *katakv.Error {
 	switch {
 	case r.tooLarge == nil:
-	case failure != nil && strings.HasPrefix(failure.Message, r.tooLarge.Message):
+	case failure != nil && strings.HasPrefix(failure.Message, r.tooLarge.Message+" script: "):
 		return &katakv.Error{Code: katakv.CodeTooLarge, Message: failure.Message}
 	case r.governor != nil:
 		r.governor.Swallowed(r.refused, r.tooLarge)
