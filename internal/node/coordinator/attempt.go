@@ -71,7 +71,7 @@ func (c *Coordinator) begin(t *Transaction) {
 		return
 	}
 	var err *katakv.Error
-	if t.shares, err = divide(t, c.homeOf); err != nil {
+	if t.shares, err = t.sharesFor(c.homeOf); err != nil {
 		c.refused(t, err)
 		return
 	}
@@ -124,7 +124,11 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 		if writers > 1 && s.writes() {
 			p.Writers = writers
 		}
-		r.Operations[i] = p.Operation()
+		if s.prepare != nil {
+			r.Operations[i] = p.Readdress(s.prepare)
+		} else {
+			r.Operations[i] = p.Operation()
+		}
 	}
 	t.attempt = a
 	c.out.Requests = append(c.out.Requests, r)

@@ -26,6 +26,8 @@ type Transaction struct {
 	Reserved bool
 	// Alone keeps the transaction from being merged or grouped with others; see merge.go and group.go.
 	Alone bool
+	// Division, unless nil, is that of Commands and Watched. It requires Alone.
+	Division *Division
 	// Caller is opaque data of the code that has started the transaction.
 	Caller any
 

@@ -15,9 +15,12 @@ var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
 // share is what one shard executes of a transaction.
 type share struct {
 	slot      katakv.Slot // the home of the shard
+	last      katakv.Slot // the highest slot that was assigned to it
 	watched   []txn.WatchedIn
 	commands  []command.Operation
 	fragments []fragment
+	// prepare has the arguments of the prepare, in place of watched, if the share belongs to a [Division].
+	prepare [][]byte
 }
 
 // fragment maps a command of a share back to the command of the transaction, and says which of its keys it has.
@@ -38,13 +41,14 @@ type shares struct {
 // of returns the share (the commands and watched keys) of the shard that owns a slot, and creates it on first use. The
 // pointer is valid only until the next call.
 func (s *shares) of(at katakv.Slot) *share {
-	at = s.homeOf(at)
-	i, known := s.at[at]
+	home := s.homeOf(at)
+	i, known := s.at[home]
 	if !known {
 		i = len(s.list)
-		s.at[at] = i
-		s.list = append(s.list, share{slot: at})
+		s.at[home] = i
+		s.list = append(s.list, share{slot: home})
 	}
+	s.list[i].last = max(s.list[i].last, at)
 	return &s.list[i]
 }
 

@@ -111,7 +111,6 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		l.retry()
 		return
 	}
-	l.stopRenewing(false)
 	releases, others := l.releasesIn(watched, writes)
 	// A shard delays a prepare until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
@@ -120,7 +119,13 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 	// writers are waiting for the keys.
 	atomic.Followed = l.committedAt != 0 && l.host.Monotonic()-l.committedAt < router.MaxDecisionDelay &&
 		len(l.reservation.keys) == 0
-	l.send(append(writes, releases...), atomic, func(calls []router.Call) {
+	writes = append(writes, releases...)
+	if err := l.divideLarge(writes, atomic); err != nil {
+		l.failed(err)
+		return
+	}
+	l.stopRenewing(false)
+	l.send(writes, atomic, func(calls []router.Call) {
 		switch {
 		case atomic.Err != nil:
 			l.failed(atomic.Err)

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -114,4 +115,18 @@ func (l *Lane) protectCommit(o *workspace.Outcome, then func()) {
 		}
 		l.checkReads(o.Watched[:min(len(o.Watched), maxHotKeys)], func([]router.Call) { then() })
 	})
+}
+
+// divideLarge encodes the prepares of a large commit, which the router would do under its lock.
+func (l *Lane) divideLarge(writes []command.Operation, atomic *router.Atomic) (err *katakv.Error) {
+	if !l.large() {
+		return nil
+	}
+	topology := l.host.Topology()
+	atomic.Alone = true
+	atomic.Division, err = coordinator.Divide(writes, atomic.Watched, func(s katakv.Slot) katakv.Slot {
+		shard, _ := topology.ShardAt(s)
+		return shard.Slots.First
+	})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // backlog is enough keys for a script to reserve whole shards.
@@ -71,7 +72,7 @@ func TestSlowScripts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			c.do("set", "b", "1")
-			c.runTime = 30 * time.Second
+			c.runTime = 12 * time.Second
 			if got := lastReply(c, eval(test.source), test.others, test.limit).Int; got == 0 {
 				t.Error("the counter was not incremented")
 			}
@@ -91,5 +92,43 @@ func TestOversizedCommitIsNotRepeated(t *testing.T) {
 	f.submit(script(incrementBoth, "a", "b"))
 	if f.Run(); commits != 1 {
 		t.Errorf("got %d commits, want 1", commits)
+	}
+}
+
+// supervisor counts the runs of scripts, and ends each with err.
+type supervisor struct {
+	runs int
+	err  *katakv.Error
+}
+
+func (*supervisor) Memory() command.ScriptMemory               { return command.ScriptMemory{HeldBytes: 32 << 20} }
+func (*supervisor) Poll(*command.ScriptRun) *katakv.Error      { return nil }
+func (*supervisor) Hold(*command.ScriptRun, int) *katakv.Error { return nil }
+func (*supervisor) Swallowed(*command.Spec, *katakv.Error)     {}
+
+func (s *supervisor) End(*command.ScriptRun) *katakv.Error {
+	s.runs++
+	return s.err
+}
+
+func TestKilledScriptDoesNotRunAgain(t *testing.T) {
+	for _, call := range []string{"'set', 'c', 1", "'incr', 'c'", "'keys', '*'"} {
+		c := newCluster(t)
+		c.scripts.err = command.ErrScriptKilled
+		err := c.run(eval("redis.call("+call+")"), nil, effort{})[0].Reply.Err
+		if !command.EndedBySupervisor(err) || c.scripts.runs != 1 || c.do("exists", "c").Int != 0 {
+			t.Errorf("%s: got %v after %d runs", call, err, c.scripts.runs)
+		}
+	}
+}
+
+func TestEndlessScriptsEnd(t *testing.T) {
+	for call, runs := range map[string]int{"'keys', i .. '*'": 13, "'set', i, 1": 1} {
+		c := newCluster(t)
+		c.runTime = 10 * time.Second
+		err := c.run(eval("for i = 1, 1e15 do redis.call("+call+") end"), nil, effort{})[0].Reply.Err
+		if err == nil || err.Code != katakv.CodeTooLarge || c.scripts.runs != runs {
+			t.Errorf("%s: got %v after %d runs, want a limit after %d", call, err, c.scripts.runs, runs)
+		}
 	}
 }

@@ -163,7 +163,11 @@ func (m *member) writes() bool {
 // a shebang gets the OOM error from the command that it calls, and may handle it.
 func (m *member) handlesFull() bool {
 	return !m.full && !slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.DenyOOM() }) &&
-		slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.MayHaveScripts() })
+		m.hasScripts()
+}
+
+func (m *member) hasScripts() bool {
+	return slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.MayHaveScripts() })
 }
 
 // fail answers the client with an error. If an earlier attempt may have committed, the client gets that attempt's

@@ -20,6 +20,8 @@ const (
 	// maxRuns limits how often one member runs to discover the remote data that it needs. Each run repeats the work
 	// of the previous one.
 	maxRuns = 4096
+	// discardedTimeouts is how many times script-timeout those runs may take together.
+	discardedTimeouts = 2
 	// maxExplorations is how often an attempt runs all its remaining members only to fetch their data together.
 	maxExplorations = 2
 	// maxLocalConflicts is after how many conflicts a group stops reading local replicas, which may lag far behind.
@@ -36,15 +38,15 @@ var (
 // progress is how far an attempt has run its members.
 type progress struct {
 	began        time.Duration
-	longestRun   time.Duration
-	finished     int // members
-	runs         int // of the next member
+	computed     time.Duration // the time of all runs
+	finished     int           // members
+	runs         int           // of the next member
 	explorations int
 	replyBytes   int
 }
 
-// slow reports whether a run has taken so long that short reservations might not outlast another one and its commit.
-func (l *Lane) slow() bool { return l.progress.longestRun > renewAfter }
+// slow reports whether the runs have taken so long that short reservations might not outlast another attempt.
+func (l *Lane) slow() bool { return l.progress.computed > renewAfter }
 
 // run executes the commands of the group's requests optimistically on the workspace, reading from local replicas where
 // possible. If a command lacks data, run has it fetched from the leaders and is called again. Once all requests have
@@ -63,7 +65,7 @@ func (l *Lane) run() {
 		local := l.localReplicas(snapshot)
 		complete = l.expectReserved(local) && l.runMembers(local)
 	})
-	l.progress.longestRun = max(l.progress.longestRun, l.host.Monotonic()-began)
+	l.progress.computed += l.host.Monotonic() - began
 	switch {
 	case slices.ContainsFunc(l.members, (*member).stopped):
 		l.dropStopped()
@@ -72,6 +74,9 @@ func (l *Lane) run() {
 	case complete:
 	case l.progress.runs > maxRuns:
 		l.failed(errManyRuns)
+	case l.progress.computed > discardedTimeouts*l.host.Topology().Map.Settings.ScriptTimeLimit() &&
+		slices.ContainsFunc(l.members, (*member).hasScripts):
+		l.failed(command.ErrScriptTimeout)
 	case l.workspace.Staging() && !l.reservation.long:
 		l.reserveForLong(l.fetch)
 	default:

@@ -29,6 +29,8 @@ type Atomic struct {
 	Reserved bool
 	// Alone keeps the transaction from sharing its commit with others.
 	Alone bool
+	// Division is [coordinator.Transaction.Division].
+	Division *coordinator.Division
 	// Changed and Err are set by the router. Changed means that a watched key had another revision: nothing was
 	// executed, and the calls have no replies. Err is the error of the whole transaction; then it is also the reply to
 	// each call.
@@ -69,7 +71,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
-		Alone:       b.Atomic.Alone || b.Journey != nil,
+		Alone: b.Atomic.Alone || b.Journey != nil, Division: b.Atomic.Division,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))

@@ -40,15 +40,23 @@ func (t *tx) InParticipant() bool { return t.locks.inParticipant }
 // List implements [keyspace.Lister]. A shard's error refuses the whole operation, except for a result that is too
 // large, which fails only the command.
 func (t *tx) List(q keyspace.Query) (keyspace.KeyPage, *katakv.Error) {
-	t.opened = !t.InParticipant() // the keys count toward the size of the reply
+	if !t.InParticipant() {
+		t.opened, q = true, q.Within(t.meter.mostHeld) // the keys count toward the size of the reply
+	}
 	a := keyspace.NewAnswer(q)
 	if t.sandbox != nil {
 		t.fail(t.sandbox.host.List(a), "list the keys of another shard")
 	} else if t.ownsSlots(q.Slots) {
 		a.Collect(t)
 	}
-	if a.Err != nil && a.Err.Code != katakv.CodeTooLarge {
+	switch {
+	case a.Err != nil && a.Err.Code != katakv.CodeTooLarge:
 		t.refuse(a.Err) // keeps the code, by which clients know whether to retry
+	case t.InParticipant():
+	case a.Err != nil:
+		t.meter.fits(keyspace.MaxListedBytes) // reports a lack of memory, if that was the limit
+	default:
+		t.meter.fits(a.ReplyBytes())
 	}
 	if t.refusal != nil {
 		return keyspace.KeyPage{}, t.refusal

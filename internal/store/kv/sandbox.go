@@ -113,6 +113,9 @@ func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katak
 	return t.refusal
 }
 
+// Supervise replaces [SandboxLimits.Scripts]. Without a supervisor, scripts have small, fixed limits.
+func (s *Sandbox) Supervise(scripts command.ScriptSupervisor) { s.e.Supervise(scripts) }
+
 // Next executes a command during Run. It returns false if the run is refused.
 func (s *Sandbox) Next(op *command.Operation, inTransaction bool) (command.Reply, bool) {
 	t := &s.e.tx

@@ -125,7 +125,10 @@ func (g *scriptGovernor) endCommand() {
 
 // end ends the supervision. A kill that was acknowledged just before still refuses the script.
 func (g *scriptGovernor) end() {
-	if g.supervisor != nil {
-		g.tx.refuse(g.supervisor.End(&g.run))
+	if g.supervisor == nil {
+		return
+	}
+	if killed := g.supervisor.End(&g.run); killed != nil {
+		g.tx.refusal = killed // after another refusal the script might run again
 	}
 }

@@ -30,6 +30,7 @@ func Execute(store Shards, b router.Batch) {
 	for i := range b.Calls {
 		t.Commands = append(t.Commands, b.Calls[i].Operation)
 	}
+	t.Division = b.Atomic.Division
 	served := drive(store, t)
 	b.SetResult(t)
 	for i := range b.Calls {

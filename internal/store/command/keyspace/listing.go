@@ -75,7 +75,9 @@ func (l listing) cursorOf(key []byte) uint64 {
 
 // keys returns all keys that match a pattern.
 func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
-	page, err := l.tx.List(Query{Database: l.tx.Database(), Slots: l.slots, kind: listQuery, pattern: string(pattern)})
+	page, err := l.tx.List(Query{
+		Database: l.tx.Database(), Slots: l.slots, kind: listQuery, pattern: string(pattern), maxBytes: MaxListedBytes,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,8 @@ type Query struct {
 	// A scan begins at cursor, and ends once it has count keys or has read maxPages pages.
 	cursor          uint64
 	count, maxPages int
+	// A list fails if its keys take more than maxBytes.
+	maxBytes int
 }
 
 type queryKind uint8
@@ -32,6 +34,16 @@ const (
 // CountQuery returns the query for the number of keys in some slots.
 func CountQuery(database uint8, slots slot.Range) Query {
 	return Query{Database: database, Slots: slots, kind: countQuery}
+}
+
+// readAheadShare is the part of a command's memory, as a divisor, that the keys of a scan may take. Sorting and
+// buffering them takes several times as much.
+const readAheadShare = 16
+
+// Within limits a query to the memory that a command may hold.
+func (q Query) Within(bytes int) Query {
+	q.maxBytes, q.count = min(q.maxBytes, bytes), min(q.count, max(bytes/readAheadShare, maxScanBytes))
+	return q
 }
 
 // Answer collects the result of a query from the shards, in slot order. Each reply says where the next request begins.
@@ -75,7 +87,7 @@ func (a *Answer) Request() (op command.Operation) {
 	case countQuery:
 		op = CountRange(a.rest())
 	case listQuery:
-		op = ListRange(a.rest(), []byte(q.pattern), MaxListedBytes-len(p.Keys), math.MaxInt)
+		op = ListRange(a.rest(), []byte(q.pattern), q.maxBytes-len(p.Keys), math.MaxInt)
 	case scanQuery:
 		o := ScanOptions{
 			Cursor: p.Next, Count: q.count - int(p.Count), Pattern: []byte(q.pattern), Type: []byte(q.typeName),
@@ -113,4 +125,13 @@ func (a *Answer) Collect(tx command.Tx) {
 		op := a.Request()
 		a.Add(new(op.Spec.Exec(tx, op.Args)))
 	}
+}
+
+// ReplyBytes returns about how much memory the answer takes once KEYS has made a reply of it.
+func (a *Answer) ReplyBytes() int {
+	const bytesPerKey = 96 // a slice and a [command.Reply]
+	if a.Query.kind != listQuery {
+		return 0
+	}
+	return len(a.Page.Keys) + int(a.Page.Count)*bytesPerKey
 }

@@ -119,6 +119,12 @@ func (p *Participant) Operation() command.Operation {
 	return command.Operation{Spec: prepareSpec, Args: args, ScriptRules: p.ScriptRules}
 }
 
+// Readdress is Operation for the arguments of a prepare that has the same watched keys and commands. It changes them.
+func (p *Participant) Readdress(args [][]byte) command.Operation {
+	args[1], args[prepareHeader] = syntax.Number(p.Slot), p.appendHeader(nil)
+	return command.Operation{Spec: prepareSpec, Args: args, ScriptRules: p.ScriptRules}
+}
+
 // Fits reports whether the participant's prepare stays within the number of arguments that nodes can decode.
 func (p *Participant) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
 

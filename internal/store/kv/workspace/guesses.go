@@ -107,7 +107,7 @@ func (w host) MayGuess(op *command.Operation) bool {
 func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, bool) {
 	if !w.run.incomplete {
 		w.group.guesses.learn(op, reply)
-	} else if w.run.missed && len(w.run.keys) <= maxUsedKeys {
+	} else if w.run.missed && len(w.run.keys) <= w.run.maxKeys {
 		w.needSiblings(op)
 		return w.group.guesses.guess(op)
 	}

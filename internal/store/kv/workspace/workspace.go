@@ -55,7 +55,7 @@ type Member struct {
 type Result struct {
 	// Incomplete is set if data was missing. Nothing was kept: answer the requests, and execute the member again.
 	Incomplete bool
-	// Stopped is set if the member has been rolled back at a limit, and must not run again. Its result needs no
+	// Stopped is set if the member was killed or has reached a limit, and must not run again. Its Err needs no
 	// validation. Reset the workspace.
 	Stopped bool
 	// Changed is set if a watched key has another revision. [txn.Watched.AbsentSince] is passed on to the Outcome.
@@ -99,9 +99,10 @@ type memberRun struct {
 	incomplete bool
 	missed     bool // the running command has read a record or subkey that has to be fetched
 	// idle counts the commands of an incomplete run since it has last discovered a key to fetch.
-	idle int
-	keys []kv.UsedKey
-	used map[kv.UsedKey]bool
+	idle    int
+	maxKeys int
+	keys    []kv.UsedKey
+	used    map[kv.UsedKey]bool
 }
 
 const (
@@ -113,14 +114,15 @@ const (
 	// may derive key names from the time, and would otherwise never find what was fetched for it. It doubles
 	// whenever it is exceeded.
 	maxRetryAge = 250
-	// maxUsedKeys limits the keys of one member, each of which takes about a kilobyte until the commit.
-	maxUsedKeys = 1 << 20
+	// A member may use one key that it does not name for each scriptBytesPerKey of a script's memory, and at least
+	// minUnnamedKeys. Until the commit, a key takes about twice that.
+	scriptBytesPerKey, minUnnamedKeys = 384, 1 << 17
 )
 
 var (
 	errIncomplete = katakv.Errorf(katakv.CodeInternal, "the workspace lacks data")
-	errManyKeys   = katakv.Errorf(katakv.CodeTooLarge, "the command uses more than %d keys of several shards, and "+
-		"nothing was changed: use fewer keys at a time, or give them one hash tag", maxUsedKeys)
+	errManyKeys   = katakv.Errorf(katakv.CodeTooLarge, "the command uses too many keys of several shards, and "+
+		"nothing was changed: give the node more memory, or use fewer keys at a time")
 )
 
 // New returns an empty workspace. seed makes the random choices of commands differ from those on others.
@@ -155,6 +157,8 @@ func (w *Workspace) Execute(m Member, now int64, local Source) Result {
 
 // Explore runs commands only to request the data that they lack, and keeps nothing else.
 func (w *Workspace) Explore(commands []command.Operation, now int64, local Source) {
+	w.sandbox.Supervise(nil) // a kill or timeout would only end this run
+	defer w.sandbox.Supervise(w.limits.Scripts)
 	w.execute(Member{Commands: commands}, now, local, true)
 }
 
@@ -180,6 +184,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}
+	w.run.maxKeys = w.maxKeys(&m)
 	w.cache.runs, w.cache.bytes = w.cache.runs+1, 0
 	reads := len(g.reads)
 	var result Result
@@ -197,8 +202,8 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	if refusal != nil {
 		result = Result{Err: refusal}
 	}
-	result.Stopped = refusal == errManyKeys && !w.run.incomplete
-	if g.retrying = w.run.incomplete; g.retrying {
+	result.Stopped = command.EndedBySupervisor(refusal) || refusal == errManyKeys && !w.run.incomplete
+	if g.retrying = w.run.incomplete && !result.Stopped; g.retrying {
 		result = Result{Incomplete: true}
 		w.dropReads(reads)
 		w.needDeclared(&m)
@@ -211,6 +216,18 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	}
 	result.Keys, w.run = w.run.keys, memberRun{}
 	return result
+}
+
+// maxKeys returns how many keys a member may use.
+func (w *Workspace) maxKeys(m *Member) int {
+	n := minUnnamedKeys
+	if w.limits.Scripts != nil {
+		n = max(n, w.limits.Scripts.Memory().HeldBytes/scriptBytesPerKey)
+	}
+	for i := range m.Commands {
+		n += m.Commands[i].NumKeys()
+	}
+	return n + len(m.Watched)
 }
 
 // executeMember checks the WATCHed keys of a cross-shard command or transaction, and runs its commands in the sandbox
@@ -257,7 +274,7 @@ func (w host) KeyUsed(database uint8, key []byte) {
 	if id := keyOf(database, key); !w.run.used[id] && !command.IsStaging(key) {
 		w.run.used[id], w.run.keys = true, append(w.run.keys, id)
 	}
-	if len(w.run.keys) > maxUsedKeys {
+	if len(w.run.keys) > w.run.maxKeys {
 		w.sandbox.Tx().Refuse(errManyKeys)
 	}
 }
