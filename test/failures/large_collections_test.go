@@ -10,9 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
@@ -45,7 +43,7 @@ func TestLargeCollections(t *testing.T) {
 			}
 			t.Run(call.key+"/"+strings.Fields(call.words)[0]+"/"+mode, func(t *testing.T) {
 				keys.load(t, call)
-				before, stop := termsOf(t, c), useOtherKeys(t, c)
+				before, stop := harness.Terms(t, c), useOtherKeys(t, c)
 				began := time.Now()
 				err := keys.call(t, call, mode)
 				took := time.Since(began)
@@ -53,7 +51,7 @@ func TestLargeCollections(t *testing.T) {
 				if err != nil && !(require.Full() && mayRefuse(call, err)) {
 					t.Errorf("%s: %v", call.words, err)
 				}
-				if after := termsOf(t, c); !maps.Equal(after, before) {
+				if after := harness.Terms(t, c); !maps.Equal(after, before) {
 					t.Errorf("there was an election: the terms were %v, and are %v", before, after)
 				}
 				keys.checkSize(t, call, err == nil)
@@ -61,21 +59,6 @@ func TestLargeCollections(t *testing.T) {
 		}
 	}
 	harness.SameChecksums(t, c)
-}
-
-func termsOf(t *testing.T, c *localcluster.Cluster) map[katakv.ShardID]katakv.Term {
-	t.Helper()
-	terms := map[katakv.ShardID]katakv.Term{}
-	for _, n := range c.Nodes {
-		var rows struct{ Replicas []adminapi.ReplicaRow }
-		if err := adminapi.Fetch(t.Context(), n.HTTP, "/v1/replicas", &rows); err != nil {
-			t.Fatal(err)
-		}
-		for _, r := range rows.Replicas {
-			terms[r.Shard] = max(terms[r.Shard], r.Term)
-		}
-	}
-	return terms
 }
 
 // useOtherKeys writes and reads collections in all shards without retries, until once more after stop is called. stop

@@ -96,11 +96,11 @@ func TestClientsOutwaitALongScript(t *testing.T) {
 	}
 	harness.WaitForFailover(t, c, c.Nodes[2])
 	live := &localcluster.Cluster{Nodes: []*localcluster.Node{c.Nodes[0], c.Nodes[1], c.Nodes[1]}}
-	before, stop := termsOf(t, live), useOtherKeys(t, live)
+	before, stop := harness.Terms(t, live), useOtherKeys(t, live)
 	result := beginScript(t, c.Nodes[0], "EVAL", "redis.call('set', KEYS[1], 1)"+endless, 1, "key")
 	harness.WantTold(t, "the script", result(), "ran longer than script-timeout")
 	stop()
-	if after := termsOf(t, live); !maps.Equal(after, before) {
+	if after := harness.Terms(t, live); !maps.Equal(after, before) {
 		t.Errorf("there was an election: the terms were %v, and are %v", before, after)
 	}
 	if harness.Do(t, harness.Dial(t, c.Nodes[1].Plain), "EXISTS", "key").Int != 0 {

@@ -227,3 +227,19 @@ func NewNetwork(t *testing.T, nodes int) *faultnet.Network {
 	})
 	return network
 }
+
+// Terms returns the highest Raft term of each shard.
+func Terms(t *testing.T, c *localcluster.Cluster) map[katakv.ShardID]katakv.Term {
+	t.Helper()
+	terms := map[katakv.ShardID]katakv.Term{}
+	for _, n := range c.Nodes {
+		var rows struct{ Replicas []adminapi.ReplicaRow }
+		if err := adminapi.Fetch(t.Context(), n.HTTP, "/v1/replicas", &rows); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range rows.Replicas {
+			terms[r.Shard] = max(terms[r.Shard], r.Term)
+		}
+	}
+	return terms
+}

@@ -2,6 +2,7 @@ package coordinator_test
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // TestReplies executes transactions of one client after the other. Keys without a common hash tag are in several slots.
@@ -86,5 +88,29 @@ func TestLargestCommand(t *testing.T) {
 	c := coordinator.New(1, func(katakv.Slot) katakv.Slot { return 0 })
 	if c.Start(1, tx); tx.Err == nil || tx.Err.Code != katakv.CodeTooLarge || len(c.Effects().Requests) > 0 {
 		t.Errorf("got %v", tx.Err)
+	}
+}
+
+// A division in advance yields the usual prepares, also after a split.
+func TestDivision(t *testing.T) {
+	shards := func(n katakv.Slot) func(katakv.Slot) katakv.Slot {
+		return func(s katakv.Slot) katakv.Slot { return s - s%(katakv.SlotCount/n) }
+	}
+	var commands []command.Operation
+	var watched []txn.WatchedIn
+	for i := range 20 {
+		commands = append(commands, command.New("del", []byte(strconv.Itoa(i))))
+		watched = append(watched, txn.WatchedIn{Watched: txn.Watched{Key: []byte(strconv.Itoa(-i)), Revision: 7}})
+	}
+	for _, n := range []katakv.Slot{2, 4} {
+		prepares := func(d *coordinator.Division) []command.Operation {
+			c := coordinator.New(1, shards(n))
+			c.Start(1, &coordinator.Transaction{Commands: commands, Watched: watched, Deadline: time.Hour, Alone: true, Division: d})
+			return c.Effects().Requests[0].Operations
+		}
+		division, err := coordinator.Divide(commands, watched, shards(2))
+		if got, want := prepares(division), prepares(nil); err != nil || len(got) != int(n) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%d shards: got %v, %v, want %v", n, got, err, want)
+		}
 	}
 }

@@ -3,7 +3,7 @@
 //
 // Requests with common keys queue in one [Lane]. The lane executes those that wait as a group:
 //
-//	reserve   after conflicts, delay other writers of the contended keys
+//	reserve   after conflicts, delay other writers of the contended keys, or of whole shards
 //	inquire   look up request ids, and watched keys that were absent
 //	run       execute the members in turn on a workspace, and fetch what local replicas lack
 //	commit    write key patches in one transaction that validates all reads; without changes, only validate

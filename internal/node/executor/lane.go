@@ -18,6 +18,8 @@ import (
 const (
 	// maxMembers limits a group. Its commit then costs little compared with running the members.
 	maxMembers = 256
+	// maxBatchCalls limits a batch of independent operations, which the router divides under its lock.
+	maxBatchCalls = 1 << 15
 	// keyGroups is for how many groups a key that is no longer used still leads to the lane.
 	keyGroups = 2
 )
@@ -188,8 +190,16 @@ func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then 
 	for i := range operations {
 		calls[i].Operation = operations[i]
 	}
-	if l.step = func() { then(calls) }; len(calls) == 0 {
+	l.sendCalls(calls, atomic, func() { then(calls) })
+}
+
+func (l *Lane) sendCalls(calls []router.Call, atomic *router.Atomic, then func()) {
+	if l.step = then; len(calls) == 0 {
 		return
+	}
+	if atomic == nil && len(calls) > maxBatchCalls {
+		rest := calls[maxBatchCalls:]
+		calls, l.step = calls[:maxBatchCalls], func() { l.sendCalls(rest, nil, then) }
 	}
 	l.out = &router.Batch{Mode: router.Forward, Calls: calls, Atomic: atomic, Client: clients(l.members)}
 	l.out.Urgent = l.reservation.Priority == txn.LongReservation

@@ -204,7 +204,8 @@ func (l *Lane) fetch() {
 func (l *Lane) joinOlderLane() (joined bool) {
 	x := l.executor
 	x.locked(func() {
-		joined = !l.queue.detached && l.reservation.applied == nil && slices.ContainsFunc(l.members, func(m *member) bool {
+		mayMove := !l.queue.detached && l.reservation.applied == nil
+		joined = mayMove && slices.ContainsFunc(l.members, func(m *member) bool {
 			other := x.oldestLaneLocked(m.keys)
 			return !m.moved && other != nil && other.number < l.number && !other.queue.idle
 		})

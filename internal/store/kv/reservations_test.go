@@ -1,8 +1,10 @@
 package kv_test
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -64,6 +66,35 @@ func TestLongReservationOutlastsASlowPage(t *testing.T) {
 		evaluate(t, evaluator, index, p.clock+elapsed, set("a", "1"))
 		if got, want := evaluator.BlockedByReservation(), elapsed < 10_000; got != want {
 			t.Errorf("after %d ms: blocked is %v, want %v", elapsed, got, want)
+		}
+	}
+}
+
+func TestShardReservation(t *testing.T) {
+	shard := []byte(txn.ShardKey(slot.All))
+	reserve := func(key []byte, holder uint64) command.Operation {
+		return txn.Reserve(0, key, txn.Reservation{Holder: attempt(holder), Priority: txn.LongReservation})
+	}
+	release, p := txn.Unreserve(0, shard, attempt(5)), newPlace(t)
+	e := kv.NewEvaluator(p.e, p.m)
+	for _, step := range []struct {
+		name string
+		op   command.Operation
+		want string // empty if it waits
+	}{
+		{"a key of another holder", reserve([]byte("a"), 4), "[0 "},
+		{"the shard", reserve(shard, 5), "[0 "},
+		{"a read", get("b"), "nil"},
+		{"a write in another database", in(3, set("b", "1")), ""},
+		{"another key reservation", reserve([]byte("b"), 4), ""},
+		{"the holder's prepare", participantOf(attempt(9), "a", set("a", "1"), release).Operation(), "[1 OK OK ]"},
+		{"a write after that", set("b", "1"), ""},
+		{"the release", release, "OK"},
+		{"a write after the release", set("b", "1"), "OK"},
+	} {
+		_, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, step.op)
+		if got := texts(replies); !strings.HasPrefix(got, step.want) || e.BlockedByReservation() != (step.want == "") {
+			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
 	}
 }

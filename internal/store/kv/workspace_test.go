@@ -444,3 +444,20 @@ func FuzzFetch(f *testing.F) {
 		}
 	})
 }
+
+func TestWorkspaceKeepsFewLocalRecords(t *testing.T) {
+	const keys, size = 4000, 8000
+	h := newHost(t, katakv.MaxFeatureLevel)
+	for i := range keys {
+		h.do(set(fmt.Sprint(i), strings.Repeat("v", size)))
+	}
+	h.local = everywhere(h.e.NewSnapshot())
+	twice := fmt.Sprintf("local n = 0 for i = 1, 2 * %d do n = n + #redis.call('getrange', i %% %[1]d, -2, -1) end return n", keys)
+	result := h.execute(workspace.Member{Commands: []command.Operation{keylessScript(twice)}})
+	if got, kept := result.Replies[0].Int, h.ws.CachedBytes(); got != 4*keys || kept > keys*size*2/3 {
+		t.Errorf("got %d, and %d cached bytes", got, kept)
+	}
+	if err := h.execute(workspace.Member{Commands: []command.Operation{get("0")}}).Err; err == nil || err.Code != katakv.CodeNoRoom {
+		t.Errorf("a member with another snapshot has joined the group: %v", err)
+	}
+}

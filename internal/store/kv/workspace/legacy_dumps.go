@@ -51,7 +51,7 @@ func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error 
 // events. It then empties the cache, so the next group reads all keys again.
 func (w *Workspace) rewrites(o Outcome, patches []patch.Patch) (Outcome, *katakv.Error) {
 	defer clear(w.cache.keys)
-	w.run = memberRun{used: make(map[kv.UsedKey]bool)}
+	w.run = memberRun{maxKeys: len(patches), used: make(map[kv.UsedKey]bool)}
 	for _, p := range patches {
 		key := bytes.Clone(p.Key)
 		dump := command.New("dump", key)
