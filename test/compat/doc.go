@@ -13,6 +13,8 @@
 // are killed and come back. Each works on a typical job (a file here for Go, a program in the directory software for others) and says what it has added and
 // done; course_test.go then finds what was lost, or done twice.
 //
+// TestBacklogs runs the maintenance operations of the queue libraries on large backlogs.
+//
 // TestDocuments runs go-redis's own JSON specs, and the programs in the directory documents. TestSearchSpecs runs its
 // search specs and Valkey GLIDE, and TestSearchFrameworks the programs in the directory search.
 //
