@@ -102,11 +102,11 @@ func TestPreparedScriptOutlastsTheLimitsOfTheNextLeader(t *testing.T) {
 	script := scriptOnA(`local s = ('x'):rep(1e6) ` + beyondFixedLimits)
 	for i, next := range []command.ScriptSupervisor{nil, &testSupervisor{memory: command.ScriptMemory{HeldBytes: 1, ChangeBytes: 1}}} {
 		id, first := attempt(uint64(i+1)), p.scripts
-		if answer := p.prepare(participantOf(id, "a", script)); answer.Outcome != txn.ParticipantLogged {
+		if answer := p.prepare(shardParticipant(id, script)); answer.Outcome != txn.ParticipantLogged {
 			t.Fatalf("got %+v", answer)
 		}
 		p.scripts = next
-		p.step(id, "a", txn.StepCommit)
+		p.commit(id)
 		p.scripts = first
 	}
 	p.want("both transactions", `"180000"`, get("a"))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
 	"github.com/katakv/katakv/internal/store/script"
@@ -162,6 +163,10 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	r.run = run
 	if r.governor = r.tx.GovernScript(p); r.governor != nil {
 		state.Govern(r.governor)
+		// The slot of a participant only names its shard. Older leaders confine the script to that slot all the same.
+		if len(r.keys) > 0 && r.tx.Reach() == command.OneSlot {
+			r.slot = slot.In(r.database, r.keys[0])
+		}
 	}
 	results, err := p.run(r)
 	if err == nil && len(results) > 0 {
