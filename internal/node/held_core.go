@@ -7,7 +7,6 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // attend is called on the core, in the middle of a pass that a long script prolongs. It does what cannot wait for the
@@ -28,10 +27,10 @@ func (l *coreLoop) attend(busy *katakv.Error) {
 	l.node.coreAnswered(refused)
 }
 
-// fromClient reports whether a request, which may be nil, has a client's commands. Requests between nodes, such as the
-// steps of a transaction, wait for a script instead.
+// fromClient reports whether a request, which may be nil, has a client's commands. That includes the prepare of a
+// transaction, whose locks on other shards then end. Other requests between nodes wait for a script instead.
 func fromClient(r *replica.Request) bool {
 	return r != nil && r.Cancels == nil && slices.ContainsFunc(r.Operations, func(op command.Operation) bool {
-		return !op.Internal && (op.Spec.Group != "" || txn.Of(&op) != nil)
+		return !op.Internal && (op.Spec.Group != "" || op.Spec.HasCommands)
 	})
 }

@@ -70,6 +70,7 @@ func TestEndlessScripts(t *testing.T) {
 				awaitReply(t, other, "NOTBUSY", "BUSY", tt.otherKill, "KILL")
 				if tt.holdsCore {
 					awaitReply(t, other, "BUSY", "BUSY", "SET", "a", 2)
+					awaitReply(t, other, "BUSY", "BUSY", "MSET", "a", 2, "b", 2)
 				}
 				for _, n := range c.Nodes { // many clients send INFO before their first command
 					harness.Do(t, harness.Dial(t, n.Plain), "INFO")

@@ -1,12 +1,14 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
+	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -116,6 +118,9 @@ func (m *Machine) Pulse() (next time.Duration) {
 func (m *Machine) coresResponsive(limit time.Duration) bool {
 	cores := m.host.Cores()
 	now := m.host.Boot()
+	if slices.ContainsFunc(cores, Core.Busy) {
+		limit += replica.BusyGrace // the other cores may wait for the engine, while that one commits a large entry
+	}
 	for _, c := range cores {
 		if since := c.WaitingSince(); since != 0 && now-since > limit && !c.Busy() {
 			return false

@@ -106,7 +106,7 @@ func TestPreparedScriptOutlastsTheLimitsOfTheNextLeader(t *testing.T) {
 			t.Fatalf("got %+v", answer)
 		}
 		p.scripts = next
-		p.commit(id)
+		p.do(txn.StepOf(id, 0, txn.StepCommit))
 		p.scripts = first
 	}
 	p.want("both transactions", `"180000"`, get("a"))
