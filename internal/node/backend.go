@@ -22,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -181,6 +182,10 @@ func (n *Node) buildCore(
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
+	cfg.CommandMemory = kv.CommandMemory{
+		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
+		BriefBytes: n.cfg.ReadBytes / briefShare,
+	}
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	// markBusy lets the core announce large work, so that its slow pass does not count as a hang.

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
 	"github.com/katakv/katakv/internal/node/snapshots"
+	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/node/steering"
 	"github.com/katakv/katakv/internal/node/supervisor"
@@ -39,6 +40,7 @@ type components struct {
 	PubSub        *channels.Broker
 	Refusals      *refusals.Recorder
 	Search        *queries.Service
+	Spool         *spool.Spool
 	Standby       *standby.Standby
 	Steering      *steering.Director
 	Supervisor    *supervisor.Supervisor
@@ -64,6 +66,11 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Go: func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
 	})
 	n.Refusals = refusals.New()
+	n.Spool = spool.New(n.ctx, spool.Config{
+		MemoryBytes: n.cfg.ReadBytes / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
+		Timeout: n.cfg.RequestTimeout, Self: func() katakv.NodeID { return n.Topology().Self },
+		Send: h.Send, Go: n.group.Start,
+	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
 	n.Search = queries.New(n.ctx, queries.Config{

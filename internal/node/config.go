@@ -29,8 +29,8 @@ const (
 	DefaultSnapshotBytesPerSecond = 64 << 20
 )
 
-// defaultMemoryBytes and defaultScriptBytes are for nodes in tests; the program always sets limits.
-const defaultMemoryBytes, defaultScriptBytes = 1 << 30, 256 << 20
+// These sizes are for nodes in tests; the program always sets limits.
+const defaultMemoryBytes, defaultScriptBytes, defaultReadBytes = 1 << 30, 256 << 20, 64 << 20
 
 // Config builds a node. Zero values mean the defaults above, and those of the packages to which they are passed on.
 type Config struct {
@@ -62,6 +62,9 @@ type Config struct {
 	MemTableBytes          int64
 	WindowBytes            int
 	SnapshotBytesPerSecond int
+
+	// ReadBytes is the memory of the reads that run without waiting, and HeldBytes is [kv.CommandMemory.HeldBytes].
+	ReadBytes, HeldBytes int
 
 	// MemoryBytes is the limit for the whole process, within which search indexes must stay.
 	MemoryBytes int64
@@ -100,6 +103,7 @@ func (cfg *Config) setDefaults() {
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, katakv.DefaultRequestTimeout)
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
 	cfg.ScriptMemory.HeldBytes = cmp.Or(cfg.ScriptMemory.HeldBytes, defaultScriptBytes)
+	cfg.ReadBytes = cmp.Or(cfg.ReadBytes, defaultReadBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)
 	if cfg.Dial == nil {

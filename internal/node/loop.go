@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/keyevent"
@@ -176,62 +174,6 @@ func (l *coreLoop) Do(w *machine.Work) {
 		}
 		l.node.machine.Finished(l, w)
 	})
-}
-
-// maxCounts limits how many requests that count keys run at a time, so that CPUs stay free for others.
-const maxCounts = 2
-
-// counting limits the requests that count keys, and reading those that read many keys. They are separate, so that reads
-// need not wait for counts, which take longer.
-var counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
-
-// longQueueWait is how long a long read may be queued before the node checks whether its client has disconnected, and
-// perhaps retried. The check is not made earlier, because a client that has closed only its sending side also counts as
-// disconnected, and should get its answer.
-const longQueueWait = 500 * time.Millisecond
-
-// RunLongRead implements [machine.Core]. It executes a read that would block the core for too long, such as KEYS or the
-// read of a large collection, on a new goroutine. At most maxCounts reads of named keys run at a time, and as many
-// other long reads. Searches have their own path. A read that was queued for long is dropped if its client no longer
-// waits.
-func (l *coreLoop) RunLongRead(c *replica.LongRead) {
-	if c.Request().Searches() {
-		l.node.answerSearch(c)
-		return
-	}
-	n, asked := l.node, clock.BootByNow()
-	c.Scripts = n.Supervisor
-	goOn := func() bool { return n.ctx.Err() == nil }
-	answer := func() {
-		if clock.BootByNow()-asked > longQueueWait && !n.machine.Awaited(c.Request()) {
-			n.coreAnswered([]replica.Completion{c.Drop()})
-			return
-		}
-		done := c.Answer(goOn)
-		// The read has met a key that is locked or may have expired. The core must evaluate it like a write.
-		if c.NeedsLeader() {
-			l.Submit([]*replica.Request{done.Request})
-			return
-		}
-		n.coreAnswered([]replica.Completion{done})
-	}
-	limiter := counting
-	if c.Reads() {
-		limiter = reading
-	}
-	started := n.group.Start(func() {
-		if limiter.Acquire(n.ctx, 1) == nil {
-			defer limiter.Release(1)
-		}
-		answer()
-		// The semaphore stays held while the send queues to other nodes are full, which delays the next long read.
-		for c.Reads() && goOn() && n.machine.Clogged() { // another answer now would only take memory
-			<-clock.After(machine.RouterInterval)
-		}
-	})
-	if !started { // the node stops
-		answer()
-	}
 }
 
 // answerSearch runs a search on one shard's index on a new goroutine, outside the core, and passes the reply to the

@@ -69,6 +69,8 @@ type Node struct {
 	router   *router.Router
 	watchMu  sync.Mutex // of the machine's watch over other nodes
 
+	readMemory readMemory
+
 	// dirMu is held during administrators' requests and changes of the map: they replace files in the data directory.
 	dirMu sync.Mutex
 	boot  katakv.BootID
@@ -94,6 +96,7 @@ func Open(cfg Config) (*Node, error) {
 		tasks:     make(chan func()),
 
 		readingScripts: make(chan struct{}, maxReadingScripts),
+		readMemory:     readMemory{total: cfg.ReadBytes},
 		engineFailed:   make(chan struct{}),
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}

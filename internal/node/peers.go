@@ -28,6 +28,8 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		n.PubSub.Receive(from, m)
 	case *wire.Activity:
 		n.Activity.Receive(from, m)
+	case *wire.SpoolPage:
+		n.Spool.Receive(from, m)
 	case *wire.IndexTransfer:
 		n.receiveIndexTransfer(from, m)
 	case *wire.WrittenRequest:

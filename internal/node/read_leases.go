@@ -82,6 +82,8 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 		return false
 	}
 	w.prefetch(m, batch.Calls)
+	w.loan.from, r.Lender = &n.readMemory, &w.loan
+	defer w.loan.repay()
 	r.Read(m.engine, now)
 	if !r.End(n.Topology().Self, m.readLeases) {
 		return false

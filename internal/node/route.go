@@ -32,6 +32,7 @@ type waiter struct {
 	ctx     context.Context
 	batch   router.Batch
 	reading *router.LocalRead
+	loan    loan
 	keys    [][]byte      // memory for prefetch
 	done    chan struct{} // receives one token when the batch has its replies
 }

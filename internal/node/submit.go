@@ -74,6 +74,18 @@ func (s *submission) answered() { s.loop.put(s) }
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
 	s.node.inflight.Release(s.bytes)
+	if router.AnySpooled(s.stage.Calls) {
+		go func() {
+			s.stage.Receiver.Claim(s.stage.Calls)
+			s.proceed(clock.Monotonic())
+		}()
+		return
+	}
+	s.proceed(now)
+}
+
+// proceed delivers the replies of the first stage, unless further stages must run.
+func (s *submission) proceed(now time.Duration) {
 	if stage, more := s.secondStage(); more { // a shard has postponed calls, or lacks a script's keys
 		go s.runRest(stage)
 		return

@@ -16,14 +16,20 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
+// streamed matches the commands that have no limit outside transactions and scripts.
+var streamed = regexp.MustCompile(`^(hgetall|hkeys|hvals|smembers|lpos|linsert|[lzx](rev)?range(by\w+)?) `)
+
 // mayRefuse reports whether an error is that of a limit in docs/redis.md. The only one for removals is the memory of a
 // script that pops the elements.
-func mayRefuse(call largeCall, err error) bool {
+func mayRefuse(call largeCall, mode string, err error) bool {
 	says := func(words string) bool { return strings.Contains(err.Error(), words) }
 	if call.removes > 0 {
 		return strings.Contains(call.words, "pop ") && says("the script takes too much memory")
 	}
-	return says("1048576") || says("more than 64 MiB")
+	if mode == "alone" && streamed.MatchString(call.words) {
+		return false
+	}
+	return says("1048576 random") || says(" 64 MiB") || says("MiB of memory") || says("the script takes too much memory")
 }
 
 // TestLargeCollections sends every command whose work grows with a collection: alone, and in a transaction and a script
@@ -48,7 +54,7 @@ func TestLargeCollections(t *testing.T) {
 				err := keys.call(t, call, mode)
 				took := time.Since(began)
 				t.Logf("took %v, other keys waited up to %v; error: %.70v", took.Round(time.Millisecond), stop(), err)
-				if err != nil && !(require.Full() && mayRefuse(call, err)) {
+				if err != nil && !(require.Full() && mayRefuse(call, mode, err)) {
 					t.Errorf("%s: %v", call.words, err)
 				}
 				if after := harness.Terms(t, c); !maps.Equal(after, before) {

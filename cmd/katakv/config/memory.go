@@ -109,6 +109,8 @@ type Memory struct {
 	InputBytes, CommandBytes, UnreadBytes int
 	// Script is what one script may take.
 	Script command.ScriptMemory
+	// ReadBytes is for the reads that run without waiting. HeldBytes limits what one command holds (zero: the default).
+	ReadBytes, HeldBytes int
 	// Small is set below MinMemoryBytes. Such a node keeps its memory low at some cost in speed, and empties its caches
 	// when it is idle. Only maxmemory, a container's limit or the setting itself makes a node small.
 	Small bool
@@ -129,6 +131,10 @@ const commandCopies, commandBaseBytes = 6, 72 << 20
 
 // scriptShare is the part of a node's memory, as a divisor, that one script may hold. The caches leave twice that.
 const scriptShare = 4
+
+// Reads that run without waiting get 1/readShare of the memory. With maxReadBytes, all replies that they build are
+// below the limit of replies in memory.
+const readShare, maxReadBytes = 16, 128 << 20
 
 // minCommandBytes is a value of the default size with its key. Every node accepts that.
 const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.DefaultMaxValueBytes
@@ -156,10 +162,12 @@ func (c *Config) Memory() Memory {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
+	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
 	// A script must be able to pass the largest argument on to a command.
 	m.Script.HeldBytes = max(int(m.SearchBytes/scriptShare), 2*m.CommandBytes)
 	if m.CommandBytes < katakv.MaxCommandBytes {
 		m.Script.ChangeBytes = m.CommandBytes
+		m.HeldBytes = 2 * m.CommandBytes // the largest value and a copy
 	}
 	// The input budget must admit the largest command, however small the node is.
 	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)

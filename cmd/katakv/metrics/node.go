@@ -37,6 +37,8 @@ func (s *Source) Metrics() []admin.Metric {
 		counter("katakv_dropped_log_lines_total",
 			"Log lines dropped because standard error was stalled or broken.", s.Log.Dropped()),
 		gauge("katakv_memory_setting_bytes", "Configured memory limit.", s.MemoryBytes),
+		gauge("katakv_spool_bytes",
+			"Memory and temporary disk space of large replies that wait for clients.", s.Node.Spool.Bytes()),
 		gauge("katakv_writes_refused",
 			"1 while the disk is nearly full. Shards without space on most replicas only delete.",
 			oneIf(m.DiskNearlyFull)),

@@ -36,7 +36,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	}
 	withError := r.awaitElements(calls, e)
 	// If the reply budget was exhausted, reserve has dropped the reply, and the command runs again.
-	if r.replies.reserve(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
+	if r.reserveReplies(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
 		withError = r.awaitElements(calls, e)
 		r.replies.unwritten = replyMemory(calls)
 	}

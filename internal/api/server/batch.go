@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
@@ -284,7 +283,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		c.replies.unwritten -= w.calls[i].Reply.Bytes()
 		c.writeCall(w, topology, i)
 		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
-		if w.writer.Len() >= control.FlushBytes {
+		if w.writer.Len() >= c.replies.small && !c.spill(w) {
 			if !c.flush(w) {
 				return false
 			}
@@ -300,7 +299,8 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 		c.transaction.fail()
 	}
 	c.replies.release() // now, because a control command may follow that waits for long
-	return true
+	defer c.outbox.Release()
+	return c.outbox.Len() == 0 || c.flush(w)
 }
 
 // run executes data commands in order, and fills in their replies. Adjacent calls with the same routing mode (forward
@@ -350,7 +350,7 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 	}
 	batch := router.Batch{
 		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c.net,
-		RetryWrites: c.retryWrites,
+		RetryWrites: c.retryWrites, Receiver: c.receiver(),
 	}
 	options.applyTo(&batch)
 	// mode may have chosen this node's replica for a client that reads from followers without READONLY. Let that
@@ -445,16 +445,16 @@ func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 
 // writeCall writes the reply to the i-th call of the batch.
 func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
-	before := w.writer.Len()
+	before := c.outbox.Len() + w.writer.Len()
 	if call := &w.calls[i]; call.Multi != router.NoMulti {
 		c.writeMulti(w, &call.Reply, topology)
 	} else {
-		writeAnswer(w.writer, topology, call, w.callOptions[i])
+		c.writeAnswer(w.writer, topology, call, w.callOptions[i])
 	}
 	if err := w.writer.TakeRefusal(); err != nil {
 		c.recordRefusal(monitoring.ClientSpec(&w.calls[i]), err)
 	}
-	c.server.recorder.LogSizes(&c.status, clientArgs(&w.calls[i]), w.writer.Len()-before)
+	c.server.recorder.LogSizes(&c.status, clientArgs(&w.calls[i]), c.outbox.Len()+w.writer.Len()-before)
 }
 
 // endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
@@ -479,14 +479,14 @@ func usesKeyspace(spec *command.Spec) bool {
 }
 
 // holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
-// budget is exhausted, a read-only batch drops its replies, waits for capacity, and is executed again.
+// budget and the spool are full, a read-only batch drops its replies, waits for capacity, and is executed again.
 func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if c.replies.reserve(calls) {
+	if c.reserveReplies(calls) {
 		c.run(calls, callOptions, topology)
 		c.replies.unwritten = replyMemory(calls)
 	}
 	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.
-	if c.replies.unwritten > control.FlushBytes {
+	if c.replies.unwritten > c.replies.small && !c.replies.excess {
 		detachValues(calls)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -126,6 +127,8 @@ type Config struct {
 	Refusals *refusals.Recorder
 	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
 	Search *ft.Service
+	// Spool takes large replies for all ports of a node; nil: they stay in memory.
+	Spool *spool.Spool
 	// Directives is nil unless the node runs as `katakv redis-server`.
 	Directives *Directives
 	// Snapshot returns a temporary RDB file with all data, for SYNC; nil: that is refused.

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -35,6 +36,8 @@ type conn struct {
 	// inputShare is what the connection holds of the server's input budget, in bytes.
 	inputShare int
 	replies    replyShare
+	// outbox has the output that precedes what is in the workspace's writer.
+	outbox spool.Outbox
 	// hasReadDeadline is set while the socket has a read deadline.
 	hasReadDeadline bool
 	db              databaseChoice
@@ -88,7 +91,11 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
 	c.push = s.pubsub.NewClient(c.net.Conn)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
-	c.replies = replyShare{ctx: s.ctx, budget: s.unread, status: &c.status}
+	c.replies = replyShare{ctx: s.ctx, budget: s.unread, status: &c.status, small: smallReplyBytes(s.unread)}
+	c.outbox.Spool = s.config.Spool
+	if c.replies.small < control.FlushBytes { // socket buffers count toward the memory of a container
+		c.net.limitUnsent(queuedFlushes * c.replies.small)
+	}
 	c.db.clustered, c.db.count, c.identity.renames = s.clustered(), s.databases(), s.renames
 	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
@@ -287,6 +294,7 @@ func (c *conn) answer() bool {
 		switch {
 		case w.control != nil:
 			c.handleControl(w, topology)
+			c.replies.unwritten = 0
 		case errors.Is(err, resp.ErrIncomplete):
 			c.endInterruption()
 			return c.flush(w)
@@ -297,7 +305,7 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		if w.writer.Len() >= control.FlushBytes && !c.flush(w) {
+		if w.writer.Len() >= c.replies.small && !c.flush(w) {
 			return false
 		}
 		c.replies.release()
@@ -340,6 +348,7 @@ func (c *conn) close() {
 	c.server.input.tryResize(c.inputShare, 0)
 	c.inputShare = 0
 	c.backlog.drop()
+	c.outbox.Release()
 }
 
 // staleInput is how long commands may wait for earlier ones of their connection before the server checks whether the

@@ -219,7 +219,7 @@ func (r *request) writeExecuted(
 	commands []queuedCommand, reply *command.Reply, topology *router.Topology, id *command.Idempotent,
 ) {
 	if reply.Kind == command.ReplyNil {
-		control.WriteNilArray(r.W)
+		r.W.NullArray()
 		return
 	}
 	r.W.ArrayHeader(len(commands))

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
 )
@@ -101,7 +100,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 // sendNow sends the replies of an executed batch without blocking, as far as they are small and fit into the socket's
 // buffer. It returns false if calls or unsent bytes are left in w.
 func (c *conn) sendNow(w *workspace) bool {
-	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
+	if replyMemory(w.calls) > c.replies.small || c.outbox.InUse() || !c.writeSmall(w) {
 		return false
 	}
 	sent := c.net.WriteNow(w.writer.Bytes())
@@ -115,7 +114,7 @@ func (c *conn) sendNow(w *workspace) bool {
 // [conn.execute] to finish.
 func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
-		if w.calls[i].Postponed() || w.writer.Len() >= control.FlushBytes {
+		if w.calls[i].Postponed() || w.writer.Len() >= c.replies.small {
 			clear(w.calls[:i])
 			w.calls, w.callOptions = w.calls[i:], w.callOptions[i:]
 			return false

@@ -18,17 +18,21 @@ type replyMode struct {
 // flush sends the encoded replies in w. Meanwhile large ones are charged to the port's budget for unread replies, and
 // shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
 func (c *conn) flush(w *workspace) bool {
+	c.spill(w)
 	unread := c.server.unread
 	size := min(w.writer.Len(), largestShare(unread))
 	if more := size - c.replies.taken; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS
 		unread.take(more)
 		defer unread.tryResize(more, 0)
 	}
-	if size >= shownReplyBytes {
-		c.status.held.unsent.Store(int64(size))
+	if unsent := size + c.outbox.Len(); unsent >= shownReplyBytes {
+		c.status.held.unsent.Store(int64(unsent))
 		defer c.status.held.unsent.Store(0)
 	}
-	err := c.deliver(c.outgoing(w.writer.Bytes()))
+	err := c.sendSpooled()
+	if err == nil {
+		err = c.deliver(c.outgoing(w.writer.Bytes()))
+	}
 	if isTimeout(err) {
 		c.recordRefusal(nil, errStalledReader)
 	}

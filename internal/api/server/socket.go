@@ -106,6 +106,11 @@ func (s clientSocket) descriptor() int {
 // cork sets the socket option TCP_CORK. Errors are ignored: it only affects timing.
 func (s clientSocket) cork(value int) { s.control(func(fd uintptr) { setCork(int(fd), value) }) }
 
+// limitUnsent limits what the kernel buffers for a TCP client that does not read. Other sockets reject the option.
+func (s clientSocket) limitUnsent(bytes int) {
+	s.control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
+}
+
 // writeRaw sends a last error before the connection closes, unless the client does not read it.
 func (s clientSocket) writeRaw(text string) {
 	_ = s.SetWriteDeadline(deadline(lingerTimeout))

@@ -56,7 +56,7 @@ func (r *request) runUnbatched() {
 // wrapped, so that cluster clients follow it.
 func (e envelope) write(r *request, call *router.Call) {
 	topology := r.server.config.Backend.Topology()
-	reply := func() { writeAnswer(r.W, topology, call, e.options) }
+	reply := func() { r.writeAnswer(r.W, topology, call, e.options) }
 	if e.trace == nil || call.Reply.Kind == command.ReplyError && call.Reply.Err.Code == katakv.CodeMoved {
 		reply()
 		return

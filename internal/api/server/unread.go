@@ -10,11 +10,11 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Replies stay in memory until their client has read them. A batch whose replies exceed control.FlushBytes takes a
-// share of a budget that all connections of a port have in common. If the budget is exhausted, a read-only batch drops
-// its replies, waits for capacity, and is executed again. Writes cannot be repeated, so their replies may exceed the
-// budget. Until the excess is returned, no further write that returns values begins. So clients that request large
-// values and never read them cannot fill the memory, and small replies never wait.
+// Replies stay in memory until their client has read them. A batch with large replies takes a share of a budget that
+// all connections of a port have in common. If the budget is exhausted, the replies exceed it until they have moved to
+// the spool. If that is full too, a read-only batch drops its replies, waits for capacity, and is executed again, while
+// the replies of writes stay. Until the excess is returned, no further write that returns values begins. So clients
+// that request large values and never read them cannot fill the memory, and small replies never wait.
 
 var errUnread = katakv.Exhaustedf(
 	"the reply buffer of this port is full because clients read slowly; nothing was changed: try again later")
@@ -26,6 +26,22 @@ type replyShare struct {
 	status *clientStatus // shows those waits
 	// taken is the size of the share. unwritten is the memory of the replies that the writer has not got yet.
 	taken, unwritten int
+	// small is the size up to which replies need no share, and from which encoded ones are sent.
+	small int
+	// excess is set if the replies do not fit into the budget, and should move to the spool.
+	excess bool
+}
+
+// smallShare is how many connections' small replies take as much memory as the budget for large ones.
+const smallShare = 256
+
+// queuedFlushes is how many flushes of small replies may wait in a connection's queue of pushed messages, and on a
+// small node in its socket.
+const queuedFlushes = 4
+
+// smallReplyBytes returns [replyShare.small], which is lower on a small node.
+func smallReplyBytes(budget *inputBudget) int {
+	return min(budget.total/smallShare, control.FlushBytes)
 }
 
 // largestShare returns the most that one connection's replies count for. Larger ones would wait until no other
@@ -105,7 +121,7 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 // then returns true: the caller must execute the calls again. If the wait times out, the replies become errors.
 func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
-	if s.unwritten = size; size <= control.FlushBytes {
+	if s.unwritten = size; size <= s.small {
 		return false
 	}
 	size = min(size, largestShare(s.budget))
@@ -133,7 +149,7 @@ func (s *replyShare) reserve(calls []router.Call) (again bool) {
 
 // release returns the connection's share of the budget: its replies are delivered.
 func (s *replyShare) release() {
-	s.unwritten = 0
+	s.unwritten, s.excess = 0, false
 	s.releaseSent()
 }
 
@@ -155,10 +171,14 @@ func replyMemory(calls []router.Call) (bytes int) {
 
 // hold takes the memory of a transaction's reply from the budget, like [conn.holdReplies]. It may exceed the budget,
 // because the transaction cannot be executed again.
-func (s *replyShare) hold(reply *command.Reply) {
-	if s.unwritten = reply.Bytes(); s.unwritten > control.FlushBytes {
-		share := min(s.unwritten, largestShare(s.budget))
+func (s *replyShare) hold(reply *command.Reply) { s.force(reply.Bytes()) }
+
+// force charges replies of a size, even if that exceeds the budget.
+func (s *replyShare) force(size int) {
+	if s.unwritten = size; size > s.small {
+		share := min(size, largestShare(s.budget))
 		s.budget.take(share)
 		s.taken += share
+		s.excess = s.excess || share < size || s.budget.exceeded.Load()
 	}
 }

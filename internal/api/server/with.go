@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
@@ -68,13 +67,13 @@ func (options *withOptions) applyTo(batch *router.Batch) {
 
 // writeAnswer writes the reply to a call. With KATA WITH a reply has three elements: the command's own reply, which
 // shards answered it and how, and the epoch of the cluster map. Errors are written as they are.
-func writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, options *withOptions) {
+func (c *conn) writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, options *withOptions) {
 	if options == nil || call.Reply.Kind == command.ReplyError {
-		control.WriteReply(w, topology, &call.Reply)
+		c.writeReply(w, topology, &call.Reply)
 		return
 	}
 	w.ArrayHeader(3)
-	control.WriteReply(w, topology, &call.Reply)
+	c.writeReply(w, topology, &call.Reply)
 	served := call.ServedByShard
 	if call.Served.Index != 0 {
 		served = []katakv.Served{call.Served}

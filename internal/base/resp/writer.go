@@ -110,6 +110,9 @@ func (w *Writer) Int(n int64) {
 // Bulk writes a bulk string of any bytes. A nil slice is an empty string; see [Writer.Null].
 func (w *Writer) Bulk(b []byte) { w.buf = appendBulk(w.buf, b) }
 
+// BulkHeader begins a bulk string whose n bytes and line end the caller sends itself.
+func (w *Writer) BulkHeader(n int) { w.buf = appendHeader(w.buf, '$', n) }
+
 // BulkString is [Writer.Bulk] for a string.
 func (w *Writer) BulkString(s string) { w.buf = appendBulk(w.buf, s) }
 
@@ -120,6 +123,15 @@ func (w *Writer) Null() {
 		return
 	}
 	w.buf = append(w.buf, "_\r\n"...)
+}
+
+// NullArray writes a null array. RESP2 encodes it differently from a null string, while RESP3 has only one null.
+func (w *Writer) NullArray() {
+	if w.protocol == Protocol2 {
+		w.buf = append(w.buf, "*-1\r\n"...)
+		return
+	}
+	w.Null()
 }
 
 // ArrayHeader begins an array of n replies.

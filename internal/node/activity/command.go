@@ -54,6 +54,8 @@ func ReplyBytes(r *command.Reply) int {
 	switch {
 	case r.Kind == command.ReplyInt:
 		return lineBytes(r.Int)
+	case r.Kind == command.ReplySpooled:
+		return len(r.Spooled().Head) + r.Spooled().Bytes
 	case r.Bulk != nil:
 		return lineBytes(int64(len(r.Bulk))) + len(r.Bulk) + len("\r\n")
 	case r.Array == nil:

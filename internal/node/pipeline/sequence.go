@@ -102,6 +102,9 @@ func (s *Sequence) plan(p *planner) step {
 	if n := leading(calls[:s.sent], s.unfinished); n < s.sent {
 		calls = calls[:n]
 	}
+	if calls[0].Reply.NeedsLongRead() {
+		calls = calls[:leading(calls, func(call *router.Call) bool { return !call.Operation.Writes() })]
+	}
 	view := p.topology.NeedsSnapshot(&calls[0].Operation, s.batch.Read)
 	if s.torn >= maxTorn || view && s.torn == 0 && s.batch.TornReads.ShouldLock() {
 		if view && s.torn > 0 {
@@ -126,10 +129,14 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 			Operation: call.Operation, Tracked: call.Tracked, KeepsMessages: call.KeepsMessages, Multi: call.Multi,
 		}
 	}
+	spools := stage.Receiver != nil && s.stage.kind != joined && p.topology.Map.FeatureLevel >= feature.SpooledReplies
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation
 		// AnySlot lets an operation use all slots of its shard in one log entry, without a cross-shard transaction.
 		op.AnySlot = s.stage.kind != joined && p.usesAnySlot(op)
+		if op.Encoding = command.NoEncoding; spools && op.MaySpool() {
+			op.Encoding = stage.Receiver.Encoding()
+		}
 	}
 	s.sent, s.atomic = max(s.sent, len(stage.Calls)), nil
 	switch s.stage.kind {
@@ -242,7 +249,7 @@ func (s *Sequence) halt() {
 // delivers the replies so far and then sends those calls again.
 func (s *Sequence) limitReplies(stage []router.Call) {
 	for i := range stage {
-		s.replyBytes += stage[i].Reply.Bytes()
+		s.replyBytes += stage[i].Reply.Bytes() + stage[i].Reply.Spooled().Bytes
 	}
 	if s.replyBytes <= katakv.MaxReplyBytes || s.batch.Order == router.Unordered && s.torn > 0 {
 		return

@@ -51,3 +51,22 @@ type Call struct {
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
 	ScriptReads *scripting.Reads
 }
+
+// Receiver takes the [command.Spooled] replies of a client.
+type Receiver interface {
+	// Encoding returns the [command.Operation.Encoding] for the next reads.
+	Encoding() command.Encoding
+	// Claim takes over the spooled replies of calls from the nodes that have served them, and may block. It postpones
+	// a call whose reply is lost.
+	Claim(calls []Call)
+}
+
+// AnySpooled reports whether a reply waits in a spool.
+func AnySpooled(calls []Call) bool {
+	for i := range calls {
+		if calls[i].Reply.Spooled().Bytes > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -27,6 +27,9 @@ type ReadLeases interface {
 //
 // The zero value is ready for use, and so is a LocalRead after End. One goroutine at a time may use it.
 type LocalRead struct {
+	// Lender, unless nil, has the memory for the replies. If that is short, the router gets the batch.
+	Lender kv.Lender
+
 	batch   *Batch
 	source  ReadLeases           // where the read leases were found
 	current *replica.ReadLease   // the read lease for the operation that is being read
@@ -100,6 +103,7 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	r.answers.From(from)
 	// A read of a collection checks that r.current is still published, so that its subkeys come from one state.
 	r.answers.Guard(r)
+	r.answers.Borrow(r.Lender)
 	// A peer's forward must not block its connection, so the size of its reads is limited.
 	if r.batch.brief {
 		r.answers.StopLongReads()

@@ -24,6 +24,9 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if replies[done-1].LacksSlots() && g.batch.Order != Unordered && g.batch.Mode == Forward {
 		return nil // the caller first repeats that command across shards
 	}
+	if replies[done].NeedsLongRead() {
+		return nil // the caller separates that read from the later writes
+	}
 	if g.batch.Order.AcrossShards() && slices.ContainsFunc(replies[:done], refusedForSpace) {
 		return nil // the disk may have space by now, so the caller must skip the writes that would overtake that one
 	}

@@ -59,6 +59,8 @@ type Batch struct {
 	// Urgent is set if other requests wait for the caller's long reservations. The batch must not queue behind them, so
 	// it bypasses admission control. Its prepares may be large, and have no deadline for being proposed.
 	Urgent bool
+	// Receiver takes spooled replies; nil: all replies are built in memory. The router does not use it.
+	Receiver Receiver
 	// Caller is for the submitter; the router does not use it.
 	Caller any
 

@@ -57,6 +57,8 @@ type Config struct {
 	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
 	// [subkeycache.MaxBytes].
 	SubkeyCacheBytes int
+	// CommandMemory limits the memory of commands.
+	CommandMemory kv.CommandMemory
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
 	// Boot counts the node's starts.
@@ -283,6 +285,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Scripts:        c.cfg.Scripts,
 		Backlogged:     c.backlogged,
 		SubkeyCache:    c.subkeyCache,
+		CommandMemory:  c.cfg.CommandMemory,
 		Now:            &c.now,
 		Grants:         &c.grants,
 		AwaitClocks:    c.cfg.AwaitClocks,

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
@@ -21,6 +22,8 @@ const (
 	// maxHeldReplyBytes bounds the replies that a leader keeps in memory. Beyond that it evaluates nothing until some
 	// of its proposals are applied.
 	maxHeldReplyBytes = 16 << 20
+	// heldBriefReads is the same bound in multiples of [kv.CommandMemory.BriefBytes]. Both are equal with 1 GiB.
+	heldBriefReads = 16
 )
 
 // writePath evaluates queued writes and proposes their effects as log entries. It also keeps the requests that wait for
@@ -64,7 +67,12 @@ func (w *writePath) hasWork() bool {
 // maxHeldReplyBytes.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
-		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
+		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < w.heldReplyLimit()
+}
+
+// heldReplyLimit returns maxHeldReplyBytes, or less on a node with little memory.
+func (w *writePath) heldReplyLimit() int {
+	return min(cmp.Or(heldBriefReads*w.cfg.CommandMemory.BriefBytes, maxHeldReplyBytes), maxHeldReplyBytes)
 }
 
 // beginEvaluating decides whether this replica may evaluate writes, and creates the evaluator of a new leader. It runs
@@ -163,7 +171,7 @@ func (w *writePath) propose() error {
 			// the entry is applied.
 			w.raft.unlogged++ // so that nextIndex counts this entry before it is in the log
 			w.throttle.charge(data)
-			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
+			p.proposed(w.withoutLongReads(requests, index), w.evaluator.Proposed(data), w.raft.term, index)
 		}
 		w.settleWaits()
 		p.dequeue(taken)
@@ -195,6 +203,7 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		// For this request only: a read-only cluster's error for writes, and whether Execute may stop between two
 		// operations once the pass's budget of work is exhausted.
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
+		e.DefersLongReads = req.deferrals < maxDeferrals
 		replies, err := e.Execute(req.Operations)
 		e.WriteRefusal, e.Yields = nil, false
 		if err != nil {
@@ -243,6 +252,18 @@ func (w *writePath) answerWithoutEntry(requests []evaluated, last katakv.Index) 
 			replies: done.all(), bytes: done.bytes, index: last,
 		}})
 	}
+}
+
+// withoutLongReads queues the requests that continue as long reads once the entry at index is applied, and returns the
+// others.
+func (w *writePath) withoutLongReads(requests []evaluated, index katakv.Index) []evaluated {
+	return slices.DeleteFunc(requests, func(done evaluated) bool {
+		long := continuesAsLongRead(done.Request, done.replies)
+		if long {
+			w.answerWithoutEntry([]evaluated{done}, index)
+		}
+		return long
+	})
 }
 
 // evaluated is a request with its replies. There may be fewer replies than operations: see [kv.Evaluator.Execute].

@@ -120,11 +120,7 @@ func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 func (r *readPath) answerRead(q read, out *Output) {
 	done := Completion{Request: q.Request, Index: r.raft.applied(), Consistency: q.Read.Level}
 	if q.prepared != nil {
-		// A read at a lower level that has waited for a locked key was answered as a strong one.
-		done.Index, done.Replies, done.Consistency = q.prepared.index, q.prepared.replies, katakv.LevelStrong
-		r.pending.preparedBytes -= q.prepared.bytes
-		r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
-		out.Completions = append(out.Completions, done)
+		r.answerPrepared(q, done, out)
 		return
 	}
 	if q.Read.Level != katakv.LevelStrong {
@@ -178,6 +174,27 @@ func (r *readPath) answerRead(q read, out *Output) {
 	}
 	r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
 	out.Completions = append(out.Completions, done)
+}
+
+// answerPrepared answers a request that was evaluated like a write, unless it must continue as a long read.
+func (r *readPath) answerPrepared(q read, done Completion, out *Output) {
+	r.pending.preparedBytes -= q.prepared.bytes
+	// A read at a lower level that has waited for a locked key was answered as a strong one.
+	done.Consistency = katakv.LevelStrong
+	if !continuesAsLongRead(q.Request, q.prepared.replies) {
+		done.Index, done.Replies = q.prepared.index, q.prepared.replies
+		r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
+		out.Completions = append(out.Completions, done)
+		return
+	}
+	if err := r.raft.state.CheckSlots(q.Operations); err != nil {
+		out.refuse(q.Request, err)
+		return
+	}
+	q.deferrals++
+	long := r.longRead(q, done)
+	long.clockCurrent = true
+	out.LongReads = append(out.LongReads, long)
 }
 
 // needsLeader reports whether a read was not answered because it needs a later clock, or a transaction has locked a

@@ -18,6 +18,8 @@ const maxQuickArguments = 2000
 type LongRead struct {
 	// Scripts, if set before Answer, lets scripts run long.
 	Scripts command.ScriptSupervisor
+	// Spooler, if set before Answer, takes large replies.
+	Spooler kv.Spooler
 
 	done        Completion // without the replies
 	view        engine.Snapshot
@@ -25,6 +27,18 @@ type LongRead struct {
 	reads       bool  // reads keys that it names, and counts none
 	latest      int64 // the highest time that the shard's clock may have reached
 	needsLeader bool  // see NeedsLeader
+	// clockCurrent is set if the leader has advanced the shard's clock since the request arrived.
+	clockCurrent bool
+}
+
+// maxDeferrals is how often a large read may find a key locked again after it has waited for the lock. Then the core
+// builds the reply itself, so that transactions cannot starve the read.
+const maxDeferrals = 8
+
+// continuesAsLongRead reports whether the evaluator has found a request of reads too large. A request with writes is
+// divided by its sender instead.
+func continuesAsLongRead(req *Request, replies []command.Reply) bool {
+	return !req.Writes() && slices.ContainsFunc(replies, func(r command.Reply) bool { return r.NeedsLongRead() })
 }
 
 // Long reports whether reads would occupy the core for too long, and must run on another goroutine: they count keys,
@@ -65,13 +79,42 @@ func counts(op command.Operation) bool { return op.CountsKeys() }
 // Reads reports whether the request reads keys that it names, which takes some seconds at most.
 func (c *LongRead) Reads() bool { return c.reads }
 
+// Fast reports whether the request takes only much memory, and little time. Its router waits no longer than usual.
+func (c *LongRead) Fast() bool {
+	ops := c.done.Request.Operations
+	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) }
+	return !Long(ops) && !slices.ContainsFunc(ops, slow)
+}
+
+// Suspend releases the snapshot of a read that must wait. [Replica.ResumeLongRead] must precede Answer then.
+func (c *LongRead) Suspend() {
+	if c.view != nil {
+		_ = c.view.Close() // nothing was read
+		c.view = nil
+	}
+}
+
+// Suspended reports whether the read has no snapshot.
+func (c *LongRead) Suspended() bool { return c.view == nil }
+
+// ResumeLongRead gives a suspended read a snapshot of the present state, between two passes. The read has passed its
+// read barrier, so any later state will do. If the result is false, the request must be submitted again.
+func (r *Replica) ResumeLongRead(c *LongRead) bool {
+	if r.Empty() || r.raft.quarantined || r.Snapshots.installing || r.raft.applied() < c.done.Index ||
+		r.raft.state.CheckSlots(c.done.Request.Operations) != nil {
+		return false
+	}
+	c.view, c.state, c.done.Index = r.cfg.Engine.NewSnapshot(), r.raft.state.Frozen(), r.raft.applied()
+	return true
+}
+
 // Request returns the request that is to be answered.
 func (c *LongRead) Request() *Request { return c.done.Request }
 
 // Drop releases the snapshot of a request whose client has disconnected, and returns an error completion. Call it
 // instead of Answer.
 func (c *LongRead) Drop() Completion {
-	_ = c.view.Close() // nothing was read
+	c.Suspend()
 	return Completion{
 		Request: c.done.Request,
 		Err:     katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was read"),
@@ -87,7 +130,7 @@ func (c *LongRead) Answer(goOn func() bool) Completion {
 	if c.reads {
 		answers.SetPresentTime(c.latest)
 		// A strong read must not return a key that may have expired since the last entry: the leader decides that.
-		if c.done.Consistency == katakv.LevelStrong {
+		if c.done.Consistency == katakv.LevelStrong && !c.clockCurrent {
 			answers.SetLatestTime(c.latest)
 		}
 	}
@@ -95,7 +138,7 @@ func (c *LongRead) Answer(goOn func() bool) Completion {
 		if !goOn() {
 			break
 		}
-		c.done.Replies = append(c.done.Replies, answers.Read(c.state, &c.done.Request.Operations[i]))
+		c.done.Replies = append(c.done.Replies, answers.ReadSpooled(c.state, &c.done.Request.Operations[i], c.Spooler))
 	}
 	err := c.view.Close()
 	if err != nil || !goOn() {

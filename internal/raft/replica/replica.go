@@ -66,6 +66,8 @@ type Config struct {
 	Backlogged func(katakv.ShardID) bool
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
 	SubkeyCache *subkeycache.Pool
+	// CommandMemory limits the memory of commands.
+	CommandMemory kv.CommandMemory
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Grants are the lease grants between this node and others.
@@ -132,6 +134,7 @@ func New(
 	cfg Config, shard katakv.ShardID, state *kv.ShardState, recovered *raftlog.RecoveredReplica,
 ) (*Replica, error) {
 	meta := state.Meta()
+	state.Memory = cfg.CommandMemory
 	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
 	r.connect()
 	// Round numbers differ at each start, so that a late response to the previous process confirms no read.

@@ -36,6 +36,8 @@ type Request struct {
 	// needsLeader is set once a read has met a key that may have expired since the last entry, or that is locked: see
 	// [LongRead.NeedsLeader].
 	needsLeader bool
+	// deferrals counts how often such a read was evaluated, and then continued as a long read.
+	deferrals uint8
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
 	// scheduledAt is the shard time for which a scheduled participant waits, or zero.

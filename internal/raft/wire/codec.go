@@ -34,6 +34,7 @@ const (
 	kindSubscriberCounts   kind = 24
 	kindSubscriberAck      kind = 25
 	kindIndexTransfer      kind = 26
+	kindSpoolPage          kind = 27
 	kindNodeStatusRequest  kind = 32
 	kindNodeStatus         kind = 33
 	kindBootstrapRequest   kind = 34
@@ -97,6 +98,7 @@ var decoders = [256]func(*decoder) Message{
 	kindProbeAnswer:        decodeProbeAnswer,
 	kindActivity:           decodeActivity,
 	kindIndexTransfer:      decodeIndexTransfer,
+	kindSpoolPage:          decodeSpoolPage,
 	kindPublication:        decodePublication,
 	kindSubscriptionsAsk:   decodeSubscriptionsRequest,
 	kindSubscriptions:      decodeSubscriptions,

@@ -129,6 +129,7 @@ func messages(rng *rand.Rand) []wire.Message {
 		}},
 		&wire.SubscriberCountsAck{Boot: 2, Sequence: number()},
 		&wire.AccessStatsRequest{Shard: 3, Cursor: number()},
+		&wire.SpoolPage{ID: command.SpoolID(number()), Offset: number(), Data: []byte("page")},
 		&wire.IndexTransfer{ID: number(), Response: true, Body: []byte("chunk")},
 		&wire.AccessStatsPage{Shard: 3, Next: number(), Page: []byte("page")},
 		&wire.Gossip{Indexes: wire.Indexes{Stamp: number(), Building: 2, Percent: 40}, Busy: true, Reindexing: []katakv.ShardID{2, 300}, FullDatabases: 5, Latency: wire.Latency{Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, Postponed: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{

@@ -2,10 +2,17 @@ package command
 
 import "github.com/katakv/katakv/internal/store/collection"
 
-// Array builds a reply from elements that a command passes over, and charges their memory. If that is too much, the
-// command is refused, which ends its scan.
+// Sink takes the elements of a reply one by one, so that the reply need not fit into memory.
+type Sink interface {
+	// Emit takes the next element of a reply of a kind, and keeps none of its memory. A failure refuses the command.
+	Emit(kind ReplyKind, element Reply)
+}
+
+// Array builds a command's whole reply from elements that the command passes over. It streams them to the [Sink] if
+// there is one. Otherwise it keeps them, and charges their memory. A refusal ends the command's scan.
 type Array struct {
 	tx    Tx
+	sink  Sink
 	reply Reply
 	// expected is the number of values that were charged in advance, without their contents.
 	expected int
@@ -13,8 +20,8 @@ type Array struct {
 
 // NewArray begins a reply of a kind that has elements. expected is the number of values, as far as it is known.
 func NewArray(tx Tx, kind ReplyKind, expected int) Array {
-	a := Array{tx: tx, reply: Reply{Kind: kind}, expected: expected}
-	if expected > 0 && tx.Hold(expected*collection.ValueBytes) {
+	a := Array{tx: tx, sink: tx.Sink(), reply: Reply{Kind: kind}, expected: expected}
+	if a.sink == nil && expected > 0 && tx.Hold(expected*collection.ValueBytes) {
 		a.reply.Array = make([]Reply, 0, min(expected, collection.MaxExpected))
 	}
 	return a
@@ -22,14 +29,18 @@ func NewArray(tx Tx, kind ReplyKind, expected int) Array {
 
 // AddBulk adds a copy of a string.
 func (a *Array) AddBulk(b []byte) {
-	if a.hold(len(b)) {
+	if a.sink != nil {
+		a.sink.Emit(a.reply.Kind, BulkReply(b))
+	} else if a.hold(len(b)) {
 		a.reply.Array = append(a.reply.Array, BulkReply(append([]byte{}, b...)))
 	}
 }
 
 // Add adds a value, which the reply keeps.
 func (a *Array) Add(value Reply) {
-	if a.hold(max(value.Bytes()-collection.ValueBytes, len(value.Bulk))) {
+	if a.sink != nil {
+		a.sink.Emit(a.reply.Kind, value)
+	} else if a.hold(max(value.Bytes()-collection.ValueBytes, len(value.Bulk))) {
 		a.reply.Array = append(a.reply.Array, value)
 	}
 }

@@ -21,7 +21,8 @@ import (
 //
 // From feature level 10 on, an operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read
 // with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and one
-// that may use any slot of its shard the byte anySlot. They come in this order.
+// that may use any slot of its shard the byte anySlot. From level 14 on, the byte encodedMark precedes the byte of an
+// [Operation.Encoding]. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
@@ -32,6 +33,7 @@ const (
 	allMarks      = requestIDMark | rulesMark | internalMark
 
 	noTouchMark, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
+	encodedMark                               = 0x1b
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -56,6 +58,9 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	if op.AnySlot {
 		dst = append(dst, anySlot)
+	}
+	if op.Encoding != NoEncoding {
+		dst = append(dst, encodedMark, byte(op.Encoding))
 	}
 	at := len(dst)
 	dst = append(dst, op.DB)
@@ -86,6 +91,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
+	encoding, data := takeEncoding(data)
 	if len(data) < 2 || data[0]&^allMarks > slot.Indexes {
 		return op, nil, Malformed("operation of %d bytes", len(data))
 	}
@@ -116,7 +122,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	}
 	op, refusal := newOperation(args)
 	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
-	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot = isNoTouch, isDated, reports, usesAnySlot
+	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot, op.Encoding = isNoTouch, isDated, reports, usesAnySlot, encoding
 	if refusal != nil {
 		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
 	} else {
@@ -136,6 +142,14 @@ func takeMark(data []byte, mark byte) (found bool, rest []byte) {
 	return false, data
 }
 
+// takeEncoding removes encodedMark and a known encoding from the front of data if they are there.
+func takeEncoding(data []byte) (e Encoding, rest []byte) {
+	if len(data) > 1 && data[0] == encodedMark && data[1] >= byte(RESP2) && data[1] <= byte(RESP3WithRESP2Modules) {
+		return Encoding(data[1]), data[2:]
+	}
+	return NoEncoding, data
+}
+
 // Check returns an error if an operation from another node has a key that is too long, is a write with
 // [Operation.Dated], or has a request id that is invalid or not allowed for this command. Dated is only for reads: it
 // asks since which shard version their keys are unchanged. Errors wrap [ErrMalformed].
@@ -147,6 +161,9 @@ func (op *Operation) Check() error {
 	}
 	if op.Dated && op.Writes() {
 		return Malformed("dated write")
+	}
+	if op.Encoding != NoEncoding && !op.MaySpool() {
+		return Malformed("%s with an encoding", op.Spec.FullName())
 	}
 	return checkRequestID(op)
 }

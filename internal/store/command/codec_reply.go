@@ -27,6 +27,7 @@ import (
 //	publishing 14 uvarint reply*
 //	map of pairs 15 uvarint reply*
 //	by protocol 16 2 reply reply
+//	spooled 17 3 bulk int int
 
 const (
 	// MaxReplyDepth limits how deeply arrays are nested, because decoding is recursive. JSON.RESP returns the 128
@@ -69,7 +70,7 @@ func appendReply(dst []byte, r *Reply, depth int, subcodes bool) []byte {
 		dst = binary.AppendVarint(dst, r.Int)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
 		dst = AppendBytes(dst, r.Bulk)
-	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol:
+	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol, ReplySpooled:
 		dst = binary.AppendUvarint(dst, uint64(len(r.Array)))
 		for i := range r.Array {
 			dst = appendReply(dst, &r.Array[i], depth+1, subcodes)
@@ -120,7 +121,7 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 		r.Int, data, ok = takeVarint(data)
 	case ReplyBulk, ReplyStatus, ReplyDouble:
 		r.Bulk, data, ok = TakeBytes(data, len(data))
-	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol:
+	case ReplyArray, ReplyMap, ReplySet, ReplyPairs, ReplyPublishing, ReplyPairMap, ReplyByProtocol, ReplySpooled:
 		return decodeArray(r, data, depth)
 	case ReplyError:
 		return decodeError(r, data)
@@ -141,7 +142,8 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 		return nil, Malformed("reply nested deeper than %d", MaxReplyDepth)
 	}
 	n, data, ok := TakeUvarint(data)
-	if !ok || n > maxReplyElements || n > uint64(len(data)) || r.Kind == ReplyByProtocol && n != 2 {
+	if !ok || n > maxReplyElements || n > uint64(len(data)) || r.Kind == ReplyByProtocol && n != 2 ||
+		r.Kind == ReplySpooled && n != spooledFields {
 		return nil, Malformed("number of array elements")
 	}
 	r.Array = make([]Reply, 0, min(n, firstArrayCapacity))

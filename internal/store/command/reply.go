@@ -32,6 +32,8 @@ const (
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
 	// ReplyByProtocol holds the reply for RESP2 and that for RESP3 in Array. It needs feature level 12.
 	ReplyByProtocol
+	// ReplySpooled is a [Spooled] reply. Only operations with an [Operation.Encoding] get one.
+	ReplySpooled
 )
 
 // Reply is the result of one operation. Its slices belong to the receiver.

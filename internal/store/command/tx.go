@@ -46,6 +46,8 @@ type Tx interface {
 	Peek(key []byte, from, to int) []byte
 	// Hold is [collection.Meter.Hold].
 	Hold(bytes int) bool
+	// Sink returns where the elements of the command's reply go, for [Array]; nil: into the reply itself.
+	Sink() Sink
 
 	// Collection returns the elements of a key that holds a collection of type t. For an absent key it returns an empty
 	// collection; the key exists once elements are written.

@@ -61,6 +61,9 @@ type StateCheck interface {
 // from one state.
 func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 
+// Borrow makes reads take their memory from l. If that has too little, [TakesTooLong] is true of the reply.
+func (a *Answers) Borrow(l Lender) { a.tx.meter.lender = l }
+
 // StopLongReads limits how much of collections is read, so that other requests do not wait for long. If a command needs
 // more, [TakesTooLong] is true of its reply.
 func (a *Answers) StopLongReads() { a.tx.meter.subkeysLeft = maxBriefSubkeys }

@@ -67,6 +67,8 @@ type Evaluator struct {
 	refusedForSpace bool
 	// Yields lets Execute stop between two operations once the evaluator is exhausted.
 	Yields bool
+	// DefersLongReads lets Execute stop at a large read, with the reply [command.ErrLongRead].
+	DefersLongReads bool
 	// MaxValueBytes is the cluster's limit on the size of values.
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
@@ -232,7 +234,8 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		}
 		replies = append(replies, reply)
 		e.pending.operations++
-		if reply.LacksSlots() { // it is repeated across shards, and later operations must not overtake it
+		// The sender repeats these across shards or as a long read, and later operations must not overtake them.
+		if reply.LacksSlots() || reply.Err == command.ErrLongRead {
 			break
 		}
 	}

@@ -56,7 +56,7 @@ func (r *legacyReads) count(n int) *katakv.Error {
 func (c *elements) Skim(read func()) {
 	m := &c.tx.meter
 	passing, skimming := m.passing, m.reads.skimming
-	m.passing, m.reads.skimming = true, c.Budget() != nil
+	m.passing, m.reads.skimming = true, c.tx.eval == nil || c.Budget() != nil
 	read()
 	m.passing, m.reads.skimming = passing, skimming
 }

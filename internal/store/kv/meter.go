@@ -17,7 +17,22 @@ const MaxHeldBytes = 512 << 20
 type CommandMemory struct {
 	// HeldBytes limits one command or transaction; zero means MaxHeldBytes.
 	HeldBytes int
+	// ShareBytes, unless zero, is a lower limit for a command that has read more than older releases allow. The others
+	// keep HeldBytes, so that an upgrade refuses none of them.
+	ShareBytes int
+	// BriefBytes is what the reads of one request may hold on a core. Larger ones wait for their turn as long reads.
+	// Zero means no limit.
+	BriefBytes int
 }
+
+// Lender has the memory for reads that run outside the cores without waiting.
+type Lender interface {
+	// Lend raises the loan of a request to at least total bytes, and returns it. It returns less if memory is short.
+	Lend(total int) int
+}
+
+// unchargedBytes is what a read may hold before it asks its [Lender], so that small reads share no counter.
+const unchargedBytes = 16 << 10
 
 // meter enforces the limits on what commands read and return.
 type meter struct {
@@ -29,6 +44,10 @@ type meter struct {
 	// the command is for; nil means that it always does.
 	subkeysLeft int
 	stateCheck  StateCheck
+	// granted is the memory beyond which the request needs more from lender, which may be nil, or must become a long
+	// read. Zero means no limit.
+	granted int
+	lender  Lender
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	eval *Evaluator // nil if commands may only read
@@ -43,7 +62,9 @@ type replySize struct {
 	own, used, most int
 	tooMuch         *katakv.Error
 	// held is the memory of the current command, with the earlier replies of its transaction. mostHeld limits it.
-	held, mostHeld int
+	// heldBefore is that of the replies to the earlier operations of the request.
+	held, heldBefore, mostHeld int
+	share                      int // [CommandMemory.ShareBytes]
 }
 
 // work counts the current operation's work on collections.
@@ -60,15 +81,28 @@ var removalBudget = collection.RemovalBudget
 
 // begin resets what belongs to the previous operation.
 func (m *meter) begin() {
-	m.replySize = replySize{used: m.used, most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: MaxHeldBytes}
+	if m.granted = 0; m.used == 0 { // a new request
+		m.heldBefore = 0
+	}
+	m.replySize = replySize{
+		used: m.used, heldBefore: m.heldBefore,
+		most: maxOperationReplyBytes, tooMuch: errTooMuch, mostHeld: MaxHeldBytes,
+	}
 	m.work = work{budget: collection.Budget{Left: removalBudget}}
 }
 
 // limitTo applies a node's limits to an operation of a client. Requests between nodes, such as for a page of a backup,
 // have sizes of their own, which every node must accept.
 func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
-	if op.Spec.Group != "" || op.Spec.HasCommands {
-		m.mostHeld = cmp.Or(memory.HeldBytes, MaxHeldBytes)
+	if op.Spec.Group == "" && !op.Spec.HasCommands {
+		return
+	}
+	m.mostHeld, m.share = cmp.Or(memory.HeldBytes, MaxHeldBytes), memory.ShareBytes
+	switch {
+	case m.lender != nil:
+		m.granted = unchargedBytes
+	case m.subkeysLeft > 0, op.Encoding != command.NoEncoding && m.eval != nil && m.eval.DefersLongReads:
+		m.granted = memory.BriefBytes
 	}
 }
 
@@ -107,10 +141,36 @@ func (m *meter) committed() bool { return m.eval != nil && m.eval.pending.trial 
 
 // fits reports whether the command may hold n more bytes, and refuses it if not.
 func (m *meter) fits(n int) bool {
-	if m.held+n > m.mostHeld && m.refusal == nil && !m.committed() {
+	switch total := m.heldBefore + m.held + n; {
+	case m.refusal != nil:
+	case m.granted > 0 && total > m.granted && !m.borrow(total):
+		m.deferRead()
+	case total <= m.mostHeld, m.committed():
+	case m.held+n <= m.mostHeld:
+		m.refuse(errNoCapacity)
+	default:
 		m.refuse(m.outOfMemory())
 	}
 	return m.refusal == nil
+}
+
+// borrow reports whether the lender raises the memory of the request to total bytes.
+func (m *meter) borrow(total int) bool {
+	if m.lender != nil && total <= m.mostHeld {
+		m.granted = max(m.granted, m.lender.Lend(total))
+	}
+	return total <= m.granted
+}
+
+// deferRead refuses a read so that it is repeated as a long read.
+func (m *meter) deferRead() {
+	if m.eval == nil {
+		m.refuse(errTakesTooLong)
+		return
+	}
+	// The long read cannot advance the shard's clock, so the present time must be in the state that it reads.
+	m.eval.pending.logsTime = true
+	m.refuse(command.ErrLongRead)
 }
 
 // outOfMemory returns the error for a command that exceeds mostHeld.
@@ -154,10 +214,11 @@ func (m *meter) canRead(subkeys int) bool {
 // CanReturn implements [collection.Meter].
 func (c *elements) CanReturn(values, bytes int) bool {
 	m := &c.tx.meter
-	if values*replyBytes+bytes > max(m.most, maxOperationReplyBytes) && !m.committed() {
+	if m.fits(values*collection.ValueBytes+bytes) && values*replyBytes+bytes > max(m.most, maxOperationReplyBytes) &&
+		!m.committed() {
 		m.refuse(m.tooMuch)
 	}
-	return m.fits(values*collection.ValueBytes + bytes)
+	return m.refusal == nil
 }
 
 // Pass implements [collection.Meter].
@@ -207,14 +268,18 @@ func (m *meter) mayPass(n int) bool {
 		// Zero means no limit, so 1 stands for an exhausted budget.
 		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
+	excess := m.reads.count(n)
+	if excess != nil && m.share > 0 {
+		m.mostHeld = min(m.mostHeld, m.share)
+	}
 	switch {
 	case m.refusal != nil:
 	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all subkeys must come from one state
 		m.refuse(errChanged)
 	case m.subkeysLeft == 1:
 		m.refuse(errTakesTooLong)
-	case m.limitsReads():
-		m.refuse(m.reads.count(n))
+	case excess != nil && m.limitsReads():
+		m.refuse(excess)
 	case m.steps/visitedAtOnce != round && m.goOn != nil && !m.goOn():
 		m.fail(errUnwanted, "read a collection")
 	}

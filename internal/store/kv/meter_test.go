@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // withLargeValues returns a leader with values of each type that take about 1 MB: 5,000 elements of 200 bytes. The keys
@@ -96,6 +97,37 @@ func TestReadLimitsOfOlderLevels(t *testing.T) {
 			if _, replies := evaluate(t, l.evaluator, l.next, noon, words(line)); (replies[0].Err != nil) != refused {
 				t.Errorf("%.20s at level %d: got %s", line, level, text(replies[0]))
 			}
+		}
+	}
+}
+
+// fullSpool is a [kv.Spooler] without space.
+type fullSpool struct{}
+
+func (fullSpool) Begin(command.Encoding)                     {}
+func (fullSpool) Add(command.ReplyKind, command.Reply) bool  { return false }
+func (fullSpool) Finish(command.Reply) (command.Reply, bool) { return command.Reply{}, false }
+
+func TestFullSpoolLeavesRepliesInMemory(t *testing.T) {
+	l, op := withLargeValues(t), words("smembers s")
+	op.Encoding = command.RESP2
+	answers := kv.NewAnswers(l.engine)
+	if got := answers.ReadSpooled(l.machine, &op, fullSpool{}); len(got.Array) != 5000 {
+		t.Errorf("got %.100s", text(got))
+	}
+	l.machine.Memory.HeldBytes = 512 << 10
+	answers.From(l.engine)
+	if got := answers.ReadSpooled(l.machine, &op, fullSpool{}); got.Err != command.ErrSpoolFull {
+		t.Errorf("with little memory: got %.100s", text(got))
+	}
+}
+
+func TestShareLimitsOnlyWhatOlderReleasesRefuse(t *testing.T) {
+	l := withLargeValues(t)
+	l.machine.Memory.ShareBytes = 512 << 10
+	for inputs, refused := range map[int]bool{2: false, 70: true} {
+		if got := read(l.machine, l.engine, words("zunion "+fmt.Sprint(inputs)+strings.Repeat(" z", inputs))); (got.Err != nil) != refused {
+			t.Errorf("%d inputs: got %.100s", inputs, text(got))
 		}
 	}
 }

@@ -22,6 +22,7 @@ type tx struct {
 	shard   *ShardState
 	eval    *Evaluator // nil if commands may only read
 	sandbox *Sandbox   // nil in a shard
+	spooler Spooler    // nil unless the reply is spooled
 
 	verdict
 	view   view
@@ -125,7 +126,11 @@ func (t *tx) run(op *command.Operation) command.Reply {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
-	if reply.Err == nil {
+	switch {
+	case reply.Err != nil:
+	case t.spooler != nil:
+		reply = t.callSpooled(op)
+	default:
 		reply = t.call(op)
 	}
 	t.recordAccess(op)
@@ -144,6 +149,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if t.refusal != nil {
 		return command.ErrorReply(t.refusal)
 	}
+	t.meter.heldBefore += t.meter.held
 	// A read of several shards also needs the range of versions in which this reply is valid.
 	if op.Dated {
 		return command.DatedReply(reply, t.dating.since, t.dating.settled())

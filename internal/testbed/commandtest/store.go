@@ -429,3 +429,6 @@ func (s *Store) Peek(key []byte, from, to int) []byte { return s.Read(key, from,
 
 // Hold implements [command.Tx].
 func (*Store) Hold(int) bool { return true }
+
+// Sink implements [command.Tx].
+func (*Store) Sink() command.Sink { return nil }

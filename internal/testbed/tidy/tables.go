@@ -201,6 +201,7 @@ var Packages = map[string]Rule{
 	"internal/node/indexing":    {Goroutines: true},
 	"internal/node/membership":  {Goroutines: true},
 	"internal/node/mapchange":   {Goroutines: true},
+	"internal/node/spool":       {Goroutines: true},
 	"internal/node/queries":     {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
 	"internal/node/coordinator": {Pure: true},
@@ -373,6 +374,7 @@ var Owners = []Owner{
 	// disk and socket use files to wait in Go's poller.
 	{"os", append([]string{
 		"internal/store/disk", "internal/base/socket", "internal/base/textfile", "examples/cdc", "cmd/katakv/rediscli",
+		"internal/node/spool",
 	}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},

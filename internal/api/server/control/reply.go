@@ -5,11 +5,11 @@ import (
 	"net"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/respreply"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -17,85 +17,7 @@ import (
 // address for MOVED errors. The reply must not be a [command.ReplyPublishing]: callers extract a script's pub/sub
 // messages first.
 func WriteReply(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
-	switch reply.Kind {
-	case command.ReplyNil:
-		w.Null()
-	case command.ReplyNilArray:
-		WriteNilArray(w)
-	case command.ReplyOK:
-		w.SimpleString("OK")
-	case command.ReplyInt:
-		w.Int(reply.Int)
-	case command.ReplyBulk:
-		w.Bulk(reply.Bulk)
-	case command.ReplyDouble:
-		w.DoubleText(string(reply.Bulk))
-	case command.ReplyBool:
-		w.Bool(reply.Int == 1)
-	case command.ReplyStatus:
-		w.SimpleString(string(reply.Bulk))
-	case command.ReplyRevision:
-		if reply.Int == 0 {
-			w.Null()
-		} else {
-			w.BulkString(katakv.Revision(reply.Int).String())
-		}
-	case command.ReplyArray:
-		w.ArrayHeader(len(reply.Array))
-		writeElements(w, topology, reply.Array)
-	case command.ReplyMap:
-		w.MapHeader(len(reply.Array) / 2)
-		writeElements(w, topology, reply.Array)
-	case command.ReplySet:
-		w.SetHeader(len(reply.Array))
-		writeElements(w, topology, reply.Array)
-	case command.ReplyPairs:
-		writePairs(w, topology, reply.Array, w.Protocol() == resp.Protocol3)
-	case command.ReplyPairMap:
-		if w.Protocol() == resp.Protocol3 {
-			WriteReply(w, topology, &command.Reply{Kind: command.ReplyMap, Array: reply.Array})
-		} else {
-			writePairs(w, topology, reply.Array, true)
-		}
-	case command.ReplyByProtocol:
-		WriteReply(w, topology, reply.In(w.ModuleProtocol()))
-	case command.ReplyError:
-		WriteError(w, topology, reply.Err)
-	default:
-		invariant.Check(false, "reply of kind %d", reply.Kind)
-	}
-}
-
-func writeElements(w *resp.Writer, topology *router.Topology, array []command.Reply) {
-	for i := range array {
-		WriteReply(w, topology, &array[i])
-	}
-}
-
-// writePairs writes an array whose elements form pairs, such as members and scores. If nested is set, each pair is an
-// array of its own. Otherwise the reply is one flat array. Redis uses both shapes, depending on the command and the
-// RESP version.
-func writePairs(w *resp.Writer, topology *router.Topology, array []command.Reply, nested bool) {
-	if nested {
-		w.ArrayHeader(len(array) / 2)
-	} else {
-		w.ArrayHeader(len(array))
-	}
-	for i := range array {
-		if nested && i%2 == 0 {
-			w.ArrayHeader(2)
-		}
-		WriteReply(w, topology, &array[i])
-	}
-}
-
-// WriteNilArray writes a null array. RESP2 encodes it differently from a null string, while RESP3 has only one null.
-func WriteNilArray(w *resp.Writer) {
-	if w.Protocol() == resp.Protocol2 {
-		w.Raw([]byte("*-1\r\n"))
-	} else {
-		w.Null()
-	}
+	respreply.Write(w, reply, func(err *katakv.Error) { WriteError(w, topology, err) })
 }
 
 // WriteError writes an error with its Redis prefix. A redirect names the address of the leader. A refusal at a limit is

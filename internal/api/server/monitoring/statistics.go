@@ -183,7 +183,7 @@ var (
 // countHits returns how many keys a GET or MGET found, and how many it did not find.
 func countHits(reply *command.Reply) (hits, misses int) {
 	switch reply.Kind {
-	case command.ReplyBulk:
+	case command.ReplyBulk, command.ReplySpooled:
 		return 1, 0
 	case command.ReplyNil:
 		return 0, 1

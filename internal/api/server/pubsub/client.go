@@ -47,6 +47,8 @@ type Port struct {
 	Refusals     *refusals.Recorder
 	WriteTimeout time.Duration
 	CountSent    func(bytes int)
+	// QueuedReplyBytes is how full a client's queue may be before its own replies wait for capacity.
+	QueuedReplyBytes int
 	// Find returns the client with an id, or nil.
 	Find func(id uint64) *Client
 

@@ -21,8 +21,6 @@ const (
 	// maxTotalPushedBytes is the same limit for all subscribers of a port together. A message counts once for each
 	// subscriber, although they share its memory.
 	maxTotalPushedBytes = 512 << 20
-	// maxQueuedReplyBytes is how full the queue may be before the connection's own replies wait for capacity.
-	maxQueuedReplyBytes = 1 << 20
 	// maxPushWriteBytes is how much one write sends, unless a single message is larger.
 	maxPushWriteBytes = 64 << 10
 )
@@ -145,7 +143,7 @@ func (c *Client) Reply(replies []byte) error {
 	defer s.mu.Unlock()
 	// s.queued includes the held messages, which only this reply can release. So waiting with an empty queue could
 	// deadlock.
-	for s.queued > maxQueuedReplyBytes && len(s.queue) > 0 && !s.closed {
+	for s.queued > s.port.QueuedReplyBytes && len(s.queue) > 0 && !s.closed {
 		s.changed.Wait()
 	}
 	if s.closed {
@@ -172,12 +170,13 @@ func (c *Client) Hold() {
 }
 
 // Pin is like Hold for a batch whose replies are queued in several steps. It keeps further push messages back until the
-// first reply after Pin(false) is queued. The client must be active.
-func (c *Client) Pin(on bool) {
+// first reply after Pin(false) is queued. It returns the previous setting. The client must be active.
+func (c *Client) Pin(on bool) (before bool) {
 	s := c.subscriber.Load()
 	s.mu.Lock()
-	s.holding, s.pinned = true, on
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	before, s.holding, s.pinned = s.pinned, true, on
+	return before
 }
 
 // send writes the queued messages and replies to the socket until the subscriber is closed. It combines small ones into

@@ -107,7 +107,17 @@ func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
 	if down {
 		visit = s.Descend
 	}
-	return entriesReply(s, visit, o.from, o.to, o.count)
+	sink := tx.Sink()
+	if sink == nil {
+		return entriesReply(s, visit, o.from, o.to, o.count)
+	}
+	left := o.count
+	visit(o.from, o.to, func(e Entry) bool {
+		sink.Emit(command.ReplyArray, entryReply(e))
+		left--
+		return left != 0
+	})
+	return command.Reply{Kind: command.ReplyArray}
 }
 
 // entryWalk is [stream.Stream.Ascend] or [stream.Stream.Descend].

@@ -1,0 +1,77 @@
+package kv
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// Spooler encodes the replies of long reads for their clients, one after the other, and keeps them outside the heap if
+// necessary. Its methods may block.
+type Spooler interface {
+	// Begin starts a reply, and discards an unfinished one.
+	Begin(command.Encoding)
+	// Add is [command.Sink.Emit]. It returns false if the spool is full.
+	Add(kind command.ReplyKind, element command.Reply) bool
+	// Finish returns the [command.Spooled] form of a reply, with the added elements, or false if the spool is full. A
+	// small reply to which nothing was added stays as it is.
+	Finish(command.Reply) (command.Reply, bool)
+}
+
+// ReadSpooled is [Answers.Read] for a reply of any size, if the operation has an encoding. If s is nil or full, the
+// reply is built in memory, within the usual limits.
+func (a *Answers) ReadSpooled(m *ShardState, op *command.Operation, s Spooler) command.Reply {
+	if s == nil || op.Encoding == command.NoEncoding {
+		return a.Read(m, op)
+	}
+	if a.tx.meter.used > katakv.MaxReplyBytes {
+		return NoCapacity()
+	}
+	s.Begin(op.Encoding)
+	a.tx.spooler = s
+	reply := a.Read(m, op)
+	if a.tx.spooler = nil; reply.Err != command.ErrSpoolFull {
+		return reply
+	}
+	if built := a.Read(m, op); built.Err == nil || built.Err.Code != katakv.CodeTooLarge {
+		return built
+	}
+	return reply
+}
+
+// Sink implements [command.Tx].
+func (t *tx) Sink() command.Sink {
+	if t.spooler == nil {
+		return nil
+	}
+	return t
+}
+
+// Emit implements [command.Sink].
+func (t *tx) Emit(kind command.ReplyKind, element command.Reply) {
+	if t.clock.needsLater { // the reply would be discarded
+		t.refuse(errLaterClock)
+	}
+	if t.refusal == nil && !t.spooler.Add(kind, element) {
+		t.refuse(command.ErrSpoolFull)
+	}
+}
+
+// callSpooled runs the function of a command, and passes its reply to the spooler.
+func (t *tx) callSpooled(op *command.Operation) command.Reply {
+	m, used := &t.meter, t.meter.used
+	m.most, m.used = math.MaxInt, 0 // the reply need not fit into a frame
+	reply, ok := t.call(op), true
+	if t.refusal == nil && reply.Err == nil {
+		reply, ok = t.spooler.Finish(reply)
+	}
+	if !ok {
+		t.refuse(command.ErrSpoolFull)
+	}
+	t.opened, m.used, m.own, m.held = false, used, 0, 0
+	if t.refusal == nil {
+		m.own, m.held = bytesOf(&reply)+reply.Spooled().Bytes, reply.Bytes()
+	}
+	return reply
+}
