@@ -35,7 +35,7 @@ func (l *Lane) seal() {
 		l.retry()
 		return
 	}
-	l.protectCommit(&o, func() { l.awaitSchedule(&o, func() { l.finish(&o) }) })
+	l.protectCommit(&o, func() { l.finish(&o) })
 }
 
 // finish commits or validates a sealed group.
@@ -124,13 +124,18 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		l.failed(err)
 		return
 	}
+	l.awaitSchedule(watched, func() { l.sendCommit(writes, atomic, others) })
+}
+
+// sendCommit sends a group's transaction. others are the reserved keys that it does not release.
+func (l *Lane) sendCommit(writes []command.Operation, atomic *router.Atomic, others []kv.UsedKey) {
 	l.stopRenewing(false)
 	l.send(writes, atomic, func(calls []router.Call) {
 		switch {
 		case atomic.Err != nil:
 			l.failed(atomic.Err)
 		case atomic.Changed:
-			l.conflicted(watched)
+			l.conflicted(atomic.Watched)
 		default:
 			// The replies carry the new revisions, so the next group runs on this workspace without fetching the keys
 			// again. If another client writes one meanwhile, that group fails validation.

@@ -52,7 +52,10 @@ func TestLargeScriptOverExpiringKeysFinishes(t *testing.T) {
 	c := newCluster(t)
 	c.fill("100 * i + 5000")
 	c.runTime = 4 * time.Second
-	faster := func(c *cluster) { c.runTime -= c.runTime / 5 } // a scheduled run then ends far too early
+	faster := func(c *cluster) {
+		c.runTime -= c.runTime / 5 // a scheduled run then ends far too early
+		c.Now += 300 * time.Millisecond
+	}
 	if lastReply(c, sumOf(backlog, "redis.call('del', k)", ""), faster, effort{1, 2}).Int == 0 {
 		t.Error("all keys expired before the script finished")
 	}

@@ -21,6 +21,8 @@ const (
 	// maxCommitLead is how many milliseconds a scheduled commit is sent ahead at most. A shard without watched keys
 	// is prepared at once, and has the transaction aborted after a second.
 	maxCommitLead = 800
+	// maxLargeCommitLead is the same for a large commit to reserved shards, which takes longer to arrive.
+	maxLargeCommitLead = 4000
 )
 
 // schedule is what an attempt knows about time. All values are milliseconds.
@@ -29,6 +31,8 @@ type schedule struct {
 	lead int64
 	// ranAt is when the group has got its time, and sealedAt when it was sealed. expiry is [kv.Outcome.Expiry].
 	ranAt, sealedAt, expiry int64
+	// commitLead is how far ahead the commit may be sent.
+	commitLead int64
 }
 
 // time returns the time for commands, in milliseconds since 1970.
@@ -47,6 +51,9 @@ func (l *Lane) time() int64 {
 func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	s := &l.schedule
 	_, s.sealedAt = l.shardTimes()
+	if s.commitLead = maxCommitLead; l.large() {
+		s.commitLead = min(maxCommitLead+commitTime(o), maxLargeCommitLead)
+	}
 	if s.ranAt, s.expiry = o.Time-s.lead, o.Expiry; s.lead == 0 {
 		return true
 	}
@@ -59,30 +66,35 @@ func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	return len(o.Watched) > 0
 }
 
-// awaitSchedule calls then once the group's time is at most maxCommitLead ahead. A lane has no timer, so it waits for
-// scheduled transactions that do nothing.
-func (l *Lane) awaitSchedule(o *workspace.Outcome, then func()) {
-	_, now := l.shardTimes()
-	if l.schedule.lead == 0 || o.Time-now <= maxCommitLead+minLead || l.limits.FeatureLevel < feature.ClockSteps {
+// awaitSchedule calls then once it is time to send the commit. A lane has no timer, so it waits for scheduled
+// transactions that do nothing.
+func (l *Lane) awaitSchedule(watched []txn.WatchedIn, then func()) {
+	s := &l.schedule
+	if s.lead == 0 || l.limits.FeatureLevel < feature.ClockSteps {
 		then()
 		return
 	}
-	w := o.Watched[0]
-	w.Watched = txn.Watched{Key: w.Key, OnlyTime: true, From: min(now+maxCommitLead, o.Time-maxCommitLead)}
+	_, now := l.shardTimes()
+	sendAt, w := s.ranAt+s.lead-s.commitLead, watched[0]
+	if sendAt-now <= minLead {
+		then()
+		return
+	}
+	w.Watched = txn.Watched{Key: w.Key, OnlyTime: true, From: min(now+maxCommitLead, sendAt)}
 	wait := &router.Atomic{Watched: []txn.WatchedIn{w}, Reserved: true, Alone: true}
 	l.send([]command.Operation{txn.Unreserve(w.DB, w.Key, txn.ID{})}, wait, func([]router.Call) {
 		if wait.Err != nil || wait.Changed {
 			then()
 			return
 		}
-		l.awaitSchedule(o, then)
+		l.awaitSchedule(watched, then)
 	})
 }
 
 // reschedule handles a conflict during which a key that the group had read has expired. Reservations cannot prevent
 // expiry. So after expiriesBeforeSchedule such conflicts, a request runs at a future time, and the shards validate it
 // at exactly that time. The lead is twice the duration of this attempt. It is at least minLead, and leaves at most
-// maxCommitLead for the commit.
+// commitLead for the commit.
 func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()
@@ -92,9 +104,12 @@ func (l *Lane) reschedule() {
 	}
 	run := s.sealedAt - s.ranAt
 	if l.limits.FeatureLevel >= feature.ClockSteps { // a run that ends early can wait
-		run *= 2
+		run += l.progress.computed.Milliseconds()
 	}
-	lead := max(min(2*(now-s.ranAt), run+maxCommitLead), minLead)
+	lead := max(min(2*(now-s.ranAt), run+s.commitLead), minLead)
+	if l.large() { // it may have noticed the expiry without trying to commit
+		lead = run + s.commitLead
+	}
 	for _, m := range l.members {
 		if m.expiries++; m.expiries >= expiriesBeforeSchedule || l.large() {
 			m.lead = lead

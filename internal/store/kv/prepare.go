@@ -209,8 +209,8 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 // participant waits without locks, and the leader then evaluates it in an entry with exactly that time.
 
 // maxScheduleWait is how many milliseconds early a scheduled participant may arrive. An earlier one fails validation:
-// it would miss the deadline for proposing a write.
-const maxScheduleWait = 1400
+// it would miss the deadline for proposing a write. The holder of a shard reservation has no such deadline.
+const maxScheduleWait, maxReservedScheduleWait = 1400, 4600
 
 // awaitsSchedule reports whether a transaction participant has arrived before the time for which its executor has
 // computed it, and blocks the participant until then if so. That time is the earliest From of its watched keys. A
@@ -220,7 +220,11 @@ func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)
 	}
-	if at <= now || at > now+maxScheduleWait || t.eval.FeatureLevel < feature.ScheduledParticipants {
+	latest := now + maxScheduleWait
+	if _, reserved := t.eval.reservations.byKey[wholeShard]; reserved {
+		latest = now + maxReservedScheduleWait
+	}
+	if at <= now || at > latest || t.eval.FeatureLevel < feature.ScheduledParticipants {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)

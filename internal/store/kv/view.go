@@ -122,10 +122,13 @@ func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 type sortedRecords struct {
 	tree *subkeytree.Tree
 	upTo int
+	// While each walk starts after the previous one, keys before from are left out: a SCAN loop mostly writes keys that
+	// it has passed. It is empty once a walk has gone back.
+	from string
 }
 
 func (s *sortedRecords) add(kind layout.Effect, key, _ []byte) {
-	if layout.IsRecordKey(key) && kind != layout.EffectDeleteRange {
+	if layout.IsRecordKey(key) && kind != layout.EffectDeleteRange && string(key) >= s.from {
 		s.tree.ReplaceOrInsert(subkeytree.Subkey{Key: key})
 	}
 }
@@ -136,13 +139,18 @@ func (v *view) unapplied(span engine.Span) *subkeytree.Cursor {
 	if v.pending == nil {
 		return subkeytree.NewCursor(nil, span, false)
 	}
-	s := v.pending.others.records
+	s, from := v.pending.others.records, string(span.Start)
+	if s != nil && from < s.from {
+		s, from = nil, ""
+	}
 	if s == nil {
-		s = &sortedRecords{tree: subkeytree.New()}
+		s = &sortedRecords{tree: subkeytree.New(), from: from}
 		for i := range v.overlay.layers {
 			v.overlay.layers[i].each(s.add)
 		}
 		v.pending.others.records = s
+	} else if s.from != "" {
+		s.from = from
 	}
 	for ; s.upTo < len(v.pending.list); s.upTo++ {
 		s.add(v.pending.list[s.upTo].Effect, v.pending.list[s.upTo].Key, nil)

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"math"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -110,6 +111,9 @@ func (a *Answer) Add(reply *command.Reply) {
 	case err != nil:
 		a.Err = katakv.Errorf(katakv.CodeInternal, "%v", err)
 	case page.Next > a.Page.Next:
+		if keys := a.Page.Keys; cap(keys)-len(keys) < len(page.Keys) {
+			a.Page.Keys = slices.Grow(keys, len(keys)+len(page.Keys)) // append would copy a long list five times
+		}
 		a.Page = KeyPage{Next: page.Next, Count: a.Page.Count + page.Count, Keys: append(a.Page.Keys, page.Keys...)}
 		a.pages, a.stuck = a.pages+1, false
 	case a.Query.kind == scanQuery && !a.stuck:

@@ -271,7 +271,9 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 	if !wanted {
 		return true
 	}
-	s.found = append(s.found, candidate{hash, bytes.Clone(key)})
+	s.found = slices.Grow(s.found, 1)[:len(s.found)+1]
+	last := &s.found[len(s.found)-1]
+	last.hash, last.key = hash, append(last.key[:0], key...) // reuses the memory of the previous group
 	// Bound the memory for a large slot by leaving its higher hashes to later pages. Keys with one hash share a cursor
 	// and cannot be divided, so too many of those are an error.
 	if s.bytes += len(key); s.bytes > 2*pageBytes(s.Count) && s.unordered {
