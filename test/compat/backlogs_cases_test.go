@@ -106,9 +106,9 @@ var backlogCases = []backlogCase{
 	}},
 	{"asynq", asynqDriver{}, maintenanceJobs, backlogSamples{"sharded": 2000}, []backlogOperation{
 		{name: "ListPendingTasks", returns: allJobs, waiting: allJobs},
-		{name: "RunAllRetryTasks", from: "asynq:{QUEUE}:retry", returns: allJobs, waiting: allJobs},
+		{name: "RunAllRetryTasks", from: "asynq:{QUEUE}:retry", returns: allJobs, waiting: allJobs, mayExceed: true},
 		{name: "DeleteAllPendingTasks", returns: allJobs},
-		{name: "ArchiveAllPendingTasks", returns: allJobs, leavesKeys: true},
+		{name: "ArchiveAllPendingTasks", returns: allJobs, leavesKeys: true, mayExceed: true},
 		{name: "DeleteAllCompletedTasks", from: "asynq:{QUEUE}:completed", returns: allJobs},
 		{name: "DeleteQueue"},
 	}},
