@@ -128,7 +128,7 @@ func TestKilledScriptDoesNotRunAgain(t *testing.T) {
 func TestEndlessScriptsEnd(t *testing.T) {
 	for call, runs := range map[string]int{"'keys', i .. '*'": 13, "'set', i, 1": 1} {
 		c := newCluster(t)
-		c.runTime = 10 * time.Second
+		c.runTime = c.View.Map.Settings.ScriptTimeLimit() / 6
 		err := c.run(eval("for i = 1, 1e15 do redis.call("+call+") end"), nil, effort{})[0].Reply.Err
 		if err == nil || err.Code != katakv.CodeTooLarge || c.scripts.runs != runs {
 			t.Errorf("%s: got %v after %d runs, want a limit after %d", call, err, c.scripts.runs, runs)

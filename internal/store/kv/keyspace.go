@@ -160,19 +160,11 @@ func (k *walker) continues(size int) bool {
 // mayWalkOn counts a record that a walk has read. It refuses a script or transaction that only reads if that must
 // continue outside the core, or if the state has changed. Other long walks begin outside the core, on a snapshot.
 func (t *tx) mayWalkOn() bool {
-	m := &t.meter
-	if m.step(); t.op == nil || t.op.UsesKeyspace() {
-		return true
+	if t.eval == nil && t.op != nil && !t.op.UsesKeyspace() {
+		return t.meter.mayPass(0)
 	}
-	switch {
-	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent():
-		m.refuse(errChanged)
-	case m.subkeysLeft == 1:
-		m.refuse(errTakesTooLong)
-	case m.subkeysLeft > 1:
-		m.subkeysLeft--
-	}
-	return m.refusal == nil
+	t.meter.step()
+	return true
 }
 
 // upTo visits the keys with unapplied writes that sort before an engine key, or all remaining ones if key is nil. That

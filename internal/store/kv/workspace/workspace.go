@@ -116,7 +116,7 @@ const (
 	maxRetryAge = 250
 	// A member may use one key that it does not name for each scriptBytesPerKey of a script's memory, and at least
 	// minUnnamedKeys. Until the commit, a key takes about twice that.
-	scriptBytesPerKey, minUnnamedKeys = 384, 1 << 17
+	scriptBytesPerKey, minUnnamedKeys = 512, 1 << 17
 )
 
 var (
