@@ -79,7 +79,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.scripts = scripts.New(n, n.Search)
 	n.Supervisor = supervisor.New(supervisor.Config{
-		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Peers: n.Activity, Logger: n.cfg.Logger,
+		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Spool: n.Spool, Peers: n.Activity, Logger: n.cfg.Logger,
 		Refused: func(command string, err *katakv.Error) { n.Refusals.Record(command, "", err) },
 	})
 	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}

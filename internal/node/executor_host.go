@@ -107,12 +107,12 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 	if stage.Atomic != nil && topology.Map != nil && topology.Sharded() {
 		n.Activity.RecordCrossShardCommands(clock.Wall(), len(stage.Calls))
 	}
+	if stage.Receiver != nil {
+		defer stage.Receiver.Claim(stage.Calls)
+	}
 	if !executor.Needed(&stage) || topology.Map == nil {
 		n.execute(ctx, stage)
 		n.recordRefusedScripts(stage.Calls)
-		if stage.Receiver != nil {
-			stage.Receiver.Claim(stage.Calls)
-		}
 		return
 	}
 	// The executor asks the batch's Client whether the caller has gone. Without a connection, ctx decides.

@@ -12,8 +12,8 @@ const (
 	// DefaultBusyThreshold is Redis's default.
 	DefaultBusyThreshold = 5 * time.Second
 
-	// DefaultScriptTimeout is enough for a script that works through a backlog of millions of elements.
-	DefaultScriptTimeout = time.Minute
+	// DefaultScriptTimeout is enough for a script that works through a million jobs on a slow machine.
+	DefaultScriptTimeout = 5 * time.Minute
 	// MinScriptTimeout keeps ordinary scheduling delays from ending short scripts.
 	MinScriptTimeout = 10 * time.Millisecond
 	// MaxScriptTimeout bounds the outage that an endless script causes if nobody kills it.

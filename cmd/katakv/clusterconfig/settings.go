@@ -139,7 +139,7 @@ var Settings = []Setting{
 		},
 	},
 	{
-		"script-timeout", "DURATION", "1m",
+		"script-timeout", "DURATION", "5m",
 		"how long a script runs before it is ended and rolled back, 10ms to 1h",
 		func(value string) (placement.Change, error) {
 			d, err := time.ParseDuration(value)

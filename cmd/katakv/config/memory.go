@@ -129,8 +129,8 @@ const smallUncountedBytes = 44 << 20
 // A command needs commandCopies times its size, in addition to commandBaseBytes for the rest of a small node.
 const commandCopies, commandBaseBytes = 6, 72 << 20
 
-// scriptShare is the part of a node's memory, as a divisor, that one script may hold. The caches leave twice that.
-const scriptShare = 4
+// scriptEighths is the part of a node's memory that one script may hold: about what the caches leave.
+const scriptEighths = 3
 
 // Reads that run without waiting get 1/readShare of the memory. With maxReadBytes, all replies that they build are
 // below the limit of replies in memory.
@@ -164,7 +164,10 @@ func (c *Config) Memory() Memory {
 	}
 	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
 	// A script must be able to pass the largest argument on to a command.
-	m.Script.HeldBytes = max(int(m.SearchBytes/scriptShare), 2*m.CommandBytes)
+	m.Script.HeldBytes = 2 * m.CommandBytes
+	if m.SearchBytes >= MinMemoryBytes {
+		m.Script.HeldBytes = int(m.SearchBytes / 8 * scriptEighths)
+	}
 	if m.CommandBytes < katakv.MaxCommandBytes {
 		m.Script.ChangeBytes = m.CommandBytes
 		m.HeldBytes = 2 * m.CommandBytes // the largest value and a copy

@@ -129,12 +129,13 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 			Operation: call.Operation, Tracked: call.Tracked, KeepsMessages: call.KeepsMessages, Multi: call.Multi,
 		}
 	}
-	spools := stage.Receiver != nil && s.stage.kind != joined && p.topology.Map.FeatureLevel >= feature.SpooledReplies
+	spools := stage.Receiver != nil && p.topology.Map.FeatureLevel >= feature.SpooledReplies
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation
 		// AnySlot lets an operation use all slots of its shard in one log entry, without a cross-shard transaction.
 		op.AnySlot = s.stage.kind != joined && p.usesAnySlot(op)
-		if op.Encoding = command.NoEncoding; spools && op.MaySpool() {
+		op.Encoding = command.NoEncoding
+		if spools && (s.stage.kind != joined && op.MaySpool() || op.MaySpoolResult()) {
 			op.Encoding = stage.Receiver.Encoding()
 		}
 	}

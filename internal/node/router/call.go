@@ -57,7 +57,7 @@ type Receiver interface {
 	// Encoding returns the [command.Operation.Encoding] for the next reads.
 	Encoding() command.Encoding
 	// Claim takes over the spooled replies of calls from the nodes that have served them, and may block. It postpones
-	// a call whose reply is lost.
+	// a read whose reply is lost.
 	Claim(calls []Call)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
@@ -30,7 +31,7 @@ func TestOvertimeEnds(t *testing.T) {
 		"the busy node is suspected": func(h *harness, _ *client) { h.router.Suspect(2) },
 		"the client has gone":        func(_ *harness, c *client) { c.gone = true },
 		"the node stops":             func(h *harness, _ *client) { h.router.EndOvertime() },
-		"at its limit":               func(h *harness, _ *client) { h.tick(90 * time.Second) },
+		"at its limit":               func(h *harness, _ *client) { h.tick(30*time.Second + placement.DefaultScriptTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)

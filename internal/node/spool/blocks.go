@@ -121,6 +121,8 @@ type buffer struct {
 	from   *blocks
 	blocks []block
 	size   int
+	// stored, unless nil, is closed once another goroutine has finished writing. If that has failed, size is zero.
+	stored <-chan struct{}
 }
 
 // write appends data. After an error the buffer has its previous contents.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -11,6 +12,9 @@ import (
 // maxLosses is how often the replies of a batch may get lost, as when a node fails or this node's spool is full. Its
 // further replies are then built in memory.
 const maxLosses = 2
+
+var errLostResult = katakv.Errorf(katakv.CodeUnknown, "the script has taken effect, but its large result was lost "+
+	"because a node failed or a disk is nearly full: read the keys instead of retrying")
 
 // Outbox holds the spooled output of one connection. It implements [router.Receiver].
 type Outbox struct {
@@ -48,18 +52,22 @@ func (o *Outbox) Claim(calls []router.Call) {
 		switch {
 		case reply.Bytes <= 0:
 			continue
-		case call.Served.Node == o.Spool.cfg.Self():
+		case call.Served.Node == o.Spool.cfg.Self(), call.Served.Node == 0: // zero: the cross-shard executor
 			body = o.Spool.take(reply.ID)
 		case !lost: // each further loss would take another timeout
 			body = o.Spool.fetch(call.Served.Node, reply)
 		}
 		if body == nil {
-			call.Postpone()
+			if call.Operation.Writes() {
+				*call.Reply.ForClient() = command.ErrorReply(errLostResult)
+			} else {
+				call.Postpone()
+			}
 			lost = true
 			continue
 		}
 		reply.ID = command.SpoolID(len(o.claimed))
-		call.Reply, o.claimed = reply.Reply(), append(o.claimed, body)
+		*call.Reply.ForClient(), o.claimed = reply.Reply(), append(o.claimed, body)
 	}
 	if lost {
 		o.losses++

@@ -84,14 +84,20 @@ func (s *Spool) offer(id command.SpoolID, body *buffer) {
 	s.mu.offers[id] = offer{body, clock.AfterFunc(offerLife, func() { s.take(id).release() })}
 }
 
-// take gives an offered reply to the caller, or returns nil.
+// take gives an offered reply to the caller, or returns nil. It may wait for the disk.
 func (s *Spool) take(id command.SpoolID) *buffer {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	o, found := s.mu.offers[id]
-	if found {
-		o.expiry.Stop()
-		delete(s.mu.offers, id)
+	delete(s.mu.offers, id)
+	s.mu.Unlock()
+	if !found {
+		return nil
+	}
+	if o.expiry.Stop(); o.body.stored != nil {
+		<-o.body.stored
+	}
+	if o.body.size == 0 {
+		return nil
 	}
 	return o.body
 }

@@ -33,10 +33,14 @@ func (w *Writer) Begin(e command.Encoding) {
 	w.body.release()
 	w.chunk.Reset()
 	w.added, w.failed = 0, false
-	if w.chunk.SetProtocol(resp.Protocol3); e == command.RESP2 {
-		w.chunk.SetProtocol(resp.Protocol2)
+	setEncoding(w.chunk, e)
+}
+
+func setEncoding(w *resp.Writer, e command.Encoding) {
+	if w.SetProtocol(resp.Protocol3); e == command.RESP2 {
+		w.SetProtocol(resp.Protocol2)
 	}
-	w.chunk.SetRESP2Modules(e == command.RESP3WithRESP2Modules)
+	w.SetRESP2Modules(e == command.RESP3WithRESP2Modules)
 }
 
 // Add implements [kv.Spooler].

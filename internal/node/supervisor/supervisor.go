@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -31,6 +32,7 @@ const (
 type Config struct {
 	Memory   command.ScriptMemory
 	Topology func() *router.Topology
+	Spool    *spool.Spool
 	// Peers carries kills to the other nodes.
 	Peers *activity.Hub
 	// Logger and Refused must not block. Refused receives the limit errors that scripts have caught.
@@ -79,6 +81,11 @@ func (s *Supervisor) Memory() command.ScriptMemory { return s.cfg.Memory }
 // Swallowed implements [command.ScriptSupervisor].
 func (s *Supervisor) Swallowed(spec *command.Spec, err *katakv.Error) {
 	s.cfg.Refused(spec.FullName(), err)
+}
+
+// Spool implements [command.ScriptSupervisor].
+func (s *Supervisor) Spool(e command.Encoding, write func(command.ResultWriter)) command.Reply {
+	return s.cfg.Spool.Result(e, s.cfg.Memory.HeldBytes, write)
 }
 
 // Poll implements [command.ScriptSupervisor].

@@ -162,7 +162,7 @@ func (op *Operation) Check() error {
 	if op.Dated && op.Writes() {
 		return Malformed("dated write")
 	}
-	if op.Encoding != NoEncoding && !op.MaySpool() {
+	if op.Encoding != NoEncoding && !op.MaySpool() && !op.Spec.Flags.Has(SpecScript) {
 		return Malformed("%s with an encoding", op.Spec.FullName())
 	}
 	return checkRequestID(op)

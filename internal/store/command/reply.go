@@ -124,6 +124,14 @@ func (r *Reply) TakePublished(publish func(channel, data []byte, sharded bool)) 
 	}
 }
 
+// ForClient returns the reply itself, without the messages of a [ReplyPublishing].
+func (r *Reply) ForClient() *Reply {
+	if r.Kind == ReplyPublishing && len(r.Array) > 0 {
+		return &r.Array[0]
+	}
+	return r
+}
+
 // FlagReply returns 1 or 0, with which commands say whether they did something.
 func FlagReply(yes bool) Reply {
 	if yes {

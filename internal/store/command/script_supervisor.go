@@ -19,11 +19,13 @@ type ScriptSupervisor interface {
 	End(*ScriptRun) *katakv.Error
 	// Swallowed reports that a script has continued after one of its commands was refused at a limit.
 	Swallowed(spec *Spec, err *katakv.Error)
+	// Spool returns the [Spooled] reply with the result that write produces.
+	Spool(e Encoding, write func(ResultWriter)) Reply
 }
 
 // ScriptMemory limits the memory of one script.
 type ScriptMemory struct {
-	// HeldBytes limits its values. The reply to one of its commands may take as much again.
+	// HeldBytes limits its values. The reply to one of its commands, or its result, may take as much again.
 	HeldBytes int
 	// ChangeBytes limits its changes on a node that is too small for the largest log entry; zero: the node is not.
 	ChangeBytes int
@@ -49,6 +51,9 @@ type ScriptRun struct {
 type ScriptGovernor interface {
 	Poll() bool
 	Hold(bytes int) bool
+	// SpoolsAbove returns the memory above which a result goes to Spool, or false if the client cannot take it so.
+	SpoolsAbove() (bytes int, spools bool)
+	Spool(write func(ResultWriter)) Reply
 	Swallowed(spec *Spec, err *katakv.Error)
 }
 
@@ -61,6 +66,10 @@ var (
 	ErrScriptShutdown = katakv.Errorf(katakv.CodeClusterDown,
 		"the script was ended because its node is stopping, and nothing was changed: run it again")
 )
+
+// ErrScriptMemory refuses a script that exceeds [ScriptMemory.HeldBytes].
+var ErrScriptMemory = katakv.Errorf(katakv.CodeTooLarge, "the script takes too much memory, and nothing was changed: "+
+	"give the node more memory, or hold less data in one script")
 
 // EndedBySupervisor reports whether a script that ran on this node was killed or ran out of time. It must not be run
 // again, whatever data it has read.

@@ -23,6 +23,20 @@ func (op *Operation) MaySpool() bool {
 		!op.MayHaveScripts() && op.NumKeys() > 0
 }
 
+// MaySpoolResult reports whether the operation is a script whose result reaches the client as it is, so that it may
+// have an [Operation.Encoding].
+func (op *Operation) MaySpoolResult() bool {
+	return op.Spec.Flags.Has(SpecScript) && op.Idempotent == nil
+}
+
+// ResultWriter encodes the result of a script. Its methods do not block. They return false if the result is too large.
+type ResultWriter interface {
+	// Array begins an array, whose n elements follow.
+	Array(n int) bool
+	String(string) bool
+	Value(Reply) bool
+}
+
 // SpoolID names a reply in the spool of a node.
 type SpoolID uint64
 
@@ -44,7 +58,7 @@ func (s Spooled) Reply() Reply {
 
 // Spooled decodes a [ReplySpooled]. It returns the zero value for any other reply.
 func (r *Reply) Spooled() Spooled {
-	if r.Kind != ReplySpooled {
+	if r = r.ForClient(); r.Kind != ReplySpooled {
 		return Spooled{}
 	}
 	return Spooled{Head: r.Array[0].Bulk, Bytes: int(r.Array[1].Int), ID: SpoolID(r.Array[2].Int)}

@@ -101,7 +101,8 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
 	switch {
 	case m.lender != nil:
 		m.granted = unchargedBytes
-	case m.subkeysLeft > 0, op.Encoding != command.NoEncoding && m.eval != nil && m.eval.DefersLongReads:
+	case m.subkeysLeft > 0,
+		op.Encoding != command.NoEncoding && m.eval != nil && m.eval.DefersLongReads && !op.MayHaveScripts():
 		m.granted = memory.BriefBytes
 	}
 }

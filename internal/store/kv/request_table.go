@@ -76,6 +76,9 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 // hasCapacityFor reports whether the table can store a reply for a client that did not ask for that: the client gave no
 // id, or has waited for elements. Such a command is not refused if its reply does not fit.
 func (q *requestTable) hasCapacityFor(reply *command.Reply) bool {
+	if reply.Spooled().Bytes > 0 { // it is in the spool of this node, and can be claimed only once
+		return false
+	}
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
 		size <= katakv.MaxRememberedReplyBytes && q.pending.state.Remembered < q.budget.forOwnReplies()

@@ -17,6 +17,8 @@ const (
 	// scriptRemovalBudget replaces [collection.RemovalBudget]. Scripts move elements from one key to another, and the
 	// removal must leave the log entry to the insertion.
 	scriptRemovalBudget = 4 << 20
+	// builtResultShare is the part of a script's memory, as a divisor, up to which its result is not spooled.
+	builtResultShare = 4
 	// writeOverheadBytes is added to the size of each write for [command.ScriptMemory.ChangeBytes]: small writes take
 	// more memory in lists and indexes than in the entry. eventBytes is the memory of a key event or a wake-up.
 	writeOverheadBytes, eventBytes = 32, 128
@@ -88,19 +90,26 @@ func (g *scriptGovernor) Swallowed(spec *command.Spec, err *katakv.Error) {
 	}
 }
 
-var (
-	errScriptMemory = katakv.Errorf(katakv.CodeTooLarge, "the script takes too much memory, and nothing was changed: "+
-		"give the node more memory, or hold less data in one script")
-	errScriptChanges = katakv.Errorf(katakv.CodeTooLarge, "the script changes too much for the memory of this node, "+
-		"and nothing was changed: give the node more memory, or change less in one script")
-)
+// SpoolsAbove implements [command.ScriptGovernor].
+func (g *scriptGovernor) SpoolsAbove() (bytes int, spools bool) {
+	spools = g.supervisor != nil && g.tx.op.Encoding != command.NoEncoding
+	return min(g.memory.HeldBytes/builtResultShare, maxOperationReplyBytes), spools
+}
+
+// Spool implements [command.ScriptGovernor].
+func (g *scriptGovernor) Spool(write func(command.ResultWriter)) command.Reply {
+	return g.supervisor.Spool(g.tx.op.Encoding, write)
+}
+
+var errScriptChanges = katakv.Errorf(katakv.CodeTooLarge, "the script changes too much for the memory of this node, "+
+	"and nothing was changed: give the node more memory, or change less in one script")
 
 // tooMuch returns the refusal of a script that exceeds its memory.
 func (g *scriptGovernor) tooMuch() *katakv.Error {
 	if g.brief {
 		return errTakesTooLong
 	}
-	return errScriptMemory
+	return command.ErrScriptMemory
 }
 
 // beginCommand gives the script's next command limits of its own, since the script may have dropped earlier replies.

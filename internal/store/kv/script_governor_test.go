@@ -27,6 +27,10 @@ func (s *testSupervisor) Swallowed(spec *command.Spec, _ *katakv.Error) {
 	s.swallowed = append(s.swallowed, spec.Name)
 }
 
+func (s *testSupervisor) Spool(command.Encoding, func(command.ResultWriter)) command.Reply {
+	return command.Spooled{Bytes: 1, ID: 1}.Reply()
+}
+
 func supervisedPlace(t *testing.T, heldBytes int) (*place, *testSupervisor) {
 	p, s := newPlace(t), &testSupervisor{memory: command.ScriptMemory{HeldBytes: heldBytes}}
 	p.scripts = s
@@ -148,4 +152,14 @@ func TestLongReadOnlyScriptLeavesTheCore(t *testing.T) {
 			t.Errorf("%s: got %s", source, text(replies[0]))
 		}
 	}
+}
+
+func TestSpooledResultIsNotStoredForARetry(t *testing.T) {
+	p, _ := supervisedPlace(t, 1<<20)
+	op := scriptOnA(`redis.call('incr', 'a') return ('x'):rep(3e5)`)
+	op.Encoding, op.Idempotent = command.RESP2, command.NodeIdempotent(2, 1)
+	if _, replies := evaluateAndApply(p, op); replies[0].Kind != command.ReplySpooled {
+		t.Fatalf("got %.100s", text(replies[0]))
+	}
+	p.wantError("the write was applied, but its reply was lost", op)
 }

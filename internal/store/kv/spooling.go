@@ -22,7 +22,7 @@ type Spooler interface {
 // ReadSpooled is [Answers.Read] for a reply of any size, if the operation has an encoding. If s is nil or full, the
 // reply is built in memory, within the usual limits.
 func (a *Answers) ReadSpooled(m *ShardState, op *command.Operation, s Spooler) command.Reply {
-	if s == nil || op.Encoding == command.NoEncoding {
+	if s == nil || op.Encoding == command.NoEncoding || op.MayHaveScripts() { // a script spools its own result
 		return a.Read(m, op)
 	}
 	if a.tx.meter.used > katakv.MaxReplyBytes {

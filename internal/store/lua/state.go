@@ -76,6 +76,7 @@ type sharedState struct {
 	stringMeta *Table
 	ids        uint32
 	arena      arena // empty until the first Reset
+	interned   *[internedStrings]Value
 	// seed is the state of math.random, once seeded is set.
 	seed   uint64
 	seeded bool
@@ -129,6 +130,25 @@ func (s *State) newID() uint32 {
 func (s *State) String(text string) Value {
 	s.Alloc(len(text) + stringBytes)
 	return s.newString(text, allocated)
+}
+
+// internedStrings of up to maxInternedBytes are enough for the field names of the hashes that a script reads.
+const internedStrings, maxInternedBytes = 1024, 32
+
+// Intern returns a copy of text as a string. A run that has allocated much shares short strings that it has seen
+// recently.
+func (s *State) Intern(text []byte) Value {
+	if s.measurement == 0 || len(text) > maxInternedBytes {
+		return s.String(string(text))
+	}
+	if s.interned == nil {
+		s.interned = new([internedStrings]Value)
+	}
+	recent := &s.interned[hashOf(string(text))%internedStrings]
+	if known, ok := recent.AsString(); !ok || known != string(text) {
+		*recent = s.String(string(text))
+	}
+	return *recent
 }
 
 // Substring is [State.String] for a text that shares its memory with a longer one.

@@ -61,8 +61,7 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	if t == nil {
 		return command.Reply{}
 	}
-	// The reply may be forwarded, so it must not be nested deeper than the oldest node can decode.
-	if depth+envelopeDepth == max(s.Host.(*scriptRun).replyDepth, command.OldReplyDepth) {
+	if s.Host.(*scriptRun).tooDeep(depth) {
 		return command.ErrorReply(errDeepReply)
 	}
 	if reply, ok := taggedReply(s, t, depth); ok {
@@ -77,6 +76,12 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 		reply.Array = append(reply.Array, luaToReply(s, t.Index(i+1), depth+1))
 	}
 	return reply
+}
+
+// tooDeep reports whether a table inside depth others cannot be part of the result. The reply may be forwarded, so it
+// must not be nested deeper than the oldest node can decode.
+func (r *scriptRun) tooDeep(depth int) bool {
+	return depth+envelopeDepth >= max(r.replyDepth, command.OldReplyDepth)
 }
 
 // replyCost is the memory that an element of a reply takes, including the spare capacity of its array.
@@ -159,7 +164,7 @@ func replyToLua(s *lua.State, r *command.Reply, protocol int) lua.Value {
 		}
 		return s.String(katakv.Revision(r.Int).String())
 	case command.ReplyBulk:
-		return s.String(string(r.Bulk))
+		return s.Intern(r.Bulk)
 	case command.ReplyDouble:
 		if protocol > 2 {
 			n, _ := lua.String(string(r.Bulk)).ToNumber()

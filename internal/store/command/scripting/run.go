@@ -170,7 +170,7 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	}
 	results, err := p.run(r)
 	if err == nil && len(results) > 0 {
-		err = state.Metered(results[0], func() { reply = luaToReply(state, results[0], 0) })
+		err = state.Metered(results[0], func() { reply = r.result(results[0]) })
 	}
 	if err != nil {
 		return command.ErrorReply(r.reportTooLarge(p.error(state, err))), false
