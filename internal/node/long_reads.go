@@ -34,7 +34,7 @@ const snapshotWait = 100 * time.Millisecond
 // the shard is alive, so the router retries it for as long as other long reads may wait.
 const copyWait = time.Second
 
-var errNoTurn = katakv.Errorf(katakv.CodeTryAgain, "too many large reads are queued on this node: retry")
+var errNoTurn = katakv.Exhaustedf("too many large reads are queued on this node: retry")
 
 // RunLongRead implements [machine.Core]. It executes a read that would take too much time or memory on the core, such
 // as KEYS or the read of a large collection, on a new goroutine once it has its turn. Searches have their own path.
