@@ -108,7 +108,8 @@ func defaults() (*Config, error) {
 		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
 		// script-timeout is not reset: a configuration that Redis must also accept cannot contain it.
 		Parameters: []Parameter{
-			{"notify-keyspace-events", ""}, {"search-default-dialect", "1"},
+			{"notify-keyspace-events", ""},
+			{"search-default-dialect", "1"},
 			{"busy-reply-threshold", fmt.Sprint(placement.DefaultBusyThreshold.Milliseconds())},
 		},
 		Syslog: Syslog{Ident: "redis", Facility: "local0"},

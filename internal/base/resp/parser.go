@@ -215,7 +215,7 @@ func (p *Parser) argument() error {
 		if p.refused == nil {
 			p.data = append(reserve(p.data, len(chunk), p.expectedBytes()), chunk...)
 		} else if p.argsLeft == p.argCount {
-			p.refused.withName(chunk)
+			p.refused = p.refused.withName(chunk)
 		}
 		p.bulkLeft -= len(chunk)
 		p.in.consume(len(chunk))
@@ -270,7 +270,7 @@ func (p *Parser) beginBulk() error {
 // refuse discards the current command: what was received of it, and what follows.
 func (p *Parser) refuse(why TooLargeError) {
 	if p.refused = &why; len(p.marks) > 0 {
-		p.refused.withName(p.data[:p.marks[0]])
+		p.refused = p.refused.withName(p.data[:p.marks[0]])
 	}
 	p.data = nil
 	p.marks = p.marks[:0]
