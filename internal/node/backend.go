@@ -182,6 +182,7 @@ func (n *Node) buildCore(
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
+	cfg.Congested = n.Spool.Congested
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
 		BriefBytes: n.cfg.ReadBytes / briefShare,

@@ -69,7 +69,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.Spool = spool.New(n.ctx, spool.Config{
 		MemoryBytes: n.cfg.ReadBytes / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
 		Timeout: n.cfg.RequestTimeout, Self: func() katakv.NodeID { return n.Topology().Self },
-		Send: h.Send, Go: n.group.Start,
+		Send: h.Send, Go: n.group.Start, Relieved: n.machine.Relieved,
 	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)

@@ -20,6 +20,8 @@ const maxCounts = 2
 var (
 	counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
 	copying           = semaphore.NewWeighted(1)
+	// readingAlone replaces reading in a small container, which has memory for one large command besides the core's.
+	readingAlone = semaphore.NewWeighted(1)
 )
 
 // longQueueWait is how long a long read may be queued before the node checks whether its client has disconnected, and
@@ -33,6 +35,9 @@ const snapshotWait = 100 * time.Millisecond
 // copyWait is how long a [replica.LongRead.Fast] read is queued before it gets errNoTurn. That tells its router that
 // the shard is alive, so the router retries it for as long as other long reads may wait.
 const copyWait = time.Second
+
+// congestionPoll is about the time in which a reply of some MB moves to the spool.
+const congestionPoll = 5 * time.Millisecond
 
 var errNoTurn = katakv.Exhaustedf("too many large reads are queued on this node: retry")
 
@@ -48,6 +53,8 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		limiter = counting
 	} else if c.Fast() {
 		limiter = copying
+	} else if n.cfg.HeldBytes > 0 {
+		limiter = readingAlone
 	}
 	started := n.group.Start(func() {
 		if !awaitTurn(n.ctx, limiter, c) {
@@ -55,6 +62,9 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 			return
 		}
 		defer limiter.Release(1)
+		for c.Reads() && n.Spool.Congested() {
+			<-clock.After(congestionPoll)
+		}
 		l.answerLongRead(c, asked)
 		// The turn lasts while the send queues to other nodes are full, since another answer would only take memory.
 		for c.Reads() && n.ctx.Err() == nil && n.machine.Clogged() {

@@ -281,6 +281,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 			return false
 		}
 		c.replies.unwritten -= w.calls[i].Reply.Bytes()
+		c.absorb(&w.calls[i])
 		c.writeCall(w, topology, i)
 		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
 		if w.writer.Len() >= c.replies.small && !c.spill(w) {

@@ -91,7 +91,9 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
 	c.push = s.pubsub.NewClient(c.net.Conn)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
-	c.replies = replyShare{ctx: s.ctx, budget: s.unread, status: &c.status, small: smallReplyBytes(s.unread)}
+	c.replies = replyShare{
+		ctx: s.ctx, outbox: &c.outbox, budget: s.unread, status: &c.status, small: smallReplyBytes(s.unread),
+	}
 	c.outbox.Spool = s.config.Spool
 	if c.replies.small < control.FlushBytes { // socket buffers count toward the memory of a container
 		c.net.limitUnsent(queuedFlushes * c.replies.small)

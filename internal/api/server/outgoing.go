@@ -19,6 +19,7 @@ type replyMode struct {
 // shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
 func (c *conn) flush(w *workspace) bool {
 	c.spill(w)
+	c.outbox.Expect(0) // what is left waits for the client
 	unread := c.server.unread
 	size := min(w.writer.Len(), largestShare(unread))
 	if more := size - c.replies.taken; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS

@@ -47,6 +47,19 @@ func (c *conn) reserveReplies(calls []router.Call) (again bool) {
 	return c.replies.reserve(calls)
 }
 
+// absorb moves a large reply to the spool before it is encoded, if the replies exceed the port's budget.
+func (c *conn) absorb(call *router.Call) {
+	switch {
+	case !c.replies.excess || !c.maySpool():
+	case call.Multi == router.NoMulti:
+		c.outbox.Absorb(&call.Reply)
+	default:
+		for i := range call.Reply.Array {
+			c.outbox.Absorb(&call.Reply.Array[i])
+		}
+	}
+}
+
 // spill moves the encoded replies to the spool if they exceed the port's budget, and reports whether it did.
 func (c *conn) spill(w *workspace) bool {
 	if !c.replies.excess || !c.maySpool() || !c.outbox.Spill(w.writer.Bytes()) {

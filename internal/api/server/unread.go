@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -23,6 +24,7 @@ var errUnread = katakv.Exhaustedf(
 type replyShare struct {
 	ctx    context.Context // ends waits for capacity
 	budget *inputBudget
+	outbox *spool.Outbox
 	status *clientStatus // shows those waits
 	// taken is the size of the share. unwritten is the memory of the replies that the writer has not got yet.
 	taken, unwritten int
@@ -150,6 +152,7 @@ func (s *replyShare) reserve(calls []router.Call) (again bool) {
 // release returns the connection's share of the budget: its replies are delivered.
 func (s *replyShare) release() {
 	s.unwritten, s.excess = 0, false
+	s.outbox.Expect(0)
 	s.releaseSent()
 }
 
@@ -180,5 +183,8 @@ func (s *replyShare) force(size int) {
 		s.budget.take(share)
 		s.taken += share
 		s.excess = s.excess || share < size || s.budget.exceeded.Load()
+	}
+	if s.excess {
+		s.outbox.Expect(size)
 	}
 }

@@ -162,6 +162,9 @@ func (m *Machine) Answered(leaderships []replica.Leadership, completions []repli
 	})
 }
 
+// Relieved calls [core.Core.Relieved] on every core.
+func (m *Machine) Relieved() { m.onEveryCore((*core.Core).Relieved) }
+
 // onEveryCore queues a function for every core.
 func (m *Machine) onEveryCore(update func(*core.Core)) {
 	for _, c := range m.host.Cores() {

@@ -23,9 +23,10 @@ type Outbox struct {
 	// Wanted is the client's encoding.
 	Wanted command.Encoding
 
-	claimed []*buffer // by the ids that Claim has put into the replies
-	queue   []segment
-	losses  int
+	claimed  []*buffer // by the ids that Claim has put into the replies
+	queue    []segment
+	losses   int
+	expected int // see Expect
 }
 
 // segment is a piece of output: head, followed by body.
@@ -66,12 +67,32 @@ func (o *Outbox) Claim(calls []router.Call) {
 			lost = true
 			continue
 		}
-		reply.ID = command.SpoolID(len(o.claimed))
-		*call.Reply.ForClient(), o.claimed = reply.Reply(), append(o.claimed, body)
+		*call.Reply.ForClient() = o.keep(reply, body)
 	}
 	if lost {
 		o.losses++
 	}
+}
+
+// keep returns a reply whose id is that of its body in the outbox.
+func (o *Outbox) keep(reply command.Spooled, body *buffer) command.Reply {
+	reply.ID, o.claimed = command.SpoolID(len(o.claimed)), append(o.claimed, body)
+	return reply.Reply()
+}
+
+// Absorb replaces a large reply by a claimed one, without a second copy in memory, unless the spool is full.
+func (o *Outbox) Absorb(reply *command.Reply) {
+	if reply.Kind == command.ReplySpooled || reply.Kind == command.ReplyPublishing || reply.Bytes() < chunkBytes {
+		return
+	}
+	w := o.Spool.NewWriter()
+	w.Begin(o.Wanted)
+	w.encode(reply)
+	if w.flush(); w.failed {
+		w.Close(false)
+		return
+	}
+	*reply = o.keep(command.Spooled{Bytes: w.body.size}, w.body)
 }
 
 // InUse reports whether the outbox has claimed or lost a reply since Release.

@@ -26,6 +26,8 @@ type Config struct {
 	// Timeout is how long another node may take to send a page.
 	Timeout time.Duration
 	Self    func() katakv.NodeID
+	// Relieved is called when the spool is no longer [Spool.Congested].
+	Relieved func()
 	// Send and Go must not block, and return false if they drop the message or the function.
 	Send func(katakv.NodeID, wire.Message) bool
 	Go   func(func()) bool
@@ -33,10 +35,11 @@ type Config struct {
 
 // Spool holds the large replies of a node.
 type Spool struct {
-	ctx    context.Context
-	cfg    Config
-	blocks blocks
-	mu     struct {
+	ctx     context.Context
+	cfg     Config
+	blocks  blocks
+	backlog backlog
+	mu      struct {
 		sync.Mutex
 		lastID  command.SpoolID
 		offers  map[command.SpoolID]offer

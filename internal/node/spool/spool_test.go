@@ -116,3 +116,22 @@ func TestFullSpool(t *testing.T) {
 	}
 	p.wantEmpty(t)
 }
+
+func TestCongestionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		relieved := 0
+		s := spool.New(t.Context(), spool.Config{MemoryBytes: 100, Relieved: func() { relieved++ }})
+		a, b := spool.Outbox{Spool: s}, spool.Outbox{Spool: s}
+		a.Expect(60)
+		if b.Expect(60); !s.Congested() {
+			t.Error("not congested by two replies")
+		}
+		if a.Expect(0); s.Congested() || relieved != 1 {
+			t.Errorf("congested by one reply, or relieved %d times", relieved)
+		}
+		a.Expect(60)
+		if time.Sleep(time.Minute); s.Congested() {
+			t.Error("still congested by replies that do not move")
+		}
+	})
+}

@@ -17,12 +17,6 @@ func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.A
 	}
 }
 
-// ResumeLongRead is [replica.Replica.ResumeLongRead] on the replica of the read's shard, if there still is one.
-func (c *Core) ResumeLongRead(read *replica.LongRead) bool {
-	m := c.members[read.Request().Shard]
-	return m != nil && m.ResumeLongRead(read)
-}
-
 // Measured passes a replica the database sizes that were counted outside the core for Effects.Measures of an earlier
 // pass.
 func (c *Core) Measured(measured *kv.Measured) {

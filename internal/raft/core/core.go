@@ -57,6 +57,8 @@ type Config struct {
 	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
 	// [subkeycache.MaxBytes].
 	SubkeyCacheBytes int
+	// Congested is [replica.Config.Congested]. Call [Core.Relieved] when it turns false.
+	Congested func() bool
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
@@ -286,6 +288,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Backlogged:     c.backlogged,
 		SubkeyCache:    c.subkeyCache,
 		CommandMemory:  c.cfg.CommandMemory,
+		Congested:      c.cfg.Congested,
 		Now:            &c.now,
 		Grants:         &c.grants,
 		AwaitClocks:    c.cfg.AwaitClocks,

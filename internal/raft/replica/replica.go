@@ -66,6 +66,8 @@ type Config struct {
 	Backlogged func(katakv.ShardID) bool
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
 	SubkeyCache *subkeycache.Pool
+	// Congested, unless nil, reports whether writes must wait because earlier replies still fill the node's memory.
+	Congested func() bool
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
