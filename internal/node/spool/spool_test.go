@@ -51,7 +51,8 @@ func (p *pair) read() (calls []router.Call, want string, ok bool) {
 		want += fmt.Sprintf("$%d\r\n%s\r\n", len(member), member)
 	}
 	reply, ok := w.Finish(command.Reply{Kind: command.ReplySet})
-	return []router.Call{{Reply: reply, Served: katakv.Served{Node: 1}}}, want, ok
+	op := command.Operation{Spec: &command.Spec{Flags: command.SpecReadOnly}}
+	return []router.Call{{Operation: op, Reply: reply, Served: katakv.Served{Node: 1}}}, want, ok
 }
 
 func (p *pair) wantEmpty(t *testing.T) {
