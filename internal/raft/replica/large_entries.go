@@ -29,8 +29,8 @@ type largeEntry struct {
 	until time.Duration
 }
 
-// reportBusy reports large work. Building or applying an entry of entryBytes is one step, which cannot report its
-// progress, so the grace period grows by a second for each largeEntryBytes.
+// reportBusy reports large work. Sorting, encoding or applying an entry of entryBytes is one step, which cannot report
+// its progress, so the grace period grows by a second for each largeEntryBytes.
 func (c *Config) reportBusy(entryBytes int) {
 	if c.Busy != nil {
 		c.Busy(BusyGrace + time.Duration(entryBytes/largeEntryBytes)*time.Second)

@@ -67,10 +67,11 @@ type replySize struct {
 	share                      int // [CommandMemory.ShareBytes]
 }
 
-// work counts the current operation's work on collections.
+// work counts the current operation's work.
 type work struct {
-	steps  int // reads and writes of subkeys
-	budget collection.Budget
+	lookups int // of clients' keys
+	steps   int // reads and writes of subkeys
+	budget  collection.Budget
 	// passing is set while the command does not keep what it reads.
 	passing bool
 	reads   legacyReads
@@ -131,7 +132,18 @@ func (e *Evaluator) EndPass() { e.tx.meter.passSteps = 0 }
 // step counts a read or write of a subkey.
 func (m *meter) step() {
 	m.passSteps++
-	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
+	m.steps++
+	m.reportProgress(m.steps)
+}
+
+// countLookup counts a lookup of a client's key. A transaction may have hundreds of thousands of them.
+func (m *meter) countLookup() {
+	m.lookups++
+	m.reportProgress(m.lookups)
+}
+
+func (m *meter) reportProgress(count int) {
+	if count%busySteps == 0 && m.busy != nil && *m.busy != nil {
 		(*m.busy)()
 	}
 }

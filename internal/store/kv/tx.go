@@ -203,6 +203,7 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	if t.refusal != nil || !t.mayUse(s, key) {
 		return &t.last
 	}
+	t.meter.countLookup()
 	t.readRecord(s, key)
 	if t.op != nil && t.op.Dated {
 		t.dating.since = t.dating.since.Max(t.dating.versionOf(s, &t.last))
