@@ -18,10 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-var (
-	backlogJobs     = flag.Int("backlog-jobs", 0, "replaces the full sizes of TestBacklogs")
-	backlogSettings = flag.String("backlog-set", "", "cluster settings for TestBacklogs, such as script-timeout=10m on a busy machine")
-)
+var backlogJobs = flag.Int("backlog-jobs", 0, "replaces the full sizes of TestBacklogs")
 
 // backlogServer is a system on which TestBacklogs runs.
 type backlogServer struct {
@@ -80,8 +77,7 @@ func (s *backlogServer) start(t *testing.T) target {
 	}
 	to, _ := startKatakv(t, append(strings.Fields(s.up), "--serve-args", "--memory 2GiB")...)
 	// A leader that follows the client would look like an election.
-	set := append([]string{to.nodes[0].binary, "set", "--addr", to.http[0], "leader-placement=even"}, strings.Fields(*backlogSettings)...)
-	mustSucceed(t, works(set...)())
+	mustSucceed(t, works(to.nodes[0].binary, "set", "--addr", to.http[0], "leader-placement=even")())
 	return to
 }
 

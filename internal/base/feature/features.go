@@ -227,6 +227,6 @@ const (
 	// HeldMemory limits the memory that a command holds, instead of what it reads. An older leader would exceed its
 	// read limits when it executes a prepared participant again.
 	HeldMemory katakv.FeatureLevel = 14
-	// SpooledReplies lets a forwarded read name its client's encoding, and get a large reply in pages.
+	// SpooledReplies lets a forwarded read or script name its client's encoding, and get a large reply in pages.
 	SpooledReplies katakv.FeatureLevel = 14
 )

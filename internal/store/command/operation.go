@@ -41,7 +41,7 @@ type Operation struct {
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
 	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs feature level 11.
 	AnySlot bool
-	// Encoding lets the node that executes a large read return a [Spooled] reply. It needs feature level 14.
+	// Encoding lets the node that executes a read or script return a [Spooled] reply. It needs feature level 14.
 	Encoding Encoding
 	// PerShard is set by KATA EACH: each shard may execute its fragment independently, without atomicity. It is not
 	// sent to other nodes.
