@@ -490,6 +490,11 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 			r.routeAgain(g)
 			return
 		}
+		// A leader cancels the blocking commands of a node that it suspects, although their clients may still wait.
+		if g.waits && !overdue && g.state == forwarded && err.Code == katakv.CodeClusterDown {
+			r.park(g)
+			return
+		}
 		r.fail(g, err)
 	}
 }

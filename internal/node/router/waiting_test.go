@@ -53,6 +53,20 @@ func TestWaitsGoOnAtTheNextLeader(t *testing.T) {
 	}
 }
 
+func TestWaitThatTheLeaderCanceledIsResent(t *testing.T) {
+	h := newHarness(t)
+	h.lead(1, 2, 5)
+	b := h.start(router.Forward, pop(h.key(1, 0), "0"))
+	canceled := katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
+	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: h.forwarded().ID, Err: canceled})
+	h.tick(time.Second)
+	element := []command.Reply{command.BulkReply([]byte("x"))}
+	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: h.forwarded().ID, Index: 9, Replies: element})
+	if got := b.Calls[0].Reply; string(got.Bulk) != "x" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestWaitsWithoutALeaderEndInTime(t *testing.T) {
 	h := newHarness(t)
 	h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
