@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/katakv/katakv"
@@ -70,6 +71,10 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		MemoryBytes: n.cfg.ReadBytes / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
 		Timeout: n.cfg.RequestTimeout, Self: func() katakv.NodeID { return n.Topology().Self },
 		Send: h.Send, Go: n.group.Start, Relieved: n.machine.Relieved,
+		Suspected: func(id katakv.NodeID) bool {
+			suspects, _ := n.machine.PeerStates()
+			return slices.Contains(suspects, id)
+		},
 	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)

@@ -56,7 +56,7 @@ func (o *Outbox) Claim(calls []router.Call) {
 		case call.Served.Node == o.Spool.cfg.Self(), call.Served.Node == 0: // zero: the cross-shard executor
 			body = o.Spool.take(reply.ID)
 		case !lost: // each further loss would take another timeout
-			body = o.Spool.fetch(call.Served.Node, reply)
+			body = o.Spool.fetch(call.Served.Node, reply, !call.Operation.Writes())
 		}
 		if body == nil {
 			if call.Operation.Writes() {

@@ -26,6 +26,8 @@ type Config struct {
 	// Timeout is how long another node may take to send a page.
 	Timeout time.Duration
 	Self    func() katakv.NodeID
+	// Suspected reports whether the failure detector suspects a node.
+	Suspected func(katakv.NodeID) bool
 	// Relieved is called when the spool is no longer [Spool.Congested].
 	Relieved func()
 	// Send and Go must not block, and return false if they drop the message or the function.

@@ -19,6 +19,7 @@ type pair struct {
 	spools     [3]*spool.Spool
 	spareBytes int64
 	drops      int // how many of the next messages are lost
+	suspected  bool
 }
 
 func newPair(t *testing.T) *pair {
@@ -27,7 +28,8 @@ func newPair(t *testing.T) *pair {
 		p.spools[self] = spool.New(t.Context(), spool.Config{
 			MemoryBytes: 128 << 10, Dir: t.TempDir(), SpareBytes: func() int64 { return p.spareBytes },
 			Timeout: 5 * time.Second, Self: func() katakv.NodeID { return self },
-			Go: func(f func()) bool { f(); return true },
+			Suspected: func(katakv.NodeID) bool { return p.suspected },
+			Go:        func(f func()) bool { f(); return true },
 			Send: func(to katakv.NodeID, m wire.Message) bool {
 				if p.drops--; p.drops < 0 {
 					p.spools[to].Receive(self, m.(*wire.SpoolPage))
@@ -102,6 +104,18 @@ func TestLostReplyIsRepeatedAndExpires(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		p.wantEmpty(t)
+	})
+}
+
+func TestTransferFromASuspectEndsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newPair(t), time.Now()
+		p.drops, p.suspected = 1000, true
+		calls, _, _ := p.read()
+		o := spool.Outbox{Spool: p.spools[2]}
+		if o.Claim(calls); !calls[0].Postponed() || time.Since(began) > 0 {
+			t.Errorf("got %v after %v of virtual time, want a repetition", calls[0].Reply, time.Since(began))
+		}
 	})
 }
 

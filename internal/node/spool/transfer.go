@@ -16,6 +16,9 @@ const (
 	pageBytes, windowPages = 256 << 10, 4
 	// resendInterval is when a page is requested again, because a full queue drops messages.
 	resendInterval = time.Second
+
+	// suspicionInterval is how often a transfer checks whether the other node has failed. It adds to the failover time.
+	suspicionInterval = resendInterval / 20
 )
 
 type pageName struct {
@@ -24,12 +27,13 @@ type pageName struct {
 	offset uint64
 }
 
-// fetch moves a reply from the spool of another node to this one. It returns nil if that fails.
-func (s *Spool) fetch(node katakv.NodeID, reply command.Spooled) *buffer {
+// fetch moves a reply from the spool of another node to this one. It returns nil if that fails. If the command is
+// repeatable, it does not wait for a suspected node.
+func (s *Spool) fetch(node katakv.NodeID, reply command.Spooled, repeatable bool) *buffer {
 	defer s.cfg.Send(node, &wire.SpoolPage{ID: reply.ID, Offset: uint64(reply.Bytes)}) // releases the reply
 	body := s.newBuffer()
 	for body.size < reply.Bytes {
-		if !s.fetchPage(pageName{node, reply.ID, uint64(body.size)}, body) {
+		if !s.fetchPage(pageName{node, reply.ID, uint64(body.size)}, body, repeatable) {
 			body.release()
 			return nil
 		}
@@ -38,7 +42,7 @@ func (s *Spool) fetch(node katakv.NodeID, reply command.Spooled) *buffer {
 }
 
 // fetchPage appends a page to body, and reports whether it could.
-func (s *Spool) fetchPage(name pageName, body *buffer) bool {
+func (s *Spool) fetchPage(name pageName, body *buffer, repeatable bool) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timeout)
 	defer cancel()
 	page := make(chan []byte, 1)
@@ -50,16 +54,19 @@ func (s *Spool) fetchPage(name pageName, body *buffer) bool {
 	case <-ctx.Done():
 		return false
 	}
-	for {
-		s.cfg.Send(name.node, &wire.SpoolPage{ID: name.id, Offset: name.offset})
+	for waited := time.Duration(0); !repeatable || !s.cfg.Suspected(name.node); waited += suspicionInterval {
+		if waited%resendInterval == 0 {
+			s.cfg.Send(name.node, &wire.SpoolPage{ID: name.id, Offset: name.offset})
+		}
 		select {
 		case data := <-page:
 			return body.write(data) == nil
-		case <-clock.After(resendInterval):
+		case <-clock.After(suspicionInterval):
 		case <-ctx.Done():
 			return false
 		}
 	}
+	return false
 }
 
 // await registers the channel for a page, and returns the window of its node.
