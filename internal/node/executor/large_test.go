@@ -109,6 +109,10 @@ func (*supervisor) Poll(*command.ScriptRun) *katakv.Error      { return nil }
 func (*supervisor) Hold(*command.ScriptRun, int) *katakv.Error { return nil }
 func (*supervisor) Swallowed(*command.Spec, *katakv.Error)     {}
 
+func (*supervisor) Spool(command.Encoding, func(command.ResultWriter)) command.Reply {
+	panic("no result is large")
+}
+
 func (s *supervisor) End(*command.ScriptRun) *katakv.Error {
 	s.runs++
 	return s.err

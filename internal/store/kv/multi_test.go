@@ -89,7 +89,7 @@ func TestTransactionChangesAllOrNothing(t *testing.T) {
 		ops  []command.Operation
 		want string
 	}{
-		{"alone", []command.Operation{tooMuch}, "error too-large: the reply would exceed 64 MiB: read fewer keys at a time; "},
+		{"alone", []command.Operation{tooMuch}, "error too-large: the reply would exceed 64 MiB: read fewer keys or elements at a time; "},
 		{"nothing is left of it", []command.Operation{in(1, do("mget", "n", "new")), in(1, do("strlen", "large"))}, fmt.Sprintf(`["1" nil ]; %d; `, len(half))},
 		{
 			"behind others it has to wait for room",
@@ -100,7 +100,7 @@ func TestTransactionChangesAllOrNothing(t *testing.T) {
 		{"what it leaves", []command.Operation{in(1, do("mget", "n", "new"))}, `[nil "y" ]; `},
 		{
 			"after everything was deleted", []command.Operation{transaction(1, nil, in(1, set("n", "0")), in(1, do("flushdb")), in(1, set("n", "1")), in(1, set("large", half)),
-				in(1, get("large")), in(1, get("large")))}, "error too-large: the reply would exceed 64 MiB: read fewer keys at a time; ",
+				in(1, get("large")), in(1, get("large")))}, "error too-large: the reply would exceed 64 MiB: read fewer keys or elements at a time; ",
 		},
 		{"all is there again", []command.Operation{in(1, do("dbsize")), in(1, do("mget", "n", "new"))}, `2; [nil "y" ]; `},
 		{"another database", []command.Operation{get("new"), in(2, get("new"))}, "nil; nil; "},

@@ -72,7 +72,7 @@ const maxOperationReplyBytes = katakv.MaxValueBytes
 var (
 	// errTooMuch refuses an operation that reads more than one reply may hold.
 	errTooMuch = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the reply would exceed %d MiB: read fewer keys at a time", maxOperationReplyBytes>>20)}
+		"the reply would exceed %d MiB: read fewer keys or elements at a time", maxOperationReplyBytes>>20)}
 	errNoCapacity = &katakv.Error{
 		Code: katakv.CodeNoRoom, Message: "not executed because its batch reached the size limit: retry it",
 	}
