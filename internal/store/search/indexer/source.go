@@ -28,7 +28,8 @@ type source struct {
 
 // value is a stored hash or JSON document. It implements the read methods of [collection.Store].
 type value struct {
-	collection.Store
+	collection.Unmetered
+	unusedMethods
 	*source
 	key    []byte // in the engine
 	record layout.Record
@@ -39,6 +40,9 @@ type value struct {
 	invalid *katakv.Error
 	err     error
 }
+
+// unusedMethods supplies the rest of [collection.Store]. It lies a level deeper than the meter, which so has priority.
+type unusedMethods struct{ collection.Store }
 
 // open decodes an engine record into v, and reports whether it can be a document of the search index: an unexpired
 // value of the index's type, hash or JSON. Unfinished collections count as expired. A damaged record has no known type,
@@ -148,9 +152,6 @@ func (v *value) Expired(at int64) bool { return at <= v.meta.Time }
 
 // MayRead implements [collection.Store].
 func (v *value) MayRead(int) bool { return true }
-
-// Skim implements [collection.Store].
-func (v *value) Skim(read func()) { read() }
 
 // Damaged implements [collection.Store].
 func (v *value) Damaged(what string) {
