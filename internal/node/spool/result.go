@@ -13,7 +13,8 @@ import (
 // waits: another goroutine stores the encoded chunks. If that fails, or write panics, the reply is lost.
 func (s *Spool) Result(e command.Encoding, maxBytes int, write func(command.ResultWriter)) command.Reply {
 	w := &resultWriter{
-		chunk: resp.NewWriter(nil, resp.Protocol2), chunks: make(chan []byte, maxBytes/chunkBytes+1), maxBytes: maxBytes,
+		chunk: resp.NewWriter(nil, resp.Protocol2), chunks: make(chan []byte, maxBytes/chunkBytes+1),
+		maxBytes: maxBytes,
 	}
 	setEncoding(w.chunk, e)
 	id, body, stored := s.newID(), s.newBuffer(), make(chan struct{})
