@@ -84,10 +84,22 @@ func TestSpooledRepliesEqualBuiltOnes(t *testing.T) {
 	long := strings.Repeat("v", 3<<20)
 	doTogether(t, conn, []any{"SET", "v", long}, []any{"JSON.SET", "j", "$", `"` + long + `"`}, []any{"EXPIRE", "h", 9999})
 	reads := [][]any{
-		{"HGETALL", "h"}, {"HKEYS", "h"}, {"HVALS", "h"}, {"SMEMBERS", "s"}, {"LRANGE", "l", 1, -2}, {"LRANGE", "l", 1, 0},
-		{"ZRANGE", "z", 0, -1, "WITHSCORES"}, {"ZRANGE", "z", 0, 1, "WITHSCORES"}, {"ZREVRANGEBYSCORE", "z", "inf", 1},
-		{"XRANGE", "x", "-", "+"}, {"XREVRANGE", "x", "+", "-", "COUNT", n - 1}, {"XREAD", "STREAMS", "x", 0},
-		{"GET", "v"}, {"JSON.GET", "j", "$"}, {"SUNION", "s", "{s}absent"}, {"ZUNION", 1, "z", "WITHSCORES"},
+		{"HGETALL", "h"},
+		{"HKEYS", "h"},
+		{"HVALS", "h"},
+		{"SMEMBERS", "s"},
+		{"LRANGE", "l", 1, -2},
+		{"LRANGE", "l", 1, 0},
+		{"ZRANGE", "z", 0, -1, "WITHSCORES"},
+		{"ZRANGE", "z", 0, 1, "WITHSCORES"},
+		{"ZREVRANGEBYSCORE", "z", "inf", 1},
+		{"XRANGE", "x", "-", "+"},
+		{"XREVRANGE", "x", "+", "-", "COUNT", n - 1},
+		{"XREAD", "STREAMS", "x", 0},
+		{"GET", "v"},
+		{"JSON.GET", "j", "$"},
+		{"SUNION", "s", "{s}absent"},
+		{"ZUNION", 1, "z", "WITHSCORES"},
 	}
 	for i, node := range c.Nodes {
 		conn := harness.DialWith(t, node.Plain, client.Options{Protocol: min(2+i, 3)})

@@ -17,7 +17,8 @@ func TestLargeScriptResults(t *testing.T) {
 		local rows = {} for i = 1, ARGV[1] do rows[i] = row end return rows`
 	const rows, write = 700, "redis.call('incr', KEYS[1]) redis.call('publish', 'c', 'm')"
 	for i, script := range [][]any{
-		{"EVAL", write + result, 1, "a"}, {"EVAL", write + result, 1, "a"}, // at least one is forwarded
+		{"EVAL", write + result, 1, "a"},
+		{"EVAL", write + result, 1, "a"}, // at least one is forwarded
 		{"EVAL_RO", "redis.call('get', '{a}undeclared')" + result, 1, "a"},
 		{"EVAL", write + " redis.call('incr', 'b')" + result, 1, "a"},
 	} {

@@ -31,7 +31,8 @@ func (r *scriptRun) bytesLeftAfter(v lua.Value, depth, left int) int {
 // writeResult is luaToReply for a writer.
 func (r *scriptRun) writeResult(w command.ResultWriter, v lua.Value, depth int) {
 	r.state.Spend(1)
-	t, fits := v.AsTable(), true
+	t := v.AsTable()
+	var fits bool
 	if text, ok := v.AsString(); ok {
 		fits = w.String(text)
 	} else if t == nil || r.tooDeep(depth) {

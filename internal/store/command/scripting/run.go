@@ -175,7 +175,7 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	if err != nil {
 		return command.ErrorReply(r.reportTooLarge(p.error(state, err))), false
 	}
-	r.reportTooLarge(nil)
+	_ = r.reportTooLarge(nil) // nil without a failure
 	if len(r.published) > 0 {
 		reply = command.Reply{Kind: command.ReplyPublishing, Array: append([]command.Reply{reply}, r.published...)}
 	}
