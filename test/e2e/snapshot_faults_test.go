@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -183,7 +185,9 @@ func TestSnapshotsOnAFullDisk(t *testing.T) {
 	}
 	check(t, disk.Fill(150<<20)) // the reserve is about 120 MiB
 	wantRejection(t, conn, "the disk space that the node needs", "SAVE")
-	wantRejection(t, harness.Dial(t, a.addr), "the disk space that the node needs", "SYNC")
+	if got := syncAnswer(t, a.addr); got[0] != '-' || !strings.Contains(got, "the disk space that the node needs") {
+		t.Errorf("SYNC: got %q, want an error about the disk space", got)
+	}
 	harness.Do(t, conn, "SET", "k", "unsaved")
 	a.stop(syscall.SIGTERM)
 	a.wantLog(t, filesOutdated)
@@ -196,6 +200,23 @@ func TestSnapshotsOnAFullDisk(t *testing.T) {
 	keep := choiceIn(t, v.refuses("cannot adopt"), "keep")
 	check(t, disk.Free())
 	v.serves("kept", "", os.Kill, keep)
+}
+
+// syncAnswer returns the first line of the reply to SYNC, after the newlines that a slow snapshot sends.
+func syncAnswer(t *testing.T, addr string) string {
+	t.Helper()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
+	check(t, err)
+	defer func() { _ = conn.Close() }()
+	check(t, conn.SetDeadline(time.Now().Add(harness.Patience)))
+	_, err = conn.Write([]byte("SYNC\r\n"))
+	check(t, err)
+	for r := bufio.NewReader(conn); ; {
+		line, err := r.ReadString('\n')
+		if check(t, err); line != "\n" {
+			return line
+		}
+	}
 }
 
 // TestAdviceAfterAFailedSync fails one sync, which loses what it should have written, under both commands.
