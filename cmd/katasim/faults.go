@@ -21,6 +21,7 @@ var effects = map[string]string{
 	"pauses-then-freeze": "a node is paused briefly, twice, and then another one freezes",
 	"frozen-in-turn":     "nodes freeze one after the other for seconds, and then catch up",
 	"clock-leap":         "the wall clocks of a majority are wrong alike for some seconds, by up to a year",
+	"stale-boot":         "after a week without power, all machines boot with their old time, until NTP corrects it",
 	"clock": "the monotonic clock runs fast or slow and may jump, " +
 		"within what leases assume where there are leases; the wall clock is up to an hour wrong",
 	"terminate":         "an orderly stop: leadership is handed over first",

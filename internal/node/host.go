@@ -35,7 +35,11 @@ func (host) Boot() time.Duration { return clock.Boot() }
 
 // Time reads the clocks.
 func (h host) Time() replica.Time {
-	return replica.Time{Monotonic: clock.Boot(), Wall: clock.Wall().UnixMilli(), LoadTime: h.cfg.LoadTime}
+	uptime := clock.Boot()
+	return replica.Time{
+		Monotonic: uptime, Wall: clock.Wall().UnixMilli(), JustBooted: uptime < machine.BootPeriod,
+		LoadTime: h.cfg.LoadTime,
+	}
 }
 
 // Send hands a message to the transport.

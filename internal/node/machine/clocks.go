@@ -82,14 +82,14 @@ func (s recentStep) at(now time.Duration) time.Duration {
 }
 
 // recordShardStep records that a local replica has stepped its shard's clock. The step is reported to operators for
-// stepNotice. A step back is also remembered for returnWindow, so that this node follows a wall clock that undoes it
-// without a long probation.
+// stepNotice. A step back is also remembered while it can be undone, so that this node follows a wall clock that undoes
+// it at once.
 func (m *Machine) recordShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	now := m.host.Boot()
 	m.clockStep = recentStep{time.Duration(step.Distance) * time.Millisecond, now + stepNotice}
-	m.undoable = recentStep{time.Duration(step.Undoable) * time.Millisecond, now + returnWindow}
+	m.undoable = recentStep{time.Duration(step.Undoable) * time.Millisecond, now + replica.UndoWindow}
 }
 
 // ClockSteps returns the steps of a node's clock, which may be this node.
@@ -116,11 +116,14 @@ func (m *Machine) observeWall() replica.Time {
 	confirmed := w.state == replica.ClocksDiffer || w.state == replica.ClocksAgree && near(now.WallAhead(), w.ahead)
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	// undoable is how far the shards have recently stepped back; a jump that undoes this gets a short probation.
+	// undoable is how far the shards have recently stepped back; a jump that undoes this gets no probation.
 	// changes are logged later, and clockStep is reported to operators for stepNotice.
 	if change := w.own.observe(now, confirmed, m.undoable.at(m.host.Boot())); change.Outcome != 0 {
 		w.changes = append(w.changes, change)
 		m.clockStep = recentStep{change.Distance, m.host.Boot() + stepNotice}
+		if change.Outcome == ClockFollowed && change.Distance > 0 {
+			m.undoable = recentStep{} // a further leap is no correction, even if the shards have yet to follow this one
+		}
 	}
 	return now
 }

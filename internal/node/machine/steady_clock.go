@@ -10,6 +10,8 @@ const (
 	// LeapProbation is how long a wall clock must stay ahead before a running node follows it. Following deletes keys,
 	// so time synchronization gets a chance to correct the clock first: it polls about once a minute.
 	LeapProbation = 2 * time.Minute
+	// BootPeriod is for how long [replica.Time.JustBooted] is set. After a power cut, NTP has to wait for the router.
+	BootPeriod = 10 * time.Minute
 	// stepProbation is the same for a step back, or for a return to the previous time. Neither deletes keys.
 	stepProbation = 3 * time.Second
 	// returnWindow is for how long after a step the previous time is remembered. It is shorter than the time for which
@@ -68,8 +70,13 @@ func (c *steadyClock) observe(now replica.Time, confirmed bool, undoable time.Du
 	}
 	c.held = distance
 	probation := LeapProbation
+	switch {
+	// The previous time was suspect, so this is its correction. Holding it back would keep expired keys alive, and
+	// would misread the absolute expiry times of clients.
+	case distance > 0 && (now.JustBooted || undoable > 0 && distance >= undoable-replica.StepTolerance):
+		probation = 0
 	// A step back, or one that only undoes an earlier step, deletes no keys, so a short probation is enough.
-	if distance < 0 || near(distance, undoable) || now.Monotonic < c.previousUntil && near(wall, c.previous) {
+	case distance < 0 || now.Monotonic < c.previousUntil && near(wall, c.previous):
 		probation = stepProbation
 	}
 	if !confirmed && now.Monotonic-c.heldSince < probation {

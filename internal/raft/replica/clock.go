@@ -22,6 +22,8 @@ type Time struct {
 	Latest int64
 	// Holding is set while some node's wall clock has leapt ahead, and that node keeps its earlier time for now.
 	Holding bool
+	// JustBooted is set while the machine has run so briefly that NTP may not have set its wall clock yet.
+	JustBooted bool
 	// LoadTime is set on a node that loads Redis's files: it is when the load began. The cores then pass on zero as
 	// Wall, so the clocks of the shards do not start, and nothing expires.
 	LoadTime int64

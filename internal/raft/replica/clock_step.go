@@ -13,7 +13,7 @@ import (
 //
 //	the nodes' time is                        expiry times
 //	behind                                    move back with it: nothing revives, and no TTL grows
-//	ahead, by as much as a recent step back   move forward with it: the step back was the error
+//	ahead, by at least a recent step back     move forward by that step, which was the error
 //	ahead, after the nodes held back a leap   move forward if they were written while the leap was held
 //	ahead otherwise, as after downtime        stay, so that keys expire
 
@@ -21,8 +21,8 @@ const (
 	// StepTolerance is the largest difference between two clocks that is not treated as a step. It lies above the
 	// differences between clocks that agree. A shard's time closes it within ten seconds by running slower.
 	StepTolerance = 5 * time.Second
-	// undoWindow is for how long a leap forward may undo a step back, in milliseconds. Later it counts as downtime.
-	undoWindow = 24 * 60 * 60 * 1000
+	// UndoWindow is for how long a leap forward may undo a step back. Later it counts as downtime.
+	UndoWindow = 24 * time.Hour
 	// earliestWall is the start of 2025, in milliseconds. An earlier wall clock, as after the loss of a machine's
 	// battery, is certainly wrong: no shard steps back to it.
 	earliestWall = 1_735_689_600_000
@@ -45,14 +45,14 @@ func isStep(distance int64) bool { return max(distance, -distance) > StepToleran
 // clock. The result replaces the shard's last step. Its Shift is added to the expiry times of the records written since
 // index From, so that their TTLs are preserved.
 //
-// A jump back always shifts. A jump forward shifts only if it corrects a clock: the nodes had held back a leap, or it
-// undoes a recent jump back. Any other jump forward is treated as downtime, in which keys must expire.
+// A jump back always shifts. A jump forward shifts as far as it undoes recent jumps back, or else shifts what was
+// written while the nodes held it back. Anything beyond that is downtime, in which keys must expire.
 func (c *clockState) step(index katakv.Index) layout.ClockStep {
 	distance, tolerance := c.wall-c.current, StepTolerance.Milliseconds()
 	next := layout.ClockStep{Index: index, From: index, Time: c.wall, Distance: distance}
 	// undoable is the total of the recent jumps back that a jump forward may still undo, and latest the last of them.
 	undoable, latest := c.last.Undoable, c.last.Undoable
-	if c.current >= c.last.Time+undoWindow {
+	if c.current >= c.last.Time+UndoWindow.Milliseconds() {
 		undoable = 0
 	}
 	if c.last.Shift < 0 {
@@ -64,18 +64,10 @@ func (c *clockState) step(index katakv.Index) layout.ClockStep {
 		if -distance <= c.last.Distance+tolerance { // it corrects the last leap: earlier records are right
 			next.From = c.last.From
 		}
+	case undoable > 0 && (c.heldFrom != 0 || distance >= latest-tolerance): // a shorter gap is more likely downtime
+		next.From, next.Shift = c.last.From, min(distance, undoable)
 	case c.heldFrom != 0:
 		next.From, next.Shift = c.heldFrom, distance
-		if undoable > 0 {
-			next.From = c.last.From
-		}
-		// The leap undoes a step back. The small rest is time that has passed unnoticed: a new leader applies the last
-		// entry of its predecessor late.
-		if undoable > 0 && !isStep(distance-undoable) {
-			next.Shift = min(distance, undoable)
-		}
-	case undoable > 0 && distance >= latest-tolerance: // a shorter gap is more likely downtime
-		next.From, next.Shift = c.last.From, min(distance, undoable)
 	case undoable > 0 || c.last.Pending: // the last step is still needed
 		return c.last
 	}

@@ -13,7 +13,7 @@ func TestHeldLeapShiftsByNoMoreThanTheStepThatItUndoes(t *testing.T) {
 	for name, c := range map[string]struct{ distance, shift int64 }{
 		"the new leader has applied an entry four seconds late": {minute + 4000, minute},
 		"the step back is undone in part":                       {minute / 2, minute / 2},
-		"the clocks leap much further":                          {60 * minute, 60 * minute},
+		"the clocks leap much further":                          {60 * minute, minute},
 	} {
 		state := clockState{last: back, current: now, wall: now + c.distance, heldFrom: 9}
 		if got := state.step(10); got.Shift != c.shift || got.Time != state.wall {

@@ -13,6 +13,8 @@ type nodeClock struct {
 	base  time.Duration // what the clock showed at that time
 	// wallOff is the error of the wall clock.
 	wallOff time.Duration
+	// bootingUntil is what this clock shows when the machine no longer counts as just booted.
+	bootingUntil time.Duration
 }
 
 // epoch is what correct wall clocks show at the start of a run, since 1970: a day in 2026.

@@ -227,3 +227,32 @@ func TestClockStepsAfterOneOfTwoNodesIsLost(t *testing.T) {
 		c.check(off)
 	}
 }
+
+// Without a battery clock, a machine boots with about the time at which it stopped, and NTP corrects that later.
+func TestCorrectionOfAStaleClockExpiresKeys(t *testing.T) {
+	for name, start := range map[string]func(n *sim.Node){
+		"behind its last write":     func(n *sim.Node) { n.BootWithWall(-40 * time.Second) },
+		"after its last write":      func(n *sim.Node) { n.BootWithWall(0) },
+		"corrected long after boot": func(n *sim.Node) { n.SetWall(-40 * time.Second); n.Start() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withClockErrors(t, func(c *steppedCluster, outage time.Duration) {
+				c.set("token", 30*time.Minute)
+				c.set("long", 2*year)
+				for i := range c.nodes {
+					c.Node(i).Crash()
+					start(c.Node(i))
+				}
+				c.run(correctionTime)
+				c.setWallClocks(outage)
+				c.deadlines["token"] -= outage
+				c.deadlines["long"] -= outage
+				c.run(time.Second)
+				c.set("after", time.Hour)
+				c.check(outage)
+				c.run(machine.LeapProbation + time.Second)
+				c.check(outage)
+			})
+		})
+	}
+}

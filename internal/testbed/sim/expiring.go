@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/feature"
@@ -20,6 +21,7 @@ type expiring struct {
 	rng     *rand.Rand
 	keys    int
 	exact   bool
+	outage  bool // all keys may expire in a long outage
 	stopped bool
 }
 
@@ -49,11 +51,10 @@ type expiringKey struct {
 func newExpiring(c *Cluster, faults []Fault) *expiring {
 	x := &expiring{cluster: c, rng: newRand(c.opts.Seed, "expiring"), exact: true}
 	share := 0.4
-	for _, f := range faults {
-		if f.Name == "clock" {
-			x.exact, share = false, 0.8
-		}
+	if hasInexactClocks(faults) {
+		x.exact, share = false, 0.8
 	}
+	x.outage = slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == staleBoot })
 	if c.runsLoad("expiring", x.rng, share) {
 		x.next()
 	}
@@ -85,7 +86,7 @@ func (x *expiring) write() {
 		TTL: between(x.rng, 50*time.Millisecond, maxKeyLife).Round(time.Millisecond),
 	}
 	// A single replica has no other clock to correct its own.
-	if c.atMostOneWrongClock() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
+	if !x.outage && c.atMostOneWrongClock() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
 		m.TTL = longKeyLife
 	}
 	set := m.Set()

@@ -1,12 +1,15 @@
 package sim
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // clockLeap is the fault that makes the wall clocks of a majority, or of all nodes, wrong alike for some seconds. TTLs
@@ -14,12 +17,26 @@ import (
 // and its correction.
 const clockLeap = "clock-leap"
 
-// clockFaults are only drawn by [Plan.leapClocks].
-var clockFaults = []faultKind{{clockLeap, time.Second, (*strike).leapClocks}}
+// staleBoot is the fault in which all machines lose their power for a week, and boot with about the time at which they
+// stopped, as without battery clocks. NTP then corrects one after the other.
+const staleBoot = "stale-boot"
+
+// clockFaults are only drawn by [Plan.leapClocks] and [Plan.bootStale].
+var clockFaults = []faultKind{
+	{clockLeap, time.Second, (*strike).leapClocks},
+	{staleBoot, 5 * time.Second, (*strike).bootStale},
+}
+
+// hasInexactClocks reports whether keys may expire early or late by the simulation's time.
+func hasInexactClocks(faults []Fault) bool {
+	return slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" || f.Name == staleBoot })
+}
 
 const (
 	// leapingShare is the share of plans with clockLeap.
 	leapingShare = 0.08
+	// staleBootShare is the share of the other plans with staleBoot.
+	staleBootShare = 0.05
 	// longestLeap is how long the clocks stay wrong at most, and leapsApart how long they are then right at least.
 	longestLeap, leapsApart = 8 * time.Second, 5 * time.Second
 )
@@ -56,4 +73,39 @@ func (p *Plan) leapClocks(rng *rand.Rand) {
 	mild := kindsNamed([]string{"isolate", "slow-disk", "reset"})
 	p.Faults = append(drawFaults(rng, mild, rng.IntN(3), slowestFactor), Fault{Name: clockLeap, Mean: time.Second})
 	slices.SortFunc(p.Faults, func(a, b Fault) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// bootStale turns a plan into one whose only fault is staleBoot.
+func (p *Plan) bootStale(rng *rand.Rand) {
+	p.leapClocks(rng)
+	p.Faults = []Fault{{Name: staleBoot, Mean: 5 * time.Second}}
+}
+
+// bootStale strikes once in a run. It checks that a key whose TTL has ended during the outage is gone.
+func (s *strike) bootStale() {
+	const outage, settling = 7 * 24 * time.Hour, 15 * time.Second
+	if s.strikes[staleBoot] > 1 {
+		return
+	}
+	ask := func(op command.Operation, done func(command.Reply)) {
+		batch := &router.Batch{Calls: []router.Call{{Operation: op}}}
+		s.anyNode().submit(firstExpiring, batch, func(calls []router.Call) { done(calls[0].Reply) })
+	}
+	ask(commandOn("set", "expiring:token", "v", "ex", "3600"), func(command.Reply) {})
+	s.endLater(time.Second, 2*time.Second, func() {
+		stale := pick(s.rng, 0, -40*time.Second, -time.Hour)
+		s.logf("the power fails for %v, and the machines boot %v behind their last time", outage, -stale)
+		for _, n := range s.nodes {
+			n.Crash()
+			s.endLater(0, time.Second, func() { n.BootWithWall(stale) })
+			s.endLater(2*time.Second, longestLeap, func() { n.SetWall(outage) })
+		}
+		s.endLater(settling, settling, func() {
+			ask(commandOn("ttl", "expiring:token"), func(ttl command.Reply) {
+				if ttl.Int > 0 {
+					s.fail(fmt.Errorf("a key with a TTL of an hour has %d s left after %v", ttl.Int, outage))
+				}
+			})
+		})
+	})
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/katakv/katakv/internal/lab/workload"
@@ -34,7 +33,7 @@ const (
 // newJobs starts the clients in a share of the plans.
 func newJobs(c *Cluster, faults []Fault) *jobs {
 	j := &jobs{load: load{cluster: c}}
-	exact := !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
+	exact := !hasInexactClocks(faults)
 	rng := newRand(c.opts.Seed, "jobs")
 	if !c.runsLoad("jobs", rng, jobsShare) {
 		return j

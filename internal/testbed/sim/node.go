@@ -119,7 +119,9 @@ func (n *Node) now() time.Duration { return n.clock.read(n.cluster.queue.now) }
 // time returns the node's clocks.
 func (n *Node) time() replica.Time {
 	now := n.now()
-	return replica.Time{Monotonic: now, Wall: (epoch + now + n.clock.wallOff).Milliseconds()}
+	return replica.Time{
+		Monotonic: now, Wall: (epoch + now + n.clock.wallOff).Milliseconds(), JustBooted: now < n.clock.bootingUntil,
+	}
 }
 
 // Leads returns how many shards the node leads.
@@ -127,6 +129,12 @@ func (n *Node) Leads() int { return n.core.Leading() }
 
 // SetWall makes the node's wall clock wrong by off.
 func (n *Node) SetWall(off time.Duration) { n.clock.wallOff = off }
+
+// BootWithWall starts the node on a machine that has just booted with a wall clock that is wrong by off.
+func (n *Node) BootWithWall(off time.Duration) {
+	n.clock.wallOff, n.clock.bootingUntil = off, n.now()+machine.BootPeriod
+	n.Start()
+}
 
 // Start starts the node from its disk. It does nothing if the node is running, lost or removed.
 func (n *Node) Start() {

@@ -103,6 +103,8 @@ func Draw(seed uint64) Plan {
 	p.drawPauses(newRand(seed, "sequences of pauses"))
 	if rng := newRand(seed, "clock leaps"); chance(rng, leapingShare) {
 		p.leapClocks(rng)
+	} else if chance(rng, staleBootShare) {
+		p.bootStale(rng)
 	} else {
 		p.shrink(newRand(seed, "small clusters"))
 	}

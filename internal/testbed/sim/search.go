@@ -50,7 +50,7 @@ func (p *Plan) Search() {
 		Think: pick(rng, 40*time.Millisecond, 100*time.Millisecond, 400*time.Millisecond),
 	}
 	// Under clock leaps no node may join or restart, as the faults of indexes make it do: see [Plan.leapClocks].
-	leaps := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == clockLeap })
+	leaps := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == clockLeap || f.Name == staleBoot })
 	if !leaps && p.Moves.Every == 0 && chance(rng, movingShare) {
 		p.Migrate(rng)
 	}
@@ -88,7 +88,7 @@ func newSearching(c *Cluster, p *Plan) *searching {
 	}
 	w := &s.workload
 	w.Keys = c.opts.Search.Keys
-	w.WrongClocks = slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == "clock" })
+	w.WrongClocks = hasInexactClocks(p.Faults)
 	changes := []workload.Action{w.Redefine, w.Redefine}
 	if p.Workload.Clients == 0 && !p.Workload.Contended && len(c.opts.Loads) == 0 { // others do not expect a flush
 		changes = append(changes, w.Flush)

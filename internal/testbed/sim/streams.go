@@ -43,7 +43,7 @@ func newStreams(c *Cluster, faults []Fault) *streams {
 	rng := newRand(c.opts.Seed, "streams")
 	s := &streams{load: load{cluster: c, level: feature.Streams}, db: pick(rng, uint8(0), 0, 3)}
 	s.trims, s.quiet = chance(rng, 0.5), chance(rng, 0.4)
-	s.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
+	s.exact = !hasInexactClocks(faults)
 	if !c.runsLoad("streams", rng, streamsShare) {
 		return s
 	}
