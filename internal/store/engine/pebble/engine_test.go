@@ -419,3 +419,28 @@ func TestOnFlush(t *testing.T) {
 	}
 	closeEngine(t, e)
 }
+
+func TestManyPointReadsOfASnapshot(t *testing.T) {
+	const keys = 5000
+	e := open(t, vfs.NewMem())
+	defer closeEngine(t, e) // fails if an iterator is left open
+	write := func(every int, value string) {
+		b := e.NewBatch()
+		for i := 0; i < keys; i += every {
+			b.Set(fmt.Append(nil, "k", i), fmt.Append(nil, value, i))
+		}
+		if err := errors.Join(e.Commit(b), e.Flush()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(2, "old")
+	s := e.NewSnapshot()
+	defer s.Close()
+	write(1, "new")
+	for i := range keys {
+		got, err := s.Get(fmt.Append(nil, "k", i))
+		if i%2 == 0 && string(got) != fmt.Sprint("old", i) || i%2 == 1 && !errors.Is(err, engine.ErrNotFound) {
+			t.Fatalf("key %d: got %q, %v", i, got, err)
+		}
+	}
+}

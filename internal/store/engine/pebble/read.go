@@ -208,7 +208,14 @@ type snapshot struct {
 	view  memtable.View
 	db    *pebble.Snapshot
 	reads *atomic.Int64 // the engine's count of reads in Pebble
+	gets  atomic.Int64
+	// seeker is an idle iterator for Get, or nil.
+	seeker atomic.Pointer[pebble.Iterator]
 }
+
+// seeksPerIterator is after how many point reads a snapshot changes to an iterator, and how many that serves. It keeps
+// compacted tables on the disk until it is replaced.
+const seeksPerIterator = 1024
 
 // Get implements engine.Reader.
 func (s *snapshot) Get(key []byte) ([]byte, error) {
@@ -216,7 +223,33 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 		return result(bytes.Clone(value), state)
 	}
 	s.reads.Add(1)
+	if n := s.gets.Add(1); n > seeksPerIterator {
+		return s.seek(key, n%seeksPerIterator != 0)
+	}
 	return get(s.db, key)
+}
+
+// seek reads a key with an iterator, and keeps that for the next read if keep is set. Pebble's own Get builds one each
+// time, and skips the filters of the last level, so that each absent key costs it a block.
+func (s *snapshot) seek(key []byte, keep bool) (value []byte, err error) {
+	it := s.seeker.Swap(nil)
+	if it == nil {
+		if it, err = s.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
+			return nil, fmt.Errorf("read state engine: %w", err)
+		}
+	}
+	found := it.SeekPrefixGE(key) // a key is its own prefix
+	if found {
+		value, err = it.ValueAndErr()
+		value = append(make([]byte, 0, len(value)), value...)
+	}
+	if err != nil || it.Error() != nil || !keep || !s.seeker.CompareAndSwap(nil, it) {
+		closeScan(it, &err)
+	}
+	if err == nil && !found {
+		return nil, engine.ErrNotFound
+	}
+	return value, err
 }
 
 // GetShared implements engine.Reader.
@@ -252,7 +285,12 @@ func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value 
 }
 
 // Close implements engine.Snapshot.
-func (s *snapshot) Close() error { return s.db.Close() }
+func (s *snapshot) Close() (err error) {
+	if it := s.seeker.Swap(nil); it != nil {
+		err = it.Close()
+	}
+	return errors.Join(err, s.db.Close())
+}
 
 // durable is an engine.Snapshot of the state that a crash would leave. Pebble offers that state only to iterators, so
 // the snapshot is one iterator: reads seek in it, scans clone it.
