@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/store/aof"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // filePlan says what to load of a file.
@@ -45,7 +45,7 @@ func (r *replay) plan(ctx context.Context, files *redisfiles.Set) ([]filePlan, e
 func beginsWithRDB(file *redisfiles.File) bool {
 	head := make([]byte, len("VALKEY"))
 	n, _ := file.Reader().ReadAt(head, 0) // the next read reports an error
-	return bytes.HasPrefix(head[:n], []byte("REDIS")) || string(head) == "VALKEY"
+	return rdb.HasMagic(string(head[:n]))
 }
 
 // scan reads an AOF file without executing it, and sets the range of offsets in p that holds complete commands and

@@ -89,6 +89,17 @@ type Reader struct {
 	chunks *chunkReader
 }
 
+// compressedMagic begins an RDB file that Valkey has compressed as a whole.
+const compressedMagic = "VCS\x01"
+
+var errCompressed = errors.New("the file is compressed with LZ4 or zstd, which KataKV cannot read: " +
+	"in Valkey, run CONFIG SET rdbcompression yes, then SAVE, and BGREWRITEAOF if it has an AOF")
+
+// HasMagic reports whether the first six bytes of a file are those of an RDB file.
+func HasMagic(head string) bool {
+	return strings.HasPrefix(head, "REDIS") || head == "VALKEY" || strings.HasPrefix(head, compressedMagic)
+}
+
 // NewReader reads the header of an RDB file of Redis or Valkey from in, and returns a reader of its keys. Values with a
 // string of more than maxBytes are skipped. It returns [ErrAOF] if the input looks like part of an append-only file
 // instead.
@@ -104,6 +115,9 @@ func NewReader(in io.Reader, maxBytes int) (*Reader, error) {
 	if err != nil || version == 0 {
 		if err := r.d.source.err; err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, fmt.Errorf("read the head of the RDB file: %w", err)
+		}
+		if strings.HasPrefix(head, compressedMagic) {
+			return nil, errCompressed
 		}
 		// An AOF starts with SELECT or a timestamp, and its manifest with the name of a file.
 		if strings.HasPrefix(head, "*2\r\n") || strings.HasPrefix(head, "#TS:") || strings.HasPrefix(head, "file ") {
