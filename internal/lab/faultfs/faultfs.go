@@ -18,6 +18,8 @@ type Faults struct {
 	FailSyncs int
 	// DropUnsynced makes a failed sync lose everything written since the last successful sync of the file.
 	DropUnsynced bool
+	// NoDirSyncs makes syncs of directories fail with EINVAL, as on file systems that lack them. It ignores Within.
+	NoDirSyncs bool
 	// SyncDelay is added to each sync, and a random duration up to SyncJitter.
 	SyncDelay, SyncJitter time.Duration
 	// StallSyncs makes syncs hang until the next Set, Clear or Unmount; then they continue with the new faults. A

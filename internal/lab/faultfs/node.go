@@ -157,6 +157,9 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 // backing directory. DropUnsynced has no effect on it, since this file system never loses directory entries.
 func (d *directory) Fsyncdir(ctx context.Context, _ uint32) syscall.Errno {
 	d.node.state.count(func(c *Counters) { c.DirSyncs++ })
+	if d.node.state.get().NoDirSyncs {
+		return syscall.EINVAL
+	}
 	if _, errno := d.node.state.beforeSync(ctx, d.node); errno != 0 {
 		return errno
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -473,7 +474,7 @@ func (d *Dir) syncDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("sync %s: %w", dir, err)
 	}
-	if err := errors.Join(d.sync(f), f.Close()); err != nil {
+	if err := errors.Join(disk.IgnoreUnsupported(d.sync(f)), f.Close()); err != nil {
 		return fmt.Errorf("sync %s: %w", dir, err)
 	}
 	return nil

@@ -84,7 +84,15 @@ func (fs *fileSystem) ReuseForWrite(oldname, newname string, category vfs.DiskWr
 }
 
 // OpenDir implements vfs.FS.
-func (fs *fileSystem) OpenDir(name string) (vfs.File, error) { return wrap(fs.FS.OpenDir(name)) }
+func (fs *fileSystem) OpenDir(name string) (vfs.File, error) {
+	dir, err := fs.FS.OpenDir(name)
+	return wrap(directory{dir}, err)
+}
+
+type directory struct{ vfs.File }
+
+// Sync implements vfs.File.
+func (d directory) Sync() error { return IgnoreUnsupported(d.File.Sync()) }
 
 // Unwrap implements vfs.FS.
 func (fs *fileSystem) Unwrap() vfs.FS { return fs.FS }

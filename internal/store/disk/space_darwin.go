@@ -6,3 +6,6 @@ import "syscall"
 func space(s *syscall.Statfs_t) (free, total uint64) {
 	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize)
 }
+
+// inMemory matters only in containers, which run on Linux.
+func inMemory(*syscall.Statfs_t) bool { return false }
