@@ -89,7 +89,7 @@ func (s *State) Reset(limits Limits, globals, stringMethods *Table) {
 	clear(s.segments[0][:min(s.used, len(s.segments[0]))])
 	clear(s.segments[1:])
 	*shared = sharedState{
-		account: account{stepsLeft: limits.Steps, bytesLeft: limits.Bytes},
+		account: account{stepsLeft: limits.Steps, stepsGranted: limits.Steps, bytesLeft: limits.Bytes},
 		main:    s, globals: globals, stringMeta: stringMethods, arena: a,
 	}
 	*s = State{sharedState: shared, frames: s.frames[:0], segments: s.segments[:1]}

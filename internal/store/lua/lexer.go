@@ -114,10 +114,8 @@ func (l *lexer) next() token {
 func (l *lexer) skipSpace() {
 	for l.at < len(l.source) {
 		switch c := l.source[l.at]; {
-		case c == '\n':
-			l.line++
-			l.at++
-		case c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v':
+		case l.skipLineBreak():
+		case c == ' ' || c == '\t' || c == '\f' || c == '\v':
 			l.at++
 		case c == '-' && l.peek(1) == '-':
 			l.at += 2
@@ -127,7 +125,7 @@ func (l *lexer) skipSpace() {
 					continue
 				}
 			}
-			if end := strings.IndexByte(l.source[l.at:], '\n'); end >= 0 {
+			if end := strings.IndexAny(l.source[l.at:], "\r\n"); end >= 0 {
 				l.at += end
 			} else {
 				l.at = len(l.source)
@@ -136,6 +134,22 @@ func (l *lexer) skipSpace() {
 			return
 		}
 	}
+}
+
+// lineBreaks replaces each of Lua's line breaks with LF.
+var lineBreaks = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
+
+// skipLineBreak skips LF, CR, or the two in either order, and reports whether a line ends here.
+func (l *lexer) skipLineBreak() bool {
+	first, second := l.peek(0), l.peek(1)
+	if first != '\n' && first != '\r' {
+		return false
+	}
+	if l.at++; second != first && (second == '\n' || second == '\r') {
+		l.at++
+	}
+	l.line++
+	return true
 }
 
 // bracketLevel returns the number of equals signs in the long bracket that begins here, such as [==[, or -1 if none
@@ -153,7 +167,7 @@ func (l *lexer) bracketLevel() int {
 
 // bracketText reads a Lua string or comment in long brackets, such as [==[text]==], and returns the text. level is the
 // number of equals signs, and what names the construct in the error message. As in Lua, a line break directly after the
-// opening bracket is dropped, and CRLF becomes LF.
+// opening bracket is dropped, and the others become LF.
 func (l *lexer) bracketText(level int, what string) string {
 	l.at += level + 2
 	closing := "]" + strings.Repeat("=", level) + "]"
@@ -161,11 +175,10 @@ func (l *lexer) bracketText(level int, what string) string {
 	if length < 0 {
 		l.fail(endOfChunk, "unfinished long %s", what)
 	}
-	text := l.source[l.at : l.at+length]
+	text := lineBreaks.Replace(l.source[l.at : l.at+length])
 	l.at += length + len(closing)
 	l.line += strings.Count(text, "\n")
-	text = strings.TrimPrefix(text, "\r")
-	return strings.ReplaceAll(strings.TrimPrefix(text, "\n"), "\r\n", "\n")
+	return strings.TrimPrefix(text, "\n")
 }
 
 // number reads a number. Like Lua, it takes every character that could belong to a number, and then checks the whole.
@@ -221,13 +234,13 @@ func (l *lexer) quoted(quote byte) string {
 // to text. That is a control character such as \n, or a decimal code of up to three digits. As in Lua 5.1, any other
 // character stands for itself.
 func (l *lexer) escape(text []byte) []byte {
+	if l.skipLineBreak() {
+		return append(text, '\n')
+	}
 	c := l.peek(0)
 	l.at++
 	if plain, ok := escapes[c]; ok {
 		return append(text, plain)
-	}
-	if c == '\n' {
-		l.line++
 	}
 	if !isDigit(c) {
 		return append(text, c)

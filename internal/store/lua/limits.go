@@ -44,6 +44,8 @@ type account struct {
 	// stepsLeft and bytesLeft are what is left of the limits, or until the next call of the governor.
 	stepsLeft, bytesLeft int
 	governor             Governor
+	// stepsGranted is the sum of all that was added to stepsLeft.
+	stepsGranted int
 	// granted is the memory at the last measurement, plus the headroom that bytesLeft started from.
 	granted int
 	// retained is the sum of [State.Retain].
@@ -54,8 +56,13 @@ type account struct {
 
 // Govern replaces the limits of a run that has not begun.
 func (s *State) Govern(g Governor) {
-	s.account = account{governor: g, stepsLeft: pollSteps, bytesLeft: minHeadroom, granted: minHeadroom}
+	s.account = account{
+		governor: g, stepsLeft: pollSteps, stepsGranted: pollSteps, bytesLeft: minHeadroom, granted: minHeadroom,
+	}
 }
+
+// Steps returns how many steps the run has taken.
+func (s *State) Steps() int { return s.stepsGranted - s.stepsLeft }
 
 // Spend charges steps, which may end the run.
 func (s *State) Spend(steps int) {
@@ -74,6 +81,7 @@ func (a *account) renewSteps() {
 	case !a.governor.Poll():
 		panic(limitExceeded{ErrStopped})
 	}
+	a.stepsGranted += pollSteps - a.stepsLeft
 	a.stepsLeft = pollSteps
 }
 

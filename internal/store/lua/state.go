@@ -110,7 +110,8 @@ type frame struct {
 // New returns a run with globals, which may be frozen, and the metatable of strings.
 func New(limits Limits, globals, stringMethods *Table) *State {
 	s := &State{sharedState: &sharedState{
-		account: account{stepsLeft: limits.Steps, bytesLeft: limits.Bytes}, globals: globals, stringMeta: stringMethods,
+		account: account{stepsLeft: limits.Steps, stepsGranted: limits.Steps, bytesLeft: limits.Bytes},
+		globals: globals, stringMeta: stringMethods,
 	}}
 	s.main, s.segments = s, [][]Value{make([]Value, stackSlots)}
 	return s
