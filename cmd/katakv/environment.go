@@ -17,6 +17,8 @@ const (
 	// localNodesVariable is set by 'katakv up': the number of nodes that share the machine.
 	localNodesVariable = "local-nodes"
 
+	// ignoreDirectivesVariable is [redisconf.Environment.IgnoreDirectives].
+	ignoreDirectivesVariable = "ignore-directives"
 	// For authentication: see accessFlags.
 	userVariable         = "user"
 	passwordVariable     = config.PasswordVariable
@@ -32,7 +34,7 @@ func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
 		sentinelPasswordVariable, daemonVariable, daemon.AdoptVariable, daemon.SkipIndexesVariable,
-		daemon.RecoverVariable)
+		daemon.RecoverVariable, ignoreDirectivesVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

@@ -70,7 +70,7 @@ func stopOnSignal(signals <-chan os.Signal, abort func()) context.Context {
 // distinguishes a command that failed from a command line that cobra rejected, which is a usage error.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root, began := newRootCommand()
-	root.SetArgs(args)
+	root.SetArgs(withoutDirectiveValues(root, args))
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)

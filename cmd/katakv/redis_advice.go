@@ -52,6 +52,17 @@ func redisFlagAdvice(cmd *cobra.Command, name string) string {
 	return ""
 }
 
+// withoutDirectiveValues shortens a command line such as 'katakv --save 60 1' to its first flag, which then gets the
+// advice for a directive. Cobra would take the value 1 for a misspelled command.
+func withoutDirectiveValues(root *cobra.Command, args []string) []string {
+	if cmd, _, _ := root.Find(args); cmd == root && len(args) > 0 {
+		if name, isFlag := strings.CutPrefix(args[0], "--"); isFlag && redisconf.IsDirective(name) {
+			return args[:1]
+		}
+	}
+	return args
+}
+
 // redisHint returns a line of advice for a rejected command line that has a Redis command or one of Redis's files, as
 // in 'katakv hgetall cart' or 'katakv serve redis.conf'. Otherwise it returns "".
 func redisHint(cmd *cobra.Command, args []string) string {

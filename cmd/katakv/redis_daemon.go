@@ -34,7 +34,7 @@ func runsAsDaemon(redis *redisconf.Config) bool {
 // startDaemon implements Redis's "daemonize yes". A Go program cannot fork, so it starts this executable again as
 // redis-server, in a new session. It returns once the daemon reports through an inherited pipe that it serves clients,
 // or why it failed. So a script can connect as soon as this process has exited.
-func startDaemon(args []string, stdin io.Reader) error {
+func startDaemon(name string, args []string, stdin io.Reader) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func startDaemon(args []string, stdin io.Reader) error {
 	}
 	defer reports.Close()
 	daemon := exec.Command(program, args...)
-	daemon.Args[0] = redisServerName // selects the command, and is the name that init scripts look for
+	daemon.Args[0] = name // selects the command, and is the name that init scripts look for
 	daemon.Env = append(os.Environ(), config.EnvName(daemonVariable)+"=true")
 	daemon.Stdin, daemon.ExtraFiles = stdin, []*os.File{childEnd}
 	daemon.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

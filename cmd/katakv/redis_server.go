@@ -54,7 +54,7 @@ override directives. The HTTP port, which 'katakv status' needs, is open only if
 					server.RedisVersion, versionString())
 				return err
 			}
-			daemon.RelaxTimers() // first: it executes the program again, and a pipe can be read only once
+			args = becomeRedisProcess(args) // first: it executes the program again, and a pipe can be read only once
 			launcher := inheritedLauncher()
 			err := runRedisServer(cmd, args, launcher)
 			launcher.report(err)
@@ -72,8 +72,12 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	if err != nil {
 		return &settingsError{err}
 	}
+	name := redisServerName
+	if cmd.CalledAs() == valkeyServerName || filepath.Base(os.Args[0]) == valkeyServerName {
+		name = valkeyServerName
+	}
 	if launcher == nil && runsAsDaemon(cfg.Redis) {
-		return startDaemon(args, &input)
+		return startDaemon(name, args, &input)
 	}
 	if err := daemon.DropPrivilegesEarly(&cfg); err != nil {
 		return err
@@ -85,8 +89,7 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	stderr := cmd.ErrOrStderr()
 	out := daemon.NewOutput(log, log, &cfg, 0)
 	err = runNode(cmd.Context(), &daemon.Config{
-		Config: cfg, Answering: func() { launcher.report(nil) },
-		AsValkey: cmd.CalledAs() == valkeyServerName || filepath.Base(os.Args[0]) == valkeyServerName,
+		Config: cfg, Answering: func() { launcher.report(nil) }, AsValkey: name == valkeyServerName,
 	}, out)
 	// The caller prints the error to standard error, but the operator looks for it in the log.
 	if err != nil && (cfg.Redis.LogFile != "" || cfg.Redis.Syslog.Enabled) {
@@ -100,7 +103,11 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 
 // loadRedisSettings combines Redis's directives with the KATAKV_* variables.
 func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
-	redis, err := redisconf.Load(args, stdin)
+	env := redisconf.Environment{IgnoreDirectives: os.Getenv(config.EnvName(ignoreDirectivesVariable))}
+	if config.IsRedisImage(os.LookupEnv) {
+		env.StackArguments = os.Getenv(redisconf.StackVariable)
+	}
+	redis, err := redisconf.Load(args, stdin, env)
 	if unknown, ok := errors.AsType[*redisconf.UnknownError](err); ok {
 		err = fmt.Errorf("%w%s", err, directiveHint(unknown.Name))
 	}
@@ -110,13 +117,14 @@ func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
 	return config.NewValues().LoadRedis(redis, os.Getenv(config.EnvName(configVariable)), os.LookupEnv)
 }
 
-// directiveHint returns advice for a name that is no directive, or "".
+// directiveHint returns advice for a name that is no directive.
 func directiveHint(name string) string {
 	if slices.Contains(config.Names(), name) {
 		return ": it is a setting of 'katakv serve', so set the variable " + config.EnvName(name)
 	}
+	ignore := "add it to the variable " + config.EnvName(ignoreDirectivesVariable)
 	if near := config.Nearest(name, redisconf.Names()); near != "" {
-		return ": did you mean " + near + "?"
+		return ": did you mean " + near + "? To ignore it, " + ignore
 	}
-	return ""
+	return ": if it does not restrict access, " + ignore
 }

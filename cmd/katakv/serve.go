@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"io"
+	"log/slog"
 	"os"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/base/logqueue"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/store/datadir"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // newServeCommand builds 'katakv serve', with one flag for each node setting. The command first raises the kernel's
@@ -59,6 +62,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 			if err != nil {
 				return &settingsError{err}
 			}
+			cfg.InRedisImage = config.IsRedisImage(os.LookupEnv)
 			ctx := cmd.Context()
 			if stopOnEOF {
 				ctx = untilEOF(ctx, cmd.InOrStdin())
@@ -88,11 +92,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 // memory for this machine or container, and prepares the cluster that a new node forms. It also logs warnings about the
 // memory and about misspelled variables.
 func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
-	capacity := config.FindCapacity(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
-	cfg.FitMemory(capacity, datadir.AutoMemory(cfg.Data))
-	if problem := cfg.MemoryProblem(capacity.ContainerBytes); problem != "" {
-		out.Logger.Warn(problem)
-	}
+	fitMemory(&cfg.Config, out.Logger)
 	for _, s := range strays() {
 		out.Logger.Warn(describeStray(s))
 	}
@@ -121,6 +121,24 @@ func flushOutput(cmd *cobra.Command) {
 	for _, w := range []io.Writer{cmd.OutOrStdout(), cmd.ErrOrStderr()} {
 		if queue, ok := w.(*logqueue.Writer); ok {
 			queue.Flush()
+		}
+	}
+}
+
+// fitMemory sizes the node for its machine or container, and warns if it may not fit.
+func fitMemory(cfg *config.Config, logger *slog.Logger) {
+	capacity := config.FindCapacity(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
+	if os.Getenv("GOMEMLIMIT") != "" {
+		capacity.GoLimitBytes = debug.SetMemoryLimit(-1) // only reads it
+	}
+	cfg.FitMemory(capacity, datadir.AutoMemory(cfg.Data))
+	problems := []string{cfg.MemoryProblem(capacity.ContainerBytes), cfg.GoLimitProblem(capacity.GoLimitBytes)}
+	if size, ok := disk.TmpfsSize(cfg.Data); ok {
+		problems = append(problems, cfg.TmpfsProblem(capacity.ContainerBytes, size))
+	}
+	for _, problem := range problems {
+		if problem != "" {
+			logger.Warn(problem)
 		}
 	}
 }

@@ -97,6 +97,13 @@ func (n *Node) afterReplies(calls []router.Call, scripted bool) {
 	n.fullDatabases.record(calls)
 }
 
+// IsReadOnlyScript reports whether op is a script or function that declares no-writes. It may wait for the source.
+func (n *Node) IsReadOnlyScript(ctx context.Context, op command.Operation) bool {
+	calls := []router.Call{{Operation: op}}
+	_, _, err := n.scripts.Prepare(ctx, calls)
+	return err == nil && calls[0].Operation.DeclaresNoWrites()
+}
+
 // Ask executes operations of the node itself, which do not count as client traffic. Reads are strong.
 func (n *Node) Ask(ctx context.Context, ops ...command.Operation) []router.Call {
 	return n.AskWith(ctx, katakv.Consistency{}, ops)
@@ -248,10 +255,11 @@ func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts()
 
 // publishScripts sends the pub/sub messages of scripts that have called PUBLISH. The messages come back in the scripts'
 // replies, so that they are sent only once the scripts have taken effect. It also moves the lists of keys that the
-// scripts have read from the replies to the calls.
+// scripts have read, and their ACL denials, from the replies to the calls.
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
 		calls[i].ScriptReads = scripting.ReadsOf(&calls[i].Reply)
+		calls[i].ScriptDenials = scripting.DenialsOf(&calls[i].Reply)
 		if !calls[i].KeepsMessages {
 			calls[i].Reply.TakePublished(func(channel, data []byte, sharded bool) {
 				n.PubSub.Publish(channels.ChannelKind(sharded), channel, data)

@@ -162,6 +162,31 @@ func TestEntrypoint(t *testing.T) {
 	server.stop()
 }
 
+// TestSetupsOfOtherImages has Redis Stack's variable, Bitnami's volume, a log elsewhere, and data in memory.
+func TestSetupsOfOtherImages(t *testing.T) {
+	t.Parallel()
+	m, logs := newMachine(t), newDirectory(t, 0, 0o755)
+	c := m.run(redisImage, append(capabilities("CHOWN,SETGID,SETUID"), "--memory", "256m", "--tmpfs", "/cache:mode=1777",
+		"--env", "REDIS_ARGS=--requirepass secret --port 7000", "--volume", logs+":/logs",
+		"--volume", newDirectory(t, 1001, 0o755)+":/bitnami/redis/data",
+	), "--dir", "/cache", "--logfile", "/logs/log", "--maxmemory", "128mb")
+	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
+	harness.WantTold(t, "a client without the password", c.exec("redis-cli", "ping"), "NOAUTH")
+	c.stop()
+	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "move --port", "--dir /bitnami/redis/data", "on a tmpfs")
+	c.start()
+	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
+}
+
+func TestServeLeavesRoot(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	c := m.run(redisImage, []string{"--env", "KATAKV_PASSWORD=secret"},
+		"katakv", "serve", "--single", "--data", "/data/katakv", "--plain-listen", "0.0.0.0:6379")
+	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
+	c.wantUser(999)
+}
+
 // TestExplicitRestrictionsWin checks that the image's open default yields to the configuration.
 func TestExplicitRestrictionsWin(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/lab/faultfs"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -76,6 +77,38 @@ func TestDaemon(t *testing.T) {
 	})
 }
 
+func TestProcessLooksLikeRedis(t *testing.T) {
+	s := newServer(t, "GOMEMLIMIT=10MiB")
+	s.startProgram("output", s.path("redis-server"), "--bind", "127.0.0.1", "--port", s.port, "--requirepass", "hidden")
+	must(t, s.process.Process.Signal(syscall.SIGHUP))
+	s.want("AUTH hidden => OK\nSET k v => OK")
+	s.await("output", "GOMEMLIMIT is too low")
+	proc := "/proc/" + strconv.Itoa(s.process.Process.Pid)
+	name, err := os.ReadFile(proc + "/comm")
+	require.Available(t, err)
+	line, err := os.ReadFile(proc + "/cmdline")
+	if err != nil || string(name) != "redis-server\n" || strings.Contains(string(line), "hidden") || !strings.Contains(string(line), s.port) {
+		t.Errorf("ps shows %q and %q: %v", name, line, err)
+	}
+}
+
+func TestFileSystemWithoutDirectorySyncs(t *testing.T) {
+	require.Available(t, faultfs.Available())
+	s := newServer(t)
+	disk, err := faultfs.Mount(t.TempDir(), t.TempDir(), faultfs.Options{})
+	must(t, err)
+	defer func() {
+		s.kill()
+		must(t, disk.Unmount())
+	}()
+	disk.Set(faultfs.Faults{NoDirSyncs: true})
+	for _, count := range []string{"1", "2"} {
+		s.start("appendonly yes\ndir " + disk.Dir())
+		s.want("INCR n => " + count + "\nSAVE => OK")
+		s.await("output", "cannot sync directories")
+	}
+}
+
 func TestAdvice(t *testing.T) {
 	s := newServer(t)
 	s.write("redis.conf", "# A comment\nport 6379\nsave 60 1\n")
@@ -84,6 +117,8 @@ func TestAdvice(t *testing.T) {
 		"serve --single --maxmemory 1gb":      "Redis directive, which 'katakv redis-server' accepts",
 		"up --requirepass x":                  "KATAKV_PASSWORD",
 		"--appendonly yes":                    "katakv redis-server",
+		"--save 60 1":                         "katakv redis-server",
+		"redis-server --from-the-future 1":    "KATAKV_IGNORE_DIRECTIVES",
 		"redis.conf":                          "katakv redis-server redis.conf",
 		"serve redis.conf":                    "katakv redis-server redis.conf",
 		"serve --config redis.conf":           "katakv redis-server redis.conf",

@@ -54,7 +54,7 @@ type Config struct {
 	// Single makes the node a replacement for one Redis server: see applyMode and FormsAlone.
 	Single bool
 	// Redis is not a setting: it has the directives under `katakv redis-server`, and is otherwise nil. InRedisImage
-	// says that this command runs in the container image that replaces Redis's.
+	// says that the node runs in the container image that replaces Redis's.
 	Redis        *redisconf.Config
 	InRedisImage bool
 	// PasswordFile has the default user's password on a single node. Password is not a setting: it is read from that

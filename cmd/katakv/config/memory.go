@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"math"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -27,6 +28,8 @@ const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
 type Capacity struct {
 	// MachineBytes is the memory of the machine, ContainerBytes the limit of the container. 0: unknown, or no limit.
 	MachineBytes, ContainerBytes int64
+	// GoLimitBytes is the value of the variable GOMEMLIMIT; 0: it is not set.
+	GoLimitBytes int64
 	// Nodes is how many nodes share it.
 	Nodes int
 }
@@ -40,7 +43,7 @@ func FindCapacity(root fs.FS, nodes string) Capacity {
 
 // FitMemory sets MachineBytes, and chooses MemoryBytes unless the operator has set it. The default is half of the
 // machine's memory and at most three quarters of a container's limit, divided among the nodes that share them. A small
-// maxmemory of Redis lowers it further.
+// maxmemory of Redis lowers it further, and so does GOMEMLIMIT.
 //
 // sized is false for a node that an earlier release has created, which keeps EarlierMemoryBytes in place of a share of
 // the machine.
@@ -65,12 +68,54 @@ func (c *Config) FitMemory(capacity Capacity, sized bool) {
 		}
 	}
 	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, least) // whole MiB are easier to read
+	if capacity.GoLimitBytes > 0 {
+		c.MemoryBytes = min(c.MemoryBytes, max(capacity.GoLimitBytes>>20<<20, MinSmallMemoryBytes))
+	}
 	if c.Redis != nil && c.Redis.MaxMemory.MaxBytes > 0 {
 		// Size the node for the data that maxmemory allows. The rest of the default stays available on demand.
 		data := min(c.Redis.MaxMemory.MaxBytes, c.MemoryBytes)
-		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
+		derived := min(cacheNodeBytes(data), c.MemoryBytes)
 		c.MemoryBytes, c.SpareBytes = derived, c.MemoryBytes-derived
 	}
+}
+
+// cacheNodeBytes returns the memory of a node with this maxmemory.
+func cacheNodeBytes(data int64) int64 {
+	return max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes)
+}
+
+// GoLimitProblem returns a warning if the node's memory overrides the variable GOMEMLIMIT, or "".
+func (c *Config) GoLimitProblem(limit int64) string {
+	if limit <= 0 || c.Memory().GoCeilingBytes <= limit {
+		return ""
+	}
+	return fmt.Sprintf("GOMEMLIMIT is too low for a node with %s of memory, and is ignored: remove it, and size the "+
+		"node with %s", FormatBytes(c.MemoryBytes), EnvName("memory"))
+}
+
+// Under constant writes, the files of a node take up to fileCopies times its maxmemory, plus fileBaseBytes for the log.
+// The copies are tables before and after a compaction, and an old and a new snapshot.
+const fileCopies, fileBaseBytes = 5, 384 << 20
+
+// TmpfsProblem returns a warning if a data directory on a tmpfs may exceed a container's limit, or "". size is that of
+// the tmpfs. Either may be zero for none.
+func (c *Config) TmpfsProblem(limit, size int64) string {
+	memory, files := c.MemoryBytes, size
+	if c.Redis != nil && c.Redis.MaxMemory.MaxBytes > 0 {
+		data := min(c.Redis.MaxMemory.MaxBytes, math.MaxInt64/2/fileCopies)
+		memory = max(memory, cacheNodeBytes(data))
+		files = min(fileCopies*data+fileBaseBytes, cmp.Or(size, math.MaxInt64))
+	}
+	if limit <= 0 || files > 0 && memory+files <= limit {
+		return ""
+	}
+	advice := "limit the size of the tmpfs"
+	if files > 0 {
+		advice = fmt.Sprintf("give the container %s, with %s=%s",
+			FormatBytes((memory+files+1<<20-1)>>20<<20), EnvName("memory"), FormatBytes(memory))
+	}
+	return fmt.Sprintf("the data directory is on a tmpfs, whose files count toward the container's limit of %s: "+
+		"the kernel may kill the node; use a volume on a disk, or %s", FormatBytes(limit), advice)
 }
 
 // MemoryProblem returns a warning if the node may use more memory than its container's limit, or "". limit is in bytes,

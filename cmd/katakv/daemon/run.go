@@ -21,6 +21,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // Config describes the node to run.
@@ -33,6 +34,8 @@ type Config struct {
 	Answering func()
 	// AsValkey is set if the program was started as valkey-server.
 	AsValkey bool
+
+	reportReady func() // to systemd
 }
 
 func (c *Config) reportAnswering() {
@@ -55,6 +58,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	limitHeap(cfg.Memory())
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
 	defer stopped()
+	cfg.reportReady = extendStart(running, extendInterval, out.Logger)
 	ports, err := listen(cfg)
 	if err != nil {
 		return err
@@ -64,6 +68,9 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	if cfg.Redis == nil {
+		if err := dropPrivileges(cfg, out.Logger); err != nil {
+			return err
+		}
 		if err = applyRecovery(cfg.Data, out.Logger); err == nil {
 			err = serve(ctx, cfg, ports, native{cfg, out.Logger}, out)
 		}
@@ -98,14 +105,15 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		return err
 	}
 	var httpServer *admin.Server
-	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
+	var open, maxOpen atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
-			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
-			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
+			MaxInputBytes: memory.InputBytes, Open: &open, MaxOpen: &maxOpen, Activity: n.Activity,
+			ResidentBytes: residentBytes, LogLevel: &out.level,
+			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
@@ -145,7 +153,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
 	mode.announce(out.Stdout, n, ports)
 	cfg.reportAnswering() // the process that launched a daemon may exit now
-	notify(notifyReady, logger)
+	cfg.reportReady()
 	go releaseIdleMemory(ctx, n, memory.Small)
 	var group sync.WaitGroup
 	if password != "" {
@@ -178,6 +186,10 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 // startNode starts the node, and waits until it has the current users and settings. configure is for a single
 // node; see prepareSingle.
 func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
+	if !disk.SyncsDirectories(cfg.Data) {
+		logger.Warn("this file system cannot sync directories, so a power failure may lose data: use a local disk",
+			"data", cfg.Data)
+	}
 	n.Start()
 	n.Changes.CatchUp(ctx)
 	if cfg.Single {

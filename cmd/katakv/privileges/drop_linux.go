@@ -15,11 +15,17 @@ import (
 // Possible reports whether the process is root and may become user [ID].
 func Possible() bool { return os.Geteuid() == 0 && has(unix.CAP_SETUID) && has(unix.CAP_SETGID) }
 
-// Early reports whether [Drop] must precede all use of Redis's directory dir. That is so if the directory belongs to
-// user [ID], and root could not read the files there, or not give away those that it creates.
-func Early(dir string) bool {
-	info, err := os.Stat(dir)
+// Early reports whether [Drop] must precede all use of a directory or file. That is so if it belongs to user [ID], and
+// root could not use it, or not give away the files that it creates.
+func Early(path string) bool {
+	info, err := os.Stat(path)
 	return err == nil && info.Sys().(*syscall.Stat_t).Uid == ID && !(has(unix.CAP_DAC_OVERRIDE) && has(unix.CAP_CHOWN))
+}
+
+// Unreadable reports whether a file exists, and its permissions exclude user [ID].
+func Unreadable(path string) bool {
+	var s syscall.Stat_t
+	return syscall.Stat(path, &s) == nil && s.Uid != ID && s.Mode&0o004 == 0 && (s.Gid != ID || s.Mode&0o040 == 0)
 }
 
 // HandOver makes user [ID] the owner of Redis's directory and of the named entries with their contents, as the official

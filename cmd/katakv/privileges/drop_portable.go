@@ -5,8 +5,11 @@ package privileges
 // Possible reports whether the process can become user [ID]. The container images exist only for Linux.
 func Possible() bool { return false }
 
-// Early reports whether [Drop] must precede all use of Redis's directory.
+// Early reports whether [Drop] must precede all use of a directory or file.
 func Early(string) bool { return false }
+
+// Unreadable reports whether the permissions of a file exclude user [ID].
+func Unreadable(string) bool { return false }
 
 // HandOver does nothing on this platform.
 func HandOver(string, ...string) {}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // prepare creates the data directory, and makes user [ID] its owner, before the server drops root's privileges.
@@ -48,15 +50,7 @@ func create(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	parent, err := os.Open(parentPath)
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	if err := parent.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) { // read-only file systems have no fsync
-		return err
-	}
-	return nil
+	return disk.SyncDir(parentPath)
 }
 
 // chownTree makes user [ID] the owner of a directory and everything in it. It follows no symbolic link, not even path

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // Accounts are the directives that define users.
@@ -146,9 +147,5 @@ func (a *Accounts) Save(users []*access.User) error {
 	if err := os.Rename(temp.Name(), a.File); err != nil {
 		return err
 	}
-	parent, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(parent.Sync(), parent.Close())
+	return disk.SyncDir(dir)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -68,7 +69,9 @@ type Config struct {
 	// Warnings describe directives that take effect with another value.
 	Warnings []string
 
-	given map[string]bool
+	// given has the last arguments of each directive, and tolerated the names in [Environment.IgnoreDirectives].
+	given     map[string]string
+	tolerated []string
 }
 
 // BindAddress is one argument of the bind directive.
@@ -93,6 +96,10 @@ const (
 	defaultPIDFile = "/var/run/redis.pid" // only for a daemon
 )
 
+// unnamedDBFile replaces an empty dbfilename, with which Redis neither loads nor writes an RDB file. The snapshots for
+// the AOF still need one.
+const unnamedDBFile = "katakv-snapshot.rdb"
+
 // defaults returns the configuration of a redis-server that was given no directives. Dir is the working directory.
 func defaults() (*Config, error) {
 	dir, err := os.Getwd()
@@ -112,20 +119,25 @@ func defaults() (*Config, error) {
 			{"search-default-dialect", "1"},
 			{"busy-reply-threshold", fmt.Sprint(placement.DefaultBusyThreshold.Milliseconds())},
 		},
+		TLS:    TLS{authClients: "yes"},
 		Syslog: Syslog{Ident: "redis", Facility: "local0"},
-		given:  map[string]bool{},
+		given:  map[string]string{},
 	}, err
 }
 
 // Load reads the arguments of redis-server: an optional file, then directives such as "--port 6380". A first or last
 // argument "-" also reads directives from stdin. Later directives override earlier ones.
-func Load(args []string, stdin io.Reader) (*Config, error) {
+func Load(args []string, stdin io.Reader, env Environment) (*Config, error) {
 	c, err := defaults()
 	if err != nil {
 		return nil, err
 	}
+	c.tolerated = strings.Fields(strings.ToLower(strings.ReplaceAll(env.IgnoreDirectives, ",", " ")))
 	if err := c.readArguments(args, stdin); err != nil {
 		return nil, err
+	}
+	if err := c.readStackArguments(env.StackArguments); err != nil {
+		return nil, fmt.Errorf("%s: %w", StackVariable, err)
 	}
 	if err := c.finish(); err != nil {
 		return nil, err
@@ -142,7 +154,10 @@ func (c *Config) Files() redisfiles.Settings {
 }
 
 // Given reports whether the configuration contains a directive.
-func (c *Config) Given(name string) bool { return c.given[name] }
+func (c *Config) Given(name string) bool {
+	_, given := c.given[name]
+	return given
+}
 
 // finish completes the configuration after all directives have been read, since they may come in any order. It resolves
 // relative paths against dir, and checks what depends on several directives: ports, users and TLS.
@@ -153,6 +168,9 @@ func (c *Config) finish() error {
 	}
 	if c.Daemonize && !c.Given("pidfile") {
 		c.PIDFile = defaultPIDFile
+	}
+	if c.Given("dbfilename") && c.given["dbfilename"] == "" {
+		c.SavePoints = nil
 	}
 	// Redis makes dir its working directory before it opens any of these files.
 	for _, path := range []*string{
@@ -178,20 +196,25 @@ func (c *Config) resolve(path string) string {
 	return filepath.Join(c.Dir, path)
 }
 
-// Reported returns the directives that CONFIG GET reports and CONFIG SET cannot change, with their values.
-func (c *Config) Reported() map[string]string {
-	var hosts []string
-	for _, address := range c.Bind {
-		host := address.Host
-		if address.Optional {
-			host = "-" + host
+// Reported returns what CONFIG needs of the table and of this configuration.
+func (c *Config) Reported() parameters.Directives {
+	d := parameters.Directives{Fixed: map[string]string{}, Ignored: map[string]string{}, MayIgnore: mayIgnore}
+	for name, row := range index {
+		if row.value.get != nil {
+			d.Fixed[name] = row.value.get(c)
 		}
-		hosts = append(hosts, host)
 	}
-	return map[string]string{
-		"dir": c.Dir, "bind": strings.Join(hosts, " "), "port": fmt.Sprint(c.Port), "tls-port": fmt.Sprint(c.TLS.Port),
-		"unixsocket": c.UnixSocket, "unixsocketperm": fmt.Sprintf("%o", c.UnixSocketMode),
-		"logfile": c.LogFile, "pidfile": c.PIDFile, "aclfile": c.Accounts.File, "enable-debug-command": c.DebugCommand,
-		"dbfilename": c.DBFilename, "appendfilename": c.AppendFilename, "appenddirname": c.AppendDirname,
+	for _, name := range c.Ignored {
+		if !isSecret(name) {
+			d.Ignored[name] = c.given[name]
+		}
 	}
+	return d
+}
+
+// mayIgnore reports whether CONFIG SET accepts a value without effect, as the start would. It accepts no path.
+func mayIgnore(name, value string) bool {
+	row := lookup(name)
+	isPath := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "dirname") || name == "loadmodule"
+	return row != nil && !isPath && row.ignores([]string{value})
 }

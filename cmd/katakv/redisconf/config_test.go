@@ -36,7 +36,9 @@ func inDirectory(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-func loadText(text string) (*Config, error) { return Load([]string{"-"}, strings.NewReader(text)) }
+func loadText(text string) (*Config, error) {
+	return Load([]string{"-"}, strings.NewReader(text), Environment{})
+}
 
 func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 	dir := inDirectory(t, map[string]string{
@@ -44,7 +46,7 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 		"data/d/b.conf": "dbfilename b.rdb\nsave 60 1",
 		"data/d/a.conf": "dbfilename a.rdb\nio-threads 4\nsave ''",
 	})
-	c, err := Load([]string{"redis.conf", "--port", "3", "--bind", "* -::1", "-"}, strings.NewReader("port 2\nmaxclients 2"))
+	c, err := Load([]string{"redis.conf", "--port", "3", "--bind", "* -::1", "-"}, strings.NewReader("port 2\nmaxclients 2"), Environment{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,12 +22,23 @@ type directive struct {
 	// names are separated by spaces. A name that ends in * stands for all with that prefix.
 	names string
 	class class
-	// set applies the arguments of an honored directive.
-	set func(c *Config, name string, args []string) error
+	value accessor // of an honored directive
 	// harmless reports whether the arguments of an unsupported directive ask for nothing that KataKV lacks.
 	harmless func(args []string) bool
 	// note is for the manual. For an unsupported directive it is also the error, and names the alternative.
 	note string
+}
+
+// accessor connects a directive to a [Config].
+type accessor struct {
+	set setter
+	// get returns the value for CONFIG GET. It is set if only a restart changes the value.
+	get func(*Config) string
+}
+
+// ignores reports whether the directive is accepted without any effect.
+func (d *directive) ignores(args []string) bool {
+	return d.class == irrelevant || d.harmless != nil && d.harmless(args)
 }
 
 // index finds the rows of the table by name, and by the prefix of a name that ends in *.
@@ -75,6 +86,8 @@ func (c *Config) apply(words []string, depth int) (err error) {
 	switch before, _, hasEquals := strings.Cut(name, "="); {
 	case hasEquals: // the text after it may be a password
 		return fmt.Errorf("%.60s: separate a directive from its value with a space, not with =", before)
+	case row == nil && slices.Contains(c.tolerated, name), row != nil && row.ignores(args):
+		c.Ignored = append(c.Ignored, name)
 	case row == nil:
 		return &UnknownError{name}
 	case name == "include" && len(args) == 1:
@@ -82,15 +95,13 @@ func (c *Config) apply(words []string, depth int) (err error) {
 	case name == "include":
 		err = errArguments
 	case row.class == honored:
-		err = row.set(c, name, args)
-	case row.class == irrelevant || row.harmless != nil && row.harmless(args):
-		c.Ignored = append(c.Ignored, name)
+		err = row.value.set(c, name, args)
 	default:
 		return fmt.Errorf("%s is not supported: %s", name, row.note)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	c.given[name] = true
+	c.given[name] = strings.Join(args, " ")
 	return nil
 }

@@ -1,6 +1,6 @@
 // Package redisconf reads the command line and the configuration files of redis-server and valkey-server.
 //
-// [Load] returns one validated [Config]. A table assigns each directive of Redis 8.8 and Valkey 9 to one of three
+// [Load] returns one validated [Config]. A table assigns each directive of Redis and Valkey to one of three
 // classes: honored directives set a field of the Config, irrelevant ones are listed in [Config.Ignored], and
 // unsupported ones are errors that name the alternative. A directive that restricts access is never irrelevant. The
 // same table generates the list in docs/redis-server.md.

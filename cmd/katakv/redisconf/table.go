@@ -8,105 +8,120 @@ import (
 
 const maxPort = math.MaxUint16
 
-// table has every directive of Redis 8.8 and Valkey 9, and those of older versions that configurations still contain.
+// table has every directive of Redis 8.12 and Valkey 9.2, and older ones that configurations still contain.
 // The manual lists the rows in this order.
 var table = []directive{
 	// Network.
-	{names: "port", set: integer(func(c *Config) *int { return &c.Port }, 0, maxPort)},
-	{names: "bind", set: setBind},
-	{names: "unixsocket", set: text(func(c *Config) *string { return &c.UnixSocket })},
-	{names: "unixsocketperm", set: single(setSocketMode)},
-	{names: "unixsocketgroup", set: text(func(c *Config) *string { return &c.UnixSocketGroup })},
-	{names: "timeout", set: parameter},
-	{names: "tcp-keepalive", set: single(setKeepAlive), note: "The default is 15."},
+	{names: "port", value: integer(func(c *Config) *int { return &c.Port }, 0, maxPort)},
+	{names: "bind", value: accessor{setBind, getBind}},
+	{names: "unixsocket", value: text(func(c *Config) *string { return &c.UnixSocket })},
+	{names: "unixsocketperm", value: accessor{single(setSocketMode), getSocketMode}},
+	{names: "unixsocketgroup", value: text(func(c *Config) *string { return &c.UnixSocketGroup })},
+	{names: "timeout", value: live(parameter)},
+	{names: "tcp-keepalive", value: accessor{single(setKeepAlive), getKeepAlive}, note: "The default is 15."},
 	{
-		names: "maxclients", set: integer(func(c *Config) *int { return &c.MaxClients }, 1, math.MaxInt32),
+		names: "maxclients", value: live(integer(func(c *Config) *int { return &c.MaxClients }, 1, math.MaxInt32).set),
 		note: "The default is 12,000. Clients get at most 60 % of the open file limit.",
 	},
 
 	// Access.
-	{names: "protected-mode", set: yesNo(func(c *Config) *bool { return &c.ProtectedMode })},
-	{names: "requirepass", set: text(func(c *Config) *string { return &c.Accounts.Password })},
-	{names: "user", set: addUser},
-	{names: "aclfile", set: text(func(c *Config) *string { return &c.Accounts.File })},
+	{names: "protected-mode", value: live(yesNo(func(c *Config) *bool { return &c.ProtectedMode }).set)},
+	{names: "requirepass", value: live(text(func(c *Config) *string { return &c.Accounts.Password }).set)},
+	{names: "user", value: live(addUser)},
+	{names: "aclfile", value: text(func(c *Config) *string { return &c.Accounts.File })},
 	{
 		names: "acl-pubsub-default",
-		set:   toggle(func(c *Config) *bool { return &c.Accounts.AllChannels }, "allchannels", "resetchannels"),
+		value: toggle(func(c *Config) *bool { return &c.Accounts.AllChannels }, "allchannels", "resetchannels"),
 	},
-	{names: "rename-command", set: renameCommand},
+	{names: "rename-command", value: live(renameCommand)},
 	{
 		names: "enable-debug-command",
-		set:   choice(func(c *Config) *string { return &c.DebugCommand }, "no", "local", "yes"),
+		value: choice(func(c *Config) *string { return &c.DebugCommand }, "no", "local", "yes"),
 	},
 	{
 		names: "enable-module-command enable-protected-configs",
-		set:   choice(func(*Config) *string { return new(string) }, "no", "local", "yes"),
+		value: choice(func(*Config) *string { return new("no") }, "no", "local", "yes"),
 		note:  "Always `no`: clients can neither load modules nor change paths.",
 	},
 
 	// TLS.
-	{names: "tls-port", set: integer(func(c *Config) *int { return &c.TLS.Port }, 0, maxPort)},
-	{names: "tls-cert-file", set: text(func(c *Config) *string { return &c.TLS.CertFile })},
-	{names: "tls-key-file", set: text(func(c *Config) *string { return &c.TLS.KeyFile })},
-	{names: "tls-ca-cert-file", set: text(func(c *Config) *string { return &c.TLS.CAFile })},
-	{names: "tls-ca-cert-dir", set: text(func(c *Config) *string { return &c.TLS.CADir })},
+	{names: "tls-port", value: integer(func(c *Config) *int { return &c.TLS.Port }, 0, maxPort)},
+	{names: "tls-cert-file", value: text(func(c *Config) *string { return &c.TLS.CertFile })},
+	{names: "tls-key-file", value: text(func(c *Config) *string { return &c.TLS.KeyFile })},
+	{names: "tls-ca-cert-file", value: text(func(c *Config) *string { return &c.TLS.CAFile })},
+	{names: "tls-ca-cert-dir", value: text(func(c *Config) *string { return &c.TLS.CADir })},
 	{
 		names: "tls-auth-clients",
-		set:   choice(func(c *Config) *string { return &c.TLS.authClients }, "yes", "no", "optional"),
+		value: choice(func(c *Config) *string { return &c.TLS.authClients }, "yes", "no", "optional"),
 	},
-	{names: "tls-protocols", set: text(func(c *Config) *string { return &c.TLS.protocols }), note: "TLS 1.2 and 1.3."},
 	{
-		names: "tls-ciphers", set: text(func(c *Config) *string { return &c.TLS.ciphers }),
+		names: "tls-protocols", note: "TLS 1.2 and 1.3.",
+		value: text(func(c *Config) *string { return &c.TLS.protocols }),
+	},
+	{
+		names: "tls-ciphers", value: text(func(c *Config) *string { return &c.TLS.ciphers }),
 		note: "Selects among the ECDHE ciphers with AES-GCM or ChaCha20.",
 	},
 
 	// Data.
-	{names: "dir", set: single(setDir), note: "KataKV's data is in the subdirectory `katakv`."},
-	{names: "save", set: addSavePoints, note: forSnapshots},
-	{names: "appendonly", set: yesNo(func(c *Config) *bool { return &c.AppendOnly }), note: forSnapshots},
-	{names: "dbfilename", set: fileName(func(c *Config) *string { return &c.DBFilename }), note: forSnapshots},
-	{names: "appendfilename", set: fileName(func(c *Config) *string { return &c.AppendFilename }), note: forSnapshots},
-	{names: "appenddirname", set: fileName(func(c *Config) *string { return &c.AppendDirname }), note: forSnapshots},
-	{names: "shutdown-on-sigterm", set: setOnSignal, note: "It also applies to `SIGINT`."},
-	{names: "aof-load-truncated", set: yesNo(func(c *Config) *bool { return &c.AOFLoadTruncated }), note: forAdoption},
-	{names: "rdbchecksum", set: yesNo(func(c *Config) *bool { return &c.RDBChecksum }), note: forAdoption},
-	{names: "databases", set: single(setDatabases), note: "At most 16."},
-	{names: "maxmemory", set: single(setMaxMemory)},
-	{names: "maxmemory-policy", set: single(setEviction), note: "Except `allkeys-lrm` and `volatile-lrm`."},
-	{names: "proto-max-bulk-len", set: single(setMaxBulk), note: "At most, and by default, `64mb`."},
-	{names: "busy-reply-threshold lua-time-limit", set: setBusyThreshold},
-	{names: "script-timeout", set: parameter, note: "[Only KataKV has it](#katakvs-own-settings)."},
-	{names: "search-default-dialect", set: parameter},
-	{names: "notify-keyspace-events", set: parameter, note: "The classes `Ag$lshzxeKEtmdn`."},
-	{names: "tracking-table-max-keys", set: capped(parameters.MaxTrackedKeys, true)},
+	{names: "dir", value: accessor{single(setDir), getDir}, note: "KataKV's data is in the subdirectory `katakv`."},
+	{names: "save", value: live(addSavePoints), note: forSnapshots},
+	{names: "appendonly", value: live(yesNo(func(c *Config) *bool { return &c.AppendOnly }).set), note: forSnapshots},
+	{
+		names: "dbfilename", note: forSnapshots,
+		value: fileName(func(c *Config) *string { return &c.DBFilename }, unnamedDBFile),
+	},
+	{
+		names: "appendfilename", note: forSnapshots,
+		value: fileName(func(c *Config) *string { return &c.AppendFilename }, ""),
+	},
+	{
+		names: "appenddirname", note: forSnapshots,
+		value: fileName(func(c *Config) *string { return &c.AppendDirname }, ""),
+	},
+	{names: "shutdown-on-sigterm", value: accessor{setOnSignal, getOnSignal}, note: "It also applies to `SIGINT`."},
+	{
+		names: "aof-load-truncated", note: forAdoption,
+		value: yesNo(func(c *Config) *bool { return &c.AOFLoadTruncated }),
+	},
+	{names: "rdbchecksum", value: yesNo(func(c *Config) *bool { return &c.RDBChecksum }), note: forAdoption},
+	{names: "databases", value: live(single(setDatabases)), note: "At most 16."},
+	{names: "maxmemory", value: live(single(setMaxMemory))},
+	{names: "maxmemory-policy", value: live(single(setEviction)), note: "Except `allkeys-lrm` and `volatile-lrm`."},
+	{names: "proto-max-bulk-len", value: live(single(setMaxBulk)), note: "At most, and by default, `64mb`."},
+	{names: "busy-reply-threshold lua-time-limit", value: live(setBusyThreshold)},
+	{names: "script-timeout", value: live(parameter), note: "[Only KataKV has it](#katakvs-own-settings)."},
+	{names: "search-default-dialect", value: live(parameter)},
+	{names: "notify-keyspace-events", value: live(parameter), note: "The classes `Ag$lshzxeKEtmdn`."},
+	{names: "tracking-table-max-keys", value: live(capped(parameters.MaxTrackedKeys, true))},
 
 	// Process and monitoring.
 	{names: "include"}, // see Config.apply
-	{names: "daemonize", set: yesNo(func(c *Config) *bool { return &c.Daemonize })},
+	{names: "daemonize", value: yesNo(func(c *Config) *bool { return &c.Daemonize })},
 	{
 		names: "supervised", note: "Only systemd is notified.",
-		set: choice(func(c *Config) *string { return &c.Supervised }, "no", "auto", "systemd", "upstart"),
+		value: choice(func(c *Config) *string { return &c.Supervised }, "no", "auto", "systemd", "upstart"),
 	},
-	{names: "pidfile", set: text(func(c *Config) *string { return &c.PIDFile })},
-	{names: "loglevel", set: single(setLogLevel)},
-	{names: "logfile", set: text(func(c *Config) *string { return &c.LogFile })},
-	{names: "log-format", set: toggle(func(c *Config) *bool { return &c.LogJSON }, "json", "legacy", "logfmt")},
-	{names: "syslog-enabled", set: yesNo(func(c *Config) *bool { return &c.Syslog.Enabled })},
-	{names: "syslog-ident", set: text(func(c *Config) *string { return &c.Syslog.Ident })},
+	{names: "pidfile", value: text(func(c *Config) *string { return &c.PIDFile })},
+	{names: "loglevel", value: live(single(setLogLevel))},
+	{names: "logfile", value: text(func(c *Config) *string { return &c.LogFile })},
+	{names: "log-format", value: toggle(func(c *Config) *bool { return &c.LogJSON }, "json", "legacy", "logfmt")},
+	{names: "syslog-enabled", value: yesNo(func(c *Config) *bool { return &c.Syslog.Enabled })},
+	{names: "syslog-ident", value: text(func(c *Config) *string { return &c.Syslog.Ident })},
 	{
 		names: "syslog-facility",
-		set: choice(func(c *Config) *string { return &c.Syslog.Facility },
+		value: choice(func(c *Config) *string { return &c.Syslog.Facility },
 			"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"),
 	},
 	{
 		names: "slowlog-log-slower-than commandlog-execution-slower-than commandlog-request-larger-than " +
 			"commandlog-reply-larger-than latency-monitor-threshold latency-tracking latency-tracking-info-percentiles",
-		set: parameter,
+		value: live(parameter),
 	},
 	{
 		names: "slowlog-max-len commandlog-slow-execution-max-len commandlog-large-request-max-len " +
 			"commandlog-large-reply-max-len",
-		set: capped(parameters.MaxLogEntries, false), note: "At most 10,000.",
+		value: live(capped(parameters.MaxLogEntries, false)), note: "At most 10,000.",
 	},
 
 	{
@@ -115,7 +130,8 @@ var table = []directive{
 			"rdb-save-incremental-fsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage " +
 			"auto-aof-rewrite-min-size aof-use-rdb-preamble aof-timestamp-enabled aof-rewrite-incremental-fsync " +
 			"aof-disable-auto-gc aof-load-corrupt-tail-max-size rdb-version-check sanitize-dump-payload " +
-			"shutdown-timeout shutdown-on-sigint",
+			"shutdown-timeout shutdown-on-sigint backupdirname backup-sealed-ttl bgsave-default-method " +
+			"forkless-policy forkless-infrastructure-enabled",
 	},
 	{
 		class: irrelevant, note: "Values are stored on disk, in other encodings.",
@@ -124,7 +140,9 @@ var table = []directive{
 			"list-compress-depth set-max-intset-entries set-max-listpack-entries set-max-listpack-value " +
 			"zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value " +
 			"hll-sparse-max-bytes stream-node-max-bytes stream-node-max-entries array-slice-size array-sparse-kmax " +
-			"array-sparse-kmin",
+			"array-sparse-kmin bitmap-default-roaring hash-min-template-entries hash-max-template-entries " +
+			"hash-rdb-load-min-template-entries hash-rdb-load-max-template-entries " +
+			"hash-rdb-load-template-disassembly-threshold",
 	},
 	{
 		class: irrelevant, note: "KataKV manages memory, expiry and eviction differently.",
@@ -134,7 +152,7 @@ var table = []directive{
 			"lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del " +
 			"lazyfree-lazy-user-flush lazyexpire-nested-arbitrary-keys lfu-decay-time lfu-log-factor " +
 			"maxmemory-samples maxmemory-eviction-tenacity key-memory-histograms hash-seed oom-score-adj " +
-			"oom-score-adj-values",
+			"oom-score-adj-values maxmemory-scripts",
 	},
 	{
 		class: irrelevant, note: "KataKV uses all CPUs, and has no main event loop.",
@@ -142,7 +160,8 @@ var table = []directive{
 			"prefetch-batch-max-size server-cpulist server_cpulist bio-cpulist bio_cpulist aof-rewrite-cpulist " +
 			"aof_rewrite_cpulist bgsave-cpulist bgsave_cpulist max-new-connections-per-cycle " +
 			"max-new-tls-connections-per-cycle min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply " +
-			"min-string-size-avoid-copy-reply-threaded tcp-backlog mptcp vset-force-single-threaded-execution",
+			"min-string-size-avoid-copy-reply-threaded tcp-backlog mptcp vset-force-single-threaded-execution " +
+			"priority-subnets priority-preemptive-poll-interval-us maxclients-reserved",
 	},
 	{
 		class: irrelevant, note: "Client buffers and logs have fixed limits, and scripts a fixed API.",
@@ -161,7 +180,8 @@ var table = []directive{
 			"replica-ignore-maxmemory replica-lazy-flush replica-priority replica-read-only " +
 			"replica-serve-stale-data slave-announce-ip slave-announce-port slave-ignore-maxmemory " +
 			"slave-lazy-flush slave-priority slave-read-only slave-serve-stale-data socket-mark-id " +
-			"tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-replication",
+			"tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-replication " +
+			"tls-expected-peer-name repl-compression repl-compression-max-latency repl-throttling-enabled",
 	},
 	{
 		class: irrelevant, note: "They apply only to Redis Cluster.",
@@ -178,7 +198,8 @@ var table = []directive{
 			"cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes " +
 			"cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks " +
 			"cluster-slot-migration-sync-buffer-drain-timeout cluster-slot-migration-write-pause-timeout " +
-			"cluster-slot-stats-enabled slot-migration-max-failover-repl-bytes tls-cluster",
+			"cluster-slot-stats-enabled slot-migration-max-failover-repl-bytes tls-cluster " +
+			"cluster-bus-port-protected-mode cluster-replica-priority",
 	},
 	{
 		class: irrelevant, note: "They tune OpenSSL. Changed certificate files are reloaded without a directive.",
@@ -190,11 +211,13 @@ var table = []directive{
 		names: "always-show-logo set-proc-title proc-title-template locale-collate crash-log-enabled " +
 			"crash-memcheck-enabled ignore-warnings log-timestamp-format hide-user-data-from-log watchdog-period " +
 			"use-exit-on-panic enable-debug-assert debug-context key-load-delay rdb-key-save-delay " +
-			"loading-process-events-interval-bytes extended-redis-compatibility",
+			"loading-process-events-interval-bytes extended-redis-compatibility stream-stats hotkeys-top-k " +
+			"hotkeys-sampling-percentage hotkeys-window-seconds",
 	},
 	{
 		class: irrelevant, note: "They tune modules, or transports that are not enabled.",
-		names: "search-* search.* json.* bf-* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector",
+		names: "search-* search.* json.* bf-* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector " +
+			"json-legacy-rdb-depth-limit",
 	},
 
 	{
@@ -217,6 +240,23 @@ var table = []directive{
 	{
 		class: unsupported, names: "import-mode", harmless: isOneOf("no"),
 		note: "copy data with `katakv import`",
+	},
+	{
+		class: unsupported, names: "preload-file", harmless: isOneOf(""),
+		note: "put the files into `dir`, or copy them with `katakv import`",
+	},
+	{
+		class: unsupported, names: "json-auto-create-deep-paths", harmless: isOneOf("no", "off"),
+		note: "create the parents of a path before you set it",
+	},
+	{class: unsupported, names: "role", note: "give the rules of the role to each of its users"},
+	{
+		class: unsupported, names: "tls-groups", harmless: isOneOf(""),
+		note: "the key exchange groups are fixed; remove the line",
+	},
+	{
+		class: unsupported, names: "tls-alt-cert-file tls-alt-key-file tls-alt-key-file-pass", harmless: isOneOf(""),
+		note: "use one certificate that all clients accept",
 	},
 	{class: unsupported, names: "rdma-port", harmless: isOneOf("0"), note: "use `port` or `unixsocket`"},
 	{

@@ -39,7 +39,7 @@ func TestEachDirectiveHasOneCompleteRow(t *testing.T) {
 	count := 0
 	for _, row := range table {
 		count += len(strings.Fields(row.names))
-		if (row.set != nil) != (row.class == honored && row.names != "include") || row.class != honored && row.note == "" {
+		if (row.value.set != nil) != (row.class == honored && row.names != "include") || row.class != honored && row.note == "" {
 			t.Errorf("the row of %s is incomplete", row.names)
 		}
 	}
@@ -62,7 +62,7 @@ func TestDirectivesOfRealServers(t *testing.T) {
 				if name == "replicaof" || name == "slaveof" { // reported as empty, which is no valid argument
 					value = "no one"
 				}
-				if _, err := Load([]string{"--" + name, value}, nil); err != nil {
+				if _, err := Load([]string{"--" + name, value}, nil, Environment{}); err != nil {
 					t.Errorf("%s %q: %v", name, value, err)
 				}
 			}
@@ -81,7 +81,7 @@ func TestOptionsAsInRedis(t *testing.T) {
 		{"--requirepass", "x", "--RequirePass", ""},
 		{"--save", "60 1", "--requirepass x", "--save"},
 	} {
-		c, err := Load(args, nil)
+		c, err := Load(args, nil, Environment{})
 		if err != nil {
 			t.Fatalf("%q: %v", args, err)
 		}

@@ -1,6 +1,7 @@
 package redisconf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// setter is the type of [directive.set].
+// setter is the type of [accessor.set].
 type setter = func(c *Config, name string, args []string) error
 
 // single returns the setter of a directive with exactly one argument.
@@ -31,22 +32,30 @@ func single(set func(c *Config, value string) error) setter {
 	}
 }
 
-func text(field func(*Config) *string) setter {
-	return single(func(c *Config, value string) error {
-		*field(c) = value
-		return nil
-	})
+// live returns the accessor of a directive that CONFIG GET takes from the running server, or does not report.
+func live(set setter) accessor { return accessor{set: set} }
+
+// scalar returns the accessor of a field that is parsed from one argument.
+func scalar[T string | int](field func(*Config) *T, parse func(string) (T, error)) accessor {
+	set := func(c *Config, value string) (err error) {
+		*field(c), err = parse(value)
+		return err
+	}
+	return accessor{single(set), func(c *Config) string { return fmt.Sprint(*field(c)) }}
 }
 
-// fileName returns the setter of a directive that names a file within dir, such as dbfilename. Like Redis, it rejects
-// paths.
-func fileName(field func(*Config) *string) setter {
-	return single(func(c *Config, value string) error {
-		if value == "" || strings.ContainsAny(value, `/\`) {
-			return errors.New("it must be a file name, not a path")
+func text(field func(*Config) *string) accessor {
+	return scalar(field, func(value string) (string, error) { return value, nil })
+}
+
+// fileName returns the accessor of a directive that names a file within dir, such as dbfilename. Like Redis, it rejects
+// paths. ifEmpty replaces an empty name, which is otherwise an error.
+func fileName(field func(*Config) *string, ifEmpty string) accessor {
+	return scalar(field, func(value string) (string, error) {
+		if value = cmp.Or(value, ifEmpty); value == "" || strings.ContainsAny(value, `/\`) {
+			return "", errors.New("it must be a file name, not a path")
 		}
-		*field(c) = value
-		return nil
+		return value, nil
 	})
 }
 
@@ -58,23 +67,26 @@ func choose(value string, choices ...string) (string, error) {
 	return "", fmt.Errorf("%.40q is not one of %s", value, strings.Join(choices, ", "))
 }
 
-func choice(field func(*Config) *string, choices ...string) setter {
-	return single(func(c *Config, value string) (err error) {
-		*field(c), err = choose(value, choices...)
-		return err
-	})
+func choice(field func(*Config) *string, choices ...string) accessor {
+	return scalar(field, func(value string) (string, error) { return choose(value, choices...) })
 }
 
-// toggle returns the setter of a field that is true for the first of the choices.
-func toggle(field func(*Config) *bool, choices ...string) setter {
-	return single(func(c *Config, value string) error {
+// toggle returns the accessor of a field that is true for the first of the choices.
+func toggle(field func(*Config) *bool, choices ...string) accessor {
+	set := func(c *Config, value string) error {
 		chosen, err := choose(value, choices...)
 		*field(c) = chosen == choices[0]
 		return err
-	})
+	}
+	return accessor{single(set), func(c *Config) string {
+		if *field(c) {
+			return choices[0]
+		}
+		return choices[1]
+	}}
 }
 
-func yesNo(field func(*Config) *bool) setter { return toggle(field, "yes", "no") }
+func yesNo(field func(*Config) *bool) accessor { return toggle(field, "yes", "no") }
 
 func parseInteger(value string, least, most int) (int, error) {
 	n, err := strconv.Atoi(value)
@@ -84,11 +96,8 @@ func parseInteger(value string, least, most int) (int, error) {
 	return n, nil
 }
 
-func integer(field func(*Config) *int, least, most int) setter {
-	return single(func(c *Config, value string) (err error) {
-		*field(c), err = parseInteger(value, least, most)
-		return err
-	})
+func integer(field func(*Config) *int, least, most int) accessor {
+	return scalar(field, func(value string) (int, error) { return parseInteger(value, least, most) })
 }
 
 func parseMemory(value string) (int64, error) {
@@ -163,6 +172,20 @@ func setBind(c *Config, _ string, args []string) error {
 	return nil
 }
 
+func getBind(c *Config) string {
+	var hosts []string
+	for _, address := range c.Bind {
+		host := address.Host
+		if address.Optional {
+			host = "-" + host
+		}
+		hosts = append(hosts, host)
+	}
+	return strings.Join(hosts, " ")
+}
+
+func getDir(c *Config) string { return c.Dir }
+
 func setDir(c *Config, value string) error {
 	if value == "" {
 		return errors.New("it is empty")
@@ -179,6 +202,15 @@ func setSocketMode(c *Config, value string) error {
 	}
 	c.UnixSocketMode = fs.FileMode(mode)
 	return nil
+}
+
+func getSocketMode(c *Config) string { return fmt.Sprintf("%o", c.UnixSocketMode) }
+
+// defaultKeepAlive is that of package net.
+const defaultKeepAlive = 15 * time.Second
+
+func getKeepAlive(c *Config) string {
+	return fmt.Sprint(int64(cmp.Or(c.KeepAlive, defaultKeepAlive) / time.Second))
 }
 
 // setKeepAlive applies tcp-keepalive, in seconds. Redis disables keepalive with 0, but package net with a negative
@@ -276,4 +308,8 @@ func setOnSignal(c *Config, _ string, args []string) error {
 		}
 	}
 	return nil
+}
+
+func getOnSignal(c *Config) string {
+	return cmp.Or(map[saving.Shutdown]string{saving.ForceSave: "save", saving.NoSave: "nosave"}[c.OnSignal], "default")
 }

@@ -43,24 +43,25 @@ func scriptChecker(rules []byte) scripting.Authorizer {
 	renames := new(Renames)
 	// addScriptLine moves the renames into renames, which leaves only the selectors.
 	user := Compile(&placement.User{Name: string(lines[0]), Rules: slices.DeleteFunc(lines[1:], renames.addScriptLine)})
-	denial := func(v Decision) *katakv.Error {
+	denial := func(v Decision) (scripting.Denial, *katakv.Error) {
 		err := v.Error(user)
-		return katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
+		return scripting.Denial{Reason: uint8(v.Reason), Object: v.Object},
+			katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
 	}
 	return scripting.Authorizer{
 		Translate: renames.Translate,
-		Check: func(spec *command.Spec, args [][]byte) *katakv.Error {
+		Check: func(spec *command.Spec, args [][]byte) (scripting.Denial, *katakv.Error) {
 			v := user.Check(spec, args)
 			if v.Reason == Allowed {
-				return renames.CheckIndirect(spec, args)
+				return scripting.Denial{}, renames.CheckIndirect(spec, args)
 			}
 			return denial(v)
 		},
-		CheckPrefixes: func(spec *command.Spec, args [][]byte, prefixes []string) *katakv.Error {
+		CheckPrefixes: func(spec *command.Spec, args [][]byte, prefixes []string) (scripting.Denial, *katakv.Error) {
 			if v := user.CheckPrefixes(spec, args, prefixes, command.NeedsRead); v.Reason != Allowed {
 				return denial(v)
 			}
-			return nil
+			return scripting.Denial{}, nil
 		},
 	}
 }

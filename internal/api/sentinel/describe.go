@@ -85,7 +85,7 @@ func (c *conn) info(args []string) {
 	add("Server", "redis_version:"+s.config.RedisVersion, "redis_mode:sentinel", "run_id:"+v.id, "tcp_port:"+port,
 		fmt.Sprintf("uptime_in_seconds:%.0f", (clock.Monotonic()-s.started).Seconds()))
 	add("Clients", fmt.Sprint("connected_clients:", len(s.connections())),
-		fmt.Sprint("maxclients:", s.config.MaxConnections))
+		fmt.Sprint("maxclients:", s.config.MaxConnections.Load()))
 	add("Sentinel", "sentinel_masters:1", "sentinel_tilt:0", "sentinel_tilt_since_seconds:-1",
 		"sentinel_running_scripts:0", "sentinel_scripts_queue_length:0", "sentinel_simulate_failure_flags:0",
 		fmt.Sprintf("master0:name=%s,status=%s,address=%s,slaves=0,sentinels=%d",

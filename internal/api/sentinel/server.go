@@ -59,7 +59,7 @@ type Config struct {
 
 	// Open counts the connections of all ports of the node, and MaxConnections bounds it.
 	Open           *atomic.Int64
-	MaxConnections int
+	MaxConnections *atomic.Int64
 	// TooManyClients, unless nil, is called for each client beyond that.
 	TooManyClients func(client net.Addr)
 
@@ -144,7 +144,7 @@ func (s *Server) serve(c *conn) {
 	defer c.close()
 	defer context.AfterFunc(s.ctx, c.close)()
 	defer s.config.Open.Add(-1)
-	if s.config.Open.Add(1) > int64(s.config.MaxConnections) {
+	if s.config.Open.Add(1) > s.config.MaxConnections.Load() {
 		if s.config.TooManyClients != nil {
 			s.config.TooManyClients(c.net.RemoteAddr())
 		}

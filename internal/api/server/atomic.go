@@ -75,6 +75,7 @@ func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
 	}
 	batch.Order, batch.TornReads = c.order(topology), &c.tornReads
 	c.push.Run(c.server.ctx, batch, topology)
+	c.logScriptDenials(batch.Calls)
 }
 
 // crossSlotTxn is a transaction with keys in several slots or databases.
@@ -143,7 +144,7 @@ func (r *request) runCrossSlot(
 	if anyWrites(batch.Calls) {
 		batch.Atomic.Idempotent = id
 	}
-	if !r.awaitPause(anyWrites(batch.Calls)) {
+	if !r.awaitPauseFor(batch.Calls...) {
 		r.closing = true
 		return router.Call{}, errStopping
 	}

@@ -252,7 +252,9 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	}
 	if len(w.calls) > 0 && !w.executed {
 		// CLIENT PAUSE holds the batch here, before any of it has taken effect.
-		if !c.awaitPause(anyWrites(w.calls)) {
+		if !c.awaitPauseFor(w.calls...) {
+			w.writer.Error(errPausedClientGone.Error())
+			c.flush(w)
 			return false
 		}
 		c.run(w.calls, w.callOptions, topology)
@@ -407,7 +409,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 		return false
 	}
 	c.replies.release() // connections that waited for capacity while holding some could deadlock
-	if !c.awaitPause(anyWrites(w.calls[i:])) {
+	if !c.awaitPauseFor(w.calls[i:]...) {
 		return false
 	}
 	calls, callOptions, n := w.calls[i:], w.callOptions[i:], 1

@@ -140,7 +140,9 @@ type Config struct {
 	MaxConnections int
 	// Open counts open connections. Servers that share the limit on open files of one process share one counter, and
 	// MaxConnections then bounds their sum.
-	Open            *atomic.Int64
+	Open *atomic.Int64
+	// MaxOpen is shared like Open. It starts as MaxConnections, and CONFIG SET maxclients changes it.
+	MaxOpen         *atomic.Int64
 	MaxCommandBytes int // Of a command or transaction; at most, and by default, katakv.MaxCommandBytes.
 	MaxInputBytes   int // At least twice the largest value, or that can never be received.
 	InputWait       time.Duration
@@ -181,7 +183,8 @@ func (c Config) withDefaults() Config {
 		c.Open = new(atomic.Int64)
 	}
 	c.LogLevel = cmp.Or(c.LogLevel, new(slog.LevelVar))
-	c.MaxConnections = cmp.Or(c.MaxConnections, connectionsFor(disk.MaxOpenFiles()))
+	c.MaxOpen = cmp.Or(c.MaxOpen, new(atomic.Int64))
+	c.MaxOpen.Store(int64(cmp.Or(c.MaxConnections, connectionsFor(disk.MaxOpenFiles()))))
 	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, katakv.MaxCommandBytes)
 	c.MaxInputBytes = cmp.Or(c.MaxInputBytes, DefaultMaxInputBytes)
 	c.MaxBacklogBytes = cmp.Or(c.MaxBacklogBytes, DefaultMaxBacklogBytes)
@@ -220,6 +223,8 @@ type Backend interface {
 	// their replies; done must not block. If it returns false, nothing was executed and the batch may be given to Run.
 	TrySubmit(ctx context.Context, batch router.Batch, done func()) bool
 
+	// IsReadOnlyScript reports whether op is a script or function that declares no-writes.
+	IsReadOnlyScript(ctx context.Context, op command.Operation) bool
 	// Conflicts returns the keys for which this node's transactions over several slots have competed most.
 	Conflicts() []coordinator.Conflict
 }

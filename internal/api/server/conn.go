@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/socket"
@@ -83,13 +84,15 @@ type conn struct {
 	answering atomic.Bool
 	// writing is set from a write's check for CLIENT PAUSE until the next command, or until replies are sent.
 	writing atomic.Bool
+	// wokenForRedirect is set if the next timeout of a read comes from [conn.wakeForRedirect].
+	wokenForRedirect atomic.Bool
 }
 
 // newConn returns the state of a newly accepted client connection: RESP2, database 0, and not yet authenticated. In
 // protected mode, a client on another machine starts with its commands restricted.
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
-	c.push = s.pubsub.NewClient(c.net.Conn)
+	c.push = s.pubsub.NewClient(c.net.Conn, c.wakeForRedirect)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
 	c.replies = replyShare{
 		ctx: s.ctx, outbox: &c.outbox, budget: s.unread, status: &c.status, small: smallReplyBytes(s.unread),
@@ -156,9 +159,14 @@ func (c *conn) read() bool {
 		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
 			_ = c.net.SetReadDeadline(*until)
 		}
+		c.push.AcceptRedirects() // likewise
 		err := c.receive(space)
 		if err == nil {
 			return true
+		}
+		if isTimeout(err) && c.wokenForRedirect.Swap(false) {
+			c.hasReadDeadline = true
+			continue
 		}
 		// dismiss has interrupted the read. The client may still send a command until its grace period ends.
 		if isTimeout(err) && c.dismissed() && !c.overdue() {
@@ -173,6 +181,15 @@ func (c *conn) read() bool {
 		}
 		// The client was silent for IdleAfter and has no unfinished command: release the large buffer.
 		c.parser = resp.NewParser(c.parserLimits())
+	}
+}
+
+// wakeForRedirect makes an idle connection accept the invalidations that another one redirects to it. With RESP2 it
+// must subscribe first, and a blocked one accepts them when its command ends.
+func (c *conn) wakeForRedirect() {
+	if c.status.profile().protocol == resp.Protocol3 && c.blockingCall.Load() == nil {
+		c.wokenForRedirect.Store(true)
+		c.net.wake()
 	}
 }
 
@@ -272,10 +289,8 @@ func (c *conn) answer() bool {
 	defer w.release()
 	defer c.replies.release()
 	for first := true; ; first = false {
-		// A client that has disconnected may have resent the rest of its pipeline to another node. One that has
-		// closed only its sending side looks the same, and still reads the replies of the commands that were executed.
-		if !first && c.abandoned() {
-			c.flush(w)
+		// A client that has disconnected may have resent the rest of its pipeline to another node.
+		if !first && c.abandoned(w) {
 			return false
 		}
 		// A nil topology means that w holds no batch yet.
@@ -357,8 +372,20 @@ func (c *conn) close() {
 // client has disconnected. The client may have given up, and sent them to another node.
 const staleInput = 500 * time.Millisecond
 
-// abandoned reports whether the client has gone while its commands waited.
-func (c *conn) abandoned() bool {
+// resetWait is how long a closed client has to answer with a TCP reset. It covers a round trip within a continent.
+const resetWait = 50 * time.Millisecond
+
+// abandoned reports whether the client has gone while its commands waited. A client that has closed only its sending
+// side looks the same at first. So the replies in w are sent, which makes a closed one reset the connection.
+func (c *conn) abandoned(w *workspace) bool {
 	waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
-	return waited > int64(staleInput) && c.net.Gone()
+	if waited <= int64(staleInput) || !c.net.Gone() {
+		return false
+	}
+	if !c.flush(w) {
+		return true
+	}
+	<-clock.After(resetWait)
+	c.recordInput() // the next check follows after staleInput
+	return c.net.failed()
 }

@@ -38,8 +38,8 @@ type Directives struct {
 	Saver *saving.Saver
 	// Shutdown asks the node to stop, and returns at once. It takes over the connection of the client that has asked.
 	Shutdown func(how saving.Shutdown, client net.Conn)
-	// Reported has further values for CONFIG GET.
-	Reported map[string]string
+	// Reported has further parameters for CONFIG.
+	Reported parameters.Directives
 }
 
 // ACLFile is the file of ACL LOAD and ACL SAVE.

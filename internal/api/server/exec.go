@@ -164,7 +164,7 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 	if op.Writes() {
 		op.Idempotent = id
 	}
-	if !r.awaitPause(op.Writes()) {
+	if !r.awaitPauseFor(router.Call{Operation: op}) {
 		r.closing = true
 		return call, errStopping
 	}

@@ -94,6 +94,10 @@ func (b *fakeBackend) suspect(node katakv.NodeID) {
 	b.silent = node
 }
 
+func (*fakeBackend) IsReadOnlyScript(_ context.Context, op command.Operation) bool {
+	return op.DeclaresNoWrites()
+}
+
 func (b *fakeBackend) Conflicts() []coordinator.Conflict {
 	return []coordinator.Conflict{{DB: 3, Key: "hot", Count: 7}}
 }
@@ -147,6 +151,11 @@ func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
 	sequence := pipeline.New(batch)
 	for stage, more := sequence.Next(b.Topology()); more; stage, more = sequence.Next(b.Topology()) {
 		b.runStage(ctx, stage)
+	}
+	for i := range batch.Calls {
+		if call := &batch.Calls[i]; !call.KeepsMessages { // as the node does
+			call.Reply.TakePublished(func(_, _ []byte, _ bool) {})
+		}
 	}
 }
 

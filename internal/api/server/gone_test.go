@@ -3,8 +3,10 @@ package server_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -55,8 +57,32 @@ func TestClientsThatCloseHaveGone(t *testing.T) {
 	})
 }
 
-// TestHalfClosedClientGetsTheRepliesSoFar has a pipeline whose rest is dropped, because its client seems to have gone.
-func TestHalfClosedClientGetsTheRepliesSoFar(t *testing.T) {
+func TestPipelineOfAHalfClosedClientRunsToItsEnd(t *testing.T) {
+	conn, _, _ := stallPipeline(t, (*net.TCPConn).CloseWrite)
+	if got, err := io.ReadAll(conn); err != nil || string(got) != "+OK\r\n+PONG\r\n+OK\r\n" {
+		t.Errorf("got %q, %v; want all three replies", got, err)
+	}
+}
+
+// The client may have sent the rest to another node.
+func TestStalledPipelineOfAClosedClientIsDropped(t *testing.T) {
+	_, b, address := stallPipeline(t, (*net.TCPConn).Close)
+	require.Eventually(t, time.Minute, func() error {
+		conn := dial(t, address)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, encode("CLIENT", "LIST")+encode("QUIT"))
+		if list, _ := io.ReadAll(conn); strings.Count(string(list), " addr=") != 1 {
+			return fmt.Errorf("the clients are %q", list)
+		}
+		return nil
+	})
+	if len(b.clients) > 0 {
+		t.Error("the last write was executed")
+	}
+}
+
+// stallPipeline sends two writes in separate batches, and ends the connection. The first one takes a second.
+func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, _ *watchingBackend, address string) {
 	b := &watchingBackend{clients: make(chan router.Client, 2), goOn: make(chan struct{})}
 	var seconds atomic.Int64
 	n := startNode(t, router.Forward, func(config *server.Config, fake *fakeBackend) {
@@ -68,7 +94,7 @@ func TestHalfClosedClientGetsTheRepliesSoFar(t *testing.T) {
 		t.Fatal("the connection is not over TCP")
 	}
 	_, err := io.WriteString(conn, encode("SET", "k", "1")+encode("PING")+encode("SET", "k", "2"))
-	if err := errors.Join(err, conn.CloseWrite()); err != nil {
+	if err := errors.Join(err, end(conn)); err != nil {
 		t.Fatal(err)
 	}
 	client := <-b.clients
@@ -80,7 +106,5 @@ func TestHalfClosedClientGetsTheRepliesSoFar(t *testing.T) {
 	})
 	seconds.Add(1)
 	close(b.goOn)
-	if got, err := io.ReadAll(conn); err != nil || string(got) != "+OK\r\n+PONG\r\n" {
-		t.Errorf("got %q, %v; want the replies of the first two commands", got, err)
-	}
+	return conn, b, n.address()
 }

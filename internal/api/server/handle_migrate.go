@@ -50,13 +50,6 @@ func (r *request) migrate() {
 	if r.Failed(refusal) {
 		return
 	}
-	if !r.awaitPause(true) {
-		r.closing = true
-		return
-	}
-	if r.rejectedAfterWait() {
-		return
-	}
 	m := migration{request: r, Migration: parsed}
 	found, err := m.run()
 	if m.other != nil {

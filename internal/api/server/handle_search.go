@@ -24,13 +24,9 @@ var (
 		"the search results of this transaction exceed %d MiB: pipeline without MULTI", search.MaxReplyBytes>>20)
 )
 
-// search answers an FT.* command. One that writes first waits for the end of a CLIENT PAUSE. The permissions are
-// checked again, because they may have changed meanwhile.
+// search answers an FT.* command.
 func (r *request) search() {
-	if r.Spec.Flags.Has(command.SpecWrite) && !r.awaitPause(true) {
-		r.closing = true
-		r.Error(errStopping)
-	} else if r.CheckLevel() && !r.Failed(r.recheckAccess(nil)) {
+	if r.CheckLevel() {
 		r.writeSearch(r.executeSearch(r.Spec, r.Args, r.db.current()))
 	}
 }
@@ -55,7 +51,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	}
 	reply := r.server.config.Search.Execute(r.server.ctx, &call)
 	if d := call.Denial; d.Reason != access.Allowed {
-		r.server.recorder.LogDenial(&r.status, d.Reason, d.Object, call.User.Name(), r.transaction.open)
+		r.server.recorder.LogDenial(&r.status, d.Reason, d.Object, call.User.Name(), r.denialContext())
 	}
 	r.replies.hold(&reply)
 	return &reply

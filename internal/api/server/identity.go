@@ -171,8 +171,25 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 	if v.Reason == access.Allowed {
 		return nil
 	}
-	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.transaction.open)
+	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.denialContext())
 	return v.Error(user)
+}
+
+func (c *conn) denialContext() monitoring.DenialContext {
+	if c.transaction.open {
+		return monitoring.InMulti
+	}
+	return monitoring.AtTopLevel
+}
+
+// logScriptDenials adds the calls that were forbidden to scripts to the ACL log.
+func (c *conn) logScriptDenials(calls []router.Call) {
+	for i := range calls {
+		for _, d := range calls[i].ScriptDenials {
+			user := c.identity.user.Name()
+			c.server.recorder.LogDenial(&c.status, access.Reason(d.Reason), d.Object, user, monitoring.InScript)
+		}
+	}
 }
 
 // signIn authenticates the client for AUTH or HELLO, and reports whether that succeeded. Otherwise it writes the error,
@@ -184,7 +201,7 @@ func (r *request) signIn(name string, password []byte) bool {
 	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
-		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, r.Spec.FullName(), name, r.transaction.open)
+		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, r.Spec.FullName(), name, r.denialContext())
 		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}

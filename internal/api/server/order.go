@@ -56,7 +56,12 @@ func (c *conn) interrupted() bool {
 
 // skipsControl reports whether a command outside a batch is refused because it would overtake a failed write.
 func (c *conn) skipsControl(spec *command.Spec) bool {
-	return c.interrupted() && !c.transaction.open &&
+	return c.interrupted() && c.hasEffectNow(spec)
+}
+
+// hasEffectNow reports whether a command outside a batch writes or publishes, and is not only queued.
+func (c *conn) hasEffectNow(spec *command.Spec) bool {
+	return !c.transaction.open &&
 		(spec.Flags.Has(command.SpecWrite) || spec.Name == "publish" || spec.Name == "spublish")
 }
 

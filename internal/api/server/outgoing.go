@@ -116,21 +116,22 @@ func (r *request) SendPartial() bool {
 
 func (r *request) subscribe() {
 	if r.CheckLevel() {
-		defer r.sendDespiteReplyOff(r.W.Len())
+		defer r.sendConfirmations(r.W.Len())
 		r.push.Subscribe(&r.Request)
 	}
 }
 
 func (r *request) unsubscribe() {
-	defer r.sendDespiteReplyOff(r.W.Len())
+	defer r.sendConfirmations(r.W.Len())
 	r.push.Unsubscribe(&r.Request)
 }
 
-// sendDespiteReplyOff sends what was written since position from: CLIENT REPLY OFF does not suppress confirmations of
-// subscriptions.
-func (r *request) sendDespiteReplyOff(from int) {
-	if r.replyMode.off {
-		written := slices.Clone(r.W.Bytes()[from:])
+// sendConfirmations sends what was written since position from: CLIENT REPLY does not suppress confirmations of
+// subscriptions. They do use up a SKIP.
+func (r *request) sendConfirmations(from int) {
+	if r.replyMode != (replyMode{}) {
+		written := slices.Concat(r.outgoing(r.W.Bytes()[:from]), r.W.Bytes()[from:])
+		r.replyMode.skip = false
 		r.W.Reset()
 		_ = r.deliver(written) // if it fails, so does the next read or write
 	}

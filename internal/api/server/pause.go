@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // pause is the effect of a CLIENT PAUSE.
@@ -69,6 +72,27 @@ func (c *conn) awaitPause(writes bool) bool {
 			return false
 		}
 	}
+}
+
+// errPausedClientGone is for a client that has closed only its sending side.
+var errPausedClientGone = katakv.Errorf(katakv.CodeClusterDown,
+	"the connection was closed during CLIENT PAUSE: this command and the following ones were not executed")
+
+// awaitPauseFor is [conn.awaitPause] for data commands. As in Redis, scripts that declare no-writes count as reads.
+func (c *conn) awaitPauseFor(calls ...router.Call) bool {
+	writes := anyWrites(calls)
+	if writes && c.server.pauses.active() {
+		writes = slices.ContainsFunc(calls, func(call router.Call) bool { return c.mayWrite(call.Operation) })
+	}
+	return c.awaitPause(writes)
+}
+
+// mayWrite is [command.Operation.Writes] with regard to the flags of scripts. It may have to fetch their source.
+func (c *conn) mayWrite(op command.Operation) bool {
+	if t := txn.Of(&op); t != nil {
+		return slices.ContainsFunc(t.Commands, c.mayWrite)
+	}
+	return op.Writes() && !c.server.config.Backend.IsReadOnlyScript(c.server.ctx, op)
 }
 
 // anyWrites reports whether one of the calls may change data. It must never miss a write: besides CLIENT PAUSE,

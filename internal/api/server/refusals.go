@@ -62,5 +62,5 @@ func (s *Server) RecordTooManyClients(client net.Addr) {
 		raise = "maxclients, and the open file limit (ulimit -n) if necessary"
 	}
 	s.config.Refusals.Record(refusals.Connection, client.String(), katakv.Exhaustedf(
-		"too many clients, maxclients is %d: pool connections, or raise %s", s.config.MaxConnections, raise))
+		"too many clients, maxclients is %d: pool connections, or raise %s", s.config.MaxOpen.Load(), raise))
 }

@@ -11,8 +11,8 @@ import (
 // Permissions are checked when a command is parsed. A command may then wait: for elements, for the end of CLIENT PAUSE,
 // or for its client to read earlier replies. This file applies changes of users to such commands.
 
-// EnforceUsers ends the blocked commands that the current cluster map forbids, and disconnects the subscribers and
-// monitors of deleted users. When it returns, none of those commands can take an element any more.
+// EnforceUsers ends the blocked commands that the current cluster map forbids, and disconnects forbidden subscribers,
+// and the monitors of deleted users. When it returns, none of those commands can take an element any more.
 func (s *Server) EnforceUsers() {
 	var revoked []*blockingCall
 	for _, c := range s.connections() {
@@ -20,7 +20,7 @@ func (s *Server) EnforceUsers() {
 			w.revoke()
 			revoked = append(revoked, w)
 		}
-		if c.push.UserDeleted() {
+		if c.push.Revoked() {
 			c.dismiss()
 		}
 	}
@@ -52,7 +52,7 @@ func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	if v.Reason == access.Allowed { // granted again meanwhile
 		return katakv.Errorf(katakv.CodeNoPermission, "the permission was revoked while the command waited: retry")
 	}
-	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.transaction.open)
+	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.denialContext())
 	return v.Error(user)
 }
 

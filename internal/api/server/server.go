@@ -90,14 +90,14 @@ func New(config Config) *Server {
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{
 		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
 		Keys: config.Activity.NewKeyspace(s.countedRanges), Version: config.Version, RedisVersion: RedisVersion,
-		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
+		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxOpen,
 		LimitedBytes: config.LimitedBytes, Saver: s.saver(),
 	})
 	s.idle.changed = make(chan struct{}, 1)
 	table := parameters.Config{
 		Context: s.ctx, Backend: config.Backend, Auth: s.auth, Recorder: s.recorder, LogLevel: config.LogLevel,
-		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxConnections,
-		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle,
+		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxOpen,
+		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle, MostConnections: MostConnections(),
 	}
 	s.useDirectives(&table)
 	s.parameters = parameters.New(table)
@@ -113,7 +113,7 @@ func New(config Config) *Server {
 // Start accepts connections in the background until [Server.Stop]. Call it once.
 func (s *Server) Start() {
 	s.config.Logger.Info("redis port open", "address", s.Addr().String(), "mode", s.modeName(),
-		"maxclients", s.config.MaxConnections)
+		"maxclients", s.config.MaxOpen.Load())
 	s.group.Go(s.acceptLoop)
 	s.group.Go(s.closeIdleLoop)
 }
@@ -132,8 +132,8 @@ func (s *Server) Connections() int {
 func (s *Server) Metrics() monitoring.Metrics { return s.recorder.Metrics(s.Connections()) }
 
 // ConnectionLimit returns the count of open connections and its bound, for other ports that share them.
-func (s *Server) ConnectionLimit() (open *atomic.Int64, limit int) {
-	return s.config.Open, s.config.MaxConnections
+func (s *Server) ConnectionLimit() (open, limit *atomic.Int64) {
+	return s.config.Open, s.config.MaxOpen
 }
 
 // Stop closes the listener, dismisses every connection, and waits up to StopGrace for them to close. If a connection
@@ -229,7 +229,7 @@ func (s *Server) accept(nc net.Conn) {
 func (s *Server) add(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.config.Open.Add(1) > int64(s.config.MaxConnections) {
+	if s.config.Open.Add(1) > s.config.MaxOpen.Load() {
 		s.config.Open.Add(-1)
 		return false
 	}

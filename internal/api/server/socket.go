@@ -73,6 +73,13 @@ func (s clientSocket) Gone() (gone bool) {
 	return closed || gone
 }
 
+// failed reports whether the socket is closed or has an error, as after a reset.
+func (s clientSocket) failed() bool {
+	errno := 0
+	closed := s.control(func(fd uintptr) { errno, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR) })
+	return closed || errno != 0
+}
+
 // awaitDisconnect returns true once the client has disconnected, or false when wake is called. It reads nothing, so
 // further commands stay in the socket.
 func (s clientSocket) awaitDisconnect() (gone bool) {

@@ -73,6 +73,7 @@ func (c *conn) replySubmitted() {
 	if c.server.clustered() {
 		c.redirected.record(w.calls, w.callOptions, w.topology) // to recognize a client that reads from followers
 	}
+	c.logScriptDenials(w.calls)
 	// Later writes of the pipeline must not overtake a failed one.
 	c.recordFailures(w.calls, w.topology)
 	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows

@@ -40,7 +40,7 @@ func (r *request) runUnbatched() {
 		r.copyElsewhere(&op, e)
 	case mayBlock(&op):
 		r.runBlocking(op, e)
-	case r.awaitPause(op.Writes()):
+	case r.awaitPauseFor(router.Call{Operation: op}):
 		calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 		r.runTraced(calls, e.trace)
 		r.estimateFrequencies(calls) // answers OBJECT FREQ where the shard keeps no LFU counters

@@ -224,6 +224,8 @@ const (
 	// setBusyReplyThreshold and setScriptTimeout. Scripts, also in participants, have no fixed limits. Nodes send each
 	// other kills of scripts, and errors with CodeBusy.
 	LongScripts katakv.FeatureLevel = 14
+	// ScriptClock adds os.clock to scripts, which an older leader could not execute again in a participant.
+	ScriptClock katakv.FeatureLevel = 14
 	// HeldMemory limits the memory that a command holds, instead of what it reads. An older leader would exceed its
 	// read limits when it executes a prepared participant again.
 	HeldMemory katakv.FeatureLevel = 14

@@ -50,6 +50,8 @@ type Call struct {
 	Multi Multi
 	// ScriptReads has the undeclared keys that scripts have read, if [command.Operation.ReportsReads] is set.
 	ScriptReads *scripting.Reads
+	// ScriptDenials has the calls of scripts that the user's ACL rules have forbidden.
+	ScriptDenials []scripting.Denial
 }
 
 // Receiver takes the [command.Spooled] replies of a client.

@@ -13,6 +13,9 @@ func (op *Operation) DeclaresWrites() bool {
 	return true
 }
 
+// DeclaresNoWrites reports whether the operation is a script or function with the flag no-writes.
+func (op *Operation) DeclaresNoWrites() bool { return op.declaredFlags().ReadOnly }
+
 // DenyOOM reports whether a database that has reached its size limit must refuse the operation before executing it. As
 // in Redis, that holds for commands with the flag denyoom, and for functions and scripts with a shebang that declare
 // neither allow-oom nor no-writes.

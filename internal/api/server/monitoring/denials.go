@@ -26,6 +26,16 @@ const (
 // DeniedAuth is the reason for a failed authentication, which no access rule has caused.
 const DeniedAuth = access.Allowed
 
+// DenialContext says where a denied command was called.
+type DenialContext string
+
+// The contexts, as ACL LOG names them.
+const (
+	AtTopLevel DenialContext = "toplevel"
+	InMulti    DenialContext = "multi"
+	InScript   DenialContext = "lua"
+)
+
 // denial is an entry of ACL LOG.
 type denial struct {
 	id, count                     int64
@@ -43,7 +53,7 @@ type denials struct {
 
 // LogDenial records that a user was denied a command, a key, a channel or authentication. It increments the counter for
 // INFO and adds an entry to ACL LOG, dropping the oldest entry if the log is full. object names what was denied.
-func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, inMulti bool) {
+func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, where DenialContext) {
 	d, stats := &m.denials, m.stats.Load()
 	reason, counter := "auth", &stats.deniedAuth
 	switch why {
@@ -57,12 +67,9 @@ func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, i
 	counter.Add(1)
 	now := m.now()
 	next := denial{
-		count: 1, reason: reason, context: "toplevel",
+		count: 1, reason: reason, context: string(where),
 		object: object[:min(len(object), maxDeniedBytes)], user: user[:min(len(user), maxDeniedBytes)],
 		created: now, updated: now, client: c.Describe(now),
-	}
-	if inMulti {
-		next.context = "multi"
 	}
 	d.Lock()
 	defer d.Unlock()

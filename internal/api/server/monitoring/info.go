@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
@@ -30,7 +31,8 @@ type InfoConfig struct {
 
 	Version, RedisVersion, Mode string
 	Clustered                   bool
-	TCPPort, MaxConnections     int
+	TCPPort                     int
+	MaxConnections              *atomic.Int64
 	// LimitedBytes, unless nil, returns the size that a limit of all databases applies to.
 	LimitedBytes func() (bytes int64, counted bool)
 	// Saver is nil unless the node writes snapshots.

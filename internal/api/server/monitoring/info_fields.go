@@ -59,7 +59,7 @@ func (s *Info) clientsInfo() []InfoField {
 	n := s.Port.ClientCounts()
 	return append([]InfoField{
 		field("connected_clients", int64(n.Connected)),
-		field("maxclients", int64(s.MaxConnections)),
+		field("maxclients", s.MaxConnections.Load()),
 		field("blocked_clients", int64(n.Blocked)),
 		field("total_blocking_keys", int64(n.BlockingKeys)),
 		field("unfinished_input_bytes", int64(n.InputBytes)),

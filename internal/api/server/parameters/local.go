@@ -1,6 +1,7 @@
 package parameters
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -49,7 +50,8 @@ func (c *Config) localParameters() []parameter {
 		variable("latency-tracking", m.TrackLatency.Load, m.TrackLatency.Store, yesNo, parseYesNo),
 		variable("latency-tracking-info-percentiles", m.Percentiles.Load, m.Percentiles.Store,
 			formatPercentiles, parsePercentiles),
-		// The ports of a node share these two.
+		// The ports of a node share these.
+		variable("maxclients", c.MaxConnections.Load, c.MaxConnections.Store, formatInt, c.parseMaxClients),
 		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, ParseLogLevel),
 		variable("tracking-table-max-keys", trackedKeys.Load, func(n int64) {
 			trackedKeys.Store(n)
@@ -67,11 +69,9 @@ func (c *Config) fixedParameters() []parameter {
 		fixed("tcp-keepalive", "15", "it is fixed"),
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
-		fixed("maxclients", strconv.Itoa(c.MaxConnections),
-			"it is derived from the open file limit: raise ulimit -n"),
 		fixed("port", strconv.Itoa(c.TCPPort), "start the node with another --cluster-listen or --plain-listen"),
 	}
-	for name, value := range c.Directives {
+	for name, value := range c.Directives.Fixed {
 		all = slices.DeleteFunc(all, func(p parameter) bool { return p.name == name })
 		all = append(all, fixed(name, value, "change the configuration and restart"))
 	}
@@ -114,6 +114,13 @@ func parseRange(least, most int64) func(value string) (n int64, wrong string) {
 		}
 		return n, wrong
 	}
+}
+
+func (c *Config) parseMaxClients(value string) (n int64, wrong string) {
+	if n, wrong = parseRange(1, math.MaxUint32)(value); wrong == "" && n > int64(c.MostConnections) {
+		wrong = fmt.Sprintf("the open file limit allows only %d clients: raise ulimit -n", c.MostConnections)
+	}
+	return n, wrong
 }
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
@@ -221,15 +228,20 @@ var encodingThresholds = [...]struct {
 
 // encodingParameters returns the parameters by which Redis chooses the in-memory encoding of collections. They have no
 // effect in KataKV. They exist so that applications that set them do not fail, and read back what they have set.
-func encodingParameters() (all []parameter) {
+// given has the values of the configuration.
+func encodingParameters(given map[string]string) (all []parameter) {
 	for _, p := range encodingThresholds {
 		at := new(atomic.Int64)
 		at.Store(p.initial)
+		alias := strings.Replace(p.name, "listpack", "ziplist", 1)
+		if n, err := strconv.ParseInt(cmp.Or(given[p.name], given[alias]), 10, 64); err == nil {
+			at.Store(n)
+		}
 		all = append(all, number(p.name, p.least, p.most, at))
 		// As in Redis, thresholds that are older than listpacks keep their "ziplist" names, as aliases of the same
 		// value. Sets never had such names.
-		if strings.Contains(p.name, "listpack") && !strings.HasPrefix(p.name, "set-") {
-			all = append(all, number(strings.Replace(p.name, "listpack", "ziplist", 1), p.least, p.most, at))
+		if alias != p.name && !strings.HasPrefix(p.name, "set-") {
+			all = append(all, number(alias, p.least, p.most, at))
 		}
 	}
 	return all

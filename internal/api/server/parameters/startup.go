@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -28,7 +29,7 @@ func (t *Table) Configure(values map[string]string) error {
 func Check(name, value string) error {
 	return New(Config{
 		Recorder: monitoring.NewRecorder(clock.Wall, nil), LogLevel: new(slog.LevelVar), IdleTimeout: noTimeout{},
-		SharedMaxMemory: true,
+		SharedMaxMemory: true, MaxConnections: new(atomic.Int64),
 	}).stage(new(change), name, value)
 }
 

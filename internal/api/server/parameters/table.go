@@ -26,9 +26,12 @@ type Config struct {
 	Recorder *monitoring.Recorder
 	LogLevel *slog.LevelVar
 
-	Clustered                                         bool
-	TCPPort, Databases, MaxConnections, MaxValueBytes int
-	IdleTimeout                                       IdleTimeout
+	Clustered                         bool
+	TCPPort, Databases, MaxValueBytes int
+	// MaxConnections is maxclients. The limit on open files allows up to MostConnections.
+	MaxConnections  *atomic.Int64
+	MostConnections int
+	IdleTimeout     IdleTimeout
 
 	// The following are set only under `katakv redis-server`.
 
@@ -36,8 +39,7 @@ type Config struct {
 	SharedMaxMemory bool
 	ProtectedMode   *atomic.Bool
 	Saver           *saving.Saver
-	// Directives are reported by CONFIG GET, and cannot be changed.
-	Directives map[string]string
+	Directives      Directives
 }
 
 // IdleTimeout is the time after which the port closes an idle connection. Zero seconds mean never.
@@ -57,8 +59,9 @@ type Backend interface {
 
 // Table holds the parameters of one port.
 type Table struct {
-	config Config
-	all    []parameter // sorted by name
+	config  Config
+	all     []parameter // sorted by name
+	ignored ignoredValues
 }
 
 type parameter struct {
@@ -88,12 +91,16 @@ type change struct {
 // New returns the parameters of a port, with their defaults.
 func New(c Config) *Table {
 	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), c.savingParameters(),
-		scriptParameters(), encodingParameters())
+		scriptParameters(), encodingParameters(c.Directives.Ignored))
 	if mode := c.ProtectedMode; mode != nil {
 		all = append(all, variable("protected-mode", mode.Load, mode.Store, yesNo, parseYesNo))
 	}
 	slices.SortFunc(all, func(a, b parameter) int { return strings.Compare(a.name, b.name) })
-	return &Table{c, all}
+	t := &Table{config: c, all: all}
+	for name, value := range c.Directives.Ignored {
+		t.rememberIgnored(name, value)
+	}
+	return t
 }
 
 // Get answers CONFIG GET pattern [pattern ...] with each matching parameter, once. As in Redis, a parameter that is
@@ -105,8 +112,9 @@ func (t *Table) Get(r *control.Request, database uint8) {
 		*parameter
 	}
 	var answers []answer
-	for i := range t.all {
-		p := &t.all[i]
+	all := slices.Concat(t.all, t.ignored.parameters())
+	for i := range all {
+		p := &all[i]
 		for _, pattern := range r.Args[2:] {
 			lower := strings.ToLower(string(pattern))
 			if lower == p.name {
@@ -144,13 +152,16 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 	for i := 0; i < len(args); i += 2 {
 		name, value := strings.ToLower(string(args[i])), string(args[i+1])
 		p, wrong := t.find(name), ""
-		if p == nil {
+		ignored := (p == nil || p.set == nil) && t.config.Directives.ignores(name, value)
+		if p == nil && !ignored {
 			r.Fail("Unknown option or number of arguments for CONFIG SET - '" + control.Printable(args[i]) + "'")
 			return
 		}
 		switch {
 		case set[name]:
 			wrong = "duplicate parameter"
+		case ignored:
+			c.local = append(c.local, func() { t.rememberIgnored(name, value) })
 		case p.set != nil:
 			wrong = p.set(&c, value)
 		case strings.EqualFold(value, p.get(scope{r.Topology.Map, database})):

@@ -40,8 +40,7 @@ func (c *Client) Subscribe(r *control.Request) {
 				r.Error(errManySubscriptions)
 				continue
 			}
-			s.names[kind][string(name)] = struct{}{}
-			s.count[kind].Add(1)
+			s.setSubscribed(kind, string(name), true)
 		}
 		c.confirm(r, kind, name)
 	}
@@ -64,8 +63,7 @@ func (c *Client) Unsubscribe(r *control.Request) {
 		if s != nil {
 			if _, had := s.names[kind][string(name)]; had {
 				c.port.Backend.Channels().Unsubscribe(kind, string(name), s)
-				delete(s.names[kind], string(name))
-				s.count[kind].Add(-1)
+				s.setSubscribed(kind, string(name), false)
 				s.unannounced = true // the reply waits until the other nodes know of the change
 			}
 		}

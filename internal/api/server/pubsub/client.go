@@ -66,6 +66,10 @@ type Client struct {
 	subscriber atomic.Pointer[subscriber]
 	tracking   atomic.Pointer[tracker]
 	monitor    atomic.Pointer[monitor]
+
+	// isTarget is set once a REDIRECT has named this client, and missed if an invalidation has found no subscriber.
+	isTarget, missed atomic.Bool
+	wake             func()
 }
 
 // Handlers has the commands that need nothing else of the connection.
@@ -82,17 +86,27 @@ var Handlers = control.Handlers[*Client]{
 	"monitor":              (*Client).startMonitor,
 }
 
-// NewClient returns the state of a new connection.
-func (p *Port) NewClient(conn *socket.Conn) *Client {
-	return &Client{port: p, net: conn, protocol: resp.Protocol2}
+// NewClient returns the state of a new connection. wake asks its goroutine to call [Client.AcceptRedirects].
+func (p *Port) NewClient(conn *socket.Conn, wake func()) *Client {
+	return &Client{port: p, net: conn, protocol: resp.Protocol2, wake: wake}
 }
 
-// subscriberOf returns the subscriber of a connection, or nil if it has none.
-func (p *Port) subscriberOf(id uint64) (of *subscriber, connected bool) {
-	if c := p.Find(id); c != nil {
-		return c.subscriber.Load(), true
+// AcceptRedirects creates the message queue if another client redirects its invalidations to this one. The connection's
+// goroutine calls it between replies, which a message must not interrupt.
+func (c *Client) AcceptRedirects() {
+	if c.isTarget.Load() {
+		c.ensureSubscriber()
 	}
-	return nil, false
+}
+
+// pushRedirected passes an invalidation to the target of a REDIRECT, and reports whether that is still connected. A
+// target without a queue gets an invalidation of all keys once it has one.
+func (c *Client) pushRedirected(keys []string) bool {
+	if !c.Active() {
+		c.missed.Store(true) // before the load below, in case the queue appears meanwhile
+	}
+	s := c.subscriber.Load()
+	return s == nil || s.pushInvalidation(keys, true)
 }
 
 // ensureSubscriber returns the connection's subscriber: the output queue that orders its replies with pub/sub messages,
@@ -108,7 +122,9 @@ func (c *Client) ensureSubscriber() *subscriber {
 		s.names[kind] = make(map[string]struct{})
 	}
 	c.port.Group.Go(s.send)
-	c.subscriber.Store(s)
+	if c.subscriber.Store(s); c.missed.Load() {
+		s.pushInvalidation(nil, true)
+	}
 	return s
 }
 
@@ -156,16 +172,16 @@ func (c *Client) Queued() (number int, bytes int64) {
 	return len(s.queue) + len(s.held), int64(s.queued)
 }
 
-// UserDeleted reports whether the connection has a message queue and its ACL user has been deleted from the cluster
-// map. Such a connection may never send another command, so the server cannot rely on checking the user then.
-func (c *Client) UserDeleted() bool {
+// Revoked reports whether the connection has a message queue, and its ACL user was deleted or has lost the permission
+// for a subscription. Such a connection may never send another command, so the server cannot rely on checking then.
+func (c *Client) Revoked() bool {
 	s := c.subscriber.Load()
 	if s == nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.userDeletedLocked()
+	return s.userDeletedLocked() || s.hasForbiddenNameLocked()
 }
 
 // Reset ends MONITOR, CLIENT TRACKING and all subscriptions of the connection, for RESET and when it closes. The
@@ -180,9 +196,8 @@ func (c *Client) Reset() {
 	for kind, names := range s.names {
 		for name := range names {
 			c.port.Backend.Channels().Unsubscribe(channels.Kind(kind), name, s)
+			s.setSubscribed(channels.Kind(kind), name, false)
 		}
-		clear(names)
-		s.count[kind].Store(0)
 	}
 }
 

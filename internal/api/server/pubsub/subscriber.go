@@ -32,7 +32,7 @@ var errSubscriberGone = errors.New("the connection of a subscriber is closed")
 type subscriber struct {
 	port *Port
 	net  *socket.Conn
-	// names are the subscriptions. They belong to the connection's goroutine.
+	// names are the subscriptions. Only the connection's goroutine changes them, and holds mu meanwhile.
 	names [channels.KindCount]map[string]struct{}
 	count [channels.KindCount]atomic.Int64 // of names
 	// unannounced is set if names has changed since the last reply, which makes the next reply wait until the other
@@ -120,6 +120,33 @@ func (s *subscriber) refreshUserLocked() bool {
 		}
 	}
 	return m != nil
+}
+
+// setSubscribed adds a name to the subscriptions, or removes it.
+func (s *subscriber) setSubscribed(kind channels.Kind, name string, subscribed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if subscribed {
+		s.names[kind][name] = struct{}{}
+	} else {
+		delete(s.names[kind], name)
+	}
+	s.count[kind].Store(int64(len(s.names[kind])))
+}
+
+// hasForbiddenNameLocked reports whether the user has lost the permission for one of the subscriptions.
+func (s *subscriber) hasForbiddenNameLocked() bool {
+	if s.user == nil || s.user.HasFullAccess() {
+		return false
+	}
+	for kind, names := range s.names {
+		for name := range names {
+			if !s.user.MaySubscribe([]byte(name), channels.Kind(kind) == channels.Pattern) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // accountLocked adds to the number of waiting bytes, or subtracts from it.

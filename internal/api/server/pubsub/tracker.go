@@ -41,11 +41,7 @@ func (t *tracker) Invalidate(keys []string) {
 		t.own.pushInvalidation(keys, false)
 		return
 	}
-	target, connected := t.port.subscriberOf(t.redirect)
-	if connected && target != nil {
-		connected = target.pushInvalidation(keys, true)
-	}
-	if !connected {
+	if target := t.port.Find(t.redirect); target == nil || !target.pushRedirected(keys) {
 		t.broken.Store(true)
 		t.own.pushRedirectBroken(t.redirect)
 	}
@@ -101,6 +97,9 @@ func (s *subscriber) pushRedirectBroken(redirect uint64) {
 func (c *Client) startTracking(t *tracker) {
 	table := c.port.Backend.Tracking()
 	t.port, t.own = c.port, c.ensureSubscriber()
+	if target := c.port.Find(t.redirect); target != nil && !target.Active() && !target.isTarget.Swap(true) {
+		target.wake()
+	}
 	if t.broadcast && len(t.prefixes) == 0 {
 		// The empty prefix matches every key.
 		t.prefixes = []string{""}

@@ -37,8 +37,7 @@ func (c *Client) clientTracking(r *control.Request) {
 }
 
 // parseTracking parses the options of CLIENT TRACKING into a tracker that is not started yet. problem is the error
-// message, in Redis's words where Redis has the error. The target of REDIRECT must already have a message queue, which
-// SUBSCRIBE creates.
+// message, in Redis's words where Redis has the error.
 func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) {
 	t = &tracker{}
 	for rest := r.Args[3:]; len(rest) > 0; rest = rest[1:] {
@@ -46,16 +45,13 @@ func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) 
 		case option == "redirect" && len(rest) > 1:
 			rest = rest[1:]
 			id, ok := syntax.ParseInt(rest[0])
-			target, connected := c.port.subscriberOf(uint64(id))
 			switch {
 			case t.redirect != 0:
 				return t, "A client can only redirect to a single other client"
 			case !ok:
 				return t, "value is not an integer or out of range"
-			case id != 0 && !connected:
+			case id != 0 && c.port.Find(uint64(id)) == nil:
 				return t, "The client ID you want redirect to does not exist"
-			case id != 0 && target == nil:
-				return t, "The redirect target must SUBSCRIBE to " + invalidationChannel + " first"
 			}
 			t.redirect = uint64(id)
 		case option == "prefix" && len(rest) > 1:

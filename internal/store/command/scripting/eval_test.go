@@ -333,11 +333,11 @@ func TestReadOnlyScriptsPublishNothing(t *testing.T) {
 
 func TestScriptMayDoWhatItsUserMay(t *testing.T) {
 	scripting.SetAuthorizers(func(rules []byte) scripting.Authorizer {
-		return scripting.Authorizer{Check: func(spec *command.Spec, _ [][]byte) *katakv.Error {
+		return scripting.Authorizer{Check: func(spec *command.Spec, _ [][]byte) (scripting.Denial, *katakv.Error) {
 			if spec.Name == string(rules) {
-				return nil
+				return scripting.Denial{}, nil
 			}
-			return katakv.Errorf(katakv.CodeNoPermission, "not %s", spec.Name)
+			return scripting.Denial{}, katakv.Errorf(katakv.CodeNoPermission, "not %s", spec.Name)
 		}}
 	})
 	defer scripting.SetAuthorizers(nil)

@@ -129,7 +129,8 @@ func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
 	case ix == nil: // Scripts look for the text of either Redis Stack or Redis 8. Redisson knows only the latter.
 		return command.ErrorReply(syntax.Invalidf("Unknown index name '%s': no such index", syntax.Printable(args[1])))
 	case r.authorize.CheckPrefixes != nil:
-		if err := r.authorize.CheckPrefixes(command.Named(indexInfoCommand), args, ix.Prefixes); err != nil {
+		spec := command.Named(indexInfoCommand)
+		if err := r.recordDenial(r.authorize.CheckPrefixes(spec, args, ix.Prefixes)); err != nil {
 			return command.ErrorReply(err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
@@ -39,6 +40,7 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 		}
 		return results
 	}))
+	lua.Library(globals, "os", map[string]lua.Native{"clock": osClock})
 	redis := lua.Library(globals, "redis", redisFunctions)
 	script.AddConstants(redis)
 	for name, n := range map[string]int{
@@ -53,6 +55,18 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 	globals.Freeze()
 	methods.Freeze()
 	return globals, methods
+}
+
+// secondsPerStep is the typical CPU time of a step of the interpreter.
+const secondsPerStep = 10e-9
+
+// osClock is os.clock. It estimates the script's CPU time from its steps, because a prepared participant is executed
+// again and must get the same results.
+func osClock(s *lua.State, _ []lua.Value) []lua.Value {
+	if level := s.Host.(*scriptRun).tx.FeatureLevel(); level != 0 && level < feature.ScriptClock { // reads have none
+		raise(s, command.FeatureLevelError("os.clock", feature.ScriptClock, level).Error())
+	}
+	return s.Return(lua.Number(float64(s.Steps()) * secondsPerStep))
 }
 
 var redisFunctions = map[string]lua.Native{
@@ -101,7 +115,10 @@ var redisFunctions = map[string]lua.Native{
 		if !known || err != nil {
 			raise(s, "ERR Invalid command passed to redis.acl_check_cmd()")
 		}
-		return s.Return(lua.Bool(judge.Check == nil || judge.Check(spec, args) == nil))
+		if judge.Check != nil {
+			_, err = judge.Check(spec, args)
+		}
+		return s.Return(lua.Bool(err == nil))
 	},
 	// All effects are replicated, in one entry.
 	"replicate_commands": func(s *lua.State, _ []lua.Value) []lua.Value { return s.Return(lua.Bool(true)) },
@@ -222,7 +239,7 @@ func (r *scriptRun) call(args [][]byte) command.Reply {
 	}
 	spec, refusal := scriptCommand(args)
 	if refusal == nil && r.authorize.Check != nil {
-		refusal = r.authorize.Check(spec, args)
+		refusal = r.recordDenial(r.authorize.Check(spec, args))
 	}
 	if refusal != nil {
 		return command.ErrorReply(refusal)

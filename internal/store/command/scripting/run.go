@@ -27,9 +27,9 @@ type Authorizer struct {
 	// Translate, unless nil, replaces the new name of a renamed command in args[0]. It returns false for a former name.
 	Translate func(args [][]byte) (known bool)
 	// Check returns an error if the user may not execute a command.
-	Check func(spec *command.Spec, args [][]byte) *katakv.Error
+	Check func(spec *command.Spec, args [][]byte) (Denial, *katakv.Error)
 	// CheckPrefixes returns an error if the user may not execute a command that reads all keys with the prefixes.
-	CheckPrefixes func(spec *command.Spec, args [][]byte, prefixes []string) *katakv.Error
+	CheckPrefixes func(spec *command.Spec, args [][]byte, prefixes []string) (Denial, *katakv.Error)
 }
 
 func (a *Authorizer) translate(args [][]byte) (known bool) {
@@ -72,6 +72,7 @@ type scriptRun struct {
 	replyDepth int
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []command.Reply
+	denials   []command.Reply // the pairs of each [Denial]
 	matching  command.MatchBudget
 }
 
@@ -124,6 +125,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	}
 	r.state.LegacyCosts = tx.FeatureLevel() < feature.LinearJSONDecode
 	reply := tx.Attempt(r.attempt)
+	reply = attach(reply, r.denials)
 	r.end()
 	scriptStates.Put(pooled)
 	return reply
