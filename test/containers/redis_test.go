@@ -164,7 +164,6 @@ func TestEntrypoint(t *testing.T) {
 
 // TestSetupsOfOtherImages has Redis Stack's variable, Bitnami's volume, a log elsewhere, and data in memory.
 func TestSetupsOfOtherImages(t *testing.T) {
-	t.Parallel()
 	m, logs := newMachine(t), newDirectory(t, 0, 0o755)
 	c := m.run(redisImage, append(capabilities("CHOWN,SETGID,SETUID"), "--memory", "256m", "--tmpfs", "/cache:mode=1777",
 		"--env", "REDIS_ARGS=--requirepass secret --port 7000", "--volume", logs+":/logs",
@@ -173,13 +172,12 @@ func TestSetupsOfOtherImages(t *testing.T) {
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
 	harness.WantTold(t, "a client without the password", c.exec("redis-cli", "ping"), "NOAUTH")
 	c.stop()
-	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "move --port", "--dir /bitnami/redis/data", "on a tmpfs")
+	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "on a tmpfs", "move --port", "--dir /bitnami/redis/data")
 	c.start()
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
 }
 
 func TestServeLeavesRoot(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t)
 	c := m.run(redisImage, []string{"--env", "KATAKV_PASSWORD=secret"},
 		"katakv", "serve", "--single", "--data", "/data/katakv", "--plain-listen", "0.0.0.0:6379")

@@ -95,7 +95,7 @@ func (c *Config) GoLimitProblem(limit int64) string {
 
 // Under constant writes, the files of a node take up to fileCopies times its maxmemory, plus fileBaseBytes for the log.
 // The copies are tables before and after a compaction, and an old and a new snapshot.
-const fileCopies, fileBaseBytes = 5, 384 << 20
+const fileCopies, fileBaseBytes = 5, 512 << 20
 
 // TmpfsProblem returns a warning if a data directory on a tmpfs may exceed a container's limit, or "". size is that of
 // the tmpfs. Either may be zero for none.
