@@ -231,4 +231,9 @@ const (
 	HeldMemory katakv.FeatureLevel = 14
 	// SpooledReplies lets a forwarded read or script name its client's encoding, and get a large reply in pages.
 	SpooledReplies katakv.FeatureLevel = 14
+	// SearchScores lets a node send the scorers BM25STD.NORM and BM25STD.TANH of FT.SEARCH and FT.AGGREGATE to the
+	// shards of other nodes, and the option _plan14 of FT.HYBRID, with which tags have no score.
+	SearchScores katakv.FeatureLevel = 14
+	// CopiedDialect adds searchDefaultDialect to a standby's catalog, and to the extras of a restore.
+	CopiedDialect katakv.FeatureLevel = 14
 )
