@@ -137,6 +137,9 @@ var trees = documents("kind A n 10 name Oak x p,q", "kind A n 2.50 name elm x q"
 var examples = [][2]string{
 	{"", "4 () () () ()"},
 	{"LIMIT 0 0", "4"},
+	{"LIMIT 0 0 SORTBY 2 @n ASC MAX 1", "4"},
+	{"LIMIT 0 0 SORTBY 1 @n MAX 0", "4"},
+	{"LIMIT 0 0 LOAD 1 n LIMIT 1 2", "4"},
 	{"LOAD 5 __key @n x AS y LIMIT 1 2", "4 (__key k1 n 2.5 y q) (__key k2)"},
 	{"LOAD * FILTER exists(@x)&&@n<3 APPLY 1 AS kind", "1 (kind 1 n 2.50 name elm x q)"},
 	{"LIMIT 0 1 APPLY @n*2 AS n APPLY @n+1 LOAD 1 name", "4 (n 20 @n+1 21 name Oak)"},

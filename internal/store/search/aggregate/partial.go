@@ -66,7 +66,7 @@ func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 			// A row's position breaks ties in this stage, which makes its sort stable.
 			r.row[rank], position = expression.Number(position), position+1
 			// Only the last stage has no collector: its rows are the result.
-			if r.process() && r.collector == nil {
+			if r.process() && r.collector == nil && !p.countsOnly {
 				result.Rows = append(result.Rows, p.rowReply(r))
 			}
 		}

@@ -40,6 +40,8 @@ type Plan struct {
 	counted  int     // the stage that yields [Result.Total] rows
 	streamed *window // the only collector, if a [Stream] can run the plan
 	maxBytes int
+	// countsOnly omits all rows from the result. It leaves the stages as they are, which all nodes must agree on.
+	countsOnly bool
 }
 
 type value = expression.Value
@@ -75,6 +77,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
 	// Nodes at feature level 12 plan fewer columns, and all nodes must derive the same plan.
 	p.legacyColumns = s.LegacyColumns
+	p.plan.countsOnly = s.countsOnly
 	distances := make([]*binding, len(o.Distances))
 	for i, name := range o.Distances {
 		distances[i] = &binding{source: distanceSource(i)}

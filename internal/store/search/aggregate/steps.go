@@ -19,6 +19,8 @@ type Steps struct {
 	// place of whichever comes first.
 	window *window
 	bytes  int
+	// countsOnly is set by a LIMIT of zero rows. As in Redis, no later LIMIT or MAX undoes that.
+	countsOnly bool
 }
 
 // window is SORTBY and LIMIT.
@@ -52,6 +54,7 @@ func (s *Steps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 	case "LIMIT":
 		s.openWindow()
 		s.window.offset, s.window.count = w.number(), w.number()
+		s.countsOnly = s.countsOnly || s.window.count == 0
 	default:
 		return args, false, nil
 	}

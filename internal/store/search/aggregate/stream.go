@@ -30,6 +30,9 @@ func (p *Plan) NewStream(goOn func() bool) *Stream {
 	if w == nil {
 		return nil
 	}
+	if p.countsOnly {
+		w = &window{keys: w.keys}
+	}
 	// The caller sorts and applies the LIMIT, so this copy of the stage collects nothing.
 	first.newCollector = nil
 	return &Stream{
