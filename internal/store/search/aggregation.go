@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/match"
@@ -17,21 +15,6 @@ type aggregation struct {
 	*Request
 	plan   *aggregate.Plan
 	result aggregate.Result
-}
-
-// currentPlanOption is the first option of an aggregation once all nodes have [feature.AggregationColumns]. Each shard
-// derives its plan from the arguments, so without the option it keeps the plan of earlier releases.
-const currentPlanOption = "_plan13"
-
-// ForFeatureLevel returns the arguments of FT.AGGREGATE for the latest plan that all nodes of a cluster can execute.
-// Each shard derives its plan from the arguments, and partial results of different plans cannot be merged. So the
-// hidden option that selects the current plan is added, after the query, only once the feature level allows it.
-func ForFeatureLevel(args [][]byte, level katakv.FeatureLevel) [][]byte {
-	const optionsAt = 3
-	if level < feature.AggregationColumns || len(args) < optionsAt {
-		return args
-	}
-	return slices.Concat(args[:optionsAt], [][]byte{[]byte(currentPlanOption)}, args[optionsAt:])
 }
 
 // parseAggregation parses the options and steps of FT.AGGREGATE, and compiles them into a plan. With WITHCURSOR it
@@ -65,6 +48,7 @@ func parseAggregation(r *Request) (task, error) {
 	if err := p.finish(); err != nil {
 		return nil, err
 	}
+	r.needsBest = r.normalizes()
 	options := aggregate.Options{
 		Dialect: p.query.Dialect, Params: p.query.Params, AddScores: r.match.WithScores, Distances: r.query.Distances,
 		MaxBytes: r.memory.Bytes, SortKeys: sortKeys,
@@ -87,14 +71,15 @@ func (*aggregation) encodeRound(*encoder) {}
 // documents returns a function that adapts a match of the query to the input of an aggregation. The key's value is read
 // from the shard's view only if a step needs it. To avoid allocations, every call returns the same Document, which is
 // valid until the next call.
-func documents(view View) func(*match.Row) *aggregate.Document {
+func (r *Request) documents(view View) func(*match.Row) *aggregate.Document {
 	var row *match.Row
 	doc := aggregate.Document{
 		Content: func() (schema.Content, error) { return view.Content(row.Key) },
 		SortKey: func(field int) schema.SortKey { return row.SortKeyOf(field) },
 	}
 	return func(next *match.Row) *aggregate.Document {
-		row, doc.Key, doc.Score, doc.Distances = next, next.Key, next.Score, next.Distances
+		row, doc.Key, doc.Distances = next, next.Key, next.Distances
+		doc.Score = r.match.Scorer.Scale(next.Score, r.best.score)
 		return &doc
 	}
 }
@@ -102,7 +87,7 @@ func documents(view View) func(*match.Row) *aggregate.Document {
 // answer runs FT.AGGREGATE on one shard. It passes each match of the query through the plan's first stage, and returns
 // the encoded partial result (groups or top rows) for the client's node to merge.
 func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
-	shard, documentOf := a.plan.NewShard(a.goOn), documents(view)
+	shard, documentOf := a.plan.NewShard(a.goOn), a.documents(view)
 	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(row *match.Row) error {
 		return shard.Add(documentOf(row))
 	})

@@ -32,15 +32,8 @@ type fusion struct {
 	linear bool
 	// constant is for reciprocal rank fusion. The weights alpha and beta are for the linear combination.
 	constant, alpha, beta float64
-	// scaleText is nil, or one of scaledScorers.
-	scaleText func(score, best float64) float64
-	metric    vector.Metric
-}
-
-// scaledScorers map BM25STD to the range from 0 to 1, in the same order. best is the highest score of all shards.
-var scaledScorers = map[string]func(score, best float64) float64{
-	"BM25STD.NORM": func(score, best float64) float64 { return score / max(best, math.SmallestNonzeroFloat64) },
-	"BM25STD.TANH": func(score, _ float64) float64 { return math.Tanh(score / tanhFactor) },
+	scorer                match.Scorer
+	metric                vector.Metric
 }
 
 // subquery returns the text or the vector half of FT.HYBRID, as an ordinary search for the first count matches of q.
@@ -161,11 +154,7 @@ func (f *fusion) combine(texts, vectors []*document) []aggregate.Candidate {
 		scores[subquery], scores[aggregate.CombinedScore] = expression.Number(score), expression.Number(sum+addend)
 	}
 	for i, d := range texts {
-		score := d.Score
-		if f.scaleText != nil {
-			score = f.scaleText(score, texts[0].Score)
-		}
-		add(d, i+1, aggregate.TextScore, score, f.alpha)
+		add(d, i+1, aggregate.TextScore, f.scorer.Scale(d.Score, texts[0].Score), f.alpha)
 	}
 	for i, d := range vectors {
 		add(d, i+1, aggregate.VectorScore, similarity(f.metric, d.Distances[0]), f.beta)

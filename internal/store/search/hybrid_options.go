@@ -18,7 +18,6 @@ const (
 	defaultWindow             = 20
 	defaultConstant           = 60
 	defaultAlpha, defaultBeta = 0.3, 0.7
-	tanhFactor                = 4
 	minHybridDialect          = 2
 )
 
@@ -49,6 +48,7 @@ func parseHybrid(r *Request) (task, error) {
 	}
 	// Unlike FT.SEARCH, the command has no query after the index name.
 	p.rest = r.args[2:]
+	r.match.UnscoredTags = p.accept(unscoredTagsOption)
 	if p.acceptOption("dialect") { // the cluster's default, which the server inserts
 		p.commonOption()
 	}
@@ -167,22 +167,12 @@ func (p *hybridParser) searchClause() {
 		switch {
 		case p.acceptAlias(aggregate.TextScore):
 		case p.acceptOption("scorer"):
-			p.scorer(p.word())
+			p.commonOption()
+			p.fusion.scorer = p.request.match.Scorer
 		default:
 			p.unknownIn("SEARCH")
 		}
 	}
-}
-
-// scorer selects the scoring function of FT.HYBRID's text search. For BM25STD.NORM and BM25STD.TANH the shards score
-// with plain BM25STD, and the client's node scales the result, since NORM needs the best score of all shards.
-func (p *hybridParser) scorer(name string) {
-	if p.fusion.scaleText = scaledScorers[strings.ToUpper(name)]; p.fusion.scaleText != nil {
-		name = "BM25STD"
-	}
-	scorer, err := match.ParseScorer(name)
-	p.request.match.Scorer = scorer
-	p.check(err)
 }
 
 // vsimClause parses the vector half of FT.HYBRID: VSIM, the field and the vector, then optionally KNN or RANGE, a

@@ -125,6 +125,7 @@ func TestHybridStepsAndSyntax(t *testing.T) {
 		{both + "LIMIT 0 1", "5: __key k4 __score 0.0317780580076"}, // 1/61 + 1/65
 		{rrf + "LIMIT 1 2", "5: __key k4 __score 1, __key k1 __score 0.75"},
 		{rrf + "LIMIT 0 0", "5: "},
+		{rrf + "LIMIT 0 0 SORTBY 1 n MAX 1", "5: "},
 		{rrf + "YIELD_SCORE_AS c LIMIT 0 1", "5: __key k0 c 1"},
 		{rrf + "LOAD 6 @__key AS id @__score AS s LIMIT 0 1", "5: id k0 s 1"},
 		{rrf + "LOAD 1 @g APPLY @__score*4 AS x SORTBY 2 x ASC LIMIT 0 2", "5: g g2 x 1.33333333333, g g3 x 2"},

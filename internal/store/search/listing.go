@@ -62,7 +62,7 @@ func (b *batch) list(d *decoder, view View, capacity int) ([]byte, error) {
 	if continues {
 		after = d.Bytes()
 	}
-	l, total, documentOf := listing{capacity: capacity}, 0, documents(view)
+	l, total, documentOf := listing{capacity: capacity}, 0, b.documents(view)
 	err := match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
 		var ok bool
 		position, ok, err = b.stream.AppendPosition(position[:0], documentOf(row))

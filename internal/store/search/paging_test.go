@@ -227,3 +227,9 @@ func TestRandomInput(t *testing.T) {
 		t.Errorf("only %d commands were valid", accepted)
 	}
 }
+
+func TestNoLimitUndoesACount(t *testing.T) {
+	if got := must(oneShard([]int{1, 2}).run("FT.SEARCH;i;*;LIMIT;0;0;LIMIT;0;5", 1)).Array; len(got) != 1 || got[0].Int != 2 {
+		t.Errorf("got %v, want only the total", got)
+	}
+}

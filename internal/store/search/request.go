@@ -50,6 +50,9 @@ type Request struct {
 	shards int
 	memory Memory
 	done   bool
+	// needsBest is set if a round must find the best score before the task begins; see best_score.go.
+	needsBest bool
+	best      bestScore
 }
 
 // CursorOptions are those of WITHCURSOR.
@@ -108,12 +111,6 @@ func (r *Request) parse() (err error) {
 	return err
 }
 
-// Highlights reports whether the command has HIGHLIGHT or SUMMARIZE.
-func (r *Request) Highlights() bool {
-	s, isSearch := r.task.(*search)
-	return isSearch && s.highlight != nil
-}
-
 // lacksStatistics reports whether the next round must first collect term statistics from all shards, so that their
 // scores are comparable. A cursor's scan collects them even from a single shard, to score all its batches alike.
 func (r *Request) lacksStatistics() bool {
@@ -125,6 +122,7 @@ func (r *Request) lacksStatistics() bool {
 // once the reply is ready. Shards keep no state between rounds, so each message repeats the whole command:
 //
 //	flag(accepts a key count) list(arguments) count(memory) flag(asks for statistics) flag [bytes(statistics)]
+//	[flag(knows the best score) float(best score)], only if the command needs it
 //	parameters of the task
 func (r *Request) Next() (message []byte, more bool) {
 	if r.done {
@@ -142,6 +140,10 @@ func (r *Request) Next() (message []byte, more bool) {
 	e.flag(r.lacksStatistics())
 	if e.flag(r.match.Statistics != nil) {
 		e.bytes(r.match.Statistics.Append(nil))
+	}
+	if r.needsBest {
+		e.flag(r.best.known)
+		e.float(r.best.score)
 	}
 	r.task.encodeRound(&e)
 	return e, true
@@ -173,7 +175,15 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 		}
 		return statistics.Append(nil), nil
 	}
-	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes && view.Origin == nil {
+	if r.needsBest {
+		r.best = bestScore{known: d.flag(), score: d.float()}
+	}
+	if r.lacksBest() {
+		answer, err = r.answerBest(view)
+	} else {
+		answer, err = r.task.answer(&d, view)
+	}
+	if len(answer) > katakv.MaxValueBytes && view.Origin == nil {
 		return nil, errLargeAnswer
 	}
 	return answer, err
@@ -188,6 +198,9 @@ func (r *Request) Receive(answers [][]byte) (err error) {
 	// If one shard was expected, no statistics were collected. Several answers must then be discarded.
 	if r.shards = len(answers); r.lacksStatistics() {
 		return nil // the only shard has split, and its halves have scored by different statistics
+	}
+	if r.lacksBest() {
+		return r.receiveBest(answers)
 	}
 	r.done, err = r.task.receive(answers)
 	return asTimeout(err)

@@ -26,6 +26,7 @@ type Scan struct {
 	Done bool
 
 	statistics *match.Statistics // of the first request, so that scores keep their order
+	best       bestScore         // likewise
 	keys       []byte            // listed but not yet read, each as a bytes value
 	listBytes  int
 	after      []byte // the position of the last listed key; nil at the start
@@ -41,7 +42,7 @@ func (s *Scan) NeedsList() bool { return len(s.keys) == 0 && !s.listedAll }
 func (s *Scan) Bytes() int { return s.listBytes + len(s.after) }
 
 // Continue makes the request compute the next batch of an earlier request with the same arguments.
-func (r *Request) Continue(s *Scan) { r.Scan, r.match.Statistics = s, s.statistics }
+func (r *Request) Continue(s *Scan) { r.Scan, r.match.Statistics, r.best = s, s.statistics, s.best }
 
 // batch is FT.AGGREGATE WITHCURSOR without GROUPBY and KNN.
 type batch struct {
@@ -90,7 +91,7 @@ func (b *batch) answer(d *decoder, view View) ([]byte, error) {
 		return nil, err
 	}
 	var e, rows, encoded encoder
-	covered, documentOf := 0, documents(view)
+	covered, documentOf := 0, b.documents(view)
 	for ; covered < len(matches) && len(rows) <= capacity; covered++ {
 		if matches[covered] == nil {
 			continue
@@ -135,7 +136,7 @@ func (b *batch) lookUp(keys [][]byte, view View) ([]*match.Row, error) {
 func (b *batch) receive(answers [][]byte) (done bool, err error) {
 	s, lists := *b.Scan, b.Scan.NeedsList() // a copy, so that an error changes nothing
 	// The cursor keeps the scoring statistics of its first request, so that scores keep their order between batches.
-	s.Rows, s.statistics = nil, b.match.Statistics
+	s.Rows, s.statistics, s.best = nil, b.match.Statistics, b.best
 	if lists {
 		err = b.receiveKeys(&s, answers)
 	} else {

@@ -43,6 +43,7 @@ func TestCursorsEqualWholeResultsWhileShardsChange(t *testing.T) {
 		"*;LOAD;*;SORTBY;5;@absent;@g;DESC;@v;ASC;LIMIT;7;999", "word|w3;ADDSCORES;LOAD;1;n;SORTBY;1;@__score;MAX;999",
 		"*;FILTER;@n>9;APPLY;log(@n-99)-4;AS;x;SORTBY;1;@x;MAX;999", "*;APPLY;split(@t,' ');AS;x;SORTBY;2;@x;DESC;MAX;999",
 		"*;LIMIT;0;5;APPLY;@t+1;AS;x", "*;SORTBY;1;@n;LIMIT;0;5;APPLY;case(@n<5,1,@t)+1;AS;x",
+		"*;LIMIT;0;0;SORTBY;1;@n;MAX;1", "word|w3;SCORER;BM25STD.NORM;ADDSCORES;SORTBY;1;@__score;MAX;30",
 		queries[8][:len(queries[8])-1] + "1;@d;MAX;999",
 	} {
 		whole, wantErr := c.run("FT.AGGREGATE;i;"+steps, 1)

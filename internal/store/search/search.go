@@ -62,9 +62,7 @@ func parseSearch(r *Request) (task, error) {
 		case "WITHPAYLOADS":
 			s.withPayloads = true
 		case "LIMIT":
-			if s.offset, s.count = p.number(0), p.number(0); s.offset > 0 && s.count == 0 {
-				p.fail("LIMIT with a count of 0 needs an offset of 0")
-			}
+			s.parseLimit(p)
 		case "COUNT": // sent by Valkey GLIDE
 			s.offset, s.count = 0, 0
 		case "RETURN":
@@ -103,7 +101,19 @@ func parseSearch(r *Request) (task, error) {
 	}
 	s.resolveColumns(p.query.Dialect)
 	s.guessWindow()
+	// The first page of a ranking by score has the best score itself.
+	r.needsBest = r.normalizes() && s.count > 0 && (s.offset > 0 || r.match.SortBy != nil || r.query.KNN != nil)
 	return s, nil
+}
+
+// parseLimit parses FT.SEARCH's LIMIT. As in Redis, the last one counts, except that none undoes LIMIT 0 0.
+func (s *search) parseLimit(p *parser) {
+	switch offset, count := p.number(0), p.number(0); {
+	case offset > 0 && count == 0:
+		p.fail("LIMIT with a count of 0 needs an offset of 0")
+	case s.count > 0:
+		s.offset, s.count = offset, count
+	}
 }
 
 // parseReturn parses FT.SEARCH's RETURN: a count, then the fields to return, each optionally with AS and a name. The
@@ -241,10 +251,11 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 // and for each document its key and what the options ask for, in Redis's order.
 func (s *search) reply(protocol int) command.Reply {
 	results := newResults(protocol, int64(s.total))
+	best := s.bestScore()
 	for _, d := range s.page {
 		results.add("id", command.BulkReply(d.Key))
 		if s.match.WithScores {
-			results.add("score", command.DoubleReply(d.Score))
+			results.add("score", command.DoubleReply(s.match.Scorer.Scale(d.Score, best)))
 		}
 		if s.withPayloads {
 			results.add("payload", command.Reply{}) // no index has a PAYLOAD_FIELD

@@ -104,9 +104,7 @@ func errorReply(err error) command.Reply {
 func (s *searchNode) query(ix *schema.Index, args [][]byte) command.Reply {
 	n := s.node
 	begun, limit := n.now(), s.limit(searchTimeout)
-	if string(args[0]) == "ft.aggregate" {
-		args = search.ForFeatureLevel(args, n.router.Topology().Map.FeatureLevel)
-	}
+	args = search.ForFeatureLevel(args, n.router.Topology().Map.FeatureLevel)
 	r, err := search.Parse(args, ix, len(gather.Ranges(n.router.Topology().Map, uint8(ix.Database))), limit.GoOn)
 	if err != nil {
 		return errorReply(err)

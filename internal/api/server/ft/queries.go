@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
@@ -54,8 +53,8 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
 			break
 		}
-		if level := x.node.Topology().Map.FeatureLevel; level < feature.Highlighting && r.Highlights() {
-			return nil, command.FeatureLevelError("HIGHLIGHT or SUMMARIZE", feature.Highlighting, level)
+		if err := r.CheckFeatureLevel(x.node.Topology().Map.FeatureLevel); err != nil {
+			return nil, err
 		}
 		if x.cursor != nil {
 			r.Continue(x.cursor.scan)

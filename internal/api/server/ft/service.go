@@ -123,10 +123,10 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	if c.Denial = c.User.Check(c.Spec, c.Args); c.Denial.Reason != access.Allowed {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
-	// Each shard parses the arguments itself. The dialect and the version of the aggregation plan are written into them
+	// Each shard parses the arguments itself. The dialect and the version of the plan are written into them
 	// here, so that all shards use the same ones.
 	c.Args = s.withDialect(c)
-	if m := s.node.Topology().Map; m != nil && c.Spec.Name == "ft.aggregate" {
+	if m := s.node.Topology().Map; m != nil {
 		c.Args = search.ForFeatureLevel(c.Args, m.FeatureLevel)
 	}
 	for attempt := 1; ; attempt++ {

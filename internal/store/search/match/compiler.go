@@ -21,7 +21,7 @@ type compiler struct {
 	deletions int
 
 	expansions int
-	yielding   []*vectorRange // the ranges whose distances results carry
+	yields     bool // results carry the distance of some range
 }
 
 type termPlace struct{ field, position int }
@@ -173,7 +173,11 @@ func (c *compiler) lookUp(in scope, text string) clause {
 func (c *compiler) term(in scope, position int) clause {
 	postings, text := in.dictionary.Postings(position), in.dictionary.Term(position)
 	if c.gathered == nil {
-		return &term{postings, c.scoring.idf(in.field, text), in.only, c.search}
+		idf := 0.0 // a factor of every scorer
+		if in.field == textFields || !c.options.UnscoredTags {
+			idf = c.scoring.idf(in.field, text)
+		}
+		return &term{postings, idf, in.only, c.search}
 	}
 	if place := (termPlace{in.field, position}); !c.counted[place] && c.spend(min(postings.Len(), c.deletions)) {
 		c.counted[place] = true

@@ -11,13 +11,13 @@ import (
 
 // cursor walks the live matches in one segment.
 type cursor struct {
-	search   *search
-	segment  *segment.Segment
-	root     clause // the query
-	matches  clause // root, restricted to Options.InKeys; nil if there are none
-	yielding []*vectorRange
-	deleted  set
-	failed   segment.Postings
+	search  *search
+	segment *segment.Segment
+	root    clause // the query
+	matches clause // root, restricted to Options.InKeys; nil if there are none
+	yields  bool   // see [compiler.yields]
+	deleted set
+	failed  segment.Postings
 }
 
 // newCursor compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If
@@ -39,7 +39,7 @@ func (s *search) newCursor(live segment.Live) cursor {
 		s.spend(len(s.options.InKeys))
 		matches = newConjunction(s, []clause{root, new(newSet(listed))}, nil)
 	}
-	return cursor{s, live.Segment, root, matches, compiler.yielding, newSet(live.Deleted), live.Failed()}
+	return cursor{s, live.Segment, root, matches, compiler.yields, newSet(live.Deleted), live.Failed()}
 }
 
 // seek returns the segment's first match at or after target that is neither deleted nor a key that failed to index. It
@@ -66,7 +66,7 @@ func (c *cursor) score(doc uint32) float64 {
 	return c.search.score(c.root, c.segment.Record(doc))
 }
 
-// row returns the result row for a matching document: its key, score, vector distances and sort key. The row is
+// row returns the result row for the current match: its key, score, vector distances and sort key. The row is
 // overwritten by the next call. For KNN, the caller has already stored the distance as the last of row.Distances.
 func (c *cursor) row(doc uint32, score float64) *Row {
 	s, row := c.search, &c.search.current
@@ -75,13 +75,13 @@ func (c *cursor) row(doc uint32, score float64) *Row {
 	if s.query.KNN != nil {
 		ranges = ranges[:len(ranges)-1]
 	}
-	// The distance of a VECTOR_RANGE clause is NaN unless the clause exists in this segment and has the document in
-	// range. The previous row's values must not remain.
+	// The distance of a VECTOR_RANGE clause is NaN unless the clause is part of the match. The previous row's
+	// values must not remain.
 	for i := range ranges {
 		ranges[i] = math.NaN()
 	}
-	for _, r := range c.yielding {
-		row.Distances[r.yieldAt] = r.distance(doc)
+	if c.yields {
+		yieldDistances(c.root, doc, ranges)
 	}
 	if s.sortDistance >= 0 {
 		row.SortKey = schema.SortKey{}

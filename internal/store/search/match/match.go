@@ -16,6 +16,8 @@ type Options struct {
 	SortBy     *SortBy  // if nil, hits are ordered by score
 	Limit      int      // the number of hits; zero only counts
 	InKeys     [][]byte // if not nil, only these keys can match
+	// UnscoredTags makes TAG clauses only filter, without adding to the score.
+	UnscoredTags bool
 }
 
 // Hit is a matching document. Its bytes alias the segment.
@@ -23,7 +25,7 @@ type Hit struct {
 	Key       []byte
 	Score     float64
 	SortKey   schema.SortKey // the field or distance of Options.SortBy
-	Distances []float64      // one for each of the query's Distances; NaN if the document is out of that range
+	Distances []float64      // one for each of the query's Distances; NaN if that range is not part of the match
 }
 
 // Row is a hit with access to all its sort keys.
@@ -105,6 +107,9 @@ type search struct {
 // them or the order depends on them. If scoring needs statistics and o has none for all shards, they are gathered from
 // these segments. An error is left in the result's err.
 func newSearch(segments []segment.Live, q *query.Query, o Options, goOn func() bool) *search {
+	if o.Scorer.Scaled() {
+		o.Scorer = BM25Std
+	}
 	s := &search{
 		query: q, options: o, goOn: goOn, sortDistance: -1,
 		scored:  o.WithScores || o.Limit > 0 && ranksByScore(q, o),

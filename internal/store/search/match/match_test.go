@@ -88,11 +88,13 @@ func TestVectorsOfOneDocumentCountOnce(t *testing.T) {
 		`{"t":"x","v":[[3,0]]}`, `{"v":[[1,1],[1,0],[0,1]]}`, `{"t":"x"}`, `{"t":"x","v":[[9,9],[0,2]]}`)
 	const within4 = "(@v:[VECTOR_RANGE 4 $origin]=>{$YIELD_DISTANCE_AS: d})"
 	for text, want := range map[string]string{
-		within4:                           "1[1] 3[4] ",
-		within4 + " @t:{x}":               "3[4] ",
-		within4 + " | @t:{x}":             "1[1] 3[4] 0[NaN] 2[NaN] ",
-		"*=>[KNN 2 @v $origin AS d]":      "1[1] 3[4] ",
-		"@t:{x}=>[KNN 9 @v $origin AS d]": "3[4] 0[9] ",
+		within4:                              "1[1] 3[4] ",
+		within4 + " @t:{x}":                  "3[4] ",
+		within4 + " | @t:{x}":                "1[1] 3[4] 0[NaN] 2[NaN] ",
+		"(" + within4 + " @t:{x}) | -@t:{x}": "3[4] 1[NaN] ",
+		"-(" + within4 + " @t:{x})":          "0[NaN] 1[NaN] 2[NaN] ",
+		"*=>[KNN 2 @v $origin AS d]":         "1[1] 3[4] ",
+		"@t:{x}=>[KNN 9 @v $origin AS d]":    "3[4] 0[9] ",
 	} {
 		_, hits := runShards(t, parse(segments, text), match.Options{SortBy: &match.SortBy{Distance: "d"}, Limit: 9},
 			segments)

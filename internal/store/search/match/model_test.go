@@ -76,6 +76,29 @@ func evaluate(node query.Node, d *schema.Document) (ok bool, positions []uint32)
 	return ok, slices.Compact(positions)
 }
 
+// yields reports whether a document matches the named range and all nodes above it.
+func yields(node query.Node, d *schema.Document, name string) bool {
+	if ok, _ := evaluate(node, d); !ok {
+		return false
+	}
+	var children []query.Node
+	switch n := node.(type) {
+	case *query.VectorRange:
+		return n.As == name
+	case *query.And:
+		children = n.Children
+	case *query.Or:
+		children = n.Children
+	case *query.Phrase:
+		children = n.Children
+	case *query.Optional:
+		return yields(n.Child, d, name)
+	case *query.Boost:
+		return yields(n.Child, d, name)
+	}
+	return slices.ContainsFunc(children, func(child query.Node) bool { return yields(child, d, name) })
+}
+
 func anyChoiceFits(phrase *query.Phrase, lists [][]uint32, chosen []uint32) bool {
 	if len(lists) == 0 {
 		width := int(slices.Max(chosen) - slices.Min(chosen))

@@ -294,6 +294,12 @@ func TestRandomQueriesMatchTheModelInAnyLayout(t *testing.T) {
 				want = want[:min(len(want), o.Limit)]
 			}
 			check("keys", keysOf(hits), want)
+			for _, hit := range hits[:min(len(hits), 10)] {
+				d := docs[slices.IndexFunc(docs, func(d *schema.Document) bool { return bytes.Equal(d.Key, hit.Key) })]
+				for at, name := range q.Distances {
+					check(name+" is yielded", !math.IsNaN(hit.Distances[at]), name == "knn" || yields(q.Root, d, name))
+				}
+			}
 			check("sharded hits", shardedHits, hits)
 		}
 	}

@@ -20,9 +20,13 @@ const (
 	TFIDFDocNorm               // divided by the document's length
 	DisMax                     // term frequencies: their sum for AND, their maximum for OR
 	DocScore                   // only the document's own score
+	BM25StdNorm                // BM25Std, divided by the best score
+	BM25StdTanh                // BM25Std, through a hyperbolic tangent
 )
 
-var scorerNames = []string{"BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE"}
+var scorerNames = []string{
+	"BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE", "BM25STD.NORM", "BM25STD.TANH",
+}
 
 // ParseScorer returns the scorer with a name.
 func ParseScorer(name string) (Scorer, error) {
@@ -31,6 +35,23 @@ func ParseScorer(name string) (Scorer, error) {
 	}
 	return 0, katakv.Errorf(katakv.CodeUnsupported, "scorer %.64q is not supported; use one of %s",
 		name, strings.Join(scorerNames, ", "))
+}
+
+// Scaled reports whether the scorer maps the scores of BM25Std to the range from 0 to 1, in the same order. Hits have
+// the scores of BM25Std then, and the caller applies [Scorer.Scale].
+func (s Scorer) Scaled() bool { return s == BM25StdNorm || s == BM25StdTanh }
+
+// Scale converts the score of a hit to the one that clients see. best is the highest score of all shards, which only
+// BM25StdNorm needs. A document that was written since may exceed it.
+func (s Scorer) Scale(score, best float64) float64 {
+	const tanhFactor = 4
+	switch {
+	case s == BM25StdNorm && score > 0:
+		return score / max(best, score)
+	case s == BM25StdTanh:
+		return math.Tanh(score / tanhFactor)
+	}
+	return score
 }
 
 // The parameters of BM25, in Redis's precision.

@@ -48,7 +48,7 @@ type vectorRange struct {
 	node      *query.VectorRange
 	vectors   *segment.Vectors
 	documents int
-	yieldAt   int // in Hit.Distances
+	yieldAt   int // in Hit.Distances, or -1
 
 	probes  int
 	scanned bool
@@ -56,16 +56,41 @@ type vectorRange struct {
 }
 
 // vectorRange compiles a VECTOR_RANGE clause, or returns nil if the segment has no vectors in the field. If the query
-// names the distance with YIELD_DISTANCE_AS, the clause is registered, so that result rows get that distance.
+// names the distance with YIELD_DISTANCE_AS, result rows get that distance.
 func (c *compiler) vectorRange(n *query.VectorRange) clause {
 	r := &vectorRange{search: c.search, node: n, vectors: c.live.Vectors(n.Field), documents: c.live.Len()}
 	if r.vectors.Len() == 0 {
 		return nil
 	}
 	if r.yieldAt = slices.Index(c.query.Distances, n.As); r.yieldAt >= 0 {
-		c.yielding = append(c.yielding, r)
+		c.yields = true
 	}
 	return r
+}
+
+// yieldDistances stores the distances of the VECTOR_RANGE clauses through which root has matched its current document.
+// A range in a branch that has not matched yields nothing, even if the document is within its radius.
+func yieldDistances(root clause, doc uint32, distances []float64) {
+	switch c := root.(type) {
+	case *vectorRange:
+		if c.yieldAt >= 0 {
+			distances[c.yieldAt] = c.distance(doc)
+		}
+	case *boost:
+		yieldDistances(c.clause, doc, distances)
+	case *optional:
+		if c.matched {
+			yieldDistances(c.child, doc, distances)
+		}
+	case *conjunction:
+		for _, child := range c.children {
+			yieldDistances(child, doc, distances)
+		}
+	case *union:
+		for _, i := range c.current {
+			yieldDistances(c.children[i], doc, distances)
+		}
+	}
 }
 
 func (c *vectorRange) cost() int           { return c.documents }
@@ -143,11 +168,12 @@ func (s *search) nearest(segments []segment.Live) []*Row {
 				continue
 			}
 		}
-		if s.scored {
-			c = s.newCursor(live) // scoring visits the neighbors again, and clauses cannot move back
+		revisits := s.scored || c.yields // both depend on which clauses match a neighbor
+		if revisits {
+			c = s.newCursor(live) // clauses cannot move back
 		}
 		for _, n := range s.nearestIn(vectors, allowed) {
-			if s.scored && !c.root.has(n.doc) || !s.spend(1) {
+			if revisits && !c.root.has(n.doc) || !s.spend(1) {
 				return nil // the filter matched before, so the search has been stopped
 			}
 			s.current.Distances[len(s.current.Distances)-1] = n.distance
