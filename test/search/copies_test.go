@@ -15,7 +15,7 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 	primary := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 3})
 	target := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2})
 	archive, backup, rdb := t.TempDir(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "dump.rdb")
-	harness.Change(t, primary, "set", "feed=true", "archive="+archive)
+	harness.Change(t, primary, "set", "feed=true", "archive="+archive, "search-default-dialect=2")
 	harness.ArchivedAfter(t, archive, time.Now())
 	source, copied := rotate(t, 0, primary.Nodes...), rotate(t, 0, target.Nodes...)
 	source.seed(30)
@@ -28,6 +28,8 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 		three := rotate(t, 3, target.Nodes...)
 		three.await(5, "DBSIZE")
 		three.want(5, countSeeded)
+		copied.await("2 search-default-dialect", "CONFIG GET search-default-dialect")
+		harness.Change(t, target, "set", "search-default-dialect=1")
 	}
 
 	t.Log("RDB export")
@@ -41,7 +43,9 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 	harness.Change(t, primary, "backup", backup)
 	harness.WantTold(t, "restore", harness.Change(t, target, "restore", backup), "Search indexes restored: 2")
 	wantCopy()
-	harness.Change(t, target, "restore", backup, "--database", "3", "--into", "9")
+	one := harness.Change(t, target, "restore", backup, "--database", "3", "--into", "9")
+	harness.WantTold(t, "restore of one database", one, "search-default-dialect=2")
+	copied.want("1 search-default-dialect", "CONFIG GET search-default-dialect")
 	rotate(t, 9, target.Nodes...).want(5, countSeeded)
 	copied.want("OK", "FLUSHALL")
 

@@ -192,6 +192,9 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	if err := b.restoreIndexes(r.Context(), extras.Indexes, &written); err != nil {
 		return nil, err
 	}
+	if err := b.restoreDialect(r.Context(), extras.SearchDialect, &written); err != nil {
+		return nil, err
+	}
 	switch {
 	case len(extras.Users) == 0:
 	case !user.MayRun("acl|setuser"):
@@ -225,6 +228,19 @@ func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported
 	}
 	written.Indexes = len(all)
 	return nil
+}
+
+// restoreDialect sets the default search dialect, unless it is zero. If the user may not change settings, it records
+// the omission instead of failing the restore.
+func (b *backups) restoreDialect(ctx context.Context, d placement.SearchDialect, written *backup.ExtrasWritten) error {
+	switch user := auth.UserOf(ctx); {
+	case d == 0 || d.String() == b.backend.Topology().Map.Settings.SearchDefaultDialect.String():
+		return nil
+	case !user.MayRun("config|set"):
+		written.LeftOut = append(written.LeftOut, "the default search dialect: "+lacks(user, "config|set"))
+		return nil
+	}
+	return b.backend.Change(ctx, placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: d}})
 }
 
 func lacks(user *access.User, command string) string {

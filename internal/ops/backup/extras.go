@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
@@ -18,6 +19,8 @@ type Extras struct {
 	Functions []byte `json:"functions,omitempty"`
 	// Indexes are the definitions of search indexes. They raise the format, so that no older release ignores them.
 	Indexes []definitions.Exported `json:"indexes,omitempty"`
+	// SearchDialect is the default dialect that a restore sets, unless it is zero. A manifest has it in its settings.
+	SearchDialect placement.SearchDialect `json:"searchDefaultDialect,omitempty"`
 	// LeftOut says in one sentence each what is missing, and why.
 	LeftOut []string `json:"leftOut,omitempty"`
 }
@@ -61,13 +64,32 @@ func (f *restoreRun) writeExtras(ctx context.Context) error {
 			}
 		}
 	}
-	if len(extras.Users)+len(extras.Scripts)+len(extras.Functions)+len(extras.Indexes) == 0 {
+	leftOut := f.addDialect(&extras)
+	if len(extras.Users)+len(extras.Scripts)+len(extras.Functions)+len(extras.Indexes) == 0 &&
+		extras.SearchDialect == 0 {
+		f.written.LeftOut = leftOut
 		return nil
 	}
 	written, err := f.target.WriteExtras(ctx, &extras)
 	if err != nil {
 		return fmt.Errorf("all keys are written; write users, scripts, functions and indexes: %w", err)
 	}
+	written.LeftOut = append(written.LeftOut, leftOut...)
 	f.written.ExtrasWritten = written
+	return nil
+}
+
+// addDialect adds the backup's default search dialect to extras, if one was set and the target has another. The setting
+// applies to all databases, so a restore of one only reports the difference.
+func (f *restoreRun) addDialect(extras *Extras) (leftOut []string) {
+	switch dialect := f.manifest.Settings.SearchDefaultDialect; {
+	case dialect == 0, dialect.String() == f.cluster.Settings.SearchDefaultDialect.String():
+	case f.options.One && len(extras.Indexes) == 0:
+	case f.options.One || f.cluster.FeatureLevel < feature.CopiedDialect:
+		return []string{fmt.Sprintf("the default search dialect: run 'katakv set search-default-dialect=%v' "+
+			"if queries depend on it", dialect)}
+	default:
+		extras.SearchDialect = dialect
+	}
 	return nil
 }

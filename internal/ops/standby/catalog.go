@@ -1,11 +1,13 @@
 package standby
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -13,6 +15,8 @@ import (
 type Catalog struct {
 	Epoch katakv.Epoch     `json:"epoch"`
 	Users []placement.User `json:"users,omitempty"`
+	// SearchDialect is zero if the primary is below [feature.CopiedDialect]. The standby then keeps its own.
+	SearchDialect placement.SearchDialect `json:"searchDefaultDialect,omitempty"`
 	catalogSettings
 }
 
@@ -37,6 +41,9 @@ type appliedCatalog struct {
 func catalogOf(m *placement.Map, denied Denied) *Catalog {
 	s := &m.Settings
 	c := &Catalog{Epoch: m.Epoch, catalogSettings: catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes}}
+	if m.FeatureLevel >= feature.CopiedDialect {
+		c.SearchDialect = cmp.Or(s.SearchDefaultDialect, 1)
+	}
 	if !denied.Users {
 		c.Users = m.Users
 	}
@@ -53,6 +60,10 @@ func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 		return err
 	}
 	changes := []placement.Change{placement.Combine(settingChanges(m, applied, &c.catalogSettings)...)}
+	if c.SearchDialect != 0 { // a separate change, because the standby's feature level may be too low for it
+		dialect := &placement.SetSearchDialect{Dialect: c.SearchDialect}
+		changes = append(changes, placement.Change{SetSearchDialect: dialect})
+	}
 	names := applied.Users
 	leftOut := denied.describe()
 	if !denied.Users {
