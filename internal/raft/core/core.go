@@ -285,7 +285,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
 		Scripts:        c.cfg.Scripts,
-		Backlogged:     c.backlogged,
+		Backlog:        c.backlog,
 		SubkeyCache:    c.subkeyCache,
 		CommandMemory:  c.cfg.CommandMemory,
 		Congested:      c.cfg.Congested,

@@ -12,7 +12,8 @@ type Indexes interface {
 	dirtykeys.Observer
 	// ReplicasChanged is called after a replica was created, deleted or replaced by a snapshot.
 	ReplicasChanged()
-	// Backlogged reports whether new writes to a shard must wait. They continue with [Core.BacklogEnded] or a tick.
+	// Backlogged reports whether writes to a shard's indexed keys must wait. They continue with
+	// [Core.BacklogEnded] or a tick.
 	Backlogged(katakv.ShardID) bool
 }
 
@@ -22,8 +23,11 @@ func (c *Core) replicasChanged() {
 	}
 }
 
-func (c *Core) backlogged(shard katakv.ShardID) bool {
-	return c.cfg.Indexes != nil && c.cfg.Indexes.Backlogged(shard)
+func (c *Core) backlog(shard katakv.ShardID) *dirtykeys.Filter {
+	if c.cfg.Indexes == nil || !c.cfg.Indexes.Backlogged(shard) {
+		return nil
+	}
+	return c.cfg.Indexes.Filter()
 }
 
 // BacklogEnded resumes the writes to a shard that were held back because its search indexes lagged too far behind.

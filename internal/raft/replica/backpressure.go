@@ -1,38 +1,70 @@
 package replica
 
-import "slices"
+import (
+	"slices"
+	"time"
 
-// While a leader's search indexes lag too far behind, or its throttle is exhausted, new writes stay in its queue. Reads
-// and the steps that end transactions overtake them, as they overtake writes that wait for locked keys.
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
+)
 
-func (w *writePath) backlogged() bool {
-	return w.throttle.exhausted() || w.cfg.Backlogged != nil && w.cfg.Backlogged(w.raft.shard)
+// Under backpressure, writes stay in the leader's queue: all new ones while the throttle of a nearly full disk is
+// exhausted, and those that have turned out to write indexed keys while the search indexes lag too far behind. Other
+// requests overtake them, as they overtake writes that wait for locked keys.
+
+// backlogNotice is how long before a delayed write's deadline the node reports large work. Gossip needs that time.
+const backlogNotice = time.Second
+
+// backlog returns the keys whose writes must wait for the search indexes, or nil.
+func (w *writePath) backlog() *dirtykeys.Filter {
+	if w.cfg.Backlog == nil {
+		return nil
+	}
+	return w.cfg.Backlog(w.raft.shard)
 }
 
-func exemptFromBackpressure(req *Request) bool { return !req.Writes() || req.EndsTransactions() }
+// backpressure returns which requests may be evaluated now, or nil if all may.
+func (w *writePath) backpressure() (admits func(*Request) bool) {
+	switch {
+	case w.throttle.exhausted():
+		return func(req *Request) bool { return !req.Writes() || req.EndsTransactions() }
+	case w.backlog() != nil:
+		return func(req *Request) bool { return !req.indexed }
+	}
+	return nil
+}
 
 // hasAdmitted reports whether a queued request may be evaluated.
 func (w *writePath) hasAdmitted() bool {
-	queue := w.proposals.queue
-	return len(queue) > 0 && (!w.backlogged() || slices.ContainsFunc(queue, exemptFromBackpressure))
+	if len(w.proposals.queue) == 0 {
+		return false
+	}
+	admits := w.backpressure()
+	return admits == nil || slices.ContainsFunc(w.proposals.queue, admits)
 }
 
 // admitted returns the queued requests that may be evaluated now, which are a prefix of the queue. Normally that is all
-// of them. Under backpressure (lagging search indexes, or the throttle of a nearly full disk), new writes wait. Reads,
-// and the steps that end transactions and so release locks, are then moved to the front, and both groups keep their
-// order.
+// of them. Under backpressure they are moved to the front, and both groups keep their order.
 func (w *writePath) admitted() []*Request {
-	queue := w.proposals.queue
-	if !w.backlogged() {
+	queue, admits := w.proposals.queue, w.backpressure()
+	if admits == nil {
 		return queue
 	}
 	n := 0
 	for i, req := range queue {
-		if exemptFromBackpressure(req) {
+		if admits(req) {
 			copy(queue[n+1:], queue[n:i])
 			queue[n] = req
 			n++
 		}
 	}
 	return queue[:n]
+}
+
+// reportBacklog is called with each tick. If a write is about to time out because of the search indexes, it reports
+// large work, for which routers give their requests more time.
+func (w *writePath) reportBacklog() {
+	endangered := func(req *Request) bool { return req.indexed && req.Until-w.cfg.now().Monotonic < backlogNotice }
+	if slices.ContainsFunc(w.proposals.queue, endangered) {
+		w.cfg.reportBusy(0)
+	}
 }

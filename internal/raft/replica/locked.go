@@ -28,12 +28,15 @@ type blocked struct {
 // block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
 // is prepared until it was executed: it could starve otherwise.
 func (w *writePath) block(req *Request) {
+	w.blocked.tried = append(w.blocked.tried, req) // see settleBlocked
+	if req.indexed = w.evaluator.BlockedByBacklog(); req.indexed {
+		return
+	}
 	// The cause is recorded: a reserved key changes the error after a timeout, and a scheduled participant (a part of a
 	// cross-shard transaction with a fixed time) must run again at that time.
 	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
 	req.scheduledAt = w.evaluator.BlockedUntil()
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
-	w.blocked.tried = append(w.blocked.tried, req) // moves to blocked.requests once the entry is accepted
 	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys) ||
 		w.evaluator.BlockedOnAllKeys()
 	w.refuseParticipants()
@@ -55,7 +58,14 @@ func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeys
 // the queue, in the order of their arrival, to be evaluated again.
 func (w *writePath) settleBlocked() {
 	b := &w.blocked
-	b.requests, b.tried = append(b.requests, b.tried...), nil
+	for _, req := range b.tried {
+		if req.indexed { // it waits in the queue, so that released keys cause no further evaluation
+			w.proposals.queue = append(w.proposals.queue, req)
+		} else {
+			b.requests = append(b.requests, req)
+		}
+	}
+	b.tried = nil
 	if releases := w.evaluator.Releases(); releases != b.releases {
 		b.releases = releases
 		w.unblock()

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -62,8 +63,8 @@ type Config struct {
 	Busy func(grace time.Duration)
 	// Scripts supervises the scripts that a leader evaluates; nil: they have fixed limits.
 	Scripts command.ScriptSupervisor
-	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
-	Backlogged func(katakv.ShardID) bool
+	// Backlog, unless nil, returns the indexed keys while their writes must wait for the search indexes, and else nil.
+	Backlog func(katakv.ShardID) *dirtykeys.Filter
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
 	SubkeyCache *subkeycache.Pool
 	// Congested, unless nil, reports whether writes must wait because earlier replies still fill the node's memory.
@@ -280,6 +281,7 @@ func (r *Replica) Tick() {
 	r.Handover.boundTransfer()
 	r.members.ticksSinceChange++
 	r.Election.revoke()
+	r.writes.reportBacklog()
 	r.writes.refuseOverdue()
 	r.writes.refuseWithoutQuorum()
 	r.writes.retryReserved()

@@ -40,6 +40,8 @@ type Request struct {
 	deferrals uint8
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
+	// indexed is set once a write has had to wait for search indexes.
+	indexed bool
 	// scheduledAt is the shard time for which a scheduled participant waits, or zero.
 	scheduledAt int64
 	// cancelled is set if the client of a read has gone, or no longer waits for elements.

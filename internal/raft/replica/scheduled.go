@@ -11,6 +11,7 @@ import (
 // transaction that was computed for a fixed future time, to avoid conflicts with expiring keys.
 func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 	stamp, b, p := w.clocks.stamp(w.cfg.now()), &w.blocked, &w.proposals
+	w.evaluator.SetBacklog(w.backlog())
 	if !b.scheduled {
 		return stamp, w.admitted()
 	}
@@ -25,6 +26,7 @@ func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 	b.requests = slices.DeleteFunc(b.requests, isFirst)
 	p.queue = slices.Insert(slices.DeleteFunc(p.queue, isFirst), 0, first)
 	stamp.Time, first.scheduledAt = first.scheduledAt, 0
+	w.evaluator.SetBacklog(nil) // it would miss its time
 	return stamp, p.queue[:1]
 }
 

@@ -181,7 +181,7 @@ func (c *elements) Set(size int, head []byte) {
 		r.Creation = t.creation()
 	}
 	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.eval.revision(), expireAt, size, head
-	if !t.requireLevel(&r) {
+	if !t.requireLevel(&r) || !t.mayIndex(c.key, &r) {
 		return
 	}
 	t.eval.pending.setRecord(t.database, c.key, r)

@@ -74,7 +74,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 // cross-shard executor. That builds the copy under a temporary staging key and runs the command again, which then only
 // renames the staging key.
 func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
-	if t.refusal != nil || !t.requireLevel(&r) {
+	if t.refusal != nil || !t.requireLevel(&r) || !t.mayIndex(to, &r) {
 		return
 	}
 	t.addNewEvent(to)
@@ -151,7 +151,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 // attach is the second half of a rename: it stores a detached record under a key, in place of any value there, and
 // returns the new revision. The record keeps its creation revision, and with that its subkeys.
 func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
-	if !t.mayWrite(key) {
+	if !t.mayWrite(key) || !t.mayIndex(key, &r) {
 		return 0
 	}
 	t.clear(key, t.lookupEvenDamaged(key))

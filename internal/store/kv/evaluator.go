@@ -52,6 +52,7 @@ type Evaluator struct {
 	blocked bool
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
+	backlog      backlog
 	// recalled is set if the last operation with a request id was a retry and got the stored reply.
 	recalled bool
 	// expiredKeys counts for TakeExpired.

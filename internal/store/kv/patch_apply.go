@@ -55,7 +55,7 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 // missing or of another kind.
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.IsCollection() && !t.requireLevel(&r) {
+	if r.IsCollection() && !t.requireLevel(&r) || !t.mayIndex(p.Key, &r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
@@ -184,7 +184,7 @@ func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
 	t.eval.records.addsExtraKeys(s)
-	if !t.requireLevel(&r) {
+	if !t.requireLevel(&r) || !t.mayIndex(key, &r) {
 		return
 	}
 	if p.Last {

@@ -40,6 +40,7 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	t.allowRollback()
 	answer := t.prepare(p)
 	switch {
+	case t.refusal == errLocked && t.locks.blocker == backlogLock: // it waits, whatever its priority
 	case t.refusal == errLocked:
 		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
 		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and

@@ -119,10 +119,10 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	t.database, t.op = op.DB, op
 	t.meter.limitTo(t.shard.Memory, op)
 	// A savepoint has a cost, so it is made only if the command may be refused after a write: one of several keys may
-	// be damaged, the entry may overflow, or a key may be locked or reserved. Other commands on strings change little
-	// more than the largest value, which always fits into a small entry.
-	if e := t.eval; e != nil &&
-		(op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
+	// be damaged, the entry may overflow, or a key may be locked, reserved or backlogged. Other commands on strings
+	// change little more than the largest value, which always fits into a small entry.
+	if e := t.eval; e != nil && (op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes ||
+		len(t.locks.held()) > 0 || e.HasReservations() || e.backlog.indexed != nil) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
@@ -357,7 +357,7 @@ func (t *tx) mayWrite(key []byte) bool {
 		invariant.Check(false, "a command that reads writes %q", key)
 	}
 	t.changes++
-	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) {
+	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) || !t.mayDirty(key) {
 		return false
 	}
 	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
@@ -418,6 +418,9 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 		return
 	}
 	r := t.lookup(key).record
+	if !t.mayIndex(key, &r) {
+		return
+	}
 	t.last = found{}
 	t.eval.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	r.Revision, r.ExpireAt = t.eval.revision(), expireAt

@@ -47,6 +47,17 @@ func NewFilter(scopes []Scope) *Filter {
 	return f
 }
 
+// Covers reports whether a search index has a prefix of a client's key.
+func (f *Filter) Covers(database uint8, key []byte) bool {
+	if database >= layout.Databases {
+		return false
+	}
+	db := &f.databases[database]
+	return slices.ContainsFunc(db.lengths, func(n int) bool {
+		return n <= len(key) && db.scopes[string(key[:n])] != nil
+	})
+}
+
 // count increments the counter of each search index (scope) that has a prefix of a record's key. It reports whether
 // there is any, in which case the key is dirty.
 func (f *Filter) count(recordKey []byte, counters map[uint64]int) (found bool) {

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
-// backlogSteps is how many steps of indexing a replica may lag before its leader delays writes. A query has to do that
-// much work before it can start.
+// backlogSteps is how many steps of indexing a replica may lag before its leader delays writes to indexed keys. A
+// query has to do that much work before it can start.
 const backlogSteps = 2
 
 // Filter implements [dirtykeys.Observer].
@@ -112,9 +112,9 @@ func (x *Indexer) addBacklogLocked(p *partition, work int) (resumed bool) {
 	return false
 }
 
-// Backlogged reports whether a shard has so many unindexed changes that its leader should delay new writes. That bounds
-// the indexing that a search must do before it starts. There is no backpressure while checkpoints fail, because it
-// would also block the deletions that free a full disk.
+// Backlogged reports whether a shard has so many unindexed changes that its leader should delay writes to indexed keys.
+// That bounds the indexing that a search must do before it starts. There is no backpressure while checkpoints fail,
+// because it would also block the deletions that free a full disk.
 func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 	if x.backlogged.Load() == 0 {
 		return false

@@ -1,0 +1,66 @@
+package kv
+
+import (
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/datatype/json"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/locks"
+)
+
+// While a shard's search indexes lag too far behind, an operation that writes an indexed key is rolled back, and waits
+// as for a locked key. Only its execution shows which keys a script writes, and of which types they are. A transaction
+// participant waits when it is prepared, and never once it is committed. Indexing needs no locks, so these waits form
+// no cycle.
+
+// maxLightWrites is how many writes under indexed prefixes may pass during one backlog because they store no document:
+// deletions, and writes of other types. The indexer only has to look each of them up.
+const maxLightWrites = 1 << 16
+
+// backlog is the state of the backpressure from search indexes.
+type backlog struct {
+	indexed     *dirtykeys.Filter // nil: there is no backpressure
+	lightWrites int
+}
+
+// backlogLock stands for the backlog where a lock is expected.
+var backlogLock = new(locks.Lock)
+
+// SetBacklog makes writes to the indexed keys wait; nil: none wait.
+func (e *Evaluator) SetBacklog(indexed *dirtykeys.Filter) {
+	if e.backlog.indexed = indexed; indexed == nil {
+		e.backlog.lightWrites = 0
+	}
+}
+
+// BlockedByBacklog reports whether [Evaluator.SetBacklog] is the reason for [Evaluator.Blocked].
+func (e *Evaluator) BlockedByBacklog() bool { return e.blocked && e.tx.locks.blocker == backlogLock }
+
+// backlogged reports whether backpressure applies to a key. Expiry and eviction, which have no operation, are exempt.
+func (t *tx) backlogged(key []byte) bool {
+	indexed := t.eval.backlog.indexed
+	return indexed != nil && t.op != nil && t.refusal == nil && t.eval.pending.trial == nil &&
+		indexed.Covers(t.database, key)
+}
+
+// mayDirty counts any write of a key, and blocks the operation if that exceeds maxLightWrites.
+func (t *tx) mayDirty(key []byte) bool {
+	if !t.backlogged(key) {
+		return true
+	}
+	if t.eval.backlog.lightWrites++; t.eval.backlog.lightWrites <= maxLightWrites {
+		return true
+	}
+	t.locks.block(t.database, key, backlogLock)
+	return false
+}
+
+// mayIndex must be called before the record of a collection is written. It blocks the operation if that is a document
+// for indexes that lag.
+func (t *tx) mayIndex(key []byte, r *layout.Record) bool {
+	if !t.backlogged(key) || r.ValueType() != command.TypeHash && r.ValueType() != json.ID {
+		return true
+	}
+	t.locks.block(t.database, key, backlogLock)
+	return false
+}
