@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/group"
@@ -30,7 +28,7 @@ type Node struct {
 	// Doze paces all periodic work. See [machine.DozeInterval].
 	Doze *doze.Gate
 
-	inflight       *semaphore.Weighted
+	inflight       inflight
 	readingScripts chan struct{} // has a token for each running script that only reads
 	replyLoops     replyLoops
 
@@ -88,7 +86,7 @@ func Open(cfg Config) (*Node, error) {
 		cfg:       cfg,
 		dir:       dir,
 		Doze:      new(doze.Gate),
-		inflight:  semaphore.NewWeighted(int64(cfg.InflightBytes)),
+		inflight:  newInflight(int64(cfg.InflightBytes)),
 		group:     group.New(),
 		failed:    make(chan error, 1),
 		newMap:    make(chan struct{}, 1),

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
 // maxReadingScripts limits how many scripts that only read run at a time, which bounds their memory. Scripts that
@@ -198,25 +199,24 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		<-w.done
 		return
 	}
-	size := n.inflightBytes(w.batch.Calls)
-	if err := n.inflight.Acquire(ctx, size); err != nil {
-		w.batch.Refuse(errOverloaded)
-		return
+	var indexed *dirtykeys.Filter
+	if m := n.backend.Load(); m != nil {
+		indexed = m.indexes.Filter()
 	}
-	defer n.inflight.Release(size)
+	share := n.inflight.shareOf(w.batch.Calls, indexed)
+	if ctx.Err() != nil || !n.inflight.tryAcquire(share) {
+		if err := n.inflight.acquire(ctx, share); err != nil {
+			w.batch.Refuse(errOverloaded)
+			return
+		}
+		if share.indexed && mayStartLate(&w.batch) { // a bulk load must slow down, not fail
+			w.batch.Received = clock.BootByNow()
+		}
+	}
+	defer n.inflight.release(share)
 	n.route(ctx, w)
 	<-w.done
 	w.ctx = nil
-}
-
-// inflightBytes returns how much of [Config.InflightBytes] the calls must reserve. It is capped at that limit, so that
-// a larger batch can still run, alone.
-func (n *Node) inflightBytes(calls []router.Call) int64 {
-	size := 0
-	for i := range calls {
-		size += calls[i].Operation.Bytes()
-	}
-	return int64(min(size, n.cfg.InflightBytes))
 }
 
 // route starts a waiter's batch in the router, which signals w.done once it has all replies.

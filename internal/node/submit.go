@@ -23,8 +23,8 @@ type submission struct {
 	// stage is the first stage of the sequence, which has all calls.
 	stage    router.Batch
 	scripted bool
-	// bytes is its share of [Config.InflightBytes].
-	bytes int64
+	// share is its part of [Config.InflightBytes].
+	share inflightShare
 	begun time.Duration
 }
 
@@ -45,18 +45,18 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) b
 	if !ok {
 		return false
 	}
-	bytes := n.inflightBytes(batch.Calls)
-	if !n.inflight.TryAcquire(bytes) {
+	share := n.inflight.shareOf(batch.Calls, m.indexes.Filter())
+	if !n.inflight.tryAcquire(share) {
 		return false
 	}
 	s, _ := submissions.Get().(*submission)
 	s.sequence = pipeline.New(batch)
 	if s.stage, ok = s.sequence.SingleStage(n.Topology()); !ok {
-		n.inflight.Release(bytes)
+		n.inflight.release(share)
 		s.release()
 		return false
 	}
-	s.node, s.loop, s.ctx, s.done, s.scripted, s.bytes = n, n.replyLoops.next(), ctx, done, scripted, bytes
+	s.node, s.loop, s.ctx, s.done, s.scripted, s.share = n, n.replyLoops.next(), ctx, done, scripted, share
 	s.stage.Caller, s.stage.Received = s, clock.BootByNow()
 	// Once the router has the batch, a reply loop may finish s and return it to the pool, even before Route returns. So
 	// s must be complete before Start, and is not used afterwards.
@@ -73,7 +73,7 @@ func (s *submission) answered() { s.loop.put(s) }
 // finish completes a batch from [Node.TrySubmit] after the router has answered it. It runs on a reply loop that many
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
-	s.node.inflight.Release(s.bytes)
+	s.node.inflight.release(s.share)
 	if router.AnySpooled(s.stage.Calls) {
 		go func() {
 			s.stage.Receiver.Claim(s.stage.Calls)

@@ -4,8 +4,6 @@ import (
 	"log/slog"
 	"testing"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -16,7 +14,7 @@ func TestPanicOnAReplyLoopFailsOneSubmission(t *testing.T) {
 	loop := &replyLoop{wake: make(chan struct{}, 1)}
 	for _, calls := range [][]router.Call{calls, nil} {
 		loop.put(&submission{
-			node: &Node{inflight: semaphore.NewWeighted(1)}, stage: router.Batch{Calls: calls}, done: func() { delivered++ },
+			node: &Node{inflight: newInflight(1)}, stage: router.Batch{Calls: calls}, done: func() { delivered++ },
 		})
 	}
 	loop.deliver(nil)

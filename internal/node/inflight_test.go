@@ -1,0 +1,45 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
+)
+
+func TestIndexedWritesLeaveCapacityForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4096
+		f, indexed := newInflight(limit), dirtykeys.NewFilter([]dirtykeys.Scope{{Prefixes: []string{"doc:"}}})
+		shareOf := func(line string) inflightShare {
+			words := bytes.Fields([]byte(line))
+			return f.shareOf([]router.Call{{Operation: command.New(string(words[0]), words[1:]...)}}, indexed)
+		}
+		load := shareOf("hset doc:1 f " + string(make([]byte, limit)))
+		if !f.tryAcquire(load) {
+			t.Fatal("a large batch cannot run")
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { _ = f.acquire(ctx, load) }()
+		synctest.Wait()
+		for line, want := range map[string]bool{
+			"set doc:2 v": true, "hset other f doc:2": true, "hget doc:1 f": true, "eval s 1 other": true,
+			"hset doc:2 f v": false, "json.set doc:2 $ 1": false, "copy a doc:2": false, "eval s 0 doc:2": false,
+		} {
+			if got := f.tryAcquire(shareOf(line)); got != want {
+				t.Errorf("%s: got %v, want %v", line, got, want)
+			} else if got {
+				f.release(shareOf(line))
+			}
+		}
+		cancel()
+		synctest.Wait()
+		if f.release(load); !f.all.TryAcquire(limit) || !f.indexed.TryAcquire(limit/2) {
+			t.Error("capacity has leaked")
+		}
+	})
+}
