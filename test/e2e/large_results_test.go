@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/katakv/katakv/client"
@@ -37,4 +39,23 @@ func TestLargeScriptResults(t *testing.T) {
 	harness.WantTold(t, "a result of 7 GB", fmt.Sprint(err), "the script takes too much memory")
 	harness.WantGet(t, c.Nodes[0].Plain, "a", "6")
 	wantEmptySpools(t, c.Nodes...)
+}
+
+// TestLargeReadTransaction reads more in one MULTI than a shard may return, from one slot and from several.
+func TestLargeReadTransaction(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Nodes: 2, Replicas: 1, Shards: 2})
+	const reads = 700
+	for i, other := range []string{"{job}other", "other"} {
+		conn := harness.DialWith(t, c.Nodes[i].Plain, client.Options{Protocol: 2 + i})
+		harness.Do(t, conn, "HSET", "job", "data", strings.Repeat("x", 100_000), "status", "queued")
+		harness.Do(t, conn, "SET", other, "value")
+		want := harness.Do(t, conn, "HGETALL", "job")
+		commands := slices.Concat([][]any{{"MULTI"}}, slices.Repeat([][]any{{"HGETALL", "job"}}, reads),
+			[][]any{{"PING"}, {"GET", other}, {"EXEC"}})
+		got := doTogether(t, conn, commands...)[len(commands)-1].Elems
+		if len(got) != reads+2 || !sameValue(got[0], want) || !sameValue(got[reads-1], want) || got[reads+1].Text() != "value" {
+			t.Errorf("with the key %s: the %d replies differ", other, len(got))
+		}
+	}
 }

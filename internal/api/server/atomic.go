@@ -80,6 +80,7 @@ func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
 
 // crossSlotTxn is a transaction with keys in several slots or databases.
 type crossSlotTxn struct {
+	encoding command.Encoding // see [router.Atomic.Encoding]
 	commands []command.Operation
 	watched  []txn.WatchedIn
 	// tracked is set if CLIENT TRACKING covers the keys that the commands read.
@@ -132,7 +133,7 @@ func (r *request) runCrossSlot(
 	t *crossSlotTxn, id *command.Idempotent, traced *journey.Journey,
 ) (router.Call, *katakv.Error) {
 	batch := router.Batch{
-		Atomic: &router.Atomic{Watched: t.watched}, Calls: make([]router.Call, len(t.commands)),
+		Atomic: &router.Atomic{Watched: t.watched, Encoding: t.encoding}, Calls: make([]router.Call, len(t.commands)),
 		Session: &r.reads.session, Client: r.net, Journey: traced,
 	}
 	for i, op := range t.commands {

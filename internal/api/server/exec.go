@@ -121,11 +121,14 @@ func (r *request) executeTransaction(options execOptions) {
 	// Searches run first, because they must not see the transaction's writes.
 	r.searched = r.runQueuedSearches(commands)
 	call, err := r.runTransaction(options.idempotent, traced)
-	r.transaction.end()
-	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {
 		err = call.Reply.Err
 	}
+	if err != nil && err.Code == katakv.CodeTooLarge && traced == nil {
+		call, err = r.retryLargeReads(err)
+	}
+	r.transaction.end()
+	topology := r.server.config.Backend.Topology()
 	if err != nil {
 		control.WriteError(r.W, topology, err)
 		return
@@ -183,6 +186,25 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 	}
 	r.reads.recordServed(&calls[0]) // for KATA LAST
 	return calls[0], nil
+}
+
+// retryLargeReads runs the open transaction in the executor, if it only reads and the shards have refused its size.
+// Some clients send every pipeline as a transaction, such as one that lists all jobs of a queue.
+func (r *request) retryLargeReads(refusal *katakv.Error) (router.Call, *katakv.Error) {
+	all, receiver := r.collectTransaction(), r.receiver()
+	unfit := func(op command.Operation) bool {
+		return op.Writes() || op.MayHaveScripts() || op.Spec.Group == command.GroupKata
+	}
+	if receiver == nil || r.Topology.Map.FeatureLevel < feature.LongScripts || len(all.commands) == 0 ||
+		slices.ContainsFunc(all.commands, unfit) {
+		return router.Call{}, refusal
+	}
+	all.encoding = receiver.Encoding()
+	call, err := r.runCrossSlot(all, nil, nil)
+	if err != nil && err.Code == katakv.CodeTooLarge { // the first error does not speak of scripts
+		err = refusal
+	}
+	return call, err
 }
 
 // collectTransaction returns the part of the open transaction that shards execute: the watched keys and the data

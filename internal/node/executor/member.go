@@ -24,6 +24,9 @@ func Needed(batch *router.Batch) bool {
 	if batch.Atomic == nil {
 		return false
 	}
+	if batch.Atomic.Encoding != command.NoEncoding {
+		return true
+	}
 	mayUseOtherKeys, alone := false, len(batch.Calls) == 1 && len(batch.Atomic.Watched) == 0
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
@@ -99,6 +102,7 @@ type member struct {
 // SWAPDB are never grouped with others.
 func newMember(batch router.Batch, done func(), topology *router.Topology, now time.Duration) *member {
 	m := &member{batch: batch, done: done, arrived: now, alone: batch.Journey != nil}
+	m.Encoding = batch.Atomic.Encoding
 	m.Watched, m.Commands = batch.Atomic.Watched, make([]command.Operation, len(batch.Calls))
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation

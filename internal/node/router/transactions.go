@@ -29,6 +29,8 @@ type Atomic struct {
 	Reserved bool
 	// Alone keeps the transaction from sharing its commit with others.
 	Alone bool
+	// Encoding is set for reads that are too large for the shards. The executor runs them, and encodes their replies.
+	Encoding command.Encoding
 	// Division is [coordinator.Transaction.Division].
 	Division *coordinator.Division
 	// Changed and Err are set by the router. Changed means that a watched key had another revision: nothing was

@@ -16,7 +16,7 @@ func (s *Spool) Result(e command.Encoding, maxBytes int, write func(command.Resu
 		chunk: resp.NewWriter(nil, resp.Protocol2), chunks: make(chan []byte, maxBytes/chunkBytes+1),
 		maxBytes: maxBytes,
 	}
-	setEncoding(w.chunk, e)
+	respreply.SetEncoding(w.chunk, e)
 	id, body, stored := s.newID(), s.newBuffer(), make(chan struct{})
 	complete := false // read only after chunks is closed
 	defer close(w.chunks)

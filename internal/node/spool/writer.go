@@ -33,14 +33,7 @@ func (w *Writer) Begin(e command.Encoding) {
 	w.body.release()
 	w.chunk.Reset()
 	w.added, w.failed = 0, false
-	setEncoding(w.chunk, e)
-}
-
-func setEncoding(w *resp.Writer, e command.Encoding) {
-	if w.SetProtocol(resp.Protocol3); e == command.RESP2 {
-		w.SetProtocol(resp.Protocol2)
-	}
-	w.SetRESP2Modules(e == command.RESP3WithRESP2Modules)
+	respreply.SetEncoding(w.chunk, e)
 }
 
 // Add implements [kv.Spooler].

@@ -76,3 +76,11 @@ func nestsPairs(w *resp.Writer, kind command.ReplyKind) bool {
 	}
 	return kind == command.ReplyPairMap
 }
+
+// SetEncoding makes w encode replies as a client wants them.
+func SetEncoding(w *resp.Writer, e command.Encoding) {
+	if w.SetProtocol(resp.Protocol3); e == command.RESP2 {
+		w.SetProtocol(resp.Protocol2)
+	}
+	w.SetRESP2Modules(e == command.RESP3WithRESP2Modules)
+}

@@ -49,6 +49,8 @@ type Source func(s katakv.Slot) engine.Reader
 type Member struct {
 	Commands []command.Operation
 	Watched  []txn.WatchedIn
+	// Encoding, if set, is for [kv.Sandbox.ReadEncoded].
+	Encoding command.Encoding
 }
 
 // Result is the result of executing a member. It is valid once the group's [Outcome] is validated.
@@ -249,6 +251,9 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 		if r := w.group.byKey[keyOf(watched.DB, watched.Key)]; r != nil && watched.AbsentSince != 0 {
 			r.absentSince = min(cmp.Or(r.absentSince, watched.AbsentSince), watched.AbsentSince)
 		}
+	}
+	if m.Encoding != command.NoEncoding {
+		return Result{Replies: w.sandbox.ReadEncoded(m.Commands, m.Encoding)}
 	}
 	result.Replies = make([]command.Reply, 0, len(m.Commands))
 	for i := range m.Commands {
