@@ -214,6 +214,13 @@ const (
 
 // Level 14.
 const (
+	// AccessReports lets a node report to a shard's leader which keys it has read without that leader, for eviction.
+	AccessReports katakv.FeatureLevel = 14
+	// FlushReplies stores the reply to a flush in a transaction with a request id only in the first flushed slot, with
+	// a fingerprint that does not depend on the shards.
+	FlushReplies katakv.FeatureLevel = 14
+	// HistoryBudget adds to a node's gossip how much change history its disk has space for.
+	HistoryBudget katakv.FeatureLevel = 14
 	// RefusalGossip adds the limits that a node's clients have recently run into to its gossip.
 	RefusalGossip katakv.FeatureLevel = 14
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
