@@ -172,7 +172,7 @@ func (c *Coordinator) Answered(r *Request, replies []command.Reply) {
 // votes count the answers to the prepares of an attempt.
 type votes struct {
 	absent, doubtful, changed int
-	// recalled and executed count only participants with commands. recalled are those that have stored replies for the
+	// recalled and executed count only participants with replies. recalled are those that have stored replies for the
 	// request id, and executed are those that have logged their prepare in this attempt.
 	recalled, executed int
 	err                *katakv.Error
@@ -205,8 +205,7 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 			v.doubtful++
 		case answer.Outcome == txn.ParticipantLogged:
 			p.state = participantLogged
-			// A participant that only checks watched keys has no replies, and is not counted.
-			v.executed += min(len(answer.Replies), 1)
+			v.executed += a.weight(i)
 		default:
 			p.state = participantAbsent
 		}
@@ -224,10 +223,18 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		case txn.ParticipantChanged:
 			v.changed++
 		case txn.ParticipantRecalled:
-			v.recalled += min(len(answer.Replies), 1)
+			v.recalled += a.weight(i)
 		}
 	}
 	return v
+}
+
+// weight is 1 if the i-th participant has replies that are stored under a request id, and 0 otherwise.
+func (a *attempt) weight(i int) int {
+	if t := a.transaction; t != nil && t.Idempotent != nil && t.shares[i].hasReplies() {
+		return 1
+	}
+	return 0
 }
 
 // judge ends phase one of a two-phase commit, once each prepare has an answer or an error. It commits the attempt if
@@ -287,7 +294,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.recalled > 0 { // an earlier attempt was committed
 		t.doubtful = true
 		switch {
-		case v.recalled == t.sharesWithCommands():
+		case v.recalled == t.sharesWithReplies():
 			c.reply(t, a)
 			return
 		// Some shards have stored replies for the request id, but others have none. The original result is incomplete,
@@ -318,10 +325,12 @@ func (t *Transaction) onlyReads() bool {
 	return t.Idempotent == nil && !slices.ContainsFunc(t.Commands, func(c command.Operation) bool { return c.Writes() })
 }
 
-func (t *Transaction) sharesWithCommands() int {
+func (t *Transaction) sharesWithReplies() int {
 	n := 0
 	for i := range t.shares {
-		n += min(len(t.shares[i].commands), 1)
+		if t.shares[i].hasReplies() {
+			n++
+		}
 	}
 	return n
 }
@@ -350,7 +359,8 @@ func (c *Coordinator) committed(a *attempt) {
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
 	replies := make([][]command.Reply, len(a.participants))
 	for i := range a.participants {
-		if replies[i] = a.participants[i].replies; len(replies[i]) == len(t.shares[i].commands) {
+		replies[i] = a.participants[i].replies
+		if len(replies[i]) == len(t.shares[i].commands) || !t.shares[i].hasReplies() {
 			continue
 		}
 		if len(t.Members) == 0 {

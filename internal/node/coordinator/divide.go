@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -50,6 +52,12 @@ func (s *shares) of(at katakv.Slot) *share {
 	}
 	s.list[i].last = max(s.list[i].last, at)
 	return &s.list[i]
+}
+
+// hasReplies reports whether the transaction's reply depends on the share. It does not if the share only watches keys
+// or continues a flush.
+func (sh *share) hasReplies() bool {
+	return slices.ContainsFunc(sh.commands, func(op command.Operation) bool { return !keyspace.ContinuesFlush(&op) })
 }
 
 func (sh *share) add(p fragment, op command.Operation) {
@@ -140,7 +148,11 @@ func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 		first := max(s.homeOf(katakv.Slot(last)), slots.First)
 		op := keyspace.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
 		op.DB = database
-		s.of(first).add(fragment{command: i}, op)
+		if sh := s.of(first); keyspace.ContinuesFlush(&op) { // join needs no reply to it, and a retry gets none
+			sh.commands = append(sh.commands, op)
+		} else {
+			sh.add(fragment{command: i}, op)
+		}
 		last = int(first) - 1
 	}
 }

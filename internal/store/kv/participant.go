@@ -2,11 +2,13 @@ package kv
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
@@ -28,6 +30,7 @@ type participantExecutor interface {
 	ownsSlot(s katakv.Slot) bool
 	replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply
 	sequenceOf(id []byte) sequence
+	FeatureLevel() katakv.FeatureLevel
 }
 
 var errNotPrimary = &katakv.Error{
@@ -230,7 +233,10 @@ type slotShare struct {
 // sharesOf groups the commands of a transaction participant by slot, and computes a fingerprint of each group. Each
 // slot stores the replies to its own commands under the request id, so that a retry finds them even after a shard
 // split. A slot that has only watched keys gets a group without commands.
-func sharesOf(p *txn.Participant) []slotShare {
+//
+// A flush is divided by shard instead, so a retry may have other fragments. With wholeFlushes, the first fragment
+// therefore stands for the whole flush, and the others are in no group.
+func sharesOf(p *txn.Participant, wholeFlushes bool) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
 	of := func(s katakv.Slot) *slotShare {
@@ -241,9 +247,15 @@ func sharesOf(p *txn.Participant) []slotShare {
 	}
 	for i := range p.Commands {
 		op := &p.Commands[i]
-		share := of(op.Slot())
+		if wholeFlushes && keyspace.ContinuesFlush(op) {
+			continue
+		}
+		share, whole := of(op.Slot()), op
+		if _, all, flushes := keyspace.FlushRangeOf(op); flushes && wholeFlushes {
+			whole = new(keyspace.FlushRange(slot.All, all))
+		}
 		share.commands = append(share.commands, i)
-		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + layout.Fingerprint(op)
+		share.fingerprint = (share.fingerprint+uint64(op.DB))*fingerprintStep + layout.Fingerprint(whole)
 	}
 	for _, w := range p.Watched {
 		of(slot.In(w.DB, w.Key))
@@ -255,49 +267,69 @@ func sharesOf(p *txn.Participant) []slotShare {
 // participant's answer from the replies that each slot has stored. It refuses the operation if the id was used for
 // other commands or is superseded, or if the request is new and the table of request ids is full.
 func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
-	shares, known := sharesOf(p), 0
-	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
 	seq := x.executor.sequenceOf(p.Idempotent.ID)
 	if seq.released() {
 		x.refuse(command.ErrReleasedRequest)
 		return answer, false
 	}
+	answer, recalled, reused := x.recallShares(p, &seq, sharesOf(p, true))
+	if !recalled && slices.ContainsFunc(p.Commands, isFlush) { // it may have been executed at an older feature level
+		answer, recalled, _ = x.recallShares(p, &seq, sharesOf(p, false))
+	}
+	switch {
+	case recalled || x.refusal != nil:
+	case reused:
+		x.refuse(errOtherRequest)
+	case x.pending.state.Remembered >= x.requests.budget.forClient(&seq):
+		x.refuse(errFull)
+	}
+	return answer, recalled && x.refusal == nil
+}
+
+func isFlush(op command.Operation) bool {
+	_, _, flushes := keyspace.FlushRangeOf(&op)
+	return flushes
+}
+
+// recallShares reads what the slots of shares have stored under a participant's request id. recalled is set if that is
+// the participant's answer, and reused if it belongs to other commands.
+func (x *participant) recallShares(
+	p *txn.Participant, seq *sequence, shares []slotShare,
+) (answer txn.ParticipantAnswer, recalled, reused bool) {
+	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	known := 0
 	for _, share := range shares {
 		if !x.executor.ownsSlot(share.slot) {
-			return answer, false
+			return answer, false, false
 		}
-		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})
+		r, found := x.recall(seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})
 		switch {
 		case !found || x.pending.state.Clock >= r.Until:
 			continue
 		case r.Fingerprint != share.fingerprint:
-			x.refuse(errOtherRequest)
-			return answer, false
+			return answer, false, true
 		case r.Reply.Kind == command.ReplyNil:
 			// A stored nil means that the earlier attempt found a watched key changed.
-			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true, false
 		}
 		known++
 		for i := range min(len(r.Reply.Array), len(share.commands)) {
 			answer.Replies[share.commands[i]] = r.Reply.Array[i]
 		}
 	}
-	switch {
 	// Shards are never merged, so an earlier attempt had all these slots in one participant, and stored all their
 	// replies together. If only some slots know the id, it belongs to another request.
-	case known > 0 && known < len(shares):
-		x.refuse(errOtherRequest)
-	case known == 0 && x.pending.state.Remembered >= x.requests.budget.forClient(&seq):
-		x.refuse(errFull)
-	}
-	return answer, known > 0 && x.refusal == nil
+	return answer, known > 0 && known == len(shares), known > 0 && known < len(shares)
 }
 
 // rememberReplies stores a participant's replies under the request id of its transaction, for retries. Each slot stores
 // the replies to its own commands, so that they follow the slot in a shard split. Nil replies record that a watched key
 // has changed.
 func (x *participant) rememberReplies(p *txn.Participant, replies []command.Reply) {
-	shares := sharesOf(p)
+	shares := sharesOf(p, x.executor.FeatureLevel() >= feature.FlushReplies)
+	if len(shares) == 0 {
+		return
+	}
 	kept := make([]layout.SlotReply, 0, len(shares))
 	for _, share := range shares {
 		var reply command.Reply

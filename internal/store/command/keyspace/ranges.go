@@ -97,3 +97,10 @@ func FlushRange(r slot.Range, all bool) command.Operation {
 	}
 	return command.New("flushkeys", syntax.Number(r.First), syntax.Number(r.Last), what)
 }
+
+// ContinuesFlush reports whether op is a fragment of a flush of all slots, other than the one that begins at slot 0.
+// Which of these a flush has depends on the shards, so no reply to them is stored under a request id.
+func ContinuesFlush(op *command.Operation) bool {
+	r, all, flushes := FlushRangeOf(op)
+	return flushes && r.First > 0 && (all || op.DB == 0)
+}
