@@ -110,8 +110,11 @@ func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.mu.refused) < maxRefused {
+	// A file has each key once, so keys that the report will not name need only be counted.
+	if len(r.mu.refused) < maxDescribed {
 		r.mu.refused[key] = record.Skipped
+	} else {
+		r.mu.progress.Refused++
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func (r *run) progress() Progress {
 	defer r.mu.Unlock()
 	p := r.mu.progress
 	p.Phase = phaseOf(r.mu.jobs)
-	p.Refused = int64(len(r.mu.refused))
+	p.Refused += int64(len(r.mu.refused))
 	p.Lag = clock.Wall().Sub(r.mu.settledAt)
 	return p
 }

@@ -61,8 +61,9 @@ func ParseURL(text string) (Server, error) {
 	}
 	s := Server{Database: AllDatabases}
 	u, err := url.Parse(text)
-	if err != nil {
-		return s, errors.New("invalid URL: write redis://HOST:PORT") // the error of url.Parse repeats the password
+	// The error of url.Parse repeats the password. So would later ones, if an unescaped /, ? or # has cut it short.
+	if err != nil || u.Scheme != "unix" && strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") {
+		return s, errors.New("invalid URL: write redis://HOST:PORT, and percent-encode the password")
 	}
 	s.User = u.User.Username()
 	s.Password, _ = u.User.Password()
