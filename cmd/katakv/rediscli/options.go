@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"net"
 	"net/url"
@@ -26,6 +25,8 @@ type options struct {
 	database           int
 	resp3              bool
 	followRedirects    bool
+	// urlErr is why -u is invalid. Package flag must not get it, because it would print the URL with its password.
+	urlErr error
 
 	tls, insecure bool
 	files         tlsconfig.Files
@@ -50,7 +51,10 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.host, "h", "127.0.0.1", "`host`")
 	f.StringVar(&o.port, "p", "6379", "`port`")
 	f.StringVar(&o.socket, "s", "", "Unix `socket`, instead of host and port")
-	f.Func("u", "`URL`: redis[s]://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE]", o.setURL)
+	f.Func("u", "`URL`: redis[s]://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE]", func(text string) error {
+		o.urlErr = cmp.Or(o.urlErr, o.setURL(text))
+		return nil
+	})
 	f.Float64Var(&o.timeoutSeconds, "t", 0, "connection timeout in `seconds`")
 	f.StringVar(&o.user, "user", "", "ACL `user`")
 	f.Func("a", "`password` [$REDISCLI_AUTH, $VALKEYCLI_AUTH]", o.setPassword)
@@ -87,11 +91,12 @@ func (o *options) setPassword(password string) error {
 }
 
 // setURL applies the option -u: it sets host, port, credentials, database and TLS from a redis:// or rediss:// URL.
-// Parts that the URL omits keep their values.
+// Parts that the URL omits keep their values. Errors repeat no part of the URL.
 func (o *options) setURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil {
-		return errors.New("not a URL")
+	// An unescaped /, ? or # in the password would make its beginning the host, which connection errors print.
+	if err != nil || strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") {
+		return errors.New("not a URL; percent-encode special characters in the password")
 	}
 	switch u.Scheme {
 	case "redis", "valkey":
@@ -108,7 +113,7 @@ func (o *options) setURL(text string) error {
 	}
 	if database := strings.TrimPrefix(u.Path, "/"); database != "" {
 		if o.database, err = strconv.Atoi(database); err != nil {
-			return fmt.Errorf("%q is not a database number", database)
+			return errors.New("the path is not a database number")
 		}
 	}
 	return nil

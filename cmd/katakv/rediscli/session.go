@@ -80,6 +80,8 @@ func (s *session) run(args []string) (err error) {
 		return nil
 	case err != nil:
 		return fmt.Errorf("%w\nThis is KataKV's substitute for %s: --help lists its options", err, s.Name)
+	case s.urlErr != nil:
+		return fmt.Errorf("invalid value for -u: %w", s.urlErr)
 	case s.version:
 		_, err = fmt.Fprintln(s.Stdout, s.Name, s.Version)
 		return err

@@ -188,6 +188,18 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+func TestURLErrorsHidePasswords(t *testing.T) {
+	address := serve(t, "+OK\r\n")
+	for _, url := range []string{
+		"http://:secret@ADDRESS", "redis://:secret@ADDRESS/x", "redis://:secret%@ADDRESS", "redis://:1/secret@ADDRESS",
+	} {
+		got := (invocation{args: "-u " + url + " ping"}).substitute(t, address, rediscli.Process{})
+		if got.code != 1 || !strings.Contains(got.stderr, "-u") || strings.Contains(got.stderr, "secret") {
+			t.Errorf("%s: got %+v", url, got)
+		}
+	}
+}
+
 func TestPromptAndUsage(t *testing.T) {
 	address := serve(t, "+OK\r\n")
 	terminal := rediscli.Process{StdinIsTerminal: true, StdoutIsTerminal: true}
