@@ -82,7 +82,7 @@ func FeedStreams(m *placement.Map) []cdc.FeedStream {
 		return nil
 	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.
-	streams, _ := cdc.ParseFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
+	streams, _ := cdc.StoredFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
 	return streams
 }
 

@@ -137,8 +137,12 @@ func TestParseFeedStreams(t *testing.T) {
 	if q := got[1].Query; string(q.Prefix) != "user:" || q.Database != 3 || q.Type != command.TypeHash || !q.Values {
 		t.Errorf("got the query %+v", q)
 	}
+	if got, err := cdc.StoredFeedStreams("a?keep=16777217TiB", 0); err != nil || got[0].KeepBytes < 1<<62 {
+		t.Errorf("a stored size that overflows: got %+v, %v", got, err)
+	}
 	for _, wrong := range []string{
 		"a a", "?values=true", "a?values=1", "a?follow=false", "a?keep=1KiB", "a?keep=x", "a?keep=99999999TiB", "a?database=16", "a?type=x",
+		"a?keep=16777217TiB", "a?keep=-16777215TiB",
 		"a?values=true&values=true", "%zz", "a?prefix=%zz", strings.Repeat("a ", 2) + "b", "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17",
 	} {
 		if _, err := cdc.ParseFeedStreams(wrong, 0); err == nil {

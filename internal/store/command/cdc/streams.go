@@ -3,6 +3,7 @@ package cdc
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"strconv"
 	"strings"
@@ -31,6 +32,8 @@ const (
 	defaultFeedBytes = 256 << 20
 	// minFeedBytes keeps readers from losing entries all the time.
 	minFeedBytes = 1 << 20
+	// overflowedBytes stands for a size limit that does not fit into 64 bits.
+	overflowedBytes = math.MaxInt64
 )
 
 // ParseFeedStreams reads the setting feed-streams: streams with spaces between, each as a name and parameters, in the
@@ -40,6 +43,19 @@ const (
 //
 // All streams lie in a database, which has an internal number.
 func ParseFeedStreams(text string, database uint8) ([]FeedStream, error) {
+	streams, err := StoredFeedStreams(text, database)
+	for i := range streams {
+		if streams[i].KeepBytes == overflowedBytes {
+			return nil, fmt.Errorf(`parameter "keep" of the stream %q: use a size between 1MiB and 8EiB`,
+				streams[i].Key)
+		}
+	}
+	return streams, err
+}
+
+// StoredFeedStreams is ParseFeedStreams for the setting in a cluster map. Earlier releases have accepted size limits
+// that overflow. Such a stream has no limit.
+func StoredFeedStreams(text string, database uint8) ([]FeedStream, error) {
 	var streams []FeedStream
 	for definition := range strings.FieldsSeq(text) {
 		s, err := parseFeedStream(definition)
@@ -100,6 +116,9 @@ func parseKeep(text string) (int64, error) {
 		}
 	}
 	n, err := strconv.ParseInt(number, 10, 32)
+	if err == nil && max(n, -n) > math.MaxInt64/unit {
+		return overflowedBytes, nil
+	}
 	if err != nil || n*unit < minFeedBytes {
 		return 0, errors.New("use a size of 1MiB or more, such as 512MiB")
 	}
