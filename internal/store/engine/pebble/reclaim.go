@@ -26,6 +26,8 @@ type table struct {
 	// deletes is set if the table may hold deletions, and deletedBytes estimates what they free in the levels below.
 	deletes      bool
 	deletedBytes int64
+	// rangeBytes is the part of deletedBytes that range deletions free, which Pebble estimates well.
+	rangeBytes int64
 }
 
 // tree has the tables of each level.
@@ -47,6 +49,7 @@ func (e *Engine) tree() (tree, error) {
 				first: info.Smallest.UserKey, last: info.Largest.UserKey, bytes: int64(info.Size),
 				deletes:      stats.NumDeletions > 0 || stats.NumEntries == 0, // zero until statistics are loaded
 				deletedBytes: int64(stats.PointDeletionsBytesEstimate + stats.RangeDeletionsBytesEstimate),
+				rangeBytes:   int64(stats.RangeDeletionsBytesEstimate),
 			})
 		}
 	}
@@ -76,7 +79,7 @@ func (t *table) add(other *table) {
 	if bytes.Compare(other.last, t.last) > 0 {
 		t.last = other.last
 	}
-	t.bytes += other.bytes
+	t.bytes, t.rangeBytes = t.bytes+other.bytes, t.rangeBytes+other.rangeBytes
 	t.deletes, t.deletedBytes = t.deletes || other.deletes, t.deletedBytes+other.deletedBytes
 }
 
