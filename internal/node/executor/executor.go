@@ -53,6 +53,8 @@ type Config struct {
 	Scripts command.ScriptSupervisor
 	// LoadTime is [kv.SandboxLimits.LoadTime].
 	LoadTime int64
+	// Accesses is [kv.SandboxLimits.Accesses].
+	Accesses kv.AccessReporter
 }
 
 // Executor assigns requests to lanes. See the package comment.

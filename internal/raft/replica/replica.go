@@ -71,6 +71,8 @@ type Config struct {
 	Congested func() bool
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
+	// Accesses is [kv.ShardState.Accesses].
+	Accesses kv.AccessReporter
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Grants are the lease grants between this node and others.
@@ -137,7 +139,7 @@ func New(
 	cfg Config, shard katakv.ShardID, state *kv.ShardState, recovered *raftlog.RecoveredReplica,
 ) (*Replica, error) {
 	meta := state.Meta()
-	state.Memory = cfg.CommandMemory
+	state.Memory, state.Accesses = cfg.CommandMemory, cfg.Accesses
 	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
 	r.connect()
 	// Round numbers differ at each start, so that a late response to the previous process confirms no read.

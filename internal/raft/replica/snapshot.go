@@ -181,7 +181,7 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 	invariant.Check(uint64(meta.Applied) == want.GetIndex() && uint64(meta.AppliedTerm) == want.GetTerm(),
 		"%v: the snapshot announced (%d, %d) and holds (%d, %d)",
 		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
-	r.raft.state, machine.Memory = machine, r.cfg.CommandMemory
+	r.raft.state, machine.Memory, machine.Accesses = machine, r.cfg.CommandMemory, r.cfg.Accesses
 	r.setMissEvents() // the new state must know whether reads emit events for missing keys
 	r.recordClocks()
 	r.raft.window.reset(meta.Applied, meta.AppliedTerm)

@@ -28,22 +28,46 @@ func (m *ShardState) RecordLastUses(now int64) bool {
 	return true
 }
 
-// recordAccess updates the LRU and LFU statistics of a command's keys. One table serves eviction in databases with a
-// size limit, and a small one serves OBJECT IDLETIME in the others. As in Redis, TOUCH counts as an access even for a
-// client in NO-TOUCH mode.
+// AccessReporter passes accesses to keys on to their shard's leader, which has the statistics for eviction.
+type AccessReporter interface {
+	// Report may be called from any goroutine. It does not block, and does not keep key.
+	Report(database uint8, key []byte)
+}
+
+// recordAccess updates the LRU and LFU statistics of a command's keys. As in Redis, TOUCH counts as an access even for
+// a client in NO-TOUCH mode.
 func (t *tx) recordAccess(op *command.Operation) {
-	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
-	if !limited && lastUses == nil || !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
+	if !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
 		return
 	}
 	for i := range op.NumKeys() {
-		hash := lrustats.Hash(t.database, op.Key(i))
-		if limited {
-			t.shard.accessStats.Use(hash, t.Now(), t.random.next())
+		t.recordUse(op.Key(i))
+	}
+}
+
+// Touch records an access to a key that is not among the command's arguments.
+func (t *tx) Touch(key []byte) {
+	if !t.op.NoTouch {
+		t.recordUse(key)
+	}
+}
+
+// recordUse records one access. A leader has one table for eviction in databases with a size limit, and a small one for
+// OBJECT IDLETIME in the others. Followers and sandboxes have neither, and report the access.
+func (t *tx) recordUse(key []byte) {
+	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
+	if !limited && lastUses == nil {
+		if t.shard.Accesses != nil {
+			t.shard.Accesses.Report(t.database, key)
 		}
-		if lastUses != nil {
-			lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
-		}
+		return
+	}
+	hash := lrustats.Hash(t.database, key)
+	if limited {
+		t.shard.accessStats.Use(hash, t.Now(), t.random.next())
+	}
+	if lastUses != nil {
+		lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
 	}
 }
 

@@ -64,6 +64,8 @@ type SandboxLimits struct {
 	Scripts command.ScriptSupervisor
 	// LoadTime is for [Evaluator.SetLoadTime].
 	LoadTime int64
+	// Accesses, unless nil, gets the accesses to keys.
+	Accesses AccessReporter
 }
 
 // Demands are the checks that a shard would have applied to the commands on a workspace, including those that scripts
@@ -81,7 +83,7 @@ func (d *Demands) add(op *command.Operation) {
 // NewSandbox returns a sandbox, in which a cross-shard executor runs commands on data that host supplies. It is an
 // evaluator for an imaginary shard that owns all slots. Call Begin first.
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
-	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}})
+	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}, Accesses: limits.Accesses})
 	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
 	e.Journals, e.Subscribers = limits.Journals, limits.Subscribers
 	e.Supervise(limits.Scripts)

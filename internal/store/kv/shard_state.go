@@ -53,6 +53,8 @@ type ShardState struct {
 	PublishesMisses bool
 	// Memory limits the commands on this replica.
 	Memory CommandMemory
+	// Accesses, unless nil, gets the accesses to keys while the replica does not lead.
+	Accesses AccessReporter
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.
 	audited katakv.Index
@@ -97,7 +99,7 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
-		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory,
+		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory, Accesses: m.Accesses,
 	}
 }
 

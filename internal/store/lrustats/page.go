@@ -44,6 +44,17 @@ func (t *Table) Merge(page []byte) {
 	}
 }
 
+// MergeTable merges all pages of another table.
+func (t *Table) MergeTable(other *Table) {
+	for cursor := uint64(0); ; {
+		page, next := other.Page(cursor)
+		if t.Merge(page); next == 0 {
+			return
+		}
+		cursor = next
+	}
+}
+
 // mergeCell merges one key's access statistics from the previous leader into the table. low is the low byte of the
 // key's hash, and the cell's tag has the other bits. If the key is known, it keeps the later access time, and the
 // higher of the two LFU counters after decay to that time. Otherwise the cell takes a free place in its set, or

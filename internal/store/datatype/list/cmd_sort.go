@@ -284,6 +284,9 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 		return nil
 	}
 	v := tx.Find(key)
+	if stats, ok := tx.(interface{ Touch(key []byte) }); ok { // a shard, which evicts by these accesses
+		stats.Touch(key)
+	}
 	switch {
 	case inHash && v.Type == command.TypeHash:
 		value, found := collection.OpenMap(tx.Collection(key, command.TypeHash)).Get(field)
