@@ -129,6 +129,9 @@ func (m *Machine) Gossip() {
 	if t.Map.FeatureLevel < feature.RefusalGossip {
 		next.Refusals = nil
 	}
+	if t.Map.FeatureLevel < feature.HistoryBudget {
+		next.HistoryBudget = 0
+	}
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID

@@ -61,6 +61,8 @@ type Config struct {
 	Congested func() bool
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
+	// Accesses is [kv.ShardState.Accesses].
+	Accesses kv.AccessReporter
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
 	// Boot counts the node's starts.
@@ -200,6 +202,8 @@ type Core struct {
 	// full are the nodes whose disks are nearly full, and reserves what is left on them.
 	full     map[katakv.NodeID]bool
 	reserves map[katakv.NodeID]space.Reserve
+	// budgets has the [space.Status.HistoryBudget] of each node.
+	budgets map[katakv.NodeID]int64
 	// fullChanged is set when full has changed, until a tick has looked at all shards.
 	fullChanged bool
 	// slow are the nodes that are much slower than their peers.
@@ -236,6 +240,7 @@ func New(cfg Config) *Core {
 		stopping:    make(map[katakv.NodeID]bool),
 		full:        make(map[katakv.NodeID]bool),
 		reserves:    make(map[katakv.NodeID]space.Reserve),
+		budgets:     make(map[katakv.NodeID]int64),
 		busy:        make(map[katakv.NodeID]bool),
 		slow:        make(map[katakv.NodeID]bool),
 		reindexing:  make(map[katakv.NodeID][]katakv.ShardID),
@@ -288,6 +293,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Backlog:        c.backlog,
 		SubkeyCache:    c.subkeyCache,
 		CommandMemory:  c.cfg.CommandMemory,
+		Accesses:       c.cfg.Accesses,
 		Congested:      c.cfg.Congested,
 		Now:            &c.now,
 		Grants:         &c.grants,

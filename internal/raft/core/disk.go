@@ -20,13 +20,14 @@ func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	} else {
 		delete(c.reserves, node)
 	}
-	if c.full[node] == status.NearlyFull {
+	newFull, newBudget := c.full[node] != status.NearlyFull, c.budgets[node] != status.HistoryBudget
+	if !newFull && !newBudget {
 		return
 	}
-	c.fullChanged = true
-	c.full[node] = status.NearlyFull
-	if c.clusterMap != nil {
-		c.applyMap() // the size limits of change logs and databases depend on full disks
+	c.fullChanged = c.fullChanged || newFull
+	c.full[node], c.budgets[node] = status.NearlyFull, status.HistoryBudget
+	if c.clusterMap != nil && (newFull || c.clusterMap.KeptHistoryBytes() > 0) {
+		c.applyMap() // the size limits of change logs and databases depend on the disks
 	}
 }
 
@@ -35,15 +36,36 @@ func (c *Core) onFullDisk(s *placement.Shard) bool {
 	return slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return c.full[r.Node] })
 }
 
-// historyBytes returns the size limit of a shard's change log. If a replica's disk is nearly full, that is the lowest
-// limit allowed: readers that fall behind, as when an archive cannot be written, must not take the last space from
-// clients' writes.
-func (c *Core) historyBytes(s *placement.Shard) uint64 {
-	limit := c.clusterMap.HistoryBytesOf(s)
-	if c.onFullDisk(s) {
-		return min(limit, placement.MinHistoryBytes)
+// historyDemands returns for each node the sum of the configured size limits of its replicas' change logs.
+func historyDemands(m *placement.Map) map[katakv.NodeID]float64 {
+	if m.KeptHistoryBytes() == 0 {
+		return nil
 	}
-	return limit
+	demands := make(map[katakv.NodeID]float64)
+	for i := range m.Shards {
+		if s := &m.Shards[i]; s.Slots != nil {
+			for _, r := range s.Replicas {
+				demands[r.Node] += float64(m.HistoryBytesOf(s))
+			}
+		}
+	}
+	return demands
+}
+
+// historyBytes returns the size limit of a shard's change log. If a node's budget is below its demand, the limits of
+// all its shards shrink in proportion, and on a nearly full disk to the lowest allowed: readers that fall behind, as
+// when an archive cannot be written, must not take the last space from clients' writes.
+func (c *Core) historyBytes(s *placement.Shard, demands map[katakv.NodeID]float64) uint64 {
+	configured := c.clusterMap.HistoryBytesOf(s)
+	limit := configured
+	for _, r := range s.Replicas {
+		if budget := float64(c.budgets[r.Node]); c.full[r.Node] {
+			limit = 0
+		} else if budget > 0 && budget < demands[r.Node] {
+			limit = min(limit, uint64(float64(configured)*budget/demands[r.Node]))
+		}
+	}
+	return max(limit, min(configured, placement.MinHistoryBytes))
 }
 
 // hasSpace reports whether the disk of a member's node is not nearly full.

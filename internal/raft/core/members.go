@@ -153,6 +153,7 @@ func (c *Core) applyMap() {
 	clear(c.retiring)
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
 	limits, evictable := c.clusterMap.DatabaseLimits(), c.clusterMap.EvictableDatabases()
+	demands := historyDemands(c.clusterMap)
 	for _, m := range c.ordered {
 		// A read lease names the nodes of the voters, which come from the map.
 		m.Lease.ResetReadLease()
@@ -185,7 +186,7 @@ func (c *Core) applyMap() {
 			wanted.Limits = evictable
 		}
 		wanted.Closed = c.clusterMap.Settings.Closed()
-		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s), c.clusterMap.Epoch
+		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s, demands), c.clusterMap.Epoch
 		wanted.Requests.Shares, wanted.Requests.InheritedShares = c.clusterMap.RequestShares(s)
 		m.SetMembers(wanted)
 		m.ReportWritten(c.reportsWritten)

@@ -45,3 +45,31 @@ func (m *AccessStatsPage) appendTo(dst []byte) []byte {
 func decodeAccessStatsPage(d *decoder) Message {
 	return &AccessStatsPage{Shard: katakv.ShardID(d.uvarint()), Next: d.uvarint(), Page: d.bytes(lrustats.MaxPageBytes)}
 }
+
+// MaxAccesses bounds [AccessReport.Hashes].
+const MaxAccesses = 1 << 16
+
+// AccessReport tells a shard's leader which of its keys were accessed on another node. It needs feature level 14.
+type AccessReport struct {
+	Shard katakv.ShardID
+	// Hashes has a [lrustats.Hash] for each access.
+	Hashes []uint32
+}
+
+// Class returns ClassBulk.
+func (*AccessReport) Class() Class { return ClassBulk }
+
+// appendTo encodes: shard count hash* (uvarints).
+func (m *AccessReport) appendTo(dst []byte) []byte {
+	dst = appendUvarints(append(dst, byte(kindAccessReport)), uint64(m.Shard), uint64(len(m.Hashes)))
+	for _, hash := range m.Hashes {
+		dst = binary.AppendUvarint(dst, uint64(hash))
+	}
+	return dst
+}
+
+func decodeAccessReport(d *decoder) Message {
+	m := &AccessReport{Shard: katakv.ShardID(d.uvarint())}
+	m.Hashes = decodeList(d, MaxAccesses, func() uint32 { return uint32(d.uvarint()) })
+	return m
+}

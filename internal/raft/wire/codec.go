@@ -30,6 +30,7 @@ const (
 	kindWrittenReports     kind = 16
 	kindAccessStatsRequest kind = 17
 	kindAccessStatsPage    kind = 18
+	kindAccessReport       kind = 19
 	kindActivity           kind = 20
 	kindSubscriberCounts   kind = 24
 	kindSubscriberAck      kind = 25
@@ -108,6 +109,7 @@ var decoders = [256]func(*decoder) Message{
 	kindWrittenReports:     decodeWrittenReports,
 	kindAccessStatsRequest: decodeAccessStatsRequest,
 	kindAccessStatsPage:    decodeAccessStatsPage,
+	kindAccessReport:       decodeAccessReport,
 	kindNodeStatusRequest:  func(*decoder) Message { return &NodeStatusRequest{} },
 	kindNodeStatus:         decodeNodeStatus,
 	kindBootstrapRequest: func(d *decoder) Message {

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -171,7 +172,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasUsages := len(m.Usages) > 0 || len(m.Refusals) > 0
+	hasRefusals := len(m.Refusals) > 0 || m.HistoryBudget > 0
+	hasUsages := len(m.Usages) > 0 || hasRefusals
 	hasReserve := m.DiskReserve.Bytes > 0 || hasUsages
 	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
 		return dst
@@ -186,11 +188,14 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	if hasUsages {
 		dst = appendUsages(dst, m.Usages)
 	}
-	if len(m.Refusals) > 0 {
+	if hasRefusals {
 		dst = binary.AppendUvarint(dst, uint64(len(m.Refusals)))
 		for _, refusal := range m.Refusals {
 			dst = appendText(dst, refusal)
 		}
+	}
+	if m.HistoryBudget > 0 {
+		dst = binary.AppendUvarint(dst, uint64(m.HistoryBudget))
 	}
 	return dst
 }
@@ -247,6 +252,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.Refusals = decodeList(d, MaxRefusals, d.text)
+	}
+	if d.more() {
+		m.HistoryBudget = int64(min(d.uvarint(), math.MaxInt64))
 	}
 	return m
 }

@@ -29,5 +29,5 @@ func (d *decoder) reserve() space.Reserve {
 
 // Disk returns the status of the sender's disk.
 func (m *Gossip) Disk() space.Status {
-	return space.Status{NearlyFull: m.DiskNearlyFull, Reserve: m.DiskReserve}
+	return space.Status{NearlyFull: m.DiskNearlyFull, Reserve: m.DiskReserve, HistoryBudget: m.HistoryBudget}
 }

@@ -176,6 +176,8 @@ type Gossip struct {
 	Reindexing []katakv.ShardID
 	// Refusals describe limits that the sender's clients have recently run into. They need feature level 14.
 	Refusals []string
+	// HistoryBudget is how much change history the sender's disk has space for. It needs feature level 14.
+	HistoryBudget int64
 }
 
 // MaxRefusals bounds [Gossip.Refusals] to what a status can show for one node.

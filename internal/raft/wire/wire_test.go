@@ -131,11 +131,12 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.AccessStatsRequest{Shard: 3, Cursor: number()},
 		&wire.SpoolPage{ID: command.SpoolID(number()), Offset: number(), Data: []byte("page")},
 		&wire.IndexTransfer{ID: number(), Response: true, Body: []byte("chunk")},
+		&wire.AccessReport{Shard: 3, Hashes: []uint32{7, 1 << 31}},
 		&wire.AccessStatsPage{Shard: 3, Next: number(), Page: []byte("page")},
 		&wire.Gossip{Indexes: wire.Indexes{Stamp: number(), Building: 2, Percent: 40}, Busy: true, Reindexing: []katakv.ShardID{2, 300}, FullDatabases: 5, Latency: wire.Latency{Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, Postponed: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{
 			Usages: []wire.Usage{{Shard: 7, Bytes: number(), Writes: number()}, {Shard: 9, Reads: 1, HalfBytes: 5, HalfLoad: 16383}},
 			Copies: []wire.Copy{{Shard: 7, Sent: number(), Left: 9, Behind: number()}}, CopyRate: number(),
-		}, Version: text(), DiskNearlyFull: true, Refusals: []string{"set: too large", text()}, DiskReserve: space.Reserve{Bytes: 1 << 20, Low: true, EvictPercent: 3}, Usages: []quota.Usage{{Slots: slot.Range{First: 4, Last: 900}, Databases: []quota.Database{{Number: 3, Bytes: 1 << 33, Pinned: true}}}}, Lagging: []wire.Lagging{{Shard: 1, Node: 4}, {Shard: 5, Node: katakv.NodeID(number())}}, SameMeasured: true, Locked: []wire.Locked{{Shard: 5, Since: number()}}},
+		}, Version: text(), DiskNearlyFull: true, HistoryBudget: 1 << 34, Refusals: []string{"set: too large", text()}, DiskReserve: space.Reserve{Bytes: 1 << 20, Low: true, EvictPercent: 3}, Usages: []quota.Usage{{Slots: slot.Range{First: 4, Last: 900}, Databases: []quota.Database{{Number: 3, Bytes: 1 << 33, Pinned: true}}}}, Lagging: []wire.Lagging{{Shard: 1, Node: 4}, {Shard: 5, Node: katakv.NodeID(number())}}, SameMeasured: true, Locked: []wire.Locked{{Shard: 5, Since: number()}}},
 		&wire.MapRequest{Epoch: katakv.Epoch(number()), Differences: true},
 		&wire.MapReply{Map: drawBytes(rng), Differences: [][]byte{{1}, {2, 3}}},
 		&wire.SnapshotChunk{

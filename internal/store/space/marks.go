@@ -28,6 +28,9 @@ func MarksOf(totalBytes, dataBytes int64) Marks {
 // compactions move the free space up and down.
 func (m Marks) Resume() int64 { return m.Low + m.Low/4 }
 
+// Tight is the free space below which the node returns the space of deleted data even under load.
+func (m Marks) Tight() int64 { return 3 * m.Low }
+
 // Stop is the free space below which the node shuts down, before a write fails halfway.
 func (m Marks) Stop() int64 { return m.Low / 4 }
 

@@ -50,3 +50,14 @@ func TestFullestReplicaSetsTheAllowance(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestHistoryBudget(t *testing.T) {
+	marks, budget := space.Marks{Low: 40 * mib}, int64(0)
+	for _, step := range []struct{ free, want int64 }{
+		{190 * mib, 128 * mib}, {180 * mib, 64 * mib}, {190 * mib, 64 * mib}, {70 * mib, 8 * mib}, {55 * mib, 1}, {160 * mib, 64 * mib},
+	} {
+		if budget = marks.HistoryBudget(budget, space.Usage{FreeBytes: step.free}); budget != step.want {
+			t.Errorf("%d MiB free: got %d, want %d", step.free/mib, budget, step.want)
+		}
+	}
+}

@@ -14,6 +14,9 @@ type Status struct {
 	NearlyFull bool
 	// Reserve is zero unless the disk is nearly full. It is also zero for nodes below feature level 13.
 	Reserve Reserve
+	// HistoryBudget is [Marks.HistoryBudget]. It is zero if the free space is unknown, and for nodes below feature
+	// level 14.
+	HistoryBudget int64
 }
 
 // Reserve describes the free space of a nearly full disk.
@@ -52,6 +55,17 @@ func (m Marks) Judge(before Status, u Usage) Status {
 	return Status{NearlyFull: true, Reserve: Reserve{
 		Bytes: 1 << (bits.Len64(spendable) - 1), Low: u.FreeBytes < m.Low/2, EvictPercent: m.evictPercent(u),
 	}}
+}
+
+// HistoryBudget returns how many bytes of change history all replicas on the disk may keep together, at least 1. It
+// falls with the free space, so that the history is trimmed and compacted well before writes are rejected. It is a
+// power of two, and stays at before while the free space only fluctuates.
+func (m Marks) HistoryBudget(before int64, u Usage) int64 {
+	spare := max(u.FreeBytes-u.ExcessBytes-m.Low*3/2, 1)
+	if before <= spare && spare/3 < before {
+		return before
+	}
+	return 1 << (bits.Len64(uint64(spare)) - 1)
 }
 
 // evictPercent returns the share of the data to evict from a nearly full disk. It aims at free space of twice the
