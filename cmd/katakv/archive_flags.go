@@ -137,12 +137,15 @@ func (s *scratch) remove() error {
 // copies of the data are written. It returns an error only if even the base copies do not fit: the upper bound counts
 // every change, although changes may overwrite each other.
 func (s *scratch) checkSpace(p *archive.Plan, times int64) (string, error) {
-	free, _, err := disk.Space(s.path)
+	free, total, err := disk.Space(s.path)
 	if err != nil {
 		return "", fmt.Errorf("check the free space in %s: %w", s.path, err)
 	}
-	text := fmt.Sprintf("it takes up to %s in %s, where %s are free", sizeText(times*(p.CopyBytes+p.ChangeBytes)),
-		s.path, sizeText(int64(free)))
+	text := fmt.Sprintf("it takes up to %s in %s", sizeText(times*(p.CopyBytes+p.ChangeBytes)), s.path)
+	if total == 0 { // the file system reports no size
+		return text, nil
+	}
+	text += fmt.Sprintf(", where %s are free", sizeText(int64(free)))
 	if uint64(p.CopyBytes) > free {
 		return "", fmt.Errorf("%s: name a directory on a larger disk with --scratch", text)
 	}

@@ -182,7 +182,7 @@ func (n *Node) buildCore(
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
-	cfg.Congested = n.Spool.Congested
+	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
 		BriefBytes: n.cfg.ReadBytes / briefShare,
@@ -256,16 +256,18 @@ func (n *Node) startBackend(m *backend) {
 		l.Wake()
 	}
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
-	reclaimer := &reclaimer{disk: &n.disk, backend: m, gate: n.Doze}
+	reclaimer := &reclaimer{disk: &n.disk, backend: m, gate: n.Doze, spareBytes: n.SpareBytes}
 	n.group.Start(func() { n.Fail(reclaimer.plan(n.ctx)) })
 	n.group.Start(func() { n.Fail(reclaimer.run(n.ctx)) })
+	n.group.Start(func() { n.Fail(reclaimer.collect(n.ctx)) })
+	n.group.Start(func() { n.accesses.run(n.group.Stopped()) })
 	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
 	n.group.Start(func() { n.Search.Maintain(n.Doze) })
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
 	n.group.Start(func() { n.Archive.Run(n.ctx, n.Doze) })
-	n.group.Start(func() { feeds.Run(n.ctx, n, n.Doze, n.cfg.Logger) })
+	n.group.Start(func() { feeds.Run(n.ctx, n, n.Doze, n.cfg.Logger, n.Refusals) })
 	n.group.Start(func() { n.Standby.Replicator().Run(n.ctx, n.Doze) })
 	n.group.Start(func() { n.Invalidations.Maintain(n.ctx, n.Doze) })
 }

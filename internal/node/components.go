@@ -52,6 +52,7 @@ type components struct {
 	executor    *executor.Executor
 	fence       standby.Fence
 	accessStats *accessStats
+	accesses    *accessReports
 	receiver    *snapshots.Receiver
 	scripts     *scripts.Cache
 	sender      *snapshots.Sender
@@ -89,10 +90,11 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
+	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
-		Lock: &sync.Mutex{}, Scripts: n.Supervisor,
+		Lock: &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
 	})
 }

@@ -54,6 +54,9 @@ func (d *diskWatch) spendable() int64 {
 	return d.marks().Spendable(d.freeBytes.Load())
 }
 
+// tight reports whether the free space is below [space.Marks.Tight].
+func (d *diskWatch) tight() bool { return d.freeBytes.Load()-d.excessBytes.Load() < d.marks().Tight() }
+
 // fixedStep returns how much space one log segment, flush or compaction should take; see [space.Marks.Step]. The logs
 // and the engine are configured with it when they are opened, so it depends only on the size of the disk.
 func (d *diskWatch) fixedStep() int64 {
@@ -94,8 +97,8 @@ func (n *Node) measureDisk() bool {
 // measureCompactable returns how many bytes compactions may still write. It measures the free space anew, because
 // compactions write too fast for the last periodic measurement to be reliable.
 func (n *Node) measureCompactable() int64 {
-	free, _, err := disk.Space(n.dir.Path())
-	if err != nil { // watchDisk logs it
+	free, total, err := disk.Space(n.dir.Path())
+	if err != nil || total == 0 { // watchDisk logs an error
 		return n.disk.spendable()
 	}
 	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
@@ -120,10 +123,14 @@ func (n *Node) updateDiskStatus() (changed bool) {
 		n.Fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), freeSpaceAdvice))
 		return false
 	}
-	now := marks.Judge(before, space.Usage{
+	usage := space.Usage{
 		FreeBytes: free, DataBytes: d.dataBytes.Load(), ExcessBytes: d.excessBytes.Load(),
 		Compacted: d.compacted.Load(),
-	})
+	}
+	now := marks.Judge(before, usage)
+	if d.totalBytes.Load() > 0 {
+		now.HistoryBudget = marks.HistoryBudget(before.HistoryBudget, usage)
+	}
 	d.current.Store(&now)
 	switch {
 	case now.NearlyFull && !before.NearlyFull:

@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestDiskIsNearlyFull(t *testing.T) {
@@ -37,6 +40,25 @@ func TestDiskIsNearlyFull(t *testing.T) {
 		if full := n.disk.status().NearlyFull; full != s.full || news != (n.disk.status() != before) || n.failing.Load() != s.failed {
 			t.Errorf("%s: nearly full %v, news %v, stops %v; want %v, stops %v", s.name, full, news, n.failing.Load(), s.full, s.failed)
 		}
+	}
+}
+
+func TestDiskWithoutSize(t *testing.T) {
+	require.Root(t)
+	path := t.TempDir()
+	require.Available(t, exec.Command("mount", "-t", "tmpfs", "-o", "size=0", "tmpfs", path).Run())
+	t.Cleanup(func() {
+		if err := exec.Command("umount", path).Run(); err != nil {
+			t.Error(err)
+		}
+	})
+	n := nodeAt(t, path)
+	defer n.dir.Close()
+	if !n.measureDisk() || n.updateDiskStatus() || n.disk.tight() {
+		t.Errorf("got the status %+v, want no restrictions", n.disk.status())
+	}
+	if got := min(n.measureCompactable(), n.SpareBytes(), n.disk.spendable()); got != math.MaxInt64 {
+		t.Errorf("got a limit of %d bytes, want none", got)
 	}
 }
 

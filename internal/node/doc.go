@@ -20,6 +20,8 @@
 //	clock, pulse     Node      tickers                       Stop
 //	latency monitor  Node      a timer                       Stop
 //	flusher          flusher   flush requests and a ticker   Stop
+//	reclaimer (3)    reclaimer timers                        Stop
+//	access reports   Node      accesses to keys              Stop
 //	those of the components: see their packages
 //
 // Strong reads of shards that this node leads need neither the router nor the cores: see router.LocalRead. They run on

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/lrustats"
@@ -74,6 +75,8 @@ const accessStatsLife = time.Minute
 type shardAccessStats struct {
 	table   *lrustats.Table
 	retired bool
+	// inherited marks the table of the shard from which this one is being split. It is retired, too.
+	inherited bool
 }
 
 func (h *shardAccessStats) inUse() bool { return h != nil && !h.retired }
@@ -110,10 +113,27 @@ func (e *accessStats) track(reports []replica.DatabaseSizes) {
 		case r.AccessStats == nil:
 		case !h.inUse():
 			place.Store(&shardAccessStats{table: r.AccessStats})
+			if h != nil && h.inherited {
+				e.group.Start(func() { r.AccessStats.MergeTable(h.table) })
+			}
 			// Ask every peer, because the former leader's replica may have been moved away.
 			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.AccessStatsRequest{Shard: r.Shard})
 		case h.table != r.AccessStats:
 			place.Store(&shardAccessStats{table: r.AccessStats})
+		}
+	}
+}
+
+// shareWithSplits makes this node the predecessor of the first leader of each shard that is being split from one that
+// it leads. Otherwise the new shard could not tell its hot keys from the others.
+func (e *accessStats) shareWithSplits(m *placement.Map) {
+	for i := range m.Shards {
+		s := &m.Shards[i]
+		if parent := e.get(s.Parent); s.Splitting && parent.inUse() {
+			place, shared := e.of(s.ID), &shardAccessStats{table: parent.table, retired: true, inherited: true}
+			if place.CompareAndSwap(nil, shared) {
+				e.group.After(accessStatsLife, func() { place.CompareAndSwap(shared, nil) })
+			}
 		}
 	}
 }

@@ -23,6 +23,7 @@ func (h host) Own() wire.Gossip {
 		Version: h.cfg.Version, DiskNearlyFull: disk.NearlyFull, ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
 		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map), Indexes: h.Search.Gossip(),
+		HistoryBudget: disk.HistoryBudget,
 	}
 }
 

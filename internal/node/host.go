@@ -118,7 +118,13 @@ func (host) Answer(batch *router.Batch) { batch.Caller.(caller).answered() }
 func (h host) Publish(t *router.Topology) {
 	for {
 		have := h.topology.Load()
-		if have != nil && have.Version >= t.Version || h.topology.CompareAndSwap(have, t) {
+		if have != nil && have.Version >= t.Version {
+			return
+		}
+		if h.topology.CompareAndSwap(have, t) {
+			if have != nil && have.Map != t.Map {
+				h.accessStats.shareWithSplits(t.Map)
+			}
 			return
 		}
 	}

@@ -21,7 +21,7 @@ import (
 const tidyInterval = 200 * time.Millisecond
 
 // busyTidyBatches is after how many appends the log is tidied under constant load, and conservingTidyBatches the same
-// while the disk is nearly full.
+// while disk space is tight.
 const busyTidyBatches, conservingTidyBatches = 1024, 16
 
 // logYields is how often a log writer lets other goroutines run before it takes the waiting batches. So the batches of
@@ -51,7 +51,7 @@ type logWriter struct {
 	began atomic.Int64
 	// tidyBegan is the same for tidying the log.
 	tidyBegan atomic.Int64
-	// conserve is set while the disk is nearly full.
+	// conserve is set while disk space is tight.
 	conserve atomic.Bool
 	// writes has the durations of the writes.
 	writes latencies
@@ -115,7 +115,7 @@ func (w *logWriter) takeWrites() (writes slowness.Writes) {
 
 // run is the log writer's goroutine: it writes and syncs the queued batches until stop is closed. It also tidies the
 // log, which deletes obsolete segments, whenever it is idle. Under constant load it tidies after a number of writes,
-// and more often if the disk is nearly full. After an error the log can no longer be trusted.
+// and more often if disk space is tight. After an error the log can no longer be trusted.
 func (w *logWriter) run(stop <-chan struct{}) error {
 	idle := clock.NewTimer(tidyInterval)
 	defer idle.Stop()

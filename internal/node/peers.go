@@ -38,6 +38,8 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		n.Invalidations.Tracking().Report(from, m.Reports, clock.Boot())
 	case *wire.AccessStatsRequest, *wire.AccessStatsPage:
 		n.accessStats.receive(from, m)
+	case *wire.AccessReport:
+		n.accesses.record(m)
 	case *wire.Gossip:
 		if n.Directory.Removed(from) {
 			n.transport.Refresh(from) // it connected just before this node learned of its removal

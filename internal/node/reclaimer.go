@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
 // reclaimInterval is how often a node with a nearly full disk flushes the engine, so that compactions see recent
@@ -20,12 +21,16 @@ const suspendedFlushInterval = 5 * time.Second
 // planShare of the spendable space if that is more.
 const planBytesPerSecond, planShare = 512 << 20, 16
 
-// reclaimer returns the space of deleted data to a nearly full disk.
+// minGarbageBytes is the least garbage that is worth compactions on a large disk.
+const minGarbageBytes = 8 << 20
+
+// reclaimer returns the space of deleted data to the file system.
 type reclaimer struct {
-	disk      *diskWatch
-	backend   *backend
-	gate      *doze.Gate
-	flushedAt time.Duration
+	disk       *diskWatch
+	backend    *backend
+	gate       *doze.Gate
+	spareBytes func() int64
+	flushedAt  time.Duration
 }
 
 // run makes a round each reclaimInterval, which frees the space of deleted data by flushes and compactions if the disk
@@ -60,6 +65,24 @@ func (r *reclaimer) plan(ctx context.Context) error {
 	return nil
 }
 
+// collect compacts deleted and overwritten data while the disk is not nearly full, until ctx ends. It has its own
+// goroutine, because these compactions are throttled, and [reclaimer.round] must not wait for them.
+func (r *reclaimer) collect(ctx context.Context) error {
+	d, collector := r.disk, r.backend.engine.NewCollector()
+	for r.gate.Sleep(ctx.Done(), reclaimInterval) {
+		if d.status().NearlyFull {
+			continue
+		}
+		err := collector.Collect(ctx, pebble.CollectOptions{
+			MinBytes: min(minGarbageBytes, d.fixedStep()), SpareBytes: r.spareBytes, UnderLoad: d.tight(),
+		})
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // round makes one attempt to free space on a nearly full disk. It flushes the engine, which lets the logs delete
 // segments, and then runs compactions while they free space, for up to longestReclaim. It sets d.compacted if no space
 // is left to reclaim. If the disk has enough space, it only returns the logs and the engine to normal operation.
@@ -67,7 +90,7 @@ func (r *reclaimer) round(ctx context.Context) error {
 	d, e := r.disk, r.backend.engine
 	full := d.status().NearlyFull
 	for _, w := range r.backend.writers {
-		w.conserve.Store(full)
+		w.conserve.Store(full || d.tight())
 	}
 	if !full {
 		e.ResumeCompactions()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	changes "github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
@@ -82,6 +83,7 @@ func (x *exchange) serveChanges() *Problem {
 			break
 		}
 	}
+	NoteRefusal(x.w, problem.cause)
 	_, _ = out.Write(append(encode(map[string]*Problem{"error": problem}), '\n'))
 	_ = out.Flush()
 	return nil
@@ -156,13 +158,16 @@ const (
 
 func gone(reason, message string) *Problem {
 	p := NewProblem(http.StatusGone, codeGone, message)
-	p.Reason = reason
+	if p.Reason = reason; reason == GoneTrimmed {
+		p.cause = refusals.ErrTrimmed
+	}
 	return p
 }
 
 var (
 	errChangesGone = gone(GoneTrimmed, "the changes after this position are no longer retained: "+
-		"begin again without a position, and then read the keys; raise the retention with 'katakv set history-bytes'")
+		"begin again without a position, and then read the keys; raise the retention with 'katakv set history-bytes'"+
+		", or free disk space")
 	errAbandoned = gone(GoneAbandoned, "this position is on an abandoned timeline: the cluster was rolled back, and "+
 		"changes that you have received were undone. Keep your copy if you need them; then begin again without a "+
 		"position, and read the keys")

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/placement"
@@ -48,14 +49,14 @@ func settingsOf(m *placement.Map) feedSettings {
 
 // Run appends change events (CDC) to the Redis streams that the cluster's settings name, with one goroutine for each
 // stream, until ctx ends. It restarts all of them when the relevant settings change.
-func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger) {
+func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger, refused *refusals.Recorder) {
 	for ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		settings := settingsOf(host.Topology().Map)
 		streams := kv.FeedStreams(host.Topology().Map)
 		for i := range streams {
-			running.Go(func() { fill(ctx, host, log, &streams[i], streams) })
+			running.Go(func() { fill(ctx, host, log, refused, &streams[i], streams) })
 		}
 		for settingsOf(host.Topology().Map) == settings {
 			if !gate.Sleep(ctx.Done(), feedRetry) {
@@ -70,16 +71,24 @@ func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger) {
 // fill appends change events (CDC) to one Redis stream whenever this node leads the stream's shard, until ctx ends.
 // During a leader change two nodes may do so. That is safe, because an append takes effect only at the position that
 // the stream itself stores. Errors are retried, and logged once if they persist.
-func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.FeedStream, all []cdc.FeedStream) {
+func fill(
+	ctx context.Context, host Host, log *slog.Logger, refused *refusals.Recorder,
+	definition *cdc.FeedStream, all []cdc.FeedStream,
+) {
 	log = log.With("stream", string(definition.Key))
-	s := feed.NewStream(definition, all)
+	newStream := func() *feed.Stream {
+		s := feed.NewStream(definition, all)
+		s.OnTrimmed = func() { refused.Record("feed-streams", "", refusals.ErrTrimmed) }
+		return s
+	}
+	s := newStream()
 	var failing time.Duration // since when
 	warned := false
 	for ctx.Err() == nil {
 		t, pause := host.Topology(), feedPause
 		if _, leader := t.ShardAt(slot.In(definition.Database, definition.Key)); leader != t.Self {
 			// Another node is advancing the stream, so the position known here becomes stale.
-			s, failing, warned = feed.NewStream(definition, all), 0, false
+			s, failing, warned = newStream(), 0, false
 		} else if more, err := s.Step(asking{host, ctx}, t.Map, clock.Monotonic()); err != nil {
 			pause = feedRetry
 			if failing == 0 {

@@ -14,6 +14,10 @@ const (
 	shapeBytes = 32
 )
 
+// ErrTrimmed is recorded when a reader of the change feed has lost its position.
+var ErrTrimmed = katakv.Exhaustedf("a reader of the change feed has lost its position, because the history was " +
+	"trimmed: read faster, raise history-bytes, or free disk space")
+
 // reworded has the refusals whose message for the client cannot be reported as it is.
 var reworded = []struct {
 	code            katakv.Code

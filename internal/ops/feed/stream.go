@@ -29,6 +29,9 @@ const (
 
 // Stream adds the changes of all shards to a Redis stream.
 type Stream struct {
+	// OnTrimmed, unless nil, is called when changes were trimmed before the stream has read them.
+	OnTrimmed func()
+
 	definition cdc.FeedStream
 	// own are all CDC streams that the cluster fills. Their changes are not delivered: a stream would feed itself.
 	own    []cdc.FeedStream
@@ -75,6 +78,9 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 	if len(s.rest) == 0 {
 		s.more, err = s.reader.Read(c, m, now)
 		if errors.Is(err, ErrGone) {
+			if s.OnTrimmed != nil {
+				s.OnTrimmed()
+			}
 			return true, s.restartWithGap(c, m, now, gapHistory)
 		}
 		if errors.Is(err, ErrAbandoned) {

@@ -85,7 +85,7 @@ func (s *newSpare) close() error {
 	return f.Close()
 }
 
-// ConserveSpace sets whether the disk is nearly full. The log then keeps only the spare for its next segment.
+// ConserveSpace sets whether disk space is tight. The log then keeps only the spare for its next segment.
 func (l *Log) ConserveSpace(on bool) { l.conserves = on }
 
 // maxSpares returns how many spares the log may have.

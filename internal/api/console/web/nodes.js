@@ -67,7 +67,8 @@ export function showLoads(loads) {
     }
     row.root.title = load.problem ?? '';
     show(row.lag, load.problem ? '–' : count(load.lagEntries));
-    show(row.disk, ...(load.problem ? ['–'] : [bytes(load.data.bytes), `${bytes(load.data.freeBytes)} free`]));
+    const free = load.data?.totalBytes ? `${bytes(load.data.freeBytes)} free` : 'free space unknown';
+    show(row.disk, ...(load.problem ? ['–'] : [bytes(load.data.bytes), free]));
   }
   if (loads.some((load) => load.reads)) {
     showTile('ops', `${count(total.reads + total.writes)} ops/s`, `${count(total.reads)} reads/s, ${count(total.writes)} writes/s`);
