@@ -285,6 +285,21 @@ func TestFlushWaitsForParticipants(t *testing.T) {
 	p.want("then", `[16384 0 "" ]; nil`, flush, get("a"))
 }
 
+func TestFlushOfOlderLevelIsRecalled(t *testing.T) {
+	p := newPlace(t)
+	flush := participantOf(attempt(1), "a", keyspace.FlushRange(slot.Range{Last: 99}, true))
+	flush.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
+	p.prepare(flush)
+	older := kv.NewEvaluator(p.e, p.m)
+	older.FeatureLevel = feature.FlushReplies - 1
+	data, _ := evaluate(t, older, p.m.Meta().Applied+1, p.clock, txn.StepOf(attempt(1), flush.Slot, txn.StepCommit))
+	applyEntry(t, p.w, p.m, data)
+	flush.Transaction = attempt(2)
+	if got := p.prepare(flush); got.Outcome != txn.ParticipantRecalled {
+		t.Errorf("got %+v, want the stored replies", got)
+	}
+}
+
 // TestRepliesOfTrials draws commands, and compares the replies of the trial, which clients get, with those that the
 // participant has when it is applied, which the slot remembers.
 func TestRepliesOfTrials(t *testing.T) {
