@@ -111,6 +111,10 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 		defer stage.Receiver.Claim(stage.Calls)
 	}
 	if !executor.Needed(&stage) || topology.Map == nil {
+		if err := executor.DivideLarge(&stage, topology); err != nil {
+			stage.Refuse(err)
+			return
+		}
 		n.execute(ctx, stage)
 		n.recordRefusedScripts(stage.Calls)
 		return

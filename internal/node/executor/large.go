@@ -118,13 +118,31 @@ func (l *Lane) protectCommit(o *workspace.Outcome, then func()) {
 }
 
 // divideLarge encodes the prepares of a large commit, which the router would do under its lock.
-func (l *Lane) divideLarge(writes []command.Operation, atomic *router.Atomic) (err *katakv.Error) {
+func (l *Lane) divideLarge(writes []command.Operation, atomic *router.Atomic) *katakv.Error {
 	if !l.large() {
 		return nil
 	}
-	topology := l.host.Topology()
+	return divideAhead(writes, atomic, l.host.Topology())
+}
+
+// DivideLarge does the same for a client's transaction of very many commands that goes to the router, as far as
+// [coordinator.Divide] allows. An error is that of the whole transaction.
+func DivideLarge(b *router.Batch, topology *router.Topology) *katakv.Error {
+	if b.Atomic == nil || len(b.Calls) <= largeKeys || b.Atomic.Idempotent != nil || topology.Map == nil {
+		return nil
+	}
+	commands := make([]command.Operation, len(b.Calls))
+	for i := range b.Calls {
+		if commands[i] = b.Calls[i].Operation; commands[i].NumKeys() == 0 || !commands[i].OneSlot() {
+			return nil
+		}
+	}
+	return divideAhead(commands, b.Atomic, topology)
+}
+
+func divideAhead(commands []command.Operation, atomic *router.Atomic, topology *router.Topology) (err *katakv.Error) {
 	atomic.Alone = true
-	atomic.Division, err = coordinator.Divide(writes, atomic.Watched, func(s katakv.Slot) katakv.Slot {
+	atomic.Division, err = coordinator.Divide(commands, atomic.Watched, func(s katakv.Slot) katakv.Slot {
 		shard, _ := topology.ShardAt(s)
 		return shard.Slots.First
 	})
