@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"unsafe"
 
 	"github.com/katakv/katakv/cmd/katakv/daemon"
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/base/system"
 )
 
 // becomeRedisProcess makes this process look like Redis to signals and to tools such as ps and pkill. It may execute
@@ -22,9 +22,8 @@ func becomeRedisProcess(args []string) (copied []string) {
 	for _, arg := range args {
 		copied = append(copied, strings.Clone(arg))
 	}
-	// The runtime does not copy the arguments: os.Args points to the memory that the kernel shows.
 	for _, secret := range redisconf.Secrets(os.Args) {
-		copy(unsafe.Slice(unsafe.StringData(secret), len(secret)), strings.Repeat("*", len(secret)))
+		system.HideArgument(secret)
 	}
 	return copied
 }

@@ -200,6 +200,10 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	for _, parameter := range r.cfg.Redis.Parameters {
 		values[parameter.Name] = parameter.Value
 	}
+	if d := n.Topology().Map.Settings.SearchDefaultDialect; d > 1 && !r.cfg.Redis.Given("search-default-dialect") {
+		r.logger.Warn(fmt.Sprintf("the default search dialect returns to 1: if queries depend on it, as after a "+
+			"restore, add 'search-default-dialect %v' to the configuration", d))
+	}
 	if awaitUpgrade(ctx, n) < feature.LongScripts { // releases below that level started with this directive
 		delete(values, "busy-reply-threshold")
 	}

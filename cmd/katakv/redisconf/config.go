@@ -72,6 +72,8 @@ type Config struct {
 	// given has the last arguments of each directive, and tolerated the names in [Environment.IgnoreDirectives].
 	given     map[string]string
 	tolerated []string
+	// subjects has the result of subjectOf for each directive that was given.
+	subjects []string
 }
 
 // BindAddress is one argument of the bind directive.
@@ -215,6 +217,7 @@ func (c *Config) Reported() parameters.Directives {
 // mayIgnore reports whether CONFIG SET accepts a value without effect, as the start would. It accepts no path.
 func mayIgnore(name, value string) bool {
 	row := lookup(name)
-	isPath := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "dirname") || name == "loadmodule"
+	isPath := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "dirname") ||
+		name == "loadmodule" || name == "search-ext-load"
 	return row != nil && !isPath && row.ignores([]string{value})
 }

@@ -102,6 +102,7 @@ func (c *Config) apply(words []string, depth int) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+	c.subjects = append(c.subjects, subjectOf(words))
 	c.given[name] = strings.Join(args, " ")
 	return nil
 }

@@ -15,6 +15,9 @@ func TestStackArgumentsOnlyRestrictAccess(t *testing.T) {
 	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "--port, --save") {
 		t.Errorf("got the warnings %q", c.Warnings)
 	}
+	if c, err = Load([]string{"--user other on"}, nil, Environment{StackArguments: variable}); err != nil || len(c.Accounts.lines) != 2 {
+		t.Errorf("beside another user: got %+v, %v", c, err)
+	}
 	if c, err = Load(strings.Fields(variable), nil, Environment{StackArguments: variable}); err != nil || c.Warnings != nil {
 		t.Errorf("expanded by a shell: got %+v, %v", c, err)
 	}

@@ -379,10 +379,10 @@ var Owners = []Owner{
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
 	{"testing", []string{"internal/testbed/require"}},
-	// These pass pointers to system calls, or to an instruction of the processor.
+	// These pass pointers to system calls, or to an instruction of the processor, or overwrite the command line.
 	{"unsafe", []string{
 		"internal/base/clock", "internal/base/socket", "internal/store/disk", "internal/base/prefetch",
-		"cmd/katakv/privileges",
+		"cmd/katakv/privileges", "internal/base/system",
 	}},
 	{"C", nil}, // the product is one static binary
 	{"plugin", nil},
