@@ -41,7 +41,9 @@ var dialogues = map[string]string{
 		c PING => pong`,
 	"write pause": `
 		a FUNCTION LOAD "#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, callback=function() return 2 end}" => l
-		a CLIENT PAUSE 600000 WRITE => OK
+		e MULTI => OK
+		e PUBLISH channel message => QUEUED
+		a CLIENT PAUSE 90000 WRITE => OK
 		b EVAL "#!lua flags=no-writes\nreturn 1" 0 => :1
 		b FCALL f 0 => :2
 		b MULTI => OK
@@ -50,7 +52,8 @@ var dialogues = map[string]string{
 		b EVAL "return 3" 0
 		c FLUSHALL
 		d PUBLISH channel message
-		a INFO clients => eventually blocked_clients:3
+		e EXEC
+		a INFO clients => eventually blocked_clients:4
 		a CLIENT UNPAUSE => OK
 		b => :3
 		c => OK
@@ -98,13 +101,24 @@ func TestDialoguesAsInRedis(t *testing.T) {
 			t.Errorf("%d of %d writes were acknowledged: %v", strings.Count(string(replies), "OK"), pairs, err)
 		}
 	})
+	t.Run("half close with blocking pops", func(t *testing.T) {
+		for _, pop := range []string{"BLPOP jobs 0\r\n", "BLPOP jobs others 0\r\n"} {
+			conn := dialTCP(t, cluster.Nodes[1].Plain)
+			send(conn, strings.Repeat("RPUSH jobs work\r\n"+pop, 20)+pop+"PING\r\n")
+			check(t, conn.CloseWrite())
+			replies, err := io.ReadAll(conn)
+			if text := string(replies); strings.Count(text, "work") != 20 || !strings.HasSuffix(text, "were not executed\r\n") {
+				t.Errorf("got %q, %v", replies, err)
+			}
+		}
+	})
 }
 
 func dialTCP(t *testing.T, address string) *net.TCPConn {
 	conn, err := net.Dial("tcp", address)
 	check(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	check(t, conn.SetDeadline(time.Now().Add(3*harness.Patience)))
+	check(t, conn.SetDeadline(time.Now().Add(harness.Patience)))
 	return conn.(*net.TCPConn)
 }
 

@@ -27,6 +27,7 @@ func TestConfigKnowsTheDirectives(t *testing.T) {
 		CONFIG SET tls-auth-clients no => ERR
 		CONFIG SET tls-ciphersuites TLS_AES_256_GCM_SHA384 => ERR
 		CONFIG SET acl-pubsub-default allchannels => ERR
+		CONFIG SET requirepass (redacted) => ERR
 		CONFIG SET dir / => ERR
 		CONFIG SET dbfilename other => ERR
 		CONFIG SET cluster-config-file other => ERR`)

@@ -21,6 +21,13 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		r.closing = true
 		return
 	}
+	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
+	// likely comes from a worker that has given up on this node, and would lose them.
+	draining := (r.W.Len() > 0 || r.parser.Pending()) && r.net.Gone() && !r.net.failed()
+	if draining && op.Wait != nil {
+		op.Wait = new(*op.Wait)
+		op.Wait.Timeout = time.Millisecond
+	}
 	r.W.Reset()
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
 	// offered to hot keys and MONITOR here, and recorded keeps that from happening again afterwards.
@@ -34,17 +41,19 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		e.write(r, &calls[0])
 		return
 	}
-	withError := r.awaitElements(calls, e)
+	withError := r.awaitElements(calls, e, draining)
 	// If the reply budget was exhausted, reserve has dropped the reply, and the command runs again.
 	if r.reserveReplies(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
-		withError = r.awaitElements(calls, e)
+		withError = r.awaitElements(calls, e, draining)
 		r.replies.unwritten = replyMemory(calls)
 	}
 	r.reads.recordServed(&calls[0]) // for KATA LAST
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
 	if poppedNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
-		r.closing = true
+		if r.closing = true; !r.dismissed() {
+			r.Error(errClosedWhileWaiting)
+		}
 		return
 	}
 	if withError && calls[0].Reply.NoElements() {
@@ -64,17 +73,15 @@ func poppedNothing(reply *command.Reply) bool {
 
 // awaitElements executes a blocking command, the only one in calls. Meanwhile a second goroutine cancels the command if
 // the client disconnects, or if the connection is dismissed (asked to close between commands). It reports whether
-// CLIENT UNBLOCK ERROR has ended the wait.
-func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool) {
+// CLIENT UNBLOCK ERROR has ended the wait. With draining, the end of the input cancels nothing.
+func (r *request) awaitElements(calls []router.Call, e envelope, draining bool) (withError bool) {
 	ctx, cancel := context.WithCancelCause(r.server.ctx)
 	defer cancel(nil)
 	_ = r.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
 	ended := make(chan struct{})
 	r.server.group.Go(func() {
 		defer close(ended)
-		if !r.dismissed() && r.net.awaitDisconnect() {
-			cancel(nil)
-		} else if r.dismissed() {
+		if !r.dismissed() && !draining && r.net.awaitDisconnect() || r.dismissed() {
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})

@@ -253,7 +253,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	if len(w.calls) > 0 && !w.executed {
 		// CLIENT PAUSE holds the batch here, before any of it has taken effect.
 		if !c.awaitPauseFor(w.calls...) {
-			w.writer.Error(errPausedClientGone.Error())
+			w.writer.Error(errClosedWhileWaiting.Error())
 			c.flush(w)
 			return false
 		}

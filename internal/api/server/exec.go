@@ -146,9 +146,13 @@ func (r *request) executeTransaction(options execOptions) {
 // the connection may not use that. id is the request id and trace the request trace; both may be nil.
 func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey) (call router.Call, err *katakv.Error) {
 	all := r.collectTransaction()
+	if all.publishes && !r.awaitPause(true) {
+		r.closing = true
+		return call, errStopping
+	}
 	if len(all.commands)+len(all.watched) == 0 {
 		call.Reply.Kind = command.ReplyArray
-		return call, nil
+		return call, r.recheckAccess(r.transaction.commands)
 	}
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()

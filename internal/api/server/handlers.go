@@ -188,7 +188,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	// CLIENT UNPAUSE must not wait for the pause that it ends. EXEC and data commands check for a write pause later.
 	writes := handlers[w.control] != nil && c.hasEffectNow(w.control)
 	if w.control.FullName() != "client|unpause" && !c.awaitPause(writes) {
-		w.writer.Error(errPausedClientGone.Error())
+		w.writer.Error(errClosedWhileWaiting.Error())
 		c.closing = true
 		return
 	}

@@ -74,9 +74,9 @@ func (c *conn) awaitPause(writes bool) bool {
 	}
 }
 
-// errPausedClientGone is for a client that has closed only its sending side.
-var errPausedClientGone = katakv.Errorf(katakv.CodeClusterDown,
-	"the connection was closed during CLIENT PAUSE: this command and the following ones were not executed")
+// errClosedWhileWaiting is for a client that has closed only its sending side.
+var errClosedWhileWaiting = katakv.Errorf(katakv.CodeClusterDown,
+	"the connection was closed while this command waited: it and the following ones were not executed")
 
 // awaitPauseFor is [conn.awaitPause] for data commands. As in Redis, scripts that declare no-writes count as reads.
 func (c *conn) awaitPauseFor(calls ...router.Call) bool {

@@ -85,12 +85,18 @@ func (c *Config) password(s scope) string {
 	if c.Auth.Users(s.cluster).Default().AnyPassword() {
 		return ""
 	}
-	return "(redacted)" // only its hash is stored
+	return redacted
 }
+
+// redacted stands for the password, of which only a hash is stored.
+const redacted = "(redacted)"
 
 // setPassword stages CONFIG SET requirepass, as the equivalent ACL SETUSER rules: the password replaces all passwords
 // of the default user. An empty password means that none is needed.
 func setPassword(c *change, password string) (wrong string) {
+	if password == redacted { // a tool writes back what it has read, perhaps from another server
+		return "that is the placeholder of CONFIG GET: set the real password"
+	}
 	modifiers := [][]byte{[]byte("resetpass"), []byte(">" + password)}
 	if password == "" {
 		modifiers = [][]byte{[]byte("nopass")}
