@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -81,7 +82,11 @@ func (r *request) awaitElements(calls []router.Call, e envelope, draining bool) 
 	ended := make(chan struct{})
 	r.server.group.Go(func() {
 		defer close(ended)
-		if !r.dismissed() && !draining && r.net.awaitDisconnect() || r.dismissed() {
+		began := clock.Monotonic()
+		switch gone := !r.dismissed() && !draining && r.net.awaitDisconnect(); {
+		case gone && clock.Monotonic()-began > staleInput: // it has given up, so no further leader may get the command
+			cancel(nil)
+		case gone, r.dismissed():
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})
