@@ -62,6 +62,7 @@ func (n *fakeNode) Topology() *router.Topology { return n.topology }
 
 func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 	calls := batch.Calls
+	defer routertest.DropAttachments(calls)
 	n.recordRead(batch.Read)
 	for i := range n.steps {
 		batch.Journey.Record(n.steps[i].At, n.steps[i])

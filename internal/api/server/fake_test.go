@@ -152,11 +152,7 @@ func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
 	for stage, more := sequence.Next(b.Topology()); more; stage, more = sequence.Next(b.Topology()) {
 		b.runStage(ctx, stage)
 	}
-	for i := range batch.Calls {
-		if call := &batch.Calls[i]; !call.KeepsMessages { // as the node does
-			call.Reply.TakePublished(func(_, _ []byte, _ bool) {})
-		}
-	}
+	routertest.DropAttachments(batch.Calls)
 }
 
 func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {

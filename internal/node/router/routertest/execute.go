@@ -67,3 +67,12 @@ func drive(store Shards, t *coordinator.Transaction) (served []katakv.Served) {
 	}
 	return served
 }
+
+// DropAttachments removes messages and ACL denials from the replies of scripts, as a node does.
+func DropAttachments(calls []router.Call) {
+	for i := range calls {
+		if !calls[i].KeepsMessages {
+			calls[i].Reply.TakePublished(func(_, _ []byte, _ bool) {})
+		}
+	}
+}
