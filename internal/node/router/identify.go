@@ -68,8 +68,8 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 		return false
 	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
 		return true
-	case length == 1:
-		return makesQueues(op)
+	case length == 1: // Sidekiq's SADD may arrive before its LPUSH, or belong to another shard
+		return makesQueues(op) || op.Spec.Name == "sadd"
 	}
 	return length <= maxJobPipeline && (makesQueues(op) || op.Spec.Group == command.GroupSet)
 }

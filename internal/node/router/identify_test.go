@@ -21,6 +21,7 @@ func TestQueuesOutliveTheLeader(t *testing.T) {
 	for name, make := range map[string]func(key []byte) command.Operation{
 		"wait": func(key []byte) command.Operation { return pop(key, "5") },
 		"push": func(key []byte) command.Operation { return command.New("lpush", key, []byte("job")) },
+		"name": func(key []byte) command.Operation { return command.New("sadd", key, []byte("queue")) },
 		"entry": func(key []byte) command.Operation {
 			return command.New("xadd", key, []byte("*"), []byte("job"), []byte("1"))
 		},
