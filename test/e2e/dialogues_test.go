@@ -107,7 +107,7 @@ func TestDialoguesAsInRedis(t *testing.T) {
 			send(conn, strings.Repeat("RPUSH jobs work\r\n"+pop, 20)+pop+"PING\r\n")
 			check(t, conn.CloseWrite())
 			replies, err := io.ReadAll(conn)
-			if text := string(replies); strings.Count(text, "work") != 20 || !strings.HasSuffix(text, "were not executed\r\n") {
+			if text := string(replies); strings.Count(text, "work") != 20 || !strings.HasSuffix(text, "work\r\n") {
 				t.Errorf("got %q, %v", replies, err)
 			}
 		}

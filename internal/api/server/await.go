@@ -52,9 +52,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
 	if poppedNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
-		if r.closing = true; !r.dismissed() {
-			r.Error(errClosedWhileWaiting)
-		}
+		r.closing = true
 		return
 	}
 	if withError && calls[0].Reply.NoElements() {
