@@ -25,13 +25,8 @@ const extendInterval = 5 * time.Second
 func extendStart(ctx context.Context, interval time.Duration, logger *slog.Logger) (ready func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-clock.After(interval):
-				notify(notifyStarting, logger)
-			}
+		for clock.SleepUnless(ctx.Done(), interval) {
+			notify(notifyStarting, logger)
 		}
 	}()
 	return func() {

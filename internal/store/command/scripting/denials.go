@@ -35,19 +35,14 @@ func attach(reply command.Reply, pairs []command.Reply) command.Reply {
 	if len(pairs) == 0 || reply.HitsLimitation() {
 		return reply
 	}
-	if reply.Kind != command.ReplyPublishing {
-		reply = command.Reply{Kind: command.ReplyPublishing, Array: []command.Reply{reply}}
-	}
+	reply = wrapped(reply)
 	reply.Array = slices.Insert(reply.Array, 1, pairs...)
 	return reply
 }
 
 // DenialsOf returns the denials in the reply to a script or transaction. [command.Reply.TakePublished] removes them.
 func DenialsOf(r *command.Reply) (denials []Denial) {
-	replies := []command.Reply{*r}
-	if r.Kind == command.ReplyArray {
-		replies = r.Array
-	}
+	replies := scriptReplies(r)
 	for i := range replies {
 		pairs := replies[i].Array
 		for at := 1; replies[i].Kind == command.ReplyPublishing && at+1 < len(pairs); at += 2 {

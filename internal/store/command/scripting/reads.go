@@ -25,10 +25,7 @@ type Reads struct {
 // [command.ReplyPublishing]: an integer in place of a channel, then the list, or nil if there were too many.
 // [command.Reply.TakePublished] removes them.
 func ReadsOf(r *command.Reply) (reads *Reads) {
-	replies := []command.Reply{*r}
-	if r.Kind == command.ReplyArray {
-		replies = r.Array
-	}
+	replies := scriptReplies(r)
 	for i := range replies {
 		pairs := replies[i].Array
 		if replies[i].Kind != command.ReplyPublishing || len(pairs) < 3 ||
@@ -81,9 +78,7 @@ func (r *ReadRecorder) AddTo(reply command.Reply) command.Reply {
 	if len(r.reads.Keys) == 0 || reply.HitsLimitation() {
 		return reply
 	}
-	if reply.Kind != command.ReplyPublishing {
-		reply = command.Reply{Kind: command.ReplyPublishing, Array: []command.Reply{reply}}
-	}
+	reply = wrapped(reply)
 	list := command.BulkReply(r.reads.Keys)
 	if r.reads.Truncated {
 		list = command.Reply{}

@@ -211,3 +211,19 @@ func arrayToLua(s *lua.State, r *command.Reply, protocol int) lua.Value {
 	}
 	return lua.TableValue(t)
 }
+
+// wrapped returns a script's reply as a [command.ReplyPublishing], to which pairs can be added.
+func wrapped(reply command.Reply) command.Reply {
+	if reply.Kind != command.ReplyPublishing {
+		reply = command.Reply{Kind: command.ReplyPublishing, Array: []command.Reply{reply}}
+	}
+	return reply
+}
+
+// scriptReplies returns the replies in r that may be wrapped: those of a transaction's commands, or else r itself.
+func scriptReplies(r *command.Reply) []command.Reply {
+	if r.Kind == command.ReplyArray {
+		return r.Array
+	}
+	return []command.Reply{*r}
+}
