@@ -55,7 +55,7 @@ const (
 	MaxRememberedReplyBytes = 64 << 10
 
 	// MaxRememberedBytes bounds the ids and replies that one shard stores. At the default retention that is enough for
-	// some two thousand requests a second, and snapshots are still sent quickly. The Go client's own ids take space
+	// some 3,000 requests per second, and snapshots are still sent quickly. The Go client's own ids take space
 	// only for its writes in flight. With shards on demand, a shard stores this much for each twelfth of the slots.
 	MaxRememberedBytes = 256 << 20
 )

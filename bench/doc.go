@@ -1,5 +1,5 @@
 // Package bench measures KataKV beside other systems: the same loads, on the same disk, in turn. `make bench-peers` runs it, and
-// docs/performance.md shows its results and lists the other benchmarks.
+// docs/reference/performance.md shows its results and lists the other benchmarks.
 //
 // [MeasurePeers] starts systems, loads one after the other, stops them, and returns a [PeersReport]:
 //

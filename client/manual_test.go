@@ -10,11 +10,11 @@ import (
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-// TestProgramOfTheManual runs the program that docs/go-client.md shows.
+// TestProgramOfTheManual runs the program that docs/guides/go-client.md shows.
 func TestProgramOfTheManual(t *testing.T) {
 	require.Integration(t)
 	startCluster()
-	page, err := os.ReadFile("../docs/go-client.md")
+	page, err := os.ReadFile("../docs/guides/go-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}

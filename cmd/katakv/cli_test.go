@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/manual"
 )
 
-// TestCLIReference checks that docs/cli.md matches the help of the commands.
+// TestCLIReference checks that docs/reference/cli.md matches the help of the commands.
 func TestCLIReference(t *testing.T) {
 	root, _ := newRootCommand()
 	common := &cobra.Command{}
@@ -31,7 +31,7 @@ func TestCLIReference(t *testing.T) {
 	for _, cmd := range root.Commands() {
 		r.command(cmd, "##")
 	}
-	manual.Part(t, "../../docs/cli.md", "commands", r.String()+"\n")
+	manual.Part(t, "../../docs/reference/cli.md", "commands", r.String()+"\n")
 }
 
 const flagHeader = "\n| Flag | Meaning |\n| --- | --- |\n"

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/manual"
 )
 
-// TestSettings holds docs/settings.md to the tables of settings.
+// TestSettings holds docs/reference/settings.md to the tables of settings.
 func TestSettings(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("\n## Node settings\n\n| Setting | Default | Meaning |\n| --- | --- | --- |\n")
@@ -34,7 +34,7 @@ func TestSettings(t *testing.T) {
 		row(&b, s.Name, s.Kind, s.Default, s.Usage)
 	}
 	b.WriteString("\n")
-	manual.Part(t, "../../docs/settings.md", "settings", b.String())
+	manual.Part(t, "../../docs/reference/settings.md", "settings", b.String())
 }
 
 func row(b *strings.Builder, name, kind, initial, usage string) {

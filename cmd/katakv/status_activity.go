@@ -56,6 +56,6 @@ func crossShardAdvice(view *adminapi.ClusterView, s *activity.Summary) string {
 		return ""
 	}
 	return fmt.Sprintf("Cross-shard commands: %.0f ops/s (%s). They would be faster with one shard, "+
-		"and every node already holds all data: see \"Return to one shard\" in docs/sizing.md\n",
+		"and every node already holds all data: see \"Return to one shard\" in docs/guides/sizing.md\n",
 		calls, shareText(min(calls/max(s.OpsPerSecond, 1), 1)))
 }

@@ -1,6 +1,6 @@
 // Command katasim searches the histories of a simulated KataKV cluster for violations, prints the events of one of
 // them, minimizes a failing one, and measures how many deliberately planted bugs its checkers find. See
-// docs/testing.md.
+// docs/internals/testing.md.
 package main
 
 import (

@@ -1,4 +1,4 @@
-# Generated from the Helm chart by deploy/helm/manifest. See docs/kubernetes.md.
+# Generated from the Helm chart by deploy/helm/manifest. See docs/guides/kubernetes.md.
 # Set the image, create the Secret katakv with the key password, then: kubectl apply --server-side -f kubernetes.yaml
 # To scale, change both the StatefulSet's replicas and the ConfigMap's peers.
 ---

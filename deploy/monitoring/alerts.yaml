@@ -1,4 +1,4 @@
-# What somebody should look at. severity: page, now; ticket, in the next days. docs/metrics.md explains the figures.
+# What somebody should look at. severity: page, now; ticket, in the next days. docs/reference/metrics.md explains the figures.
 groups:
   - name: katakv
     rules:
@@ -79,19 +79,19 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The archive lacks the changes of {{ $value | humanizeDuration }} of shards that {{ $labels.instance }} leads"
-          action: katakv status says why. See docs/point-in-time-recovery.md.
+          action: katakv status says why. See docs/guides/point-in-time-recovery.md.
       - alert: KatakvArchiveLostObjects
         expr: increase(katakv_archive_losses_total[1h]) > 0
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} found that objects have disappeared from the archive; earlier restore points may be lost"
-          action: New base copies are taken automatically. Find out what deletes the objects. See docs/point-in-time-recovery.md.
+          action: New base copies are taken automatically. Find out what deletes the objects. See docs/guides/point-in-time-recovery.md.
       - alert: KatakvReplicasUndecided
         expr: increase(katakv_audits_undecided_total[1h]) > 0
         labels: { severity: page }
         annotations:
           summary: "An audit led by {{ $labels.instance }} found no majority of equal replicas"
-          action: Run katakv status, then see docs/recovery.md.
+          action: Run katakv status, then see docs/guides/recovery.md.
       - alert: KatakvReplicasDiffer
         expr: increase(katakv_audit_differences_total[1h]) > 0
         labels: { severity: ticket }
@@ -131,7 +131,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} refuses requests, since more is asked than the cluster can do"
-          action: Look for clients that ask too much, or add nodes. See docs/operating.md, Overload.
+          action: Look for clients that ask too much, or add nodes. See docs/guides/operating.md, Overload.
       - alert: KatakvDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(katakv_log_write_seconds_bucket[5m]))) > 0.1
         for: 10m

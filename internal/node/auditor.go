@@ -113,7 +113,7 @@ func (a *auditor) reportVerdict(v *replica.Verdict) {
 	}
 	if v.Undecided {
 		a.stats.undecided.Add(1)
-		log.Error("NO MAJORITY of the replicas has the same checksum; none is rebuilt: see docs/recovery.md",
+		log.Error("NO MAJORITY of the replicas has the same checksum; none is rebuilt: see docs/guides/recovery.md",
 			"checksums", v.Sums)
 	}
 	if v.Complete && len(v.Differ) == 0 && !v.Undecided {

@@ -39,5 +39,5 @@ type setup struct {
 	Password string   `json:"password"`
 
 	Sentinel    bool `json:"sentinel"`    // the nodes are sentinels
-	DetectHangs bool `json:"detectHangs"` // adds the timeouts that docs/high-availability.md recommends
+	DetectHangs bool `json:"detectHangs"` // adds the timeouts that docs/guides/high-availability.md recommends
 }

@@ -88,7 +88,7 @@ func (k *kubelet) wantNoCluster(i int, reason string) {
 	must(k.t, contains(fmt.Sprint(k.probe(i, k.container().ReadinessProbe)), "not part of a cluster"))
 }
 
-// TestPodsLifeCycle follows docs/kubernetes.md with the default values.
+// TestPodsLifeCycle follows docs/guides/kubernetes.md with the default values.
 func TestPodsLifeCycle(t *testing.T) {
 	t.Parallel()
 	k := newKubelet(t, render(t))

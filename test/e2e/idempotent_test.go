@@ -132,7 +132,7 @@ func (o *idempotentCounter) try(ctx context.Context, timeout time.Duration, id, 
 	return value.Int, nil
 }
 
-// TestRequestIDsByHand does what docs/consistency.md shows, on both ports.
+// TestRequestIDsByHand does what docs/reference/consistency.md shows, on both ports.
 func TestRequestIDsByHand(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})

@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// TestMetricsAreDocumented holds docs/metrics.md, the alerts and the dashboard to the metrics of a node.
+// TestMetricsAreDocumented holds docs/reference/metrics.md, the alerts and the dashboard to the metrics of a node.
 func TestMetricsAreDocumented(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{Nodes: 3})
 	conn := harness.Dial(t, c.Nodes[0].Plain)
@@ -56,8 +56,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	used("deploy/monitoring/alerts.yaml")
 	used("deploy/monitoring/dashboard.json")
-	used("docs/metrics.md")
-	manual.Part(t, "../../docs/metrics.md", "metrics", metricsTable(page))
+	used("docs/reference/metrics.md")
+	manual.Part(t, "../../docs/reference/metrics.md", "metrics", metricsTable(page))
 
 	var board struct {
 		Panels []struct {

@@ -88,11 +88,11 @@ func compareCommands(t *testing.T, store, reference, text string) {
 }
 
 // TestCommandDocs requires that every command and option in the COMMAND DOCS of Redis and Valkey is in ours, or stands in a
-// table of docs/commands.md that gives a reason.
+// table of docs/reference/commands.md that gives a reason.
 func TestCommandDocs(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1})
-	page, err := os.ReadFile("../../docs/commands.md")
+	page, err := os.ReadFile("../../docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}

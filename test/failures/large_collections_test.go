@@ -19,7 +19,7 @@ import (
 // streamed matches the commands that have no limit outside transactions and scripts.
 var streamed = regexp.MustCompile(`^(hgetall|hkeys|hvals|smembers|lpos|linsert|[lzx](rev)?range(by\w+)?) `)
 
-// mayRefuse reports whether an error is that of a limit in docs/redis.md. The only one for removals is the memory of a
+// mayRefuse reports whether an error is that of a limit in docs/reference/redis.md. The only one for removals is the memory of a
 // script that pops the elements.
 func mayRefuse(call largeCall, mode string, err error) bool {
 	says := func(words string) bool { return strings.Contains(err.Error(), words) }

@@ -13,20 +13,20 @@ func TestIndex(t *testing.T) {
 	_, index, _ := strings.Cut(readLowercase(t, "../../README.md"), "\n## documentation\n")
 	links := regexp.MustCompile(`\[([^]]+)\]\(docs/([^)#]+)`).FindAllStringSubmatch(index, -1)
 	for term, page := range map[string]string{
-		"authentication":     "access.md",
-		"cdc":                "cdc.md",
-		"disaster":           "recovery.md",
-		"high availability":  "high-availability.md",
-		"migration":          "importing.md",
-		"mtls":               "tls.md",
-		"point-in-time":      "point-in-time-recovery.md",
-		"pub/sub":            "redis.md",
-		"rebalance":          "operating.md",
-		"replication factor": "sizing.md",
-		"rolling":            "operating.md",
-		"sizing":             "sizing.md",
-		"throughput":         "performance.md",
-		"troubleshooting":    "troubleshooting.md",
+		"authentication":     "guides/access.md",
+		"cdc":                "guides/cdc.md",
+		"disaster":           "guides/recovery.md",
+		"high availability":  "guides/high-availability.md",
+		"migration":          "guides/importing.md",
+		"mtls":               "guides/tls.md",
+		"point-in-time":      "guides/point-in-time-recovery.md",
+		"pub/sub":            "reference/redis.md",
+		"rebalance":          "guides/operating.md",
+		"replication factor": "guides/sizing.md",
+		"rolling":            "guides/operating.md",
+		"sizing":             "guides/sizing.md",
+		"throughput":         "reference/performance.md",
+		"troubleshooting":    "guides/troubleshooting.md",
 	} {
 		if !slices.ContainsFunc(links, func(link []string) bool { return strings.Contains(link[1], term) && link[2] == page }) {
 			t.Errorf("the README's index has no link from %q to %s", term, page)

@@ -24,8 +24,8 @@ var manualTools = []string{"unshare", "ip", "bash", "redis-cli", "redis-server",
 
 // Readers follow the tutorials after the README, in this order, with the data that the earlier pages have left.
 const (
-	redisTutorial    = "../../docs/first-hour-redis.md"
-	operatorTutorial = "../../docs/first-hour-operators.md"
+	redisTutorial    = "../../docs/getting-started/first-hour-redis.md"
+	operatorTutorial = "../../docs/getting-started/first-hour-operators.md"
 )
 
 // TestManual runs the code of the manual as it stands there. Each page has ports and processes of its own, so that the ports are
@@ -38,17 +38,17 @@ func TestManual(t *testing.T) {
 		require.Tool(t, tool)
 	}
 	require.Root(t)
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range append(pages, "../../docs/ARCHITECTURE.md", "../../docs/formats.md", "../../README.md") {
 		if page == redisTutorial || page == operatorTutorial {
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			var s manualScript
-			readme := filepath.Base(page) == "README.md"
+			readme := page == "../../README.md"
 			s.begin(readPage(t, page))
 			if s.write(page, readPage(t, page)); readme {
 				s.writeBesideRedis(redisTutorial, readPage(t, redisTutorial))

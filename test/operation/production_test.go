@@ -27,7 +27,7 @@ import (
 // keptKeys are written before the backup, and must be in it.
 const keptKeys = 500
 
-// site is three machines with a network, on which KataKV is installed as docs/installing.md says, and the one of whoever looks after them.
+// site is three machines with a network, on which KataKV is installed as docs/getting-started/installing.md says, and the one of whoever looks after them.
 type site struct {
 	network  *faultnet.Network
 	certs    certs

@@ -62,7 +62,7 @@ func TestShardsOnDemand(t *testing.T) {
 	}
 }
 
-// TestReturnToOneShard follows the procedure in docs/sizing.md.
+// TestReturnToOneShard follows the procedure in docs/guides/sizing.md.
 func TestReturnToOneShard(t *testing.T) {
 	t.Parallel()
 	old, transfers := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 12}), 0

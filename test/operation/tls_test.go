@@ -52,7 +52,7 @@ func (dir certs) keeper(t *testing.T) *tlsconfig.Keeper {
 	return keeper
 }
 
-// TestTurnToTLSNodeByNode gives a running cluster TLS, as docs/tls.md says: each node is started anew twice, while clients of the
+// TestTurnToTLSNodeByNode gives a running cluster TLS, as docs/guides/tls.md says: each node is started anew twice, while clients of the
 // others write and notice nothing.
 func TestTurnToTLSNodeByNode(t *testing.T) {
 	dir := makeCerts(t)

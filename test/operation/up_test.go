@@ -46,7 +46,7 @@ type up struct {
 func startUp(t *testing.T, args ...string) *up {
 	t.Helper()
 	u := &up{cmd: exec.Command(harness.Executable, append([]string{"up", "--json"}, args...)...), more: make(chan string, 1)}
-	u.cmd.Env = append(os.Environ(), "KATAKV_TLS_CA=/clients/ca.crt") // as docs/tls.md recommends for commands that ask a cluster
+	u.cmd.Env = append(os.Environ(), "KATAKV_TLS_CA=/clients/ca.crt") // as docs/guides/tls.md recommends for commands that ask a cluster
 	var stderr bytes.Buffer
 	u.cmd.Stderr = &stderr
 	stdout, err := u.cmd.StdoutPipe()

@@ -33,7 +33,7 @@ func TestConfigKnowsTheDirectives(t *testing.T) {
 		CONFIG SET cluster-config-file other => ERR`)
 
 	// The manual's list is generated from the table.
-	manual, err := os.ReadFile("../../docs/redis-server.md")
+	manual, err := os.ReadFile("../../docs/reference/redis-server.md")
 	must(t, err)
 	_, honored, _ := strings.Cut(string(manual), "### Honored")
 	honored, _, _ = strings.Cut(honored, "### Ignored")

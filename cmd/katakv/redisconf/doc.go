@@ -3,7 +3,7 @@
 // [Load] returns one validated [Config]. A table assigns each directive of Redis and Valkey to one of three
 // classes: honored directives set a field of the Config, irrelevant ones are listed in [Config.Ignored], and
 // unsupported ones are errors that name the alternative. A directive that restricts access is never irrelevant. The
-// same table generates the list in docs/redis-server.md.
+// same table generates the list in docs/reference/redis-server.md.
 //
 // Errors name the file and line, and never contain a password.
 //

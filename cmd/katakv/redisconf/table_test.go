@@ -32,7 +32,7 @@ func TestDocumentation(t *testing.T) {
 			}
 		}
 	}
-	manual.Part(t, "../../../docs/redis-server.md", "directives", page.String()+"\n")
+	manual.Part(t, "../../../docs/reference/redis-server.md", "directives", page.String()+"\n")
 }
 
 func TestEachDirectiveHasOneCompleteRow(t *testing.T) {

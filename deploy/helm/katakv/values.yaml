@@ -1,4 +1,4 @@
-# See docs/kubernetes.md.
+# See docs/guides/kubernetes.md.
 
 image:
   # No image is published: run `make image` and push the result to your registry.
@@ -93,7 +93,7 @@ service:
 serviceAccount:
   annotations: {}
 
-# The three groups of docs/settings.md.
+# The three groups of docs/reference/settings.md.
 nodeSettings: {} # such as {log-format: json}
 initialSettings: {} # used once, such as {strong-reads: read-index}
 clusterSettings: {} # applied after each install and upgrade, such as {dead-after: 10m, max-bytes: ["1:1GiB", "2:4GiB"]}

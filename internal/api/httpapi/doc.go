@@ -20,7 +20,7 @@
 // consistency level, and how old the data may be. With an Idempotency-Key a write may be retried.
 //
 // An [API] is an http.Handler for the requests that [Owns] reports; admin serves it on the node's HTTP port. The routes
-// are described in admin's openapi.json and in docs/http.md.
+// are described in admin's openapi.json and in docs/reference/http.md.
 //
 // # Guarantees
 //

@@ -120,7 +120,7 @@ func (s *Stream) addTransaction(
 	return true, nil
 }
 
-// addChange adds the entry for one change to a batch for a CDC stream, with the fields that docs/cdc.md lists.
+// addChange adds the entry for one change to a batch for a CDC stream, with the fields that docs/guides/cdc.md lists.
 // transaction identifies the change's log entry, and part is its place in that entry, such as "2/3". The internal
 // database slot.Single, the plain port's own database 0, appears as database 0 with the field single.
 func (s *Stream) addChange(

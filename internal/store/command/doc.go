@@ -4,8 +4,8 @@
 // each other.
 //
 // The table also decides which shard an operation is for, how the replies of several shards are joined and which
-// commands go through the log. COMMAND and its documentation, docs/commands.md and the comparison with Redis are
-// generated from it.
+// commands go through the log. COMMAND and its documentation, docs/reference/commands.md and the comparison with
+// Redis are generated from it.
 //
 // Other packages encode replies for clients (resp, server) and implement Tx (kv).
 //

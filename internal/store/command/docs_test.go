@@ -10,9 +10,9 @@ import (
 	"github.com/katakv/katakv/internal/testbed/manual"
 )
 
-// TestDocumentation holds docs/commands.md to the table.
+// TestDocumentation holds docs/reference/commands.md to the table.
 func TestDocumentation(t *testing.T) {
-	manual.Part(t, "../../../docs/commands.md", "commands", documentation())
+	manual.Part(t, "../../../docs/reference/commands.md", "commands", documentation())
 	page := documentation()
 	for _, s := range command.All() {
 		if !strings.Contains(page, "`"+title(s)) {
