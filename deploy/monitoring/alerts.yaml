@@ -85,7 +85,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} found that objects have disappeared from the archive; earlier restore points may be lost"
-          action: New base copies are taken automatically. Find out what deletes the objects. See docs/guides/point-in-time-recovery.md.
+          action: New base copies are taken automatically. Find out what deletes the objects. See docs/reference/archive.md.
       - alert: KatakvReplicasUndecided
         expr: increase(katakv_audits_undecided_total[1h]) > 0
         labels: { severity: page }
@@ -131,7 +131,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} refuses requests, since more is asked than the cluster can do"
-          action: Look for clients that ask too much, or add nodes. See docs/guides/operating.md, Overload.
+          action: Look for clients that ask too much, or add nodes. See docs/reference/failures.md, Overload.
       - alert: KatakvDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(katakv_log_write_seconds_bucket[5m]))) > 0.1
         for: 10m

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// TestIndex checks that the standard term for each topic is a link in the README's index, and that the linked page uses it.
+// TestIndex checks that the standard term for each topic is a link in the index, and that the linked page uses it.
 func TestIndex(t *testing.T) {
-	_, index, _ := strings.Cut(readLowercase(t, "../../README.md"), "\n## documentation\n")
-	links := regexp.MustCompile(`\[([^]]+)\]\(docs/([^)#]+)`).FindAllStringSubmatch(index, -1)
+	index := readLowercase(t, indexPage)
+	links := regexp.MustCompile(`\[([^]]+)\]\(([^)#]+)`).FindAllStringSubmatch(index, -1)
 	for term, page := range map[string]string{
 		"authentication":     "guides/access.md",
 		"cdc":                "guides/cdc.md",
@@ -29,10 +29,19 @@ func TestIndex(t *testing.T) {
 		"troubleshooting":    "guides/troubleshooting.md",
 	} {
 		if !slices.ContainsFunc(links, func(link []string) bool { return strings.Contains(link[1], term) && link[2] == page }) {
-			t.Errorf("the README's index has no link from %q to %s", term, page)
+			t.Errorf("the index has no link from %q to %s", term, page)
 		}
-		if !strings.Contains(readLowercase(t, "../../docs/"+page), term) {
+		if !strings.Contains(readLowercase(t, docs+page), term) {
 			t.Errorf("%s does not mention %q", page, term)
+		}
+	}
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readLowercase(t, indexPage)
+	for _, page := range manualPages(t) {
+		if name := strings.TrimPrefix(page, docs); !strings.Contains(index, "]("+strings.ToLower(name)+")") {
+			t.Errorf("the index has no link to %s", name)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package manual
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,10 +23,15 @@ const pageTimeout = 8 * time.Minute
 // manualTools are what the pages use.
 var manualTools = []string{"unshare", "ip", "bash", "redis-cli", "redis-server", "curl", "go", "git", "tar"}
 
+const (
+	docs      = "../../docs/"
+	indexPage = docs + "README.md"
+)
+
 // Readers follow the tutorials after the README, in this order, with the data that the earlier pages have left.
 const (
-	redisTutorial    = "../../docs/getting-started/first-hour-redis.md"
-	operatorTutorial = "../../docs/getting-started/first-hour-operators.md"
+	redisTutorial    = docs + "getting-started/first-hour-redis.md"
+	operatorTutorial = docs + "getting-started/first-hour-operators.md"
 )
 
 // TestManual runs the code of the manual as it stands there. Each page has ports and processes of its own, so that the ports are
@@ -38,11 +44,7 @@ func TestManual(t *testing.T) {
 		require.Tool(t, tool)
 	}
 	require.Root(t)
-	pages, err := filepath.Glob("../../docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range append(pages, "../../docs/ARCHITECTURE.md", "../../docs/formats.md", "../../README.md") {
+	for _, page := range append([]string{"../../README.md"}, manualPages(t)...) {
 		if page == redisTutorial || page == operatorTutorial {
 			continue
 		}
@@ -72,6 +74,27 @@ func TestManual(t *testing.T) {
 			}
 		})
 	}
+}
+
+// manualPages returns the paths of the pages that the index must list. The decisions have an index of their own.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	var pages []string
+	err := filepath.WalkDir(docs, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == "decisions":
+			return fs.SkipDir
+		case filepath.Ext(path) == ".md" && path != indexPage:
+			pages = append(pages, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages
 }
 
 func readPage(t *testing.T, page string) []manual.Block {

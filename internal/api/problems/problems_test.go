@@ -122,13 +122,13 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s: got %v, want %q with %q", c.name, found, c.kinds, c.text)
 		}
 	}
-	manual, err := os.ReadFile("../../../docs/guides/operating.md")
+	manual, err := os.ReadFile("../../../docs/reference/failures.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, rule := range problems.Rules {
 		if !covered[rule.Kind] || !strings.Contains(string(manual), fmt.Sprintf("| `%s` | %s |", rule.Kind, rule.Severity)) {
-			t.Errorf("%s needs a case here and a row in docs/guides/operating.md", rule.Kind)
+			t.Errorf("%s needs a case here and a row in docs/reference/failures.md", rule.Kind)
 		}
 	}
 }
