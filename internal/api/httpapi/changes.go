@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
@@ -205,9 +206,7 @@ func (f *feed) Ask(operations []command.Operation, level katakv.Consistency) []c
 	for i := range operations {
 		calls[i].Operation = operations[i]
 	}
-	f.exchange.api.config.Backend.Run(f.exchange.r.Context(), router.Batch{
-		Mode: router.Forward, Calls: calls, Read: level, Session: &f.exchange.session,
-	})
+	f.exchange.run(calls, dispatch.Options{Read: level})
 	answers := make([]changes.Answer, len(calls))
 	for i := range calls {
 		answers[i] = changes.Answer{Reply: calls[i].Reply, Index: calls[i].Served.Index}

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
@@ -48,8 +49,7 @@ type exchange struct {
 	user *access.User
 	// consistency is that of the reads.
 	consistency katakv.Consistency
-	// session records what the client has written and read, including this request.
-	session session.Session
+	caller      dispatch.Caller
 	// journey records the steps of the operation; nil: they are not asked for.
 	journey *journey.Journey
 }
@@ -59,6 +59,7 @@ type exchange struct {
 // cluster yet.
 func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *Problem) {
 	x := &exchange{api: a, w: w, r: r, topology: a.config.Backend.Topology(), user: auth.UserOf(r.Context())}
+	x.caller = dispatch.Caller{Backend: a.config.Backend, Now: clock.Wall}
 	if x.topology.Map == nil {
 		return nil, problemOf(router.ErrNoCluster)
 	}
@@ -79,7 +80,7 @@ func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *P
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		x.session = *given
+		x.caller.Session = *given
 	default:
 		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid,
 			"%s is given %d times: send only the latest token, which includes the earlier ones",
@@ -103,18 +104,15 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 	case <-x.api.stopped:
 		calls[0].Reply = command.ErrorReply(errStopping)
 	default:
-		batch := router.Batch{
-			Mode: router.Forward, Calls: calls, Read: x.consistency, Session: &x.session, Journey: x.journey,
-		}
-		run := func(b router.Batch) { x.api.config.Backend.Run(x.r.Context(), b) }
 		started := clock.Wall()
-		// No single shard can execute a transaction with keys in several slots, so RunCrossSlot unpacks it first.
-		if !batch.RunCrossSlot(run) {
-			run(batch)
-		}
+		x.run(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
 		x.recordActivity(op, &calls[0].Reply, started)
 	}
 	return &calls[0]
+}
+
+func (x *exchange) run(calls []router.Call, options dispatch.Options) {
+	x.caller.Run(x.r.Context(), x.caller.Batch(calls, &options))
 }
 
 // executeAndDescribe executes the main operation of a request, and sets the response headers about it: the new session
@@ -164,8 +162,8 @@ func (x *exchange) setFollowAge(h http.Header) {
 
 // token returns the session token for the client's next request.
 func (x *exchange) token() string {
-	x.session.SeeEpoch(x.topology.Map.Epoch)
-	return x.session.Token(x.topology.Map.Cluster)
+	x.caller.Session.SeeEpoch(x.topology.Map.Epoch)
+	return x.caller.Session.Token(x.topology.Map.Cluster)
 }
 
 // ageMilliseconds rounds up, because ages are upper bounds.

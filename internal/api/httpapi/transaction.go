@@ -57,8 +57,6 @@ func (x *exchange) transact() *Problem {
 	if op.Writes() {
 		op.Idempotent = idempotent
 	}
-	// The commands that a script calls are checked while it runs, so the user's ACL rules travel with the operation.
-	txn.EachScript(&op, func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
 	reply := x.executeAndDescribe(op)
 	switch {
 	case reply.Kind == command.ReplyNil:

@@ -4,9 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -68,16 +66,6 @@ func isCrossSlotTxn(op *command.Operation) bool {
 	return t != nil && !t.OneSlot()
 }
 
-// runBatch executes a batch with the connection's order.
-func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
-	if batch.Atomic == nil && batch.RunCrossSlot(func(apart router.Batch) { c.runBatch(apart, topology) }) {
-		return
-	}
-	batch.Order, batch.TornReads = c.order(topology), &c.tornReads
-	c.push.Run(c.server.ctx, batch, topology)
-	c.logScriptDenials(batch.Calls)
-}
-
 // crossSlotTxn is a transaction with keys in several slots or databases.
 type crossSlotTxn struct {
 	encoding command.Encoding // see [router.Atomic.Encoding]
@@ -126,49 +114,24 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 	return op
 }
 
-// runCrossSlot executes a transaction with keys in several slots or databases, through the cross-shard coordinator. The
-// reply is an array, or nil if a watched key has changed. id is the request id and traced the request trace; both may
-// be nil.
-func (r *request) runCrossSlot(
-	t *crossSlotTxn, id *command.Idempotent, traced *journey.Journey,
-) (router.Call, *katakv.Error) {
-	batch := router.Batch{
-		Atomic: &router.Atomic{Watched: t.watched, Encoding: t.encoding}, Calls: make([]router.Call, len(t.commands)),
-		Session: &r.reads.session, Client: r.net, Journey: traced,
-	}
+// runCrossSlot executes a transaction with keys in several slots or databases, through the cross-shard coordinator. id
+// is the request id, or nil.
+func (r *request) runCrossSlot(t *crossSlotTxn, id *command.Idempotent, e envelope) *router.Call {
+	atomic, calls := &router.Atomic{Watched: t.watched, Encoding: t.encoding}, make([]router.Call, len(t.commands))
 	for i, op := range t.commands {
 		if isFlush(op.Spec) {
 			op = flushOfSlots(&op)
 		}
-		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
+		calls[i] = t.call(op)
 	}
-	if anyWrites(batch.Calls) {
-		batch.Atomic.Idempotent = id
+	if router.AnyWrites(calls) {
+		atomic.Idempotent = id
 	}
-	if !r.awaitPauseFor(batch.Calls...) {
-		r.closing = true
-		return router.Call{}, errStopping
-	}
-	if !r.replies.awaitCapacity(batch.Calls) {
-		return router.Call{}, errUnread
-	}
-	// The user's permissions may have changed during the waits above.
-	if err := r.recheckAccess(r.transaction.commands); err != nil {
-		return router.Call{}, err
-	}
-	for i := range batch.Calls {
-		batch.Calls[i].Operation.ScriptRules = r.identity.scriptRules(&batch.Calls[i].Operation)
-	}
-	r.runInOrder(batch, r.Topology)
-	call := router.Call{}
-	if len(batch.Calls) > 0 {
-		call.ServedByShard = batch.Calls[0].ServedByShard
-	}
-	r.reads.recordServed(&call) // for KATA LAST
-	if batch.Atomic.Err != nil {
-		return call, batch.Atomic.Err
-	}
-	call.Reply = batch.AtomicReply()
-	r.replies.hold(&call.Reply) // charges a large reply to the port's budget for unread replies
-	return call, nil
+	return r.runAtomically(calls, atomic, e)
+}
+
+// call returns the call for all or one of the transaction's commands.
+func (t *crossSlotTxn) call(op command.Operation) router.Call {
+	// With a queued PUBLISH, the messages of scripts stay in the reply, so that all are published in order.
+	return router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
 }

@@ -32,34 +32,28 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	r.W.Reset()
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
 	// offered to hot keys and MONITOR here, and recorded keeps that from happening again afterwards.
-	r.retryWrites, r.recorded = true, true
+	r.caller.RetryWrites, r.recorded = true, true
 	r.recordAlone(&op, r.Args, 0, 0) // now, since the wait may never end
 	if op.Wait != nil {
 		defer r.lap() // as in Redis, waiting does not make a command slow
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
-	if !r.replies.awaitCapacity(calls) {
-		e.write(r, &calls[0])
-		return
-	}
-	withError := r.awaitElements(calls, e, draining)
-	// If the reply budget was exhausted, reserve has dropped the reply, and the command runs again.
-	if r.reserveReplies(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
-		withError = r.awaitElements(calls, e, draining)
-		r.replies.unwritten = replyMemory(calls)
-	}
-	r.reads.recordServed(&calls[0]) // for KATA LAST
+	withError := false
+	// If a read runs again, it finds the same entries, because the router has put ids in place of $.
+	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
+		withError = r.awaitElements(ctx, batch, draining)
+	})
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
-	if poppedNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
+	if poppedNothing(&call.Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
 		r.closing = true
 		return
 	}
-	if withError && calls[0].Reply.NoElements() {
+	if withError && call.Reply.NoElements() {
 		r.W.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
 	}
-	e.write(r, &calls[0])
+	r.respond(call, e)
 }
 
 // poppedNothing reports whether a blocking command has ended without an effect, and could succeed at another node.
@@ -70,11 +64,11 @@ func poppedNothing(reply *command.Reply) bool {
 	return reply.NoElements()
 }
 
-// awaitElements executes a blocking command, the only one in calls. Meanwhile a second goroutine cancels the command if
+// awaitElements executes a blocking command, the only one in batch. Meanwhile a second goroutine cancels the command if
 // the client disconnects, or if the connection is dismissed (asked to close between commands). It reports whether
 // CLIENT UNBLOCK ERROR has ended the wait. With draining, the end of the input cancels nothing.
-func (r *request) awaitElements(calls []router.Call, e envelope, draining bool) (withError bool) {
-	ctx, cancel := context.WithCancelCause(r.server.ctx)
+func (r *request) awaitElements(ctx context.Context, batch router.Batch, draining bool) (withError bool) {
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	_ = r.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
 	ended := make(chan struct{})
@@ -88,12 +82,7 @@ func (r *request) awaitElements(calls []router.Call, e envelope, draining bool) 
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})
-	batch := router.Batch{
-		Mode: r.mode(&calls[0].Operation, e.options, r.Topology), Calls: calls, Read: r.consistency(r.Topology),
-		Session: &r.reads.session, Client: r.net, Journey: e.trace,
-	}
-	e.options.applyTo(&batch)
-	w := &blockingCall{op: calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
+	w := &blockingCall{op: batch.Calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
 	w.run(ctx, r, batch)
 	r.net.wake() // ends awaitDisconnect
 	<-ended
@@ -126,7 +115,7 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 	}()
 	reply := &batch.Calls[0].Reply
 	if r.server.stillPermits(w.user, &w.op) {
-		if r.push.Run(ctx, batch, r.Topology); !w.revoked.Load() || !poppedNothing(reply) {
+		if r.caller.Run(ctx, batch); !w.revoked.Load() || !poppedNothing(reply) {
 			return
 		}
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 
@@ -26,8 +25,8 @@ type workspace struct {
 	executed bool
 	// calls is the batch: the data commands since the last control command.
 	calls []router.Call
-	// callOptions has, for each call, the options of its KATA WITH, or nil.
-	callOptions []*withOptions
+	// envelopes has one element for each call.
+	envelopes []envelope
 	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
 	multis [][]queuedCommand
 	// publishes is set if one of those is PUBLISH, which is executed when its reply is written.
@@ -43,6 +42,8 @@ type workspace struct {
 	// control is the command that ended the batch because the server answers it itself, or nil.
 	control     *command.Spec
 	controlArgs [][]byte
+	// unbatched is set if control is a data command outside MULTI.
+	unbatched *unbatched
 
 	writer *resp.Writer
 	// arena is reusable memory for the arguments of commands on the fast path.
@@ -77,10 +78,10 @@ func (w *workspace) release() {
 func (w *workspace) clear() {
 	w.publishes = false
 	clear(w.calls)
-	clear(w.callOptions)
+	clear(w.envelopes)
 	clear(w.errors)
-	w.calls, w.callOptions, w.errors, w.bytes = w.calls[:0], w.callOptions[:0], w.errors[:0], 0
-	w.control, w.controlArgs, w.multis, w.firstArgs = nil, nil, nil, nil
+	w.calls, w.envelopes, w.errors, w.bytes = w.calls[:0], w.envelopes[:0], w.errors[:0], 0
+	w.control, w.controlArgs, w.unbatched, w.multis, w.firstArgs = nil, nil, nil, nil, nil
 	w.topology, w.endReason, w.executed, w.asksFrequency = nil, nil, false, false
 	w.picked.clear()
 }
@@ -154,9 +155,9 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 // elements, reads streams in several slots, or copies a key to another database.
 func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology *router.Topology) bool {
 	op, err := c.parse(spec, args, topology)
-	var options *withOptions
-	if err == nil && spec == withSpec {
-		options, err = w.parseWith(args, topology)
+	var e envelope
+	if err == nil {
+		e, err = w.parseEnvelope(spec, args, topology)
 	}
 	if err != nil {
 		c.rejectCommand(w, args, err)
@@ -164,6 +165,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 		return true
 	}
 	if mayBlock(&op) || c.copiesElsewhere(&op, topology) {
+		w.unbatched = &unbatched{op, e}
 		return false
 	}
 	if len(w.calls) == 0 {
@@ -174,7 +176,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
 	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads()})
-	w.callOptions = append(w.callOptions, options)
+	w.envelopes = append(w.envelopes, e)
 	c.endCachingChoice() // CLIENT CACHING applies to one command only
 	return true
 }
@@ -182,12 +184,12 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
 	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
-// parse turns a data command into an operation with the connection's database and ACL rules, and checks it against the
+// parse turns a data command into an operation with the connection's database, and checks it against the
 // size limits and the feature level. Keys in several slots are a CROSSSLOT error, unless this connection may run the
 // command in fragments (as MGET), as a cross-shard transaction, or as a blocking command on several slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
-	op.DB, op.ScriptRules, op.NoTouch = c.db.current(), c.identity.scriptRules(&op), c.skipsAccessStats(topology)
+	op.DB = c.db.current()
 	if err == nil {
 		err = c.checkOperation(&op, topology)
 	}
@@ -243,7 +245,7 @@ func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *
 // w.writer, in the order of the commands. If the fast path or a submission has already run the batch, only the replies
 // are left to do. It sends replies whenever the buffer is full; the caller sends the rest. It returns false if the
 // connection must end.
-func (c *conn) execute(w *workspace, topology *router.Topology) bool {
+func (c *conn) execute(w *workspace) bool {
 	// With CLIENT TRACKING, invalidations are held back until the batch's replies are out. One that overtook the reply
 	// to a read would be ignored by the client, which would then cache the stale value with no invalidation to come.
 	if c.push.Tracking().On() {
@@ -257,19 +259,15 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 			c.flush(w)
 			return false
 		}
-		c.run(w.calls, w.callOptions, topology)
-		if w.asksFrequency {
-			c.estimateFrequencies(w.calls) // answers OBJECT FREQ where the shard keeps no LFU counters
-		}
-		c.countBatch(w)
-		// Replies may redirect to nodes that only a newer topology knows.
-		topology = c.server.config.Backend.Topology()
+		c.run(w.calls, w.envelopes, w.topology)
+		c.finishBatch(w)
 	} else if !w.executed {
 		c.recordPicked(&w.picked, nil, c.lapStart, 0) // rejected commands, for hot keys and MONITOR
 	}
 	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
 	// batch.
-	c.holdReplies(w.calls, w.callOptions, topology)
+	topology := w.topology
+	c.holdReplies(w.calls, func() { c.run(w.calls, w.envelopes, topology) })
 	// Clients match replies to commands only by their order. Commands that collect has rejected are not among the
 	// calls, so their errors are merged back in at the positions where they arrived.
 	early := w.errors
@@ -306,96 +304,6 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	return c.outbox.Len() == 0 || c.flush(w)
 }
 
-// run executes data commands in order, and fills in their replies. Adjacent calls with the same routing mode (forward
-// or redirect) and the same KATA WITH options run as one batch.
-func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if !c.replies.awaitCapacity(calls) {
-		c.recordFailures(calls, topology) // later writes of the pipeline must not overtake a refused one
-		return
-	}
-	if c.server.clustered() {
-		defer c.redirected.record(calls, callOptions, topology) // to recognize a client that reads from followers
-	}
-	for len(calls) > 0 {
-		batch := c.nextBatch(calls, callOptions, topology)
-		// If the user has lost a permission since the commands were parsed, the batch ends before the first forbidden
-		// call, which the next iteration refuses.
-		if batch.Calls = c.permittedCalls(batch.Calls); len(batch.Calls) > 0 {
-			c.runInOrder(batch, topology)
-		} else {
-			batch.Calls = calls[:1]
-			batch.Refuse(c.revocationError(&calls[0].Operation))
-		}
-		calls, callOptions = calls[len(batch.Calls):], callOptions[len(batch.Calls):]
-		// A postponed call runs later, from execute. Where order across shards is guaranteed, the calls after it must
-		// not overtake it, so they are postponed too.
-		if len(calls) > 0 && c.order(topology).AcrossShards() && anyPostponed(batch.Calls) {
-			for i := range calls {
-				calls[i].Postpone()
-			}
-			return
-		}
-	}
-}
-
-func anyPostponed(calls []router.Call) bool {
-	return slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })
-}
-
-// nextBatch returns the longest prefix of calls that can run as one batch: those with the same routing mode (forward or
-// redirect) and KATA WITH options. A KATA TRANSACTION over several slots is a batch of its own.
-func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topology *router.Topology) router.Batch {
-	options, mode, n := callOptions[0], c.mode(&calls[0].Operation, callOptions[0], topology), 1
-	alone := runsApart(&calls[0])
-	for !alone && n < len(calls) && callOptions[n] == options &&
-		c.mode(&calls[n].Operation, options, topology) == mode && !runsApart(&calls[n]) {
-		n++
-	}
-	batch := router.Batch{
-		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c.net,
-		RetryWrites: c.retryWrites, Receiver: c.receiver(),
-	}
-	options.applyTo(&batch)
-	// mode may have chosen this node's replica for a client that reads from followers without READONLY. Let that
-	// replica answer strong reads, as READONLY would.
-	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.crossSlotOn {
-		batch.Read = asReadOnly(batch.Read)
-	}
-	return batch
-}
-
-func runsApart(call *router.Call) bool {
-	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
-}
-
-// mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards
-// everything. The cluster port redirects, except for reads of slots of which this node has a replica: it answers them
-// itself if the connection is READONLY, if readsFollower recognizes a client that reads from followers, or if KATA WITH
-// allows any replica. After KATA CROSSSLOT ON it forwards transactions, and commands on several slots.
-func (c *conn) mode(op *command.Operation, options *withOptions, topology *router.Topology) router.Mode {
-	if op.NumKeys() == 0 && op.Spec.Flags.Has(command.SpecScript) {
-		return router.Forward // a script without keys may run on any node
-	}
-	if c.crossSlotOn && (c.transaction.open || c.transaction.watched != nil || !op.OneSlot()) {
-		return router.Forward
-	}
-	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()
-	// The usual case, in which the port's own mode applies, needs no lookup of the shard.
-	if !anywhere && c.redirected.shards == nil || op.Writes() || !c.server.clustered() {
-		return c.server.config.Mode
-	}
-	shard, _ := topology.ShardAt(op.Slot())
-	if !anywhere && (options != nil || !c.redirected.readsFollower(shard.ID, topology)) {
-		return router.Redirect
-	}
-	for _, replica := range shard.Replicas {
-		if replica.Node == topology.Self && replica.Votes() {
-			return router.Forward
-		}
-	}
-	return router.Redirect
-}
-
 // isPostponed reports whether a reply means that its command was not executed, and must be sent again.
 func isPostponed(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
@@ -412,13 +320,12 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	if !c.awaitPauseFor(w.calls[i:]...) {
 		return false
 	}
-	calls, callOptions, n := w.calls[i:], w.callOptions[i:], 1
+	calls, envelopes, n := w.calls[i:], w.envelopes[i:], 1
 	for n < len(calls) && calls[n].Postponed() {
 		n++
 	}
-	c.run(calls[:n], callOptions[:n], topology)
-	c.estimateFrequencies(calls[:n]) // answers OBJECT FREQ where the shard keeps no LFU counters
-	c.holdReplies(calls, callOptions, topology)
+	c.run(calls[:n], envelopes[:n], topology)
+	c.holdReplies(calls, func() { c.run(calls, envelopes, topology) })
 	return true
 }
 
@@ -452,7 +359,7 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	if call := &w.calls[i]; call.Multi != router.NoMulti {
 		c.writeMulti(w, &call.Reply, topology)
 	} else {
-		c.writeAnswer(w.writer, topology, call, w.callOptions[i])
+		c.writeAnswer(w.writer, topology, call, w.envelopes[i])
 	}
 	if err := w.writer.TakeRefusal(); err != nil {
 		c.recordRefusal(monitoring.ClientSpec(&w.calls[i]), err)
@@ -483,9 +390,9 @@ func usesKeyspace(spec *command.Spec) bool {
 
 // holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
 // budget and the spool are full, a read-only batch drops its replies, waits for capacity, and is executed again.
-func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
+func (c *conn) holdReplies(calls []router.Call, runAgain func()) {
 	if c.reserveReplies(calls) {
-		c.run(calls, callOptions, topology)
+		runAgain()
 		c.replies.unwritten = replyMemory(calls)
 	}
 	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.

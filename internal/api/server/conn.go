@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -47,17 +48,12 @@ type conn struct {
 	remote bool
 	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and crossSlotOn by KATA CROSSSLOT.
 	readOnly, noTouch, crossSlotOn bool
-	// retryWrites is [router.Batch.RetryWrites]. It is set once the client has waited for elements or used search,
-	// because queue workers and search frameworks exit if a write fails.
-	retryWrites bool
-	reads       readState
-	redirected  redirectedReads
+	caller                         dispatch.Caller
+	reads                          readState
+	redirected                     redirectedReads
 	// transaction holds what WATCH and MULTI have collected for EXEC.
 	transaction transaction
 	push        *pubsub.Client
-	// interruptedUntil is set after a write has failed: see order.go.
-	interruptedUntil time.Time
-	tornReads        router.TornReads
 	// closing makes the connection end once its replies are written.
 	closing bool
 	// handedOver is set once SHUTDOWN has given the socket away, and replica once the client has shown that it is one.
@@ -101,9 +97,12 @@ func newConn(s *Server, nc net.Conn) *conn {
 	if c.replies.small < control.FlushBytes { // socket buffers count toward the memory of a container
 		c.net.limitUnsent(queuedFlushes * c.replies.small)
 	}
-	c.db.clustered, c.db.count, c.identity.renames = s.clustered(), s.databases(), s.renames
+	c.db.clustered, c.db.count = s.clustered(), s.databases()
 	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
+	c.caller = dispatch.Caller{
+		Backend: c.push, Client: c.net, Renames: s.renames, Now: s.config.Now, OnDenial: c.logScriptDenial,
+	}
 	c.parser = resp.NewParser(c.parserLimits())
 	c.dice = activity.Dice(c.status.opened.UnixNano()) // seeds the sampling of commands for hot keys
 	c.backlog.budget = s.backlogs
@@ -304,10 +303,10 @@ func (c *conn) answer() bool {
 			c.collectBatch(w, topology)
 		}
 		topology, err := w.topology, w.endReason
-		w.topology = nil
-		if !c.execute(w, topology) {
+		if !c.execute(w) {
 			return false
 		}
+		w.topology = nil
 		switch {
 		case w.control != nil:
 			c.handleControl(w, topology)

@@ -111,7 +111,7 @@ func (r *request) keyspace() fanout.Database {
 	return fanout.Database{
 		Port: r.server.keyspace, Number: r.db.current(), Topology: r.Topology,
 		LocalOnly: r.server.clustered() && !r.db.override.set,
-		Session:   &r.reads.session, Client: r.net, Output: r,
+		Conn:      r,
 	}
 }
 

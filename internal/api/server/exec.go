@@ -49,7 +49,7 @@ func (r *request) abortExec(reason *katakv.Error) {
 // execOptions is what KATA ONCE and KATA JOURNEY before EXEC ask for.
 type execOptions struct {
 	idempotent *command.Idempotent
-	traced     bool
+	envelope
 	// refusal is why the request id is invalid.
 	refusal *katakv.Error
 }
@@ -60,7 +60,7 @@ func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool)
 	for spec.CommandAt > 0 {
 		switch spec.FullName() {
 		case "kata|journey":
-			options.traced = true
+			options.trace = journey.New()
 		case "kata|once":
 			options.idempotent, options.refusal = command.NewIdempotent(args[2])
 		default:
@@ -96,10 +96,6 @@ func (r *request) executeTransaction(options execOptions) {
 		r.abortExec(options.refusal)
 		return
 	}
-	var traced *journey.Journey
-	if options.traced {
-		traced = journey.New()
-	}
 	// Hold back invalidations, so that none overtakes the reply to a read of this transaction.
 	if r.push.Tracking().On() {
 		r.push.Pin(true)
@@ -120,95 +116,69 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	// Searches run first, because they must not see the transaction's writes.
 	r.searched = r.runQueuedSearches(commands)
-	call, err := r.runTransaction(options.idempotent, traced)
-	if err == nil && call.Reply.Kind == command.ReplyError {
-		err = call.Reply.Err
-	}
-	if err != nil && err.Code == katakv.CodeTooLarge && traced == nil {
-		call, err = r.retryLargeReads(err)
+	call := r.runTransaction(options)
+	if failedWith(call, katakv.CodeTooLarge) && options.trace == nil {
+		call = r.retryLargeReads(call)
 	}
 	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
-	if err != nil {
-		control.WriteError(r.W, topology, err)
+	if call.Reply.Kind == command.ReplyError {
+		control.WriteError(r.W, topology, call.Reply.Err)
 		return
 	}
-	r.recordTransaction(commands, &call) // for hot keys and MONITOR
-	if traced != nil {
-		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
-		return
-	}
-	r.writeExecuted(commands, &call.Reply, topology, options.idempotent)
+	r.recordTransaction(commands, call) // for hot keys and MONITOR
+	options.wrap(r.W, topology, call, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 }
 
 // runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
 // within one slot is a single operation of its shard. Any other needs the cross-shard coordinator, and is an error if
-// the connection may not use that. id is the request id and trace the request trace; both may be nil.
-func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey) (call router.Call, err *katakv.Error) {
+// the connection may not use that.
+func (r *request) runTransaction(options execOptions) *router.Call {
 	all := r.collectTransaction()
 	if all.publishes && !r.awaitPause(true) {
 		r.closing = true
-		return call, errStopping
+		return failedCall(errStopping)
 	}
 	if len(all.commands)+len(all.watched) == 0 {
-		call.Reply.Kind = command.ReplyArray
-		return call, r.recheckAccess(r.transaction.commands)
+		err := r.recheckAccess(r.transaction.commands)
+		return &router.Call{Reply: command.ReplyUnless(err, command.Reply{Kind: command.ReplyArray})}
 	}
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
 	case flushes && r.Topology.Map.FeatureLevel < feature.CrossShardFlush:
-		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.CrossShardFlush,
-			r.Topology.Map.FeatureLevel)
+		return failedCall(command.FeatureLevelError("a transaction that flushes several shards",
+			feature.CrossShardFlush, r.Topology.Map.FeatureLevel))
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.allowsCrossSlot(r.Topology):
-		return r.runCrossSlot(all, id, trace)
+		return r.runCrossSlot(all, options.idempotent, options.envelope)
 	case !oneDatabase:
-		return call, errDatabases
+		return failedCall(errDatabases)
 	default:
-		return call, r.crossSlot()
+		return failedCall(r.crossSlot())
 	}
 	if op.Writes() {
-		op.Idempotent = id
+		op.Idempotent = options.idempotent
 	}
-	if !r.awaitPauseFor(router.Call{Operation: op}) {
-		r.closing = true
-		return call, errStopping
-	}
-	// The user's permissions may have changed during a CLIENT PAUSE.
-	if err := r.recheckAccess(r.transaction.commands); err != nil {
-		return call, err
-	}
-	op.ScriptRules, op.NoTouch = r.identity.scriptRules(&op), r.skipsAccessStats(r.Topology)
-	// With a queued PUBLISH, the messages of scripts stay in the reply, so that all are published in order.
-	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
-	if trace != nil {
-		r.runTraced(calls, trace)
-	} else {
-		r.run(calls, []*withOptions{nil}, r.Topology)
-		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
-	}
-	r.reads.recordServed(&calls[0]) // for KATA LAST
-	return calls[0], nil
+	return r.runAtomically([]router.Call{all.call(op)}, nil, options.envelope)
 }
 
 // retryLargeReads runs the open transaction in the executor, if it only reads and the shards have refused its size.
 // Some clients send every pipeline as a transaction, such as one that lists all jobs of a queue.
-func (r *request) retryLargeReads(refusal *katakv.Error) (router.Call, *katakv.Error) {
+func (r *request) retryLargeReads(refused *router.Call) *router.Call {
 	all, receiver := r.collectTransaction(), r.receiver()
 	unfit := func(op command.Operation) bool {
 		return op.Writes() || op.MayHaveScripts() || op.Spec.Group == command.GroupKata
 	}
 	if receiver == nil || r.Topology.Map.FeatureLevel < feature.LongScripts || len(all.commands) == 0 ||
 		slices.ContainsFunc(all.commands, unfit) {
-		return router.Call{}, refusal
+		return refused
 	}
 	all.encoding = receiver.Encoding()
-	call, err := r.runCrossSlot(all, nil, nil)
-	if err != nil && err.Code == katakv.CodeTooLarge { // the first error does not speak of scripts
-		err = refusal
+	if call := r.runCrossSlot(all, nil, envelope{}); !failedWith(call, katakv.CodeTooLarge) {
+		return call
 	}
-	return call, err
+	return refused // its error does not speak of scripts
 }
 
 // collectTransaction returns the part of the open transaction that shards execute: the watched keys and the data

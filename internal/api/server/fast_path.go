@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
 )
 
 // The fast path: most batches are a few commands that need no waiting on the connection's goroutine. Reads that this
@@ -58,7 +59,7 @@ func (c *conn) tryFastPath() bool {
 		c.parser.Lend(nil)
 	}
 	// A simple batch has all the input, and only data commands that may run now.
-	simple, writes := c.isSimple(w), anyWrites(w.calls)
+	simple, writes := c.isSimple(w), router.AnyWrites(w.calls)
 	if c.fastPathHit = simple && !writes && c.tryReadBatch(w); c.fastPathHit {
 		w.release()
 		return true
@@ -88,12 +89,12 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 			return false
 		}
 	}
-	batch := c.nextBatch(w.calls, w.callOptions, w.topology)
+	batch := c.nextBatch(w.calls, w.envelopes, w.topology)
 	if len(batch.Calls) < len(w.calls) || !c.server.config.Backend.TryRead(batch) {
 		return false
 	}
-	c.countBatch(w)
-	w.executed = true
+	c.caller.Complete(batch.Calls, batch.Order)
+	c.finishBatch(w)
 	return c.sendNow(w)
 }
 
@@ -116,12 +117,12 @@ func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
 		if w.calls[i].Postponed() || w.writer.Len() >= c.replies.small {
 			clear(w.calls[:i])
-			w.calls, w.callOptions = w.calls[i:], w.callOptions[i:]
+			w.calls, w.envelopes = w.calls[i:], w.envelopes[i:]
 			return false
 		}
 		c.writeCall(w, w.topology, i)
 	}
 	clear(w.calls)
-	w.calls, w.callOptions = w.calls[:0], w.callOptions[:0]
+	w.calls, w.envelopes = w.calls[:0], w.envelopes[:0]
 	return true
 }

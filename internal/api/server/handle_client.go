@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -138,10 +136,4 @@ func (r *request) clientNoTouch() {
 		r.noTouch = on
 	}
 	r.acceptOnOff()
-}
-
-// skipsAccessStats reports whether the connection's commands leave the access statistics (LRU, LFU) of their keys
-// unchanged.
-func (c *conn) skipsAccessStats(topology *router.Topology) bool {
-	return c.noTouch && topology.Map.FeatureLevel >= feature.NoTouch
 }

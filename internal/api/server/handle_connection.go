@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -65,7 +66,7 @@ func (r *request) reset() {
 	r.setDatabase(0)
 	r.push.Reset()
 	r.transaction.end()
-	r.reads = readState{}
+	r.reads, r.caller.Session = readState{}, session.Session{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()
 	if r.replyMode.off {

@@ -41,14 +41,14 @@ func (r *request) kataSession() {
 	cluster := r.Topology.Map.Cluster
 	switch len(r.Args) {
 	case 2:
-		r.reads.session.SeeEpoch(r.Topology.Map.Epoch)
-		r.W.BulkString(r.reads.session.Token(cluster))
+		r.caller.Session.SeeEpoch(r.Topology.Map.Epoch)
+		r.W.BulkString(r.caller.Session.Token(cluster))
 	case 3:
 		other, err := session.Parse(r.Args[2], cluster)
 		if r.Failed(err) {
 			return
 		}
-		r.reads.session.Merge(other)
+		r.caller.Session.Merge(other)
 		r.OK()
 	default:
 		r.Fail("wrong number of arguments for 'kata|session' command")

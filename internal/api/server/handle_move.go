@@ -26,7 +26,8 @@ func (r *request) move() {
 	}
 	// The last two arguments of Transfer: delete the source, and do not replace an existing target.
 	if !r.Failed(err) {
-		r.runAcrossDatabases(keyspace.Transfer(r.db.current(), r.Args[1], target, r.Args[1], true, false))
+		transfer := keyspace.Transfer(r.db.current(), r.Args[1], target, r.Args[1], true, false)
+		r.runAcrossDatabases(transfer, nil, envelope{})
 	}
 }
 
@@ -44,25 +45,20 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 	to, replace := keyspace.CopyOptions(op.Args)
 	if int(to) >= r.db.count && !r.db.clustered {
-		e.write(r, &router.Call{Reply: command.ErrorReply(command.ErrNoDatabase)})
+		r.respond(failedCall(command.ErrNoDatabase), e)
 		return
 	}
 	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
-	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{transfer}}, op.Idempotent, e.trace)
-	if err != nil {
-		call.Reply = command.ErrorReply(err)
-	} else {
-		call.Reply = call.Reply.Array[0]
-	}
-	e.write(r, &call)
+	r.runAcrossDatabases(transfer, op.Idempotent, e)
 }
 
 // runAcrossDatabases executes a write on two databases, and answers with its reply.
-func (r *request) runAcrossDatabases(op command.Operation) {
-	call, err := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{op}}, nil, nil)
-	if !r.Failed(err) {
-		r.Reply(&call.Reply.Array[0])
+func (r *request) runAcrossDatabases(op command.Operation, id *command.Idempotent, e envelope) {
+	call := r.runCrossSlot(&crossSlotTxn{commands: []command.Operation{op}}, id, e)
+	if call.Reply.Kind == command.ReplyArray {
+		call.Reply = call.Reply.Array[0]
 	}
+	r.respond(call, e)
 }
 
 var errSwapSpread = katakv.Errorf(katakv.CodeUnsupported, "SWAPDB supports only databases 1 to 15: "+
@@ -75,7 +71,7 @@ func (r *request) swapDatabases() {
 	case first == second:
 		r.OK()
 	default:
-		r.runAcrossDatabases(keyspace.SwapDatabases(first, second))
+		r.runAcrossDatabases(keyspace.SwapDatabases(first, second), nil, envelope{})
 	}
 }
 

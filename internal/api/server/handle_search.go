@@ -35,7 +35,7 @@ func (r *request) search() {
 // for unread replies. A denied permission is recorded in the ACL log.
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
 	// Search frameworks exit if a write fails, so the router retries this connection's writes from now on.
-	r.retryWrites = true
+	r.caller.RetryWrites = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
 	}

@@ -74,7 +74,6 @@ var handlerNames = map[string]func(*request){
 
 	"kata|consistency": (*request).kataConsistency,
 	"kata|session":     (*request).kataSession,
-	"kata|journey":     (*request).runUnbatched,
 	"kata|crossslot":   (*request).kataCrossSlot,
 	"kata|conflicts":   (*request).kataConflicts,
 	"kata|last":        (*request).kataLast,
@@ -205,7 +204,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	case c.skipsControl(w.control):
 		handler = func(r *request) { r.Error(pipeline.ErrSkipped) }
 	case handler == nil:
-		handler = (*request).runUnbatched
+		handler = w.unbatched.handle
 	}
 	if !r.rejectedAfterWait() {
 		handler(&r)

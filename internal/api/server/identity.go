@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
 // identity is the user of a connection, and what the user may do.
@@ -21,8 +21,6 @@ type identity struct {
 	user *access.User
 	// restricted says that some commands or keys are forbidden. If not, commands are not checked at all.
 	restricted bool
-	// renames are the server's, or nil.
-	renames *access.Renames
 }
 
 // Limits for clients that have not authenticated: enough to do so, and little memory for each.
@@ -48,16 +46,6 @@ func (i *identity) current(topology *router.Topology) bool {
 func (i *identity) permits(spec *command.Spec, args [][]byte) bool {
 	user := i.user
 	return !i.restricted || user != nil && user.Check(spec, args).Reason == access.Allowed
-}
-
-// scriptRules returns the user's access rules for the scripts of an operation. It returns nil if there are no scripts,
-// or if the user may do everything.
-func (i *identity) scriptRules(op *command.Operation) (rules []byte) {
-	if (i.restricted || i.renames != nil) && i.user != nil && op.Spec != nil {
-		asked := *op // copied, so that only operations with scripts are allocated on the heap
-		txn.EachScript(&asked, func(*command.Operation) { rules = i.renames.ScriptRules(i.user) })
-	}
-	return rules
 }
 
 // users returns the users of the newest cluster map.
@@ -182,16 +170,6 @@ func (c *conn) denialContext() monitoring.DenialContext {
 	return monitoring.AtTopLevel
 }
 
-// logScriptDenials adds the calls that were forbidden to scripts to the ACL log.
-func (c *conn) logScriptDenials(calls []router.Call) {
-	for i := range calls {
-		for _, d := range calls[i].ScriptDenials {
-			user := c.identity.user.Name()
-			c.server.recorder.LogDenial(&c.status, access.Reason(d.Reason), d.Object, user, monitoring.InScript)
-		}
-	}
-}
-
 // signIn authenticates the client for AUTH or HELLO, and reports whether that succeeded. Otherwise it writes the error,
 // after a delay if there were several wrong passwords.
 func (r *request) signIn(name string, password []byte) bool {
@@ -218,4 +196,10 @@ func (c *conn) signOut() {
 	if c.identity.epoch != 0 { // without a cluster, a connection has no user
 		c.switchUser(c.anonymousUser(c.users()))
 	}
+}
+
+// logScriptDenial adds a call that was forbidden to a script to the ACL log.
+func (c *conn) logScriptDenial(d scripting.Denial) {
+	user := c.identity.user.Name()
+	c.server.recorder.LogDenial(&c.status, access.Reason(d.Reason), d.Object, user, monitoring.InScript)
 }

@@ -76,7 +76,7 @@ func TestMonitorFollowsPermissions(t *testing.T) {
 	runSteps(t, monitor, []step{{"AUTH u p", "+OK"}, {"MONITOR", "+OK"}})
 	got := monitored(monitor, c, true, "SET log 1", "MSET app:a 1 b 2", "SET app:a 2", "KEYS b*", "PUBLISH news 1", "PUBLISH other 1",
 		"KATA TRANSACTION app:a 0 2 GET app:a 2 GET b", "KATA JOURNEY KATA TRANSACTION app:a 0 2 GET app:a 2 GET b", "KATA JOURNEY MGET app:a b")
-	if want := "0 \"SET\" \"app:a\" \"2\"\n0 \"PUBLISH\" \"news\" \"1\"\n0 \"GET\" \"app:a\"\n"; got != want {
+	if want := "0 \"SET\" \"app:a\" \"2\"\n0 \"PUBLISH\" \"news\" \"1\"\n0 \"GET\" \"app:a\"\n0 \"GET\" \"app:a\"\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	runSteps(t, c, []step{{"ACL SETUSER u -monitor", "+OK"}, {"GET app:a", `"2"`}})

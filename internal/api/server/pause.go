@@ -80,7 +80,7 @@ var errClosedWhileWaiting = katakv.Errorf(katakv.CodeClusterDown,
 
 // awaitPauseFor is [conn.awaitPause] for data commands. As in Redis, scripts that declare no-writes count as reads.
 func (c *conn) awaitPauseFor(calls ...router.Call) bool {
-	writes := anyWrites(calls)
+	writes := router.AnyWrites(calls)
 	if writes && c.server.pauses.active() {
 		writes = slices.ContainsFunc(calls, func(call router.Call) bool { return c.mayWrite(call.Operation) })
 	}
@@ -93,17 +93,6 @@ func (c *conn) mayWrite(op command.Operation) bool {
 		return slices.ContainsFunc(t.Commands, c.mayWrite)
 	}
 	return op.Writes() && !c.server.config.Backend.IsReadOnlyScript(c.server.ctx, op)
-}
-
-// anyWrites reports whether one of the calls may change data. It must never miss a write: besides CLIENT PAUSE,
-// holdReplies relies on it to execute only reads a second time.
-func anyWrites(calls []router.Call) bool {
-	for i := range calls {
-		if calls[i].Operation.Writes() {
-			return true
-		}
-	}
-	return false
 }
 
 // clientPause is CLIENT PAUSE timeout [WRITE | ALL]. It replies once the port's running writes have ended, so that the

@@ -35,7 +35,6 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		c.parser.Rewind(bookmark)
 		return false
 	}
-	call.Operation.NoTouch = c.skipsAccessStats(topology)
 	if len(w.calls) == 0 {
 		w.firstArgs = execArgs // for the slow log
 	}
@@ -46,7 +45,7 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	w.bytes += call.Operation.Bytes()
 	// The only queued command that does not run on shards is PUBLISH.
 	w.publishes = w.publishes || len(queued) > len(commands)
-	w.calls, w.callOptions, w.multis = append(w.calls, call), append(w.callOptions, nil), append(w.multis, queued)
+	w.calls, w.envelopes, w.multis = append(w.calls, call), append(w.envelopes, envelope{}), append(w.multis, queued)
 	return true
 }
 

@@ -2,7 +2,6 @@ package server
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -13,7 +12,6 @@ type readState struct {
 	// does.
 	consistency katakv.Consistency
 	explicit    bool
-	session     session.Session
 	// usesSessions is set once the client has called KATA SESSION.
 	usesSessions bool
 	// lastServed says, for each shard involved, how the last data command was answered; empty if it was refused.
@@ -71,11 +69,11 @@ func (r *redirectedReads) readsFollower(shard katakv.ShardID, topology *router.T
 // record remembers the shards whose reads were answered with MOVED at this version of the topology. If the client reads
 // such a shard here again, readsFollower concludes that it wants a follower. Calls with KATA WITH are left out: they
 // specify themselves which replicas may answer.
-func (r *redirectedReads) record(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
+func (r *redirectedReads) record(calls []router.Call, envelopes []envelope, topology *router.Topology) {
 	for i := range calls {
 		reply := &calls[i].Reply
 		if reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeMoved ||
-			callOptions[i] != nil || calls[i].Operation.Writes() {
+			envelopes[i].options != nil || calls[i].Operation.Writes() {
 			continue
 		}
 		if r.shards == nil || r.version != topology.Version {

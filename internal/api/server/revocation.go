@@ -5,7 +5,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Permissions are checked when a command is parsed. A command may then wait: for elements, for the end of CLIENT PAUSE,
@@ -56,24 +55,21 @@ func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	return v.Error(user)
 }
 
-// permittedCalls returns the leading calls that are still permitted, in case the user's ACL rules have changed since
-// the calls were parsed. Their scripts get the user's current rules. Nothing is checked if the user is unchanged.
-func (c *conn) permittedCalls(calls []router.Call) []router.Call {
-	was := c.identity.user
-	if was == nil || c.identity.current(c.server.config.Backend.Topology()) {
-		return calls
+// latestUser is currentUser for the connection's user, which is only refreshed between batches.
+func (c *conn) latestUser() *access.User {
+	if c.identity.user == nil || c.identity.current(c.server.config.Backend.Topology()) {
+		return c.identity.user
 	}
-	user := c.server.currentUser(was)
-	for i := 0; i < len(calls) && user != was; i++ {
-		op := &calls[i].Operation
-		if spec, _ := command.Resolve(op.Args); spec != op.Spec && txn.Of(op) == nil {
-			continue // the internal read of a WATCH, which was checked as a control command
-		}
-		if user == nil || user.CheckOperation(op).Reason != access.Allowed {
+	return c.server.currentUser(c.identity.user)
+}
+
+// permittedCalls returns the leading calls that are still permitted, in case the user's ACL rules have changed since
+// the calls were parsed. Nothing is checked if the user is unchanged.
+func (c *conn) permittedCalls(calls []router.Call) []router.Call {
+	user := c.latestUser()
+	for i := 0; i < len(calls) && user != c.identity.user; i++ {
+		if user == nil || user.CheckOperation(&calls[i].Operation).Reason != access.Allowed {
 			return calls[:i]
-		}
-		if !user.HasFullAccess() {
-			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = c.server.renames.ScriptRules(user) })
 		}
 	}
 	return calls

@@ -195,18 +195,6 @@ func (c *conn) lap() (now time.Time, took time.Duration) {
 	return now, took
 }
 
-// countBatch does the bookkeeping for a batch that the shards have answered: KATA LAST, command statistics, CLIENT
-// LIST, the slow log and activity samples.
-func (c *conn) countBatch(w *workspace) {
-	last := &w.calls[len(w.calls)-1]
-	c.reads.recordServed(last)
-	now, took := c.lap()
-	c.server.recorder.CountBatch(w.calls, now, took)
-	c.status.lastCommand.Store(monitoring.ClientSpec(last))
-	c.logIfSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
-	c.recordPicked(&w.picked, w.calls, now, took)
-}
-
 // countControl records a command that ran outside a batch in the statistics, the command logs and the activity hub.
 // reply lacks the bytes that were flushed already. A command that MULTI has queued reaches the hub only at EXEC.
 func (r *request) countControl(args [][]byte, reply []byte) {

@@ -82,8 +82,7 @@ func New(config Config) *Server {
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
 	s.keyspace = &fanout.Port{
-		Context: s.ctx, Backend: config.Backend, Now: config.Now, DropIndexes: config.DropIndexes,
-		KillScripts: config.KillScripts,
+		Context: s.ctx, Now: config.Now, DropIndexes: config.DropIndexes, KillScripts: config.KillScripts,
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())

@@ -24,8 +24,10 @@ func BenchmarkExecuted(b *testing.B) {
 	w := &workspace{calls: calls}
 	b.ReportAllocs()
 	for b.Loop() {
-		c.countBatch(w)
+		c.finishBatch(w)
 	}
 }
 
 type noBackend struct{ Backend }
+
+func (noBackend) Topology() *router.Topology { return nil }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/node/router"
 )
 
 // A batch with writes waits for the disk, but its connection's goroutine does not: it submits the batch and goes back
@@ -16,6 +17,7 @@ import (
 type submitted struct {
 	// batch is nil if there is none. Only the connection's goroutine changes it.
 	batch *workspace
+	order router.Order
 	// ended receives one token for each submission.
 	ended chan struct{}
 	// reply is replySubmitted as a function value, so that a submission allocates none.
@@ -28,15 +30,14 @@ func (c *conn) trySubmit(w *workspace) bool {
 	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
 	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
 	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
-	if w.publishes || c.hasLargeBuffer() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
+	if w.publishes || c.hasLargeBuffer() || c.caller.Interrupted() || c.push.Tracking().On() ||
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isCrossSlotTxn(&w.calls[0].Operation) {
 		return false
 	}
-	batch := c.nextBatch(w.calls, w.callOptions, w.topology)
+	batch := c.nextBatch(w.calls, w.envelopes, w.topology)
 	if len(batch.Calls) < len(w.calls) {
 		return false
 	}
-	batch.Order, batch.TornReads = c.order(w.topology), &c.tornReads
 	s := &c.submitted
 	if s.reply == nil {
 		s.ended, s.reply = make(chan struct{}, 1), c.replySubmitted
@@ -46,7 +47,7 @@ func (c *conn) trySubmit(w *workspace) bool {
 	// been acknowledged. s.batch is set first too, because the reply may come before TrySubmit returns.
 	c.answering.Store(true)
 	c.writing.Store(true)
-	s.batch = w
+	s.batch, s.order = w, batch.Order
 	if c.server.suspended.Load() != nil || c.server.pauses.current.Load() != nil ||
 		!c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply) {
 		s.batch = nil
@@ -70,18 +71,11 @@ func (c *conn) replySubmitted() {
 	})
 	w := s.batch
 	c.writing.Store(false)
-	if c.server.clustered() {
-		c.redirected.record(w.calls, w.callOptions, w.topology) // to recognize a client that reads from followers
-	}
-	c.logScriptDenials(w.calls)
-	// Later writes of the pipeline must not overtake a failed one.
-	c.recordFailures(w.calls, w.topology)
-	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
-	c.countBatch(w)
-	w.executed = true
+	c.caller.Complete(w.calls, s.order)
+	c.finishBatch(w)
 	// After a failed write or a dismissal, the connection's goroutine has decisions to make before the replies leave:
 	// see endInterruption and answerWhenResumed.
-	if c.interruptedUntil.IsZero() && !c.dismissed() && c.sendNow(w) {
+	if !c.caller.Interrupted() && !c.dismissed() && c.sendNow(w) {
 		w.release()
 		c.answering.Store(false)
 		return

@@ -225,11 +225,9 @@ func (r *request) watch() {
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision) // set before the read, which makes it a strong one
 	}
-	if options := make([]*withOptions, len(calls)); len(calls) == 1 {
-		r.run(calls, options, r.Topology)
-	} else { // EXEC validates the revisions, so these reads need no order
-		r.push.Run(r.server.ctx, r.nextBatch(calls, options, r.Topology), r.Topology)
-	}
+	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), envelope{}, r.Topology)
+	o.Order = router.Unordered // EXEC validates the revisions
+	r.caller.Run(r.server.ctx, r.caller.Batch(calls, &o))
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {

@@ -51,18 +51,12 @@ func smallReplyBytes(budget *inputBudget) int {
 func largestShare(budget *inputBudget) int { return budget.total / 2 }
 
 // awaitCapacity delays writes that return values while the port's unread replies exceed their budget. Writes cannot be
-// repeated, so their replies cannot be dropped afterwards, as those of reads are. If the wait takes too long, it
-// answers the calls with errors and returns false.
+// repeated, so their replies cannot be dropped afterwards, as those of reads are. It returns false if the wait takes
+// too long.
 func (s *replyShare) awaitCapacity(calls []router.Call) bool {
 	returnsValues := func(call router.Call) bool { return call.Operation.ReturnsValues() }
-	if !s.budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
-		return true
-	}
-	ok := s.awaitBudget()
-	if !ok {
-		refuseUnread(calls)
-	}
-	return ok
+	return !s.budget.exceeded.Load() || !router.AnyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) ||
+		s.awaitBudget()
 }
 
 // awaitBudget waits while the port's unread replies exceed their budget. It returns false if that takes too long.
@@ -128,7 +122,7 @@ func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	}
 	size = min(size, largestShare(s.budget))
 	if _, ok := s.budget.tryResize(0, size); !ok {
-		if anyWrites(calls) { // cannot be repeated, so only others wait
+		if router.AnyWrites(calls) { // cannot be repeated, so only others wait
 			s.budget.take(size)
 			s.taken += size
 			return false

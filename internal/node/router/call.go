@@ -72,3 +72,14 @@ func AnySpooled(calls []Call) bool {
 	}
 	return false
 }
+
+// AnyWrites reports whether one of the calls may change data. It must never miss a write, because callers execute other
+// batches a second time.
+func AnyWrites(calls []Call) bool {
+	for i := range calls {
+		if calls[i].Operation.Writes() {
+			return true
+		}
+	}
+	return false
+}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -19,10 +18,7 @@ import (
 
 // Port is what the connections of one port share.
 type Port struct {
-	Context context.Context // ends when the port stops
-	Backend interface {
-		Run(context.Context, router.Batch)
-	}
+	Context     context.Context // ends when the port stops
 	Now         func() time.Time
 	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error // may be nil
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error                                   // may be nil
@@ -37,10 +33,15 @@ type Database struct {
 	Topology *router.Topology
 	// LocalOnly restricts listings and counts to the slots that this node leads.
 	LocalOnly bool
-	Session   *session.Session
-	Client    router.Client
-	// Output sends what has been written of a long reply. SendPartial returns false if the connection has failed.
-	Output interface{ SendPartial() bool }
+	Conn      Conn
+}
+
+// Conn is the client's connection.
+type Conn interface {
+	// Forward executes calls, and fills in their replies.
+	Forward([]router.Call)
+	// SendPartial sends what has been written of a long reply. It returns false if the connection has failed.
+	SendPartial() bool
 }
 
 // Handlers has the commands on whole databases.
@@ -119,9 +120,7 @@ func (d Database) Forward(operations ...command.Operation) []router.Call {
 		op.DB = d.Number
 		calls[i].Operation = op
 	}
-	d.Port.Backend.Run(d.Port.Context, router.Batch{
-		Mode: router.Forward, Calls: calls, Session: d.Session, Client: d.Client,
-	})
+	d.Conn.Forward(calls)
 	return calls
 }
 
@@ -213,7 +212,7 @@ func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.K
 	for _, list := range lists {
 		for key := range list.All() {
 			r.W.Bulk(key)
-			if r.W.Len() >= control.FlushBytes && !d.Output.SendPartial() {
+			if r.W.Len() >= control.FlushBytes && !d.Conn.SendPartial() {
 				return
 			}
 		}

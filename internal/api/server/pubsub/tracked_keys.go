@@ -34,13 +34,14 @@ type shardKey struct {
 
 // Run executes a batch for the connection. If the connection uses CLIENT TRACKING, Run then registers the keys that the
 // batch has read, so that the client gets an invalidation when one changes. BCAST mode needs no registration, since it
-// tracks prefixes. topology is the one from before the batch.
-func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.Topology) {
+// tracks prefixes.
+func (c *Client) Run(ctx context.Context, batch router.Batch) {
 	backend, t := c.port.Backend, c.tracking.Load()
 	if t == nil || t.broadcast {
 		backend.Run(ctx, batch)
 		return
 	}
+	topology := backend.Topology()
 	// Keys are registered only after they are read. The mark lets the tracking table find the writes that were reported
 	// in between.
 	k := trackedKeys{
