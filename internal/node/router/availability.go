@@ -108,12 +108,12 @@ func (r *Router) abandonSharedPrepares() {
 	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {
 		switch {
-		case g.state == answered || !g.isSharedPrepare():
+		case g.ended() || !g.isSharedPrepare():
 		case r.cluster.liveLeader(g.request.Shard) == 0:
 			r.timeOut(g)
 		// After maxLateAfter, the abort could race with another node's takeover, which would commit the transactions
 		// without their replies.
-		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-r.deadlines.startOf(g) <= maxLateAfter:
+		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-g.start(r.deadlines.timeout) <= maxLateAfter:
 			a.late, a.lateUntil = g.request.Shard, r.now+lateLinger
 			r.timeOut(g)
 		}

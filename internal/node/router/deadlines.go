@@ -5,28 +5,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/replica"
-	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// A client whose write times out sends it again. So a write without a request id must not take effect after that: it is
-// either proposed soon, or its client learns in time that it never will be. It gets more time only while its client is
-// known to be waiting.
-
-// defaultProposeTimeout is how long such a write waits for a leader to propose it by default. The default timeouts of
-// clients are 2 s for Jedis, 3 s for go-redis, and a minute for Lettuce; redis-py and ioredis have none. Another leader
-// is mostly there within 1 s.
-const defaultProposeTimeout = 1500 * time.Millisecond
-
-// ProposeTimeout returns how long a write without a request id waits for a leader to propose it, if requests wait for
-// timeout in all. With a longer timeout than the default it grows in proportion, because then the clients are patient.
-func ProposeTimeout(timeout time.Duration) time.Duration {
-	inProportion := timeout.Milliseconds() * int64(defaultProposeTimeout) / katakv.DefaultRequestTimeout.Milliseconds()
-	return min(timeout, max(defaultProposeTimeout, time.Duration(inProportion)))
-}
-
-// deadlines keeps the unanswered groups in order of their deadlines, and decides which of them get more time.
+// deadlines keeps the unanswered groups in order of their deadlines, and applies the [policy] to them.
 type deadlines struct {
 	timeout   time.Duration
 	now       *time.Duration
@@ -36,7 +19,7 @@ type deadlines struct {
 	// active has every unanswered group, and some answered ones, by deadline.
 	active []*group
 	live   int // number of unanswered groups in active
-	// busy are the nodes that report large work; see overtime.go.
+	// busy are the nodes that report large work; see [policy.withOvertime].
 	busy []katakv.NodeID
 }
 
@@ -48,7 +31,7 @@ const minCompact = 1024
 // most of it is answered.
 func (d *deadlines) add(g *group) {
 	if len(d.active) >= minCompact && len(d.active) > 4*d.live {
-		d.active = slices.DeleteFunc(d.active, func(g *group) bool { return g.state == answered })
+		d.active = slices.DeleteFunc(d.active, (*group).ended)
 	}
 	d.live++
 	d.active = append(d.active, g)
@@ -57,7 +40,7 @@ func (d *deadlines) add(g *group) {
 // dropAnswered removes the answered groups at the front of the list, and passes them to dropped.
 func (d *deadlines) dropAnswered(dropped func(*group)) {
 	n := 0
-	for ; n < len(d.active) && d.active[n].state == answered; n++ {
+	for ; n < len(d.active) && d.active[n].ended(); n++ {
 		dropped(d.active[n])
 	}
 	d.dropFirst(n)
@@ -80,13 +63,10 @@ func (d *deadlines) replace(g *group, groups []*group) {
 // request delayed by a node's large work gets more time. For each other one it calls overdue, which must answer it.
 func (d *deadlines) expire(overdue func(*group)) {
 	n := 0
-	for ; n < len(d.active) && (d.active[n].state == answered || d.active[n].deadline <= *d.now); n++ {
-		g := d.active[n]
-		// A parked read gets more time only if its leader was busy, or the node that ran it was lost (readsAnew).
-		mayBeRead := g.state != waiting || g.leaderBusy || g.readsAnew
-		switch {
-		case g.state == answered:
-		case g.waits && d.extendWait(g), mayBeRead && d.extendRead(g), g.state != waiting && d.grantOvertime(g):
+	for ; n < len(d.active) && (d.active[n].ended() || d.active[n].deadline <= *d.now); n++ {
+		switch g := d.active[n]; {
+		case g.ended():
+		case d.adjust(g, deadlinePassed):
 			d.active = append(d.active, g) // at the end: it has the latest deadline now
 		default:
 			overdue(g)
@@ -104,7 +84,7 @@ func (d *deadlines) set(g *group, b *Batch) {
 	if !g.writes {
 		return
 	}
-	if g.unrepeatable && !b.Meta {
+	if g.ids == noIDs && !b.Meta {
 		g.sendBy = *d.now + ProposeTimeout(d.timeout)
 	}
 	// The leader enforces Until. The router's own timer cannot stop a write that is already in a queue or on the
@@ -114,54 +94,59 @@ func (d *deadlines) set(g *group, b *Batch) {
 	}
 }
 
-// renew restarts the deadlines of a write that has only waited for a key reserved by a cross-shard command. The router
-// checks that its client is still connected before it resends the write. A write that may have other attempts keeps its
-// deadlines, since shards remember request ids for a limited time.
-func (d *deadlines) renew(g *group) {
-	if g.doubtful || g.waits || !g.unrepeatable {
-		return
-	}
-	g.postponeDeadlines(*d.now + d.timeout - g.deadline)
-	d.moveToEnd(g)
-}
-
-// moveToEnd keeps d.active sorted after a group has got the latest deadline.
-func (d *deadlines) moveToEnd(g *group) {
-	at := slices.Index(d.active, g)
-	d.active = append(slices.Delete(d.active, at, at+1), g)
-}
-
-// graceTime is how long a write may still be proposed after its client was last seen connected. The first extension
-// ends before Jedis times out.
-const graceTime = 400 * time.Millisecond
-
-// healthy reports whether no node is suspected, and this one is below the overload limit.
-func (d *deadlines) healthy() bool {
-	return len(d.cluster.suspects) == 0 && d.admission.clients <= fewClients
-}
-
-// grantGrace gives a write that has missed its deadline for being proposed another graceTime, and reports whether it
-// did. It does so only in a healthy cluster or behind large work: then the write has waited for a locked key, a busy
-// leader or a leader transfer, and most applications do not retry an error. The write must have a client connection
-// that can be checked before it is resent, and no earlier attempt of unknown outcome (doubtful). Blocking commands get
-// no grace. All extensions end before the final deadline, at which the outcome would be unknown.
-func (d *deadlines) grantGrace(g *group) bool {
-	extra := max(*d.now-g.sendBy, 0) + graceTime
-	delayed := d.healthy() || g.state != waiting && d.allowedOvertime() > 0
-	if !delayed || g.doubtful || g.waits || g.batch.Client == nil || !d.allowSendUntil(g, g.sendBy+extra) {
+// adjust applies the policy to a group, and reports whether its deadlines have moved.
+func (d *deadlines) adjust(g *group, e event) bool {
+	next := policy{
+		now: *d.now, timeout: d.timeout, scriptTime: d.scriptTime(), allowedOvertime: d.allowedOvertime(),
+		healthy: d.healthy(), triedSuspect: d.cluster.suspects[g.tried],
+	}.decide(g, e)
+	if next.verdict == keep || next.verdict == moveIfConnected && g.batch.clientGone() {
 		return false
 	}
-	if g.sendBy += extra; g.request.Until != 0 {
-		g.request.Until += extra
+	// A new deadline is always the latest one. After deadlinePassed and tailPostponed, the caller appends the group.
+	if e == keyReserved || e == sendByPassed && next.deadline != g.deadline {
+		at := slices.Index(d.active, g)
+		d.active = append(slices.Delete(d.active, at, at+1), g)
+	}
+	g.timing = next.timing
+	// Unless proposeLater is set, a core may own the request, so Until must not even be read.
+	if next.proposeLater != 0 && g.request.Until != 0 {
+		g.request.Until += next.proposeLater
 	}
 	return true
 }
 
-func (g *group) postponeDeadlines(by time.Duration) {
-	g.deadline, g.sendBy = g.deadline+by, g.sendBy+by
-	if g.request.Until != 0 {
-		g.request.Until += by
+// SetBusy records whether a node, which may be this one, has a core with large work.
+func (r *Router) SetBusy(node katakv.NodeID, busy bool) {
+	r.deadlines.busy = slices.DeleteFunc(r.deadlines.busy, func(id katakv.NodeID) bool { return id == node })
+	if busy {
+		r.deadlines.busy = append(r.deadlines.busy, node)
 	}
+}
+
+// EndOvertime forgets all reports of large work, so that no request delays the shutdown of this node.
+func (r *Router) EndOvertime() { r.deadlines.busy = nil }
+
+// allowedOvertime returns how much overtime requests may have now.
+func (d *deadlines) allowedOvertime() time.Duration {
+	lives := func(id katakv.NodeID) bool { return d.cluster.topology.Node(id) != nil && !d.cluster.suspects[id] }
+	if slices.ContainsFunc(d.busy, lives) {
+		return maxOvertime + d.scriptTime()
+	}
+	return 0
+}
+
+// scriptTime returns how long a script may hold up a request.
+func (d *deadlines) scriptTime() time.Duration {
+	if m := d.cluster.topology.Map; m != nil && m.FeatureLevel >= feature.LongScripts {
+		return m.Settings.ScriptTimeLimit()
+	}
+	return 0
+}
+
+// healthy reports whether no node is suspected, and this one is below the overload limit.
+func (d *deadlines) healthy() bool {
+	return len(d.cluster.suspects) == 0 && d.admission.clients <= fewClients
 }
 
 const (
@@ -227,77 +212,15 @@ func (r *Router) detectPause(now time.Duration) {
 // routeAgain routes a group that has waited. It drops writes whose client has disconnected, because the client may have
 // sent them again through another node.
 func (r *Router) routeAgain(g *group) {
-	if g.writes && r.cluster.liveLeader(g.request.Shard) != 0 && g.batch.Client != nil && g.batch.Client.Gone() {
+	if g.writes && r.cluster.liveLeader(g.request.Shard) != 0 && g.batch.clientGone() {
 		r.fail(g, errGone)
 		return
 	}
 	r.route(g)
 }
 
-const (
-	// maxCountTime is how long a request that counts keys may take: a slot may have as many keys as fit on a disk.
-	maxCountTime = 10 * time.Minute
-	// maxReadTime is how long other requests that read much may take. A million keys take some seconds, and large
-	// answers are made and sent one after the other.
-	maxReadTime = time.Minute
-)
-
-// takesRestorePoint reports whether a group holds or resumes writes. Waiting for its lost answer would delay the next
-// restore point.
-func (g *group) takesRestorePoint() bool {
-	first := &g.request.Operations[0]
-	return internode.HoldsWrites(first) || internode.ResumesWrites(first)
-}
-
-// mayReadMuch reports whether the reads of a request may take long on the leader, judging by their commands or by a
-// leader's report that it is busy. Such reads get more time than the request timeout.
-func (g *group) mayReadMuch() bool {
-	if g.takesRestorePoint() {
-		return false
-	}
-	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) && !op.AsksLeader() }
-	return g.leaderBusy || replica.Long(g.request.Operations) || slices.ContainsFunc(g.request.Operations, slow)
-}
-
-// extendRead gives a potentially long read another request timeout, and reports whether it did. Extensions end when the
-// client disconnects, or after maxReadTime in total. A request that only counts keys gets maxCountTime.
-func (d *deadlines) extendRead(g *group) bool {
-	if g.writes || !g.mayReadMuch() {
-		return false
-	}
-	most := maxCountTime
-	for i := range g.request.Operations {
-		if !g.request.Operations[i].CountsKeys() {
-			most = maxReadTime
-		}
-	}
-	if slices.ContainsFunc(g.request.Operations, func(op command.Operation) bool { return op.MayHaveScripts() }) {
-		most += d.scriptTime()
-	}
-	gone := g.batch != nil && g.batch.Client != nil && g.batch.Client.Gone()
-	if gone || time.Duration(g.extended)*d.timeout >= most {
-		return false
-	}
-	// The loss of the node that ran the read justifies only one extension while the request is parked.
-	g.readsAnew = false
-	g.extended++
-	g.deadline = *d.now + d.timeout
-	g.sendBy = g.deadline
-	return true
-}
-
 // Awaited reports whether a client or peer still waits for the answer to a request that a local core has.
 func (r *Router) Awaited(request *replica.Request) bool {
 	g := request.Caller.(*group)
-	return g.state == submitted && (g.batch == nil || g.batch.Client == nil || !g.batch.Client.Gone())
-}
-
-// extendWait gives a blocking command, such as BLPOP, another request timeout, and reports whether it did. The leader
-// enforces the command's own timeout. The router gives up only if there is no answer a request timeout after that.
-func (d *deadlines) extendWait(g *group) bool {
-	if g.waitsUntil != forever && *d.now >= g.waitsUntil+d.timeout {
-		return false
-	}
-	g.deadline = *d.now + d.timeout
-	return true
+	return g.state == submitted && !g.batch.clientGone()
 }

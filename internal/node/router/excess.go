@@ -121,7 +121,7 @@ func (r *Router) releaseHeld() {
 				break // the next answer, which comes soon, releases more
 			}
 			r.admission.held--
-			if r.now-b.held > longestHold/2 && b.Client != nil && b.Client.Gone() {
+			if r.now-b.held > longestHold/2 && b.clientGone() {
 				r.admission.refuse(b, errGone, &r.out)
 				continue
 			}

@@ -89,7 +89,7 @@ func (r *Router) PeerDown(node katakv.NodeID) {
 	lost := katakv.Errorf(katakv.CodeUnknown,
 		"the connection to node %v was lost; the write may or may not take effect: read before you retry", node)
 	for _, g := range r.deadlines.active {
-		if g.waits && g.batch == nil && g.origin == node {
+		if g.waits() && g.batch == nil && g.origin == node {
 			r.endWait(g)
 			continue
 		}
@@ -129,12 +129,12 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	r.countTaken(&m.Operations[0])
 	g := &group{
 		request: replica.Request{Shard: m.Shard, Operations: m.Operations},
-		origin:  from, originID: m.ID, deadline: now + r.deadlines.timeout,
-		unrepeatable: true, // only the peer's router may retry it
+		origin:  from, originID: m.ID, timing: timing{deadline: now + r.deadlines.timeout},
+		ids: noIDs, // only the peer's router may retry it
 	}
 	g.request.Caller, g.writes = g, g.request.Writes()
 	if !g.writes && m.Read.Anywhere() {
-		g.anyReplica, g.request.Read, g.request.Index = true, m.Read, m.Index
+		g.request.Read, g.request.Index = m.Read, m.Index
 	}
 	r.trace.forward(g, m)
 	// Blocking commands and searches are registered in r.waiting, where a cancellation from the peer finds them.
@@ -142,7 +142,7 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	if g.request.Searches() {
 		r.waiting[origin{from, m.ID}] = g
 	}
-	if g.writes || g.waits {
+	if g.writes || g.waits() {
 		// For writes and blocking commands, the field Index carries the deadline by this node's clock.
 		g.request.Until = time.Duration(m.Index)
 	}
@@ -165,9 +165,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 		if m.Err.Leader != 0 {
 			r.useLeaderHint(g.request.Shard, m.Err.Leader)
 		}
-		// In a refusal, an index says that the leader had kept a blocking command waiting, which renews its retry time.
-		r.deadlines.recordWaited(g, m.Index)
-		r.refused(g, m.Err)
+		r.refusedAt(g, m.Index, m.Err)
 	case len(m.Replies) != len(g.request.Operations):
 		r.refused(g, katakv.Errorf(katakv.CodeUnknown, "node %v answered %d of %d operations: look at its log",
 			from, len(m.Replies), len(g.request.Operations)))

@@ -25,51 +25,70 @@ type group struct {
 	origin   katakv.NodeID // the peer that forwarded it
 	originID uint64        // the id that the peer gave the forward
 
+	state  groupState
+	ids    idSource
+	wait   waitState
 	writes bool
-	// unrepeatable is set unless all operations have a request id. With ids, a group may be sent again although it may
-	// have been executed. Reads have none: a repeated read could see later writes.
-	unrepeatable bool
-	// identified is set once the router has given the operations request ids of its own, which the client does not
-	// know. Then the group may be sent again as well.
-	identified bool
 	// doubtful is set once the group is sent again after an attempt of unknown outcome. From then on no error may say
 	// that nothing was changed.
 	doubtful   bool
-	anyReplica bool // any replica may answer; cleared when one has refused
+	leaderBusy bool // the leader has too much to do and wants these reads to be sent again
+	timing
+
 	served     katakv.Served
-	deadline   time.Duration // when the group is answered at the latest
-	sendBy     time.Duration // when it fails if no leader has accepted it
-	extended   int           // how often the deadline was extended
-	overtime   time.Duration // how far the deadline was moved because of large work
 	retryAt    time.Duration // in state waiting: when it is sent again
 	tried      katakv.NodeID // the node to which it was last sent
 	hops       int           // how often a leader has refused it; see maxHops
-	leaderBusy bool          // the leader has too much to do and wants these reads to be sent again
-	readsAnew  bool          // the node that ran its long read was lost: the next one needs extra time, too
-	state      groupState
-	forward    uint64 // the id of the forward, in state forwarded
-	load       *load  // that of the node that has the group; nil: none has
-	replyBytes int    // the size of the replies to operations that were sent before these: see restOf
-
-	// waits is set for a blocking command, such as BLPOP, which waits for elements until waitsUntil. named is set if
-	// the client gave it a request id, and so may have sent it before.
-	waits, named bool
-	waitsUntil   time.Duration
-	// unblocked is set once the leader was asked to end the wait. Any answer after that is final.
-	unblocked bool
-	early     int // how often a leader has ended the wait too early
-	// pendingRead is the client's XREAD with the id $, while the group queries the streams' last ids: see learnLastIDs.
-	pendingRead *command.Operation
-	// began is set once those ids are known. From then on the client is blocked.
-	began bool
-	// reusable is set once only deadlines.active refers to the group.
-	reusable bool
+	early      int           // how often a leader has ended the wait too early
+	forward    uint64        // the id of the forward, in state forwarded
+	load       *load         // that of the node that has the group; nil: none has
+	replyBytes int           // the size of the replies to operations that were sent before these: see restOf
+	// tailRead is the client's XREAD with the id $; nil for other commands. See learnLastIDs.
+	tailRead *command.Operation
 }
+
+// groupState says where a group is. It alternates between waiting and the next two states until it is answered.
+type groupState uint8
+
+const (
+	waiting   groupState = iota // for a leader, or for its next try
+	submitted                   // to the local core
+	forwarded                   // to a peer
+	answered
+	reusable // answered, and only deadlines.active refers to it
+)
+
+// idSource says who gave request ids to the operations of a group. With ids, a group may be sent again although it may
+// have been executed.
+type idSource uint8
+
+const (
+	clientIDs    idSource = iota // the client, which may have sent the operations before
+	noIDs                        // some operation has none. Reads never do: a repeated read could see later writes
+	routerIDs                    // the router, when it forwarded the group; the client does not know them
+	inheritedIDs                 // the router, before a shard split divided the group
+)
+
+// waitState is the state of a blocking command, such as BLPOP.
+type waitState uint8
+
+const (
+	nonBlocking waitState = iota
+	blocked               // it waits for elements until waitsUntil
+	unblocked             // the leader was asked to end the wait, so any answer is final
+)
+
+func (g *group) ended() bool        { return g.state >= answered }
+func (g *group) waits() bool        { return g.wait != nonBlocking }
+func (g *group) hasRouterIDs() bool { return g.ids == routerIDs || g.ids == inheritedIDs }
+
+// clientGone reports whether the client of a batch, which may be nil, has disconnected. It may cost a system call.
+func (b *Batch) clientGone() bool { return b != nil && b.Client != nil && b.Client.Gone() }
 
 // wasOnlySubmitted reports whether a client's write went straight to a local core. After its completion no queue,
 // forward, wait or transaction has it.
 func (g *group) wasOnlySubmitted() bool {
-	return g.writes && !g.waits && g.batch.request == nil && g.batch.Journey == nil && g.hops == 0 &&
+	return g.writes && !g.waits() && g.batch.request == nil && g.batch.Journey == nil && g.hops == 0 &&
 		g.retryAt == 0 && g.forward == 0
 }
 
@@ -92,20 +111,11 @@ func (s *spareGroups) take() *group {
 
 // put takes an answered group that has left deadlines.active.
 func (s *spareGroups) put(g *group) {
-	if g.reusable && len(*s) < maxSpareGroups {
+	if g.state == reusable && len(*s) < maxSpareGroups {
 		*g = group{}
 		*s = append(*s, g)
 	}
 }
-
-type groupState uint8
-
-const (
-	waiting   groupState = iota // for a leader, or for its next try
-	submitted                   // to the local core
-	forwarded                   // to a peer
-	answered
-)
 
 // fragment says to which call an operation of a group belongs, and which of the call's keys it has.
 type fragment struct {
@@ -121,7 +131,7 @@ type fragment struct {
 // batch.
 func (r *Router) endGroup(g *group) {
 	g.state = answered
-	if g.batch == nil && (g.waits || g.request.Searches()) {
+	if g.batch == nil && (g.waits() || g.request.Searches()) {
 		delete(r.waiting, origin{g.origin, g.originID})
 	}
 	r.admission.loads.end(g, true)

@@ -19,12 +19,12 @@ func (t *Topology) CompleteRetention(idempotent *command.Idempotent) {
 // mayRepeat reports whether a group may be sent again after an attempt of unknown outcome. On the cluster port it may
 // not: another node may lead by then, and a redirect would say that nothing has happened.
 func (g *group) mayRepeat() bool {
-	return (!g.unrepeatable || g.identified) && g.batch != nil && g.batch.Mode == Forward
+	return g.ids != noIDs && g.batch.Mode == Forward
 }
 
 // advice returns what the client should do after an unknown outcome.
 func (g *group) advice() string {
-	if g.unrepeatable || g.identified {
+	if g.ids != clientIDs {
 		return "read before you retry"
 	}
 	return "send it again with the same request id"

@@ -1,8 +1,6 @@
 package router
 
 import (
-	"time"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
@@ -33,12 +31,12 @@ const (
 func (r *Router) addRequestIDs(g *group) {
 	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
 	switch {
-	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
+	case !g.writes || g.batch.Mode != Forward || len(ops) > maxIdentified:
 	case level >= feature.NodeRequestIDs: // leaders give such ids higher limits than those of clients
 		// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
 		// them: with new ones, the shard would not recognize the retry.
 		for i := range ops {
-			if ops[i].Idempotent != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
+			if ops[i].Idempotent != nil || !g.waits() && !mayIdentify(&ops[i], g, level) {
 				return
 			}
 		}
@@ -50,9 +48,9 @@ func (r *Router) addRequestIDs(g *group) {
 				ops[i].Idempotent = ops[i].Idempotent.Repeated()
 			}
 		}
-		g.identified = true
-	case g.waits && ops[0].Idempotent == nil:
-		ops[0].Idempotent, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
+		g.ids = routerIDs
+	case g.waits() && ops[0].Idempotent == nil:
+		ops[0].Idempotent, g.ids = legacyWaitID(r.cluster.self, r.nextForward), routerIDs
 	}
 }
 
@@ -79,23 +77,14 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 // in that time, the client is told that the outcome is unknown.
 func (d *deadlines) markDoubtful(g *group) {
 	g.doubtful = true
-	ops := g.request.Operations
-	if g.waits {
-		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
-	} else {
-		g.sendBy = min(g.sendBy, d.startOf(g)+g.safeTime())
-	}
+	d.adjust(g, outcomeUnknown)
 	// The shard must now store the id even if the write changes nothing, since the earlier attempt may arrive later.
-	if g.identified {
+	if ops := g.request.Operations; g.hasRouterIDs() {
 		for i := range ops {
 			ops[i].Idempotent = ops[i].Idempotent.Repeated()
 		}
 	}
 }
-
-// safeTime returns for how long a write may be resent under its request id. It is less than half of the id's retention,
-// because the shard's clock may run twice as fast, and the loss of a leader is noticed late.
-func (g *group) safeTime() time.Duration { return g.request.Operations[0].Idempotent.Retention * 2 / 5 }
 
 // makesQueues reports whether applications build queues with such operations, as they do with scripts and
 // transactions.

@@ -6,10 +6,10 @@ import "github.com/katakv/katakv"
 // session consistency, it sets the log index that the replica must have applied. If that index is unknown, the read
 // becomes a strong one.
 func (r *Router) allowAnyReplica(g *group, b *Batch) {
-	if g.writes || g.waits || b.Meta || !b.Read.Anywhere() { // blocking commands wait at the leader
+	if g.writes || g.waits() || b.Meta || !b.Read.Anywhere() { // blocking commands wait at the leader
 		return
 	}
-	g.anyReplica, g.request.Read = true, b.Read
+	g.request.Read = b.Read
 	if b.Read.Level != katakv.LevelSession {
 		return
 	}
@@ -50,8 +50,8 @@ func (r *Router) routeToAnyReplica(g *group) bool {
 
 // requireLeader sends a group only to the leader from now on. It is called when another replica has refused it.
 func (g *group) requireLeader() {
-	if g.anyReplica {
-		g.anyReplica, g.request.Read, g.request.Index = false, katakv.Consistency{}, 0
+	if g.request.Read.Anywhere() {
+		g.request.Read, g.request.Index = katakv.Consistency{}, 0
 		g.tried = 0 // that node may also be the leader
 	}
 }

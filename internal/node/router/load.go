@@ -120,7 +120,7 @@ func (s *loads) update(now time.Duration) {
 // begin counts a request to a shard as in flight at a node, for admission control. It does not count a peer's forward,
 // which the peer's router counts, or a blocking command, which costs nothing while it waits.
 func (s *loads) begin(g *group, node katakv.NodeID) {
-	if g.batch == nil || g.waits { // a peer's forward, or a blocking command
+	if g.batch == nil || g.waits() { // a peer's forward, or a blocking command
 		return
 	}
 	l := s.byNode[node]

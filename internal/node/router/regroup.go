@@ -58,6 +58,9 @@ func (r *Router) regroup(g *group) {
 	}
 	// Reads that any replica could have answered go to the leaders from now on.
 	g.requireLeader()
+	if g.ids == routerIDs {
+		g.ids = inheritedIDs
+	}
 	groups := []*group{g}
 	for _, found := range s.groups[1:] {
 		next := *g
@@ -81,7 +84,10 @@ func (g *group) take(from *group) {
 		Shard: from.request.Shard, Operations: from.request.Operations, Until: g.request.Until,
 		Leg: g.request.Leg, Caller: g.request.Caller,
 	}
-	g.fragments, g.writes, g.unrepeatable = from.fragments, from.writes, from.unrepeatable
+	g.fragments, g.writes = from.fragments, from.writes
+	if g.ids == noIDs { // the operations without ids may all have gone to other shards
+		g.ids = from.ids
+	}
 	g.tried, g.hops = 0, 0
 }
 

@@ -42,9 +42,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	// This resets the request and its routing state, and keeps its shard and operations.
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil
-	if !g.doubtful { // it has as much time as a new request
-		rest.postponeDeadlines(r.now + r.deadlines.timeout - g.deadline)
-	}
+	r.deadlines.adjust(&rest, tailPostponed)
 	return &rest
 }
 

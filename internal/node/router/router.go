@@ -294,7 +294,7 @@ func (r *Router) route(g *group) {
 	}
 	l := r.cluster.leaders[g.request.Shard]
 	switch {
-	case g.anyReplica && r.routeToAnyReplica(g):
+	case g.request.Read.Anywhere() && r.routeToAnyReplica(g):
 	case l.node == 0 || r.cluster.topology.Node(l.node) == nil: // the map has no such node, yet or any more
 		g.leaderBusy = false
 		r.park(g)
@@ -363,7 +363,7 @@ func (r *Router) retryParked(due func(*group) bool) {
 	for _, g := range parked {
 		switch {
 		case g.state != waiting:
-		case g.sendBy <= r.now && !r.deadlines.grantGrace(g):
+		case g.sendBy <= r.now && !r.deadlines.adjust(g, sendByPassed):
 			if !r.answerExpiredWait(g) {
 				r.fail(g, r.cluster.noLeader(g))
 			}
@@ -418,9 +418,7 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 				Index: c.Index, Consistency: c.Consistency, Age: c.Age, Replies: c.Replies, Err: c.Err,
 			})
 		case c.Err != nil:
-			// Here an index says that the leader had kept a blocking command waiting, which renews its retry time.
-			r.deadlines.recordWaited(g, c.Index)
-			r.refused(g, c.Err)
+			r.refusedAt(g, c.Index, c.Err)
 		// The replies were the streams' last ids for an XREAD with $, which learnLastIDs has continued.
 		case r.learnLastIDs(g, c.Replies):
 		case !g.writes && r.endedEarly(g, c.Replies): // a blocking read too large to wait in the core is polled
@@ -430,13 +428,23 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,
 			}
 			// This must be decided first, because answerCalls clears g.batch.
-			reusable := g.wasOnlySubmitted()
+			onlySubmitted := g.wasOnlySubmitted()
 			r.answerCalls(g, c.Replies)
-			g.reusable = reusable
+			if onlySubmitted {
+				g.state = reusable
+			}
 		}
 	}
 	r.deadlines.dropAnswered(r.spare.put)
 	r.releaseHeld()
+}
+
+// refusedAt handles a leader's refusal. A nonzero index says that the leader had kept a blocking command waiting.
+func (r *Router) refusedAt(g *group, index katakv.Index, err *katakv.Error) {
+	if index != 0 {
+		r.deadlines.adjust(g, keptBlocked)
+	}
+	r.refused(g, err)
 }
 
 // refused handles an error for a whole request to a shard (a group), from a leader or a lost connection. If nothing was
@@ -454,14 +462,14 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	r.trace.step(g, journey.Step{Kind: journey.Refused, Peer: g.tried, Code: err.Code})
 	g.requireLeader()
 	r.admission.loads.end(g, false)
-	if g.unblocked && r.refusedUnblocked(g, err) {
+	if g.wait == unblocked && r.refusedUnblocked(g, err) {
 		return
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
 		// These codes guarantee that this attempt was not applied and never will be, so any write may be resent.
 		if reserved {
-			r.deadlines.renew(g)
+			r.deadlines.adjust(g, keyReserved)
 		}
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
 		l := r.cluster.leaders[g.request.Shard]
@@ -486,12 +494,12 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		}
 		r.fail(g, err)
 	default:
-		if overdue && r.deadlines.grantGrace(g) {
+		if overdue && r.deadlines.adjust(g, sendByPassed) {
 			r.routeAgain(g)
 			return
 		}
 		// A leader cancels the blocking commands of a node that it suspects, although their clients may still wait.
-		if g.waits && !overdue && g.state == forwarded && err.Code == katakv.CodeClusterDown {
+		if g.waits() && !overdue && g.state == forwarded && err.Code == katakv.CodeClusterDown {
 			r.park(g)
 			return
 		}

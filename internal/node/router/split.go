@@ -117,7 +117,7 @@ func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	g.request.Operations = append(g.request.Operations, op)
 	g.writes = g.writes || op.Writes()
 	if op.Idempotent == nil {
-		g.unrepeatable = true
+		g.ids = noIDs
 	}
 }
 
@@ -166,7 +166,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 		g.recordServed(p)
 	}
 	if b.request != nil && g.served.Index != 0 {
-		r.transactions.availability.recordAnswer(g, r.deadlines.startOf(g))
+		r.transactions.availability.recordAnswer(g, g.start(r.deadlines.timeout))
 	}
 	r.endGroup(g)
 	if g.doubtful {

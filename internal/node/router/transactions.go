@@ -185,7 +185,7 @@ type transactionClients []*coordinator.Transaction
 func (c transactionClients) Gone() bool {
 	return slices.ContainsFunc(c, func(t *coordinator.Transaction) bool {
 		b, waits := t.Caller.(*Batch)
-		return !waits || b.Client != nil && b.Client.Gone()
+		return !waits || b.clientGone()
 	})
 }
 

@@ -39,7 +39,7 @@ func (r *Router) beginWait(g *group) {
 	if len(g.request.Operations) != 1 || g.request.Operations[0].Wait == nil {
 		return
 	}
-	g.waits, g.waitsUntil = true, forever
+	g.wait, g.waitsUntil = blocked, forever
 	if timeout := g.request.Operations[0].Wait.Timeout; timeout > 0 && timeout < forever-r.now {
 		g.waitsUntil = r.now + timeout
 	}
@@ -47,11 +47,10 @@ func (r *Router) beginWait(g *group) {
 		r.waiting[origin{g.origin, g.originID}] = g
 		return
 	}
-	// With the client's own request id (named), an earlier attempt may already have popped an element.
-	g.batch.waiting, g.named = g, g.request.Operations[0].Idempotent != nil
+	g.batch.waiting = g
 	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
-		g.pendingRead, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
+		g.tailRead, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
 	}
 	g.setWaitEnd()
 }
@@ -66,19 +65,20 @@ func (g *group) setWaitEnd() {
 	}
 }
 
+// knowsLastIDs reports whether an XREAD with the id $ is past its query. From then on the client counts as blocked.
+func (g *group) knowsLastIDs() bool { return g.tailRead != nil && g.request.Operations[0].Wait != nil }
+
 // learnLastIDs continues a blocking XREAD with the id $, once the leader has reported the streams' last ids. It sends
 // the XREAD with those ids in place of $, so that a retry at another leader misses no entry. It returns false if the
 // request was no such query, or if the reply is an error, which then goes to the client.
 func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
-	if g.pendingRead == nil || replies[0].Kind == command.ReplyError {
+	if g.tailRead == nil || g.knowsLastIDs() || replies[0].Kind == command.ReplyError {
 		return false
 	}
 	r.admission.loads.end(g, false)
-	g.request.Operations = []command.Operation{stream.WithLastIDs(g.pendingRead, &replies[0])}
+	g.request.Operations = []command.Operation{stream.WithLastIDs(g.tailRead, &replies[0])}
 	g.batch.Calls[0].Operation = g.request.Operations[0] // so that the caller can repeat the read
-	// The client counts as blocked from here on, so a later WRONGTYPE does not end its wait.
-	g.began = true
-	if g.pendingRead = nil; g.unblocked {
+	if g.wait == unblocked {
 		r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})
 		return true
 	}
@@ -95,10 +95,10 @@ const earlyMargin = 10 * time.Millisecond
 // probe, and later ones set no deadline.
 func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	// As in Redis, a blocked XREAD keeps waiting if a value of another type replaces its stream.
-	if g.began && replies[0].WrongType() {
+	if g.knowsLastIDs() && replies[0].WrongType() {
 		replies[0] = command.Reply{Kind: command.ReplyNilArray}
 	}
-	if !g.waits || g.unblocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earlyMargin {
+	if g.wait != blocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earlyMargin {
 		return false
 	}
 	// A reply that the shard has stored under a request id is final: it may belong to an earlier attempt, and a retry
@@ -110,20 +110,11 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	return true
 }
 
-// recordWaited extends the time for resending a blocking command whose earlier attempt has an unknown outcome. A
-// nonzero index says that the refusing leader had kept the command blocked until then. So that leader had no stored
-// reply, and the time in which the request id makes a retry safe starts anew.
-func (d *deadlines) recordWaited(g *group, index katakv.Index) {
-	if index != 0 && g.waits && g.doubtful {
-		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
-	}
-}
-
 // answerExpiredWait answers a blocking command with nil, as after its timeout, when its wait has ended while no leader
 // had it. It returns false for any other request, and if an earlier attempt, by the router or under the client's
 // request id, may have popped an element.
 func (r *Router) answerExpiredWait(g *group) bool {
-	if !g.waits || g.doubtful || g.named {
+	if !g.waits() || g.doubtful || g.ids == clientIDs {
 		return false
 	}
 	r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})
@@ -135,7 +126,7 @@ func (r *Router) answerExpiredWait(g *group) bool {
 func (r *Router) Cancel(now time.Duration, b *Batch) {
 	r.now = now
 	g := b.waiting
-	if g == nil || g.state == answered {
+	if g == nil || g.ended() {
 		return
 	}
 	r.endWait(g)
@@ -158,11 +149,11 @@ const pastDeadline time.Duration = 1
 func (r *Router) Unblock(now time.Duration, b *Batch) {
 	r.now = now
 	g := b.waiting
-	if g == nil || g.state == answered {
+	if g == nil || g.ended() {
 		return
 	}
-	g.unblocked, g.waitsUntil = true, now+r.deadlines.timeout
-	g.sendBy = min(g.sendBy, g.waitsUntil)
+	g.wait = unblocked
+	r.deadlines.adjust(g, clientUnblocked)
 	if g.state != waiting {
 		r.endWait(g)
 	} else if !r.answerExpiredWait(g) {
