@@ -63,10 +63,9 @@ const (
 type idSource uint8
 
 const (
-	clientIDs    idSource = iota // the client, which may have sent the operations before
-	noIDs                        // some operation has none. Reads never do: a repeated read could see later writes
-	routerIDs                    // the router, when it forwarded the group; the client does not know them
-	inheritedIDs                 // the router, before a shard split divided the group
+	clientIDs idSource = iota // the client, which may have sent the operations before
+	noIDs                     // some operation has none. Reads never do: a repeated read could see later writes
+	routerIDs                 // the router, when it forwarded the group; the client does not know them
 )
 
 // waitState is the state of a blocking command, such as BLPOP.
@@ -78,9 +77,8 @@ const (
 	unblocked             // the leader was asked to end the wait, so any answer is final
 )
 
-func (g *group) ended() bool        { return g.state >= answered }
-func (g *group) waits() bool        { return g.wait != nonBlocking }
-func (g *group) hasRouterIDs() bool { return g.ids == routerIDs || g.ids == inheritedIDs }
+func (g *group) ended() bool { return g.state >= answered }
+func (g *group) waits() bool { return g.wait != nonBlocking }
 
 // clientGone reports whether the client of a batch, which may be nil, has disconnected. It may cost a system call.
 func (b *Batch) clientGone() bool { return b != nil && b.Client != nil && b.Client.Gone() }

@@ -79,7 +79,7 @@ func (d *deadlines) markDoubtful(g *group) {
 	g.doubtful = true
 	d.adjust(g, outcomeUnknown)
 	// The shard must now store the id even if the write changes nothing, since the earlier attempt may arrive later.
-	if ops := g.request.Operations; g.hasRouterIDs() {
+	if ops := g.request.Operations; g.ids == routerIDs {
 		for i := range ops {
 			ops[i].Idempotent = ops[i].Idempotent.Repeated()
 		}

@@ -122,7 +122,7 @@ func (p policy) decide(g *group, e event) decision {
 
 	// These get as much time as a new request. A write that may have other attempts does not, since shards remember
 	// request ids for a limited time.
-	case e == keyReserved && !g.doubtful && !g.waits() && (g.ids == noIDs || g.ids == routerIDs),
+	case e == keyReserved && !g.doubtful && !g.waits() && g.ids != clientIDs,
 		e == tailPostponed && !g.doubtful:
 		d.proposeLater = fresh - g.deadline
 		d.deadline, d.sendBy = fresh, g.sendBy+d.proposeLater
@@ -194,7 +194,7 @@ func (g *group) maySendLate(age time.Duration) bool {
 		return request.Transaction.Idempotent == nil && age <= txn.AnswerTime
 	}
 	hasID := func(op command.Operation) bool { return op.Idempotent != nil }
-	return g.hasRouterIDs() || !slices.ContainsFunc(g.request.Operations, hasID)
+	return g.ids == routerIDs || !slices.ContainsFunc(g.request.Operations, hasID)
 }
 
 // safeTime returns for how long a write may be resent under its request id. It is less than half of the id's retention,

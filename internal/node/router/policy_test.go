@@ -122,7 +122,6 @@ func TestDeadlinePolicy(t *testing.T) {
 		keyReserved: {
 			{"reserved", s, nil, moved(6*s, 2500*ms, s)},
 			{"reserved with the router's id", s, given{ids(routerIDs)}, moved(6*s, 2500*ms, s)},
-			{"reserved after a split", s, given{ids(inheritedIDs)}, kept},
 			{"reserved with the client's id", s, given{ids(clientIDs)}, kept},
 			{"reserved in doubt", s, given{ids(routerIDs), doubtful}, kept},
 			{"reserved while blocked", s, given{blocks(forever)}, kept},

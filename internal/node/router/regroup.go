@@ -58,9 +58,6 @@ func (r *Router) regroup(g *group) {
 	}
 	// Reads that any replica could have answered go to the leaders from now on.
 	g.requireLeader()
-	if g.ids == routerIDs {
-		g.ids = inheritedIDs
-	}
 	groups := []*group{g}
 	for _, found := range s.groups[1:] {
 		next := *g
