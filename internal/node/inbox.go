@@ -16,7 +16,7 @@ const maxInboxBatches = 1024
 
 // inbox is the queue in front of a core loop: many producers, one consumer that takes everything at once.
 type inbox struct {
-	wake chan struct{} // holds a token when the inbox may be non-empty
+	wake *alarm
 	// delivering reports whether replies are being delivered; see [commitGroup].
 	delivering func() bool
 
@@ -32,7 +32,7 @@ type inbox struct {
 }
 
 func newInbox(delivering func() bool) *inbox {
-	b := &inbox{wake: make(chan struct{}, 1), delivering: delivering}
+	b := &inbox{wake: newAlarm(), delivering: delivering}
 	b.notFull = sync.NewCond(&b.mu.Mutex)
 	return b
 }
@@ -147,9 +147,7 @@ func (b *inbox) WaitingSince() time.Duration {
 }
 
 // Wake wakes the core loop.
-func (b *inbox) Wake() {
-	notify(b.wake)
-}
+func (b *inbox) Wake() { b.wake.ring() }
 
 // take removes all queued events for the core's next pass, and returns them with the arrival time of the oldest. spare
 // is the slice of the previous pass, which is reused for the next events. Producers that were blocked at

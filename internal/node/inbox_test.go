@@ -54,8 +54,8 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 				got++
 			}
 		}
-		if got != test.want || got > 0 && len(b.wake) == 0 {
-			t.Errorf("%s: the core gets %d requests and %d wake-ups, want %d requests", test.name, got, len(b.wake), test.want)
+		if got != test.want || got > 0 && len(b.wake.woken) == 0 {
+			t.Errorf("%s: the core gets %d requests and %d wake-ups, want %d requests", test.name, got, len(b.wake.woken), test.want)
 		}
 		if left := b.close(); test.want == 0 && len(left) == 0 {
 			t.Errorf("%s: closing loses the deferred writes", test.name)

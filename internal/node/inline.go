@@ -1,28 +1,28 @@
 package node
 
 import (
+	"sync/atomic"
+	"time"
+
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/router"
 )
 
-// inlineRunner lets the log writer of a small node continue with what its sync has made possible: the core's pass that
-// applies the entries, the delivery of their replies, and the pass that evaluates the next commit group.
+// inlineRunner runs the steps of writes on the caller's goroutine: a core's pass, the append to the log, the pass that
+// applies the entries, and the delivery of their replies.
 //
-// Each of these steps waits for the one before, so another goroutine would gain no parallelism. But waking it wakes a
-// second thread too, which mostly finds no work. The log writer hands a step to its usual goroutine whenever a batch
-// waits to be written, so a sync still overlaps with other work, and the core's goroutine still runs during a sync.
+// Each step waits for the one before, so its own goroutine would gain no parallelism. But waking that wakes a second
+// thread too, which mostly finds no work. A step that is already running elsewhere is left to its goroutine.
 type inlineRunner struct {
 	core    *coreLoop
 	log     *logWriter
 	replies *replyLoop
-
-	// answers is set, under core.owner, while the log writer runs a pass whose replies it may deliver itself.
-	answers bool
-	spare   []*submission
 }
 
-// newInlineRunner returns nil unless the node has one of each: a log writer that served several cores, or many
-// connections, would keep the others waiting.
+// newInlineRunner returns the runner with which the log writer continues after a sync, or nil unless the node has one
+// of each: a log writer that served several cores, or many connections, would keep the others waiting.
 func newInlineRunner(cores []*coreLoop, logs []*logWriter, replies []*replyLoop) *inlineRunner {
 	if len(cores) != 1 || len(logs) != 1 || len(replies) != 1 {
 		return nil
@@ -30,45 +30,112 @@ func newInlineRunner(cores []*coreLoop, logs []*logWriter, replies []*replyLoop)
 	return &inlineRunner{core: cores[0], log: logs[0], replies: replies[0]}
 }
 
-// synced runs on the log writer's goroutine after a sync, and does the work that the sync has unblocked, which saves
-// waking two other goroutines. It runs the core's pass for the durable event, delivers the replies, and runs another
-// pass for the writes that were deferred meanwhile.
-func (r *inlineRunner) synced(durable machine.Event) {
-	if !r.core.add(durable) {
-		return
-	}
-	// The log writer continues only while no batch waits, since that batch's sync would be delayed. Each path from here
-	// must call unclaim: the pass may have claimed the reply loop, which then sleeps although replies are queued.
-	if !r.tryPass(true) || r.log.hasBatches() {
-		r.replies.unclaim()
-		return
-	}
-	r.spare = r.replies.deliver(r.spare)
-	if r.replies.unclaim(); r.core.release(clock.BootByNow()) {
-		r.tryPass(false)
+// synced runs on the log writer's goroutine. It applies and answers the entries, and then evaluates the writes that
+// were deferred meanwhile.
+func (r inlineRunner) synced(durable machine.Event) {
+	if r.core.add(durable) && r.apply() && r.core.release(clock.BootByNow()) && !r.tryPass(heldAlarms{}) {
+		r.core.Wake()
 	}
 }
 
-// tryPass runs a pass of the core on the log writer's goroutine, and reports whether it did. If a log batch waits to be
-// written, or the core is in a pass or has stopped, it wakes the core's own goroutine instead. answers says that the
-// caller will deliver the pass's replies itself, so the reply loop need not be woken.
-func (r *inlineRunner) tryPass(answers bool) (ran bool) {
-	if !r.log.hasBatches() && r.core.owner.TryLock() {
-		r.answers = answers
-		ran = r.core.pass()
-		r.answers = false
-		r.core.owner.Unlock()
+// write runs all steps of a lone write, which start gives to the core. The core is free during the append, so a stalled
+// disk blocks only the caller.
+func (r inlineRunner) write(start func()) {
+	defer panics.Fatal() // core and log belong to all clients
+	r.core.wake.hold()
+	start()
+	if !r.core.wake.serve(func() bool { return r.tryPass(heldAlarms{r.log.wake, r.replies.wake}) }) {
+		return
 	}
-	if !ran {
-		r.core.Wake() // also so that it reports a failure
+	r.replies.wake.serve(r.deliver) // a write that has changed nothing is answered already
+	durable := false
+	r.log.wake.serve(func() bool {
+		return r.log.tryWrite(func(core int, seq uint64) {
+			if core == r.core.index {
+				durable = r.core.add(machine.Event{Durable: seq})
+			} else {
+				r.log.durable(core, seq)
+			}
+		})
+	})
+	if durable {
+		r.apply()
 	}
-	return ran
+	r.core.node.releaseDeferredWrites()
 }
 
-// beforeAnswers is called at the end of each pass, before its replies are queued. If the log writer will deliver them,
-// it keeps the reply loop asleep. Doing so only now lets replies from other nodes go out during a long pass.
-func (r *inlineRunner) beforeAnswers() {
-	if r != nil && r.answers {
-		r.replies.claim()
+// apply runs the pass that follows a sync, and delivers its replies. It returns false if it has woken the core instead.
+func (r inlineRunner) apply() bool {
+	if !r.tryPass(heldAlarms{r.replies.wake}) {
+		r.core.Wake()
+		return false
+	}
+	r.replies.wake.serve(r.deliver)
+	return true
+}
+
+// deliver sends the queued replies, unless that would delay a log batch.
+func (r inlineRunner) deliver() bool {
+	if r.log.hasBatches() {
+		return false
+	}
+	r.replies.deliver()
+	return true
+}
+
+// tryPass runs a pass of the core, unless it is in one, or a log batch waits. If it returns true, the caller holds the
+// alarms of the next steps.
+func (r inlineRunner) tryPass(next heldAlarms) bool {
+	if r.log.hasBatches() || !r.core.owner.TryLock() {
+		return false
+	}
+	defer r.core.owner.Unlock()
+	if r.core.next = next; !r.core.pass() {
+		r.core.Wake() // so that its goroutine reports the failure
+		r.core.next.hold()
+	}
+	return true
+}
+
+// heldAlarms are those that an inline pass takes when it has its effects. Taking them earlier would hold back the work
+// of other cores and nodes during a long pass.
+type heldAlarms [2]*alarm
+
+// hold takes the alarms, once.
+func (h *heldAlarms) hold() {
+	for _, a := range h {
+		if a != nil {
+			a.hold()
+		}
+	}
+	*h = heldAlarms{}
+}
+
+// loneGap is how long a node must have had no submitted write before that of another client counts as lone. It is
+// several times what a lone write takes, so the node then has CPU time to spare.
+const loneGap = 500 * time.Microsecond
+
+// loneWrites recognizes writes that nothing could share a pass and a sync with. An idle node is no proof of that: with
+// few CPUs, other clients' commands may be waiting unread, and would each find the node idle in turn.
+type loneWrites struct {
+	running atomic.Int32
+	idleAt  atomic.Int64
+	// previous is the last client that found the node idle. It belongs to whoever has raised running from zero.
+	previous router.Client
+}
+
+// begin counts a submitted write until end, and reports whether it is lone. now is only called on an idle node.
+func (l *loneWrites) begin(client router.Client, now func() time.Duration) (lone bool) {
+	if l.running.Add(1) > 1 {
+		return false
+	}
+	lone = client == l.previous || now()-time.Duration(l.idleAt.Load()) >= loneGap
+	l.previous = client
+	return lone
+}
+
+func (l *loneWrites) end(now time.Duration) {
+	if l.running.Add(-1) == 0 {
+		l.idleAt.Store(int64(now))
 	}
 }

@@ -44,8 +44,14 @@ type logWriter struct {
 	// durable is called after each sync for every core that had a batch in it, with the number of its last one.
 	durable func(core int, seq uint64)
 
-	spare map[int]uint64 // an empty map for mu.last; used by run only
-	wake  chan struct{}
+	// owner is held while the log is used, by run or by tryWrite. It guards the next fields.
+	owner     sync.Mutex
+	spare     map[int]uint64 // an empty map for mu.last
+	idle      *time.Timer    // nil unless run is running
+	sinceTidy int
+	failure   error // of tryWrite, for run to return
+
+	wake  *alarm
 	stats atomic.Pointer[raftlog.Stats]
 	// began is when the current write to the disk began, by the monotonic clock; 0: there is none.
 	began atomic.Int64
@@ -67,7 +73,7 @@ type logWriter struct {
 }
 
 func newLogWriter(log *raftlog.Log, durable func(core int, seq uint64)) *logWriter {
-	w := &logWriter{log: log, durable: durable, wake: make(chan struct{}, 1)}
+	w := &logWriter{log: log, durable: durable, wake: newAlarm()}
 	w.mu.last, w.spare = make(map[int]uint64), make(map[int]uint64)
 	w.publish()
 	return w
@@ -79,7 +85,7 @@ func (w *logWriter) put(core int, b *raftlog.Batch, seq uint64) {
 	w.mu.batches = append(w.mu.batches, b)
 	w.mu.last[core] = seq
 	w.mu.Unlock()
-	notify(w.wake)
+	w.wake.ring()
 }
 
 // hasBatches reports whether a batch waits.
@@ -94,7 +100,7 @@ func (w *logWriter) release(r []release) {
 	w.mu.Lock()
 	w.mu.releases = append(w.mu.releases, r...)
 	w.mu.Unlock()
-	notify(w.wake)
+	w.wake.ring()
 }
 
 // probe asks for a write, so that the disk is measured even if the log is idle.
@@ -102,7 +108,7 @@ func (w *logWriter) probe() {
 	w.mu.Lock()
 	w.mu.probe = true
 	w.mu.Unlock()
-	notify(w.wake)
+	w.wake.ring()
 }
 
 // takeWrites returns the writes that have ended since the previous call.
@@ -117,25 +123,20 @@ func (w *logWriter) takeWrites() (writes slowness.Writes) {
 // log, which deletes obsolete segments, whenever it is idle. Under constant load it tidies after a number of writes,
 // and more often if disk space is tight. After an error the log can no longer be trusted.
 func (w *logWriter) run(stop <-chan struct{}) error {
-	idle := clock.NewTimer(tidyInterval)
-	defer idle.Stop()
-	sinceTidy := 0
+	w.owner.Lock()
+	defer w.owner.Unlock()
+	w.idle = clock.NewTimer(tidyInterval)
+	defer func() { w.idle = nil }()
 	for {
-		tidy := false
-		select {
-		case <-stop:
-			return w.write()
-		case <-w.wake:
-		case <-idle.C:
-			tidy = true
+		tidy, stopped := w.await(stop)
+		if w.failure != nil {
+			return w.failure
 		}
-		if err := w.write(); err != nil {
+		if err := w.write(w.durable); err != nil || stopped {
 			return err
 		}
-		conserve := w.conserve.Load()
-		w.log.ConserveSpace(conserve)
-		if sinceTidy++; tidy || sinceTidy >= busyTidyBatches || conserve && sinceTidy >= conservingTidyBatches {
-			sinceTidy = 0
+		if w.countWrite() || tidy {
+			w.sinceTidy = 0
 			w.tidyBegan.Store(int64(clock.Monotonic()))
 			err := w.log.Tidy()
 			w.tidyBegan.Store(0)
@@ -149,17 +150,53 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 			w.log.ReleaseBuffers()
 		}
 		pause, _ := w.gate.Delay(tidyInterval)
-		idle.Reset(pause)
+		w.idle.Reset(pause)
 	}
 }
 
-// write appends all queued batches to the Raft log, with one write and one sync, and then notifies the cores that they
-// are durable. It first yields the CPU a few times, so that more batches share the sync. It also passes on which
-// entries the log may delete, and runs a requested probe of the disk.
-func (w *logWriter) write() error {
+// await releases owner until run has work. It then yields the CPU a few times, so that more batches share the sync.
+func (w *logWriter) await(stop <-chan struct{}) (idle, stopped bool) {
+	w.owner.Unlock()
+	defer w.owner.Lock()
+	select {
+	case <-stop:
+		return false, true
+	case <-w.idle.C:
+		return true, false
+	case <-w.wake.woken:
+	}
 	for range logYields {
 		runtime.Gosched()
 	}
+	return false, false
+}
+
+// countWrite follows each write, and reports whether the log must be tidied although it is busy.
+func (w *logWriter) countWrite() (tidy bool) {
+	conserve := w.conserve.Load()
+	w.log.ConserveSpace(conserve)
+	w.sinceTidy++
+	return w.sinceTidy >= busyTidyBatches || conserve && w.sinceTidy >= conservingTidyBatches
+}
+
+// tryWrite is write for an [inlineRunner]. It returns false if run must continue: the log is in use, has failed, or
+// must be tidied.
+func (w *logWriter) tryWrite(durable func(core int, seq uint64)) bool {
+	if !w.owner.TryLock() {
+		return false
+	}
+	defer w.owner.Unlock()
+	if w.idle == nil || w.failure != nil {
+		return false
+	}
+	w.failure = w.write(durable)
+	w.idle.Reset(tidyInterval)
+	return w.failure == nil && !w.countWrite()
+}
+
+// write appends all queued batches to the Raft log, with one write and one sync, and then notifies the cores that they
+// are durable. It also passes on which entries the log may delete, and runs a requested probe of the disk.
+func (w *logWriter) write(durable func(core int, seq uint64)) error {
 	// The batches and their numbers are taken under one lock. Otherwise a number could be reported whose batch missed
 	// this sync, and a replica would acknowledge entries that a crash loses.
 	w.mu.Lock()
@@ -181,7 +218,7 @@ func (w *logWriter) write() error {
 	// Only now may replicas acknowledge these entries and votes. Batches are appended in the order of put, so a core's
 	// last number covers all its earlier ones. After a failed sync nothing is reported, and the node stops.
 	for core, seq := range last {
-		w.durable(core, seq)
+		durable(core, seq)
 	}
 	clear(last)
 	return nil

@@ -41,7 +41,7 @@ func TestLargeBatchIsNoStall(t *testing.T) {
 			Index: new(uint64(1)), Term: new(uint64(1)), Data: make([]byte, tt.valueBytes),
 		}}}}}, 1)
 		written := make(chan error)
-		go func() { written <- w.write() }()
+		go func() { written <- w.write(w.durable) }()
 		<-syncing
 		w.began.Store(int64(clock.Monotonic() - busyFor))
 		if got := w.stalled(machine.StallLimit); got != tt.stalled {

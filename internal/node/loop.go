@@ -32,10 +32,11 @@ type coreLoop struct {
 	// inline is nil unless the log writer continues with this core's work after a sync.
 	inline *inlineRunner
 
-	// owner is held during a pass, by run or by inline.
+	// owner is held during a pass, by run or by an [inlineRunner].
 	owner sync.Mutex
 	core  *core.Core
 	spare []machine.Event
+	next  heldAlarms
 	// stopped is set once no pass may run any more, and failure if the node must stop because of that.
 	stopped bool
 	failure error
@@ -62,12 +63,12 @@ func (l *coreLoop) run(stop <-chan struct{}) error {
 		select {
 		case <-stop:
 			running = false
-		case <-l.wake:
+		case <-l.wake.woken:
 			for range yields {
 				runtime.Gosched()
 			}
 		}
-		// A core has no locks of its own. owner keeps this goroutine and the log writer (see [inlineRunner]) from
+		// A core has no locks of its own. owner keeps this goroutine and an [inlineRunner] from
 		// running passes at the same time.
 		l.owner.Lock()
 		l.stopped = l.stopped || !running
@@ -145,8 +146,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.limited.record(fx.Sizes)
 	l.node.accessStats.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
-	// If the log writer runs this pass and will deliver its replies, the reply loop stays asleep.
-	l.inline.beforeAnswers()
+	l.next.hold()
 }
 
 // Write gives a batch to the log writer.

@@ -31,6 +31,7 @@ type Node struct {
 	inflight       inflight
 	readingScripts chan struct{} // has a token for each running script that only reads
 	replyLoops     replyLoops
+	loneWrites     loneWrites
 
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster

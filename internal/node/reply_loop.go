@@ -32,7 +32,7 @@ type replyLoops struct {
 func (l *replyLoops) start(delivered func()) {
 	count := max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1)
 	for range count {
-		loop := &replyLoop{wake: make(chan struct{}, 1)}
+		loop := &replyLoop{wake: newAlarm()}
 		if count == 1 { // only then do writes wait for a delivery
 			loop.input, _ = socket.NewYielder() // without it, commit groups are merely smaller
 		}
@@ -54,7 +54,7 @@ func (l *replyLoops) stop() {
 		loop.mu.Lock()
 		loop.mu.stopped = true
 		loop.mu.Unlock()
-		notify(loop.wake)
+		notify(loop.wake.woken)
 		if loop.input != nil {
 			loop.input.Close()
 		}
@@ -63,8 +63,8 @@ func (l *replyLoops) stop() {
 
 // replyLoop takes answered submissions from the cores, which must not spend their time on clients' sockets.
 type replyLoop struct {
-	wake chan struct{} // holds a token when the queue may be non-empty
-	busy atomic.Bool   // submissions are queued, or being delivered; changed under mu
+	wake *alarm
+	busy atomic.Bool // submissions are queued, or being delivered; changed under mu
 	// input yields to the connections after a delivery; nil: the loop does not wait for them.
 	input *socket.Yielder
 
@@ -72,16 +72,15 @@ type replyLoop struct {
 		sync.Mutex
 		answered []*submission
 		stopped  bool
-		// claimed is set while an [inlineRunner] is about to deliver, so that put need not wake the loop.
-		claimed bool
+		spare    []*submission // empty memory for answered
 	}
 }
 
 // put queues a submitted batch whose replies are ready, for delivery to its client. It does not block. It wakes the
-// loop only for the first queued batch, and not while the log writer has claimed the delivery; see [inlineRunner].
+// loop only for the first queued batch.
 func (l *replyLoop) put(s *submission) {
 	l.mu.Lock()
-	stopped, wakes := l.mu.stopped, len(l.mu.answered) == 0 && !l.mu.claimed
+	stopped, wakes := l.mu.stopped, len(l.mu.answered) == 0
 	if !stopped {
 		l.mu.answered = append(l.mu.answered, s)
 		l.busy.Store(true)
@@ -90,49 +89,28 @@ func (l *replyLoop) put(s *submission) {
 	if stopped { // like a caller of Run, it gets its answer even while the node stops
 		go s.finish(clock.Monotonic())
 	} else if wakes {
-		notify(l.wake)
-	}
-}
-
-// claim keeps the loop asleep until unclaim.
-func (l *replyLoop) claim() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.claimed = true
-}
-
-// unclaim ends a claim, during which the log writer delivers replies in place of this loop. put has not woken the loop
-// meanwhile, so unclaim does that if replies are still queued.
-func (l *replyLoop) unclaim() {
-	l.mu.Lock()
-	left := len(l.mu.answered) > 0
-	l.mu.claimed = false
-	l.mu.Unlock()
-	if left {
-		notify(l.wake)
+		l.wake.ring()
 	}
 }
 
 // run is the goroutine of a reply loop: it delivers the queued replies whenever it is woken, and makes one last round
 // after stop. It calls delivered after each round, which releases the writes that were deferred meanwhile.
 func (l *replyLoop) run(delivered func()) {
-	var spare []*submission
 	for stopped := false; !stopped; {
-		<-l.wake
+		<-l.wake.woken
 		l.mu.Lock()
 		stopped = l.mu.stopped // read first: nothing is queued once it is set
 		l.mu.Unlock()
-		spare = l.deliver(spare)
+		l.deliver()
 		delivered()
 	}
 }
 
-// deliver sends the replies of all queued submissions to their clients. It swaps two slices to avoid allocations: spare
-// must be empty and becomes the queue, and the result is the spare for the next call.
-func (l *replyLoop) deliver(spare []*submission) []*submission {
+// deliver sends the replies of all queued submissions to their clients.
+func (l *replyLoop) deliver() {
 	l.mu.Lock()
 	answered := l.mu.answered
-	l.mu.answered = spare
+	l.mu.answered, l.mu.spare = l.mu.spare, nil
 	l.mu.Unlock()
 	now := clock.Monotonic()
 	for _, s := range answered {
@@ -147,7 +125,7 @@ func (l *replyLoop) deliver(spare []*submission) []*submission {
 	// busy has stayed set until here, so the next writes of the clients just answered have joined one commit group. The
 	// caller must then release that group, which has no timer.
 	l.busy.Store(len(l.mu.answered) > 0)
-	l.mu.Unlock()
 	clear(answered)
-	return answered[:0]
+	l.mu.spare = answered[:0]
+	l.mu.Unlock()
 }

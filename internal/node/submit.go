@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/blocking"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -35,36 +36,49 @@ var submissions = sync.Pool{New: func() any { return new(submission) }}
 //
 // TrySubmit returns false if it would have to wait, for example for the disk or for a script's source, or if the batch
 // needs a transaction or several stages. Nothing was executed then, and the caller passes the batch to Run.
-func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+//
+// A lone write on a single node is not started. The caller must call run instead, which executes it without hand-offs
+// and may wait for the disk. In a cluster, a client must not depend on one node's disk.
+func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
 	m := n.backend.Load()
 	if m == nil || m.engine.WaitsForDisk() || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) ||
 		n.fence.Needed(&batch) {
-		return false
+		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)
 	if !ok {
-		return false
+		return nil, false
 	}
 	share := n.inflight.shareOf(batch.Calls, m.indexes.Filter())
 	if !n.inflight.tryAcquire(share) {
-		return false
+		return nil, false
 	}
 	s, _ := submissions.Get().(*submission)
 	s.sequence = pipeline.New(batch)
 	if s.stage, ok = s.sequence.SingleStage(n.Topology()); !ok {
 		n.inflight.release(share)
 		s.release()
-		return false
+		return nil, false
 	}
 	s.node, s.loop, s.ctx, s.done, s.scripted, s.share = n, n.replyLoops.next(), ctx, done, scripted, share
 	s.stage.Caller, s.stage.Received = s, clock.BootByNow()
-	// Once the router has the batch, a reply loop may finish s and return it to the pool, even before Route returns. So
-	// s must be complete before Start, and is not used afterwards.
-	n.machine.Route(func(r *router.Router) {
+	t := n.Topology()
+	if n.loneWrites.begin(batch.Client, clock.Monotonic) && len(t.Map.Nodes) == 1 && len(m.writers) == 1 {
+		shard, _ := t.ShardAt(batch.Calls[0].Operation.Slot())
+		r := inlineRunner{core: m.loops[machine.CoreOf(shard.ID, len(m.loops))], log: m.writers[0], replies: s.loop}
+		return func() { r.write(s.start) }, true
+	}
+	s.start()
+	return nil, true
+}
+
+// start gives the batch to the router. A reply loop may then finish s and return it to the pool, even before start
+// returns.
+func (s *submission) start() {
+	s.node.machine.Route(func(r *router.Router) {
 		s.begun = clock.Monotonic()
 		r.Start(s.begun, &s.stage)
 	})
-	return true
 }
 
 // answered implements [caller].
@@ -74,6 +88,7 @@ func (s *submission) answered() { s.loop.put(s) }
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
 	s.node.inflight.release(s.share)
+	s.node.loneWrites.end(now)
 	if router.AnySpooled(s.stage.Calls) {
 		go func() {
 			s.stage.Receiver.Claim(s.stage.Calls)

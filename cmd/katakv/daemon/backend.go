@@ -71,12 +71,11 @@ func (b plainBackend) TryRead(batch router.Batch) bool {
 	return answered
 }
 
-func (b plainBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
-	submitted := b.Node.TrySubmit(ctx, batch, done)
-	if submitted {
+func (b plainBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
+	if run, ok = b.Node.TrySubmit(ctx, batch, done); ok {
 		b.Steering.CountPlain(len(batch.Calls))
 	}
-	return submitted
+	return run, ok
 }
 
 // backend implements admin.Backend, which the HTTP port uses, with a node and its components.

@@ -221,7 +221,8 @@ type Backend interface {
 
 	// TrySubmit is Run without waiting, for a batch with writes. It calls done on another goroutine once the calls have
 	// their replies; done must not block. If it returns false, nothing was executed and the batch may be given to Run.
-	TrySubmit(ctx context.Context, batch router.Batch, done func()) bool
+	// If run is not nil, the caller must call it to start the batch. It may block, and may call done itself.
+	TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool)
 
 	// IsReadOnlyScript reports whether op is a script or function that declares no-writes.
 	IsReadOnlyScript(ctx context.Context, op command.Operation) bool

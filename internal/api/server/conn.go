@@ -159,7 +159,7 @@ func (c *conn) read() bool {
 			_ = c.net.SetReadDeadline(*until)
 		}
 		c.push.AcceptRedirects() // likewise
-		err := c.receive(space)
+		err := c.receive()
 		if err == nil {
 			return true
 		}
@@ -194,13 +194,16 @@ func (c *conn) wakeForRedirect() {
 
 // receive reads from the socket and runs the fast path on the input, until [conn.answer] has work to do or reading
 // fails. No submitted batch (writes that run without this goroutine) is running when it returns.
-func (c *conn) receive(space []byte) error {
+func (c *conn) receive() error {
 	for {
-		err := c.net.Receive(space, c.received)
-		if err != nil {
-			c.parser.Commit(0)
+		var err error
+		if c.submitted.run == nil {
+			if err = c.net.Receive(c.parser.Space(readBytes), c.received); err != nil {
+				c.parser.Commit(0)
+			}
 		}
 		early := c.early // input has arrived while a submitted batch was running
+		lone := c.submitted.run != nil
 		c.early = false
 		// Wait even after a read error: the caller must not close the connection while replySubmitted can still use it.
 		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {
@@ -208,10 +211,9 @@ func (c *conn) receive(space []byte) error {
 		}
 		// Commands that arrived during the submitted batch are already in the parser. No further input may come to
 		// trigger the callback, so they must be started here.
-		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer() {
+		if !lone && (!early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer()) {
 			return err
 		}
-		space = c.parser.Space(readBytes)
 	}
 }
 

@@ -206,13 +206,17 @@ func (b *fakeBackend) TryRead(batch router.Batch) bool {
 	return true
 }
 
-// TrySubmit takes every batch, so that tests run through the path of most writes.
-func (b *fakeBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
-	go func() {
+// TrySubmit takes every batch, so that tests run through the path of most writes. Every other one is lone.
+func (b *fakeBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
+	run = func() {
 		b.Run(ctx, batch)
 		done()
-	}()
-	return true
+	}
+	if b.index.Load()%2 == 1 {
+		return run, true
+	}
+	go run()
+	return nil, true
 }
 
 func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {

@@ -24,7 +24,8 @@ func (c *conn) received(n int) (space []byte) {
 		return nil
 	}
 	// Only read charges a large buffer to the input budget, and sets the deadline that releases it.
-	if c.submitted.batch == nil && c.hasLargeBuffer() {
+	// A lone write may wait for the disk, which the callback must not.
+	if c.submitted.run != nil || c.submitted.batch == nil && c.hasLargeBuffer() {
 		return nil
 	}
 	return c.parser.Space(readBytes)

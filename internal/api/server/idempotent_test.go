@@ -35,7 +35,9 @@ func (r *recording) Run(ctx context.Context, batch router.Batch) {
 func (r *recording) TryRead(router.Batch) bool { return false }
 
 // TrySubmit leaves everything to Run.
-func (r *recording) TrySubmit(context.Context, router.Batch, func()) bool { return false }
+func (r *recording) TrySubmit(context.Context, router.Batch, func()) (run func(), ok bool) {
+	return nil, false
+}
 
 func (r *recording) take() []command.Operation {
 	r.mu.Lock()

@@ -34,7 +34,7 @@ func (b panickingBackend) TryRead(batch router.Batch) bool {
 	return b.fakeBackend.TryRead(batch)
 }
 
-func (b panickingBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+func (b panickingBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
 	b.check(batch)
 	return b.fakeBackend.TrySubmit(ctx, batch, done)
 }

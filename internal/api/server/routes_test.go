@@ -207,10 +207,10 @@ func (s *spyBackend) TryRead(batch router.Batch) bool {
 	return true
 }
 
-func (s *spyBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+func (s *spyBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
 	go func() {
 		s.execute(ctx, "TrySubmit", batch)
 		done()
 	}()
-	return true
+	return nil, true
 }

@@ -18,6 +18,8 @@ type submitted struct {
 	// batch is nil if there is none. Only the connection's goroutine changes it.
 	batch *workspace
 	order router.Order
+	// run is set for a lone write, which awaitSubmitted executes. The goroutine reads no input meanwhile.
+	run func()
 	// ended receives one token for each submission.
 	ended chan struct{}
 	// reply is replySubmitted as a function value, so that a submission allocates none.
@@ -26,7 +28,7 @@ type submitted struct {
 
 // trySubmit starts a batch with writes without waiting for it. A goroutine of the node later sends the replies, in
 // replySubmitted. It returns false, and has executed nothing, if the connection's own goroutine must execute the batch.
-func (c *conn) trySubmit(w *workspace) bool {
+func (c *conn) trySubmit(w *workspace) (ok bool) {
 	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
 	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
 	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
@@ -48,14 +50,18 @@ func (c *conn) trySubmit(w *workspace) bool {
 	c.answering.Store(true)
 	c.writing.Store(true)
 	s.batch, s.order = w, batch.Order
-	if c.server.suspended.Load() != nil || c.server.pauses.current.Load() != nil ||
-		!c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply) {
+	var run func()
+	if c.server.suspended.Load() == nil && c.server.pauses.current.Load() == nil {
+		run, ok = c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply)
+	}
+	if !ok {
 		s.batch = nil
 		c.answering.Store(false)
 		c.writing.Store(false)
-		return false
+	} else if run != nil { // otherwise replySubmitted may be reading s already
+		s.run = run
 	}
-	return true
+	return ok
 }
 
 // replySubmitted finishes a batch of writes that trySubmit has started. It runs on a goroutine of the node that serves
@@ -73,6 +79,9 @@ func (c *conn) replySubmitted() {
 	c.writing.Store(false)
 	c.caller.Complete(w.calls, s.order)
 	c.finishBatch(w)
+	if s.run != nil { // a timeout must reach the client even if its goroutine waits for a stalled disk
+		c.endInterruption()
+	}
 	// After a failed write or a dismissal, the connection's goroutine has decisions to make before the replies leave:
 	// see endInterruption and answerWhenResumed.
 	if !c.caller.Interrupted() && !c.dismissed() && c.sendNow(w) {
@@ -89,6 +98,9 @@ func (c *conn) replySubmitted() {
 
 // awaitSubmitted waits until the connection's state belongs to its goroutine again.
 func (c *conn) awaitSubmitted() {
+	if c.submitted.run != nil {
+		c.submitted.run()
+	}
 	if c.submitted.batch != nil {
 		<-c.submitted.ended
 		c.endSubmitted()
@@ -113,7 +125,7 @@ func (c *conn) pollSubmitted() bool {
 // endSubmitted takes the connection's state back after replySubmitted has finished a batch of writes. If that has left
 // replies in pendingBatch, it prepares the batch for [conn.answer].
 func (c *conn) endSubmitted() {
-	c.submitted.batch = nil
+	c.submitted.batch, c.submitted.run = nil, nil
 	if c.pendingBatch == nil {
 		return
 	}
