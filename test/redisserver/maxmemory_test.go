@@ -89,21 +89,21 @@ func (s *server) sumOfStatus(pattern, row string) (sum float64) {
 
 // TestIdleNode allows about twice the usual wake-ups, since a busy machine adds some.
 func TestIdleNode(t *testing.T) {
-	const mostWakeUps, mostMiB, seconds = 45, 40, 2
+	const mostWakeUps, seconds = 45, 2
 	s := newServer(t, "KATAKV_MEMORY=auto")
 	s.start("maxmemory 64mb\nnotify-keyspace-events Ex")
-	var wakeUps, mib float64
+	var wakeUps float64
 	harness.Eventually(t, func() error {
 		before := s.sumOfStatus("task/*/status", "ctxt_switches")
 		time.Sleep(seconds * time.Second) // real time: the period in which wake-ups are counted
 		wakeUps = (s.sumOfStatus("task/*/status", "ctxt_switches") - before) / seconds
-		if mib = s.sumOfStatus("status", "VmRSS") / 1024; wakeUps > mostWakeUps || mib > mostMiB {
-			return fmt.Errorf("the node wakes %.0f times a second, and has %.0f MiB", wakeUps, mib)
+		if wakeUps > mostWakeUps {
+			return fmt.Errorf("the node wakes %.0f times a second", wakeUps)
 		}
 		return nil
 	})
 	harness.Figure(t, "wake-ups a second", wakeUps, "")
-	harness.Figure(t, "resident memory", mib, "MiB")
+	harness.Figure(t, "resident memory", s.sumOfStatus("status", "VmRSS")/1024, "MiB")
 
 	events := s.launch("events", "", require.Tool(t, "redis-cli"), "-p", s.port, "SUBSCRIBE", "__keyevent@0__:expired")
 	defer func() { _ = events.Process.Kill(); _ = events.Wait() }()

@@ -66,7 +66,6 @@ func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 		if small || runtimeBytes("/memory/classes/heap/objects:bytes") < unusedHeapBytes {
 			runtime.GC() // pools keep their buffers for one more collection
 			debug.FreeOSMemory()
-			releaseProgramPages()
 		}
 		w = idleWatch{cpu: clock.CPU(), released: heldBytes()}
 	}

@@ -3,11 +3,9 @@
 package daemon
 
 import (
-	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -73,25 +71,4 @@ func growOnHugePages(bytes int64) {
 		_ = unix.Madvise(step, unix.MADV_HUGEPAGE) // only an optimization
 	}
 	debug.FreeOSMemory()
-}
-
-// releaseProgramPages unmaps the resident pages of the program's code and constants. The start touches nearly all of
-// them, and an idle node needs few. They stay in the page cache, from which the kernel maps them again on their next
-// use. Mappings with modified pages are left alone: those have relocations, or the breakpoints of a debugger.
-func releaseProgramPages() {
-	program, err := os.Executable()
-	maps, _ := os.ReadFile("/proc/self/smaps") // without it nothing is released
-	var start, end uintptr
-	for line := range strings.Lines(string(maps)) {
-		fields := strings.Fields(line)
-		switch {
-		case err != nil || len(fields) < 2:
-		case !strings.HasSuffix(fields[0], ":"): // the first line of a mapping
-			if start, end = 0, 0; !strings.Contains(fields[1], "w") && strings.HasSuffix(line, " "+program+"\n") {
-				_, _ = fmt.Sscanf(fields[0], "%x-%x", &start, &end)
-			}
-		case fields[0] == "Anonymous:" && fields[1] == "0" && end > start:
-			_, _, _ = unix.Syscall(unix.SYS_MADVISE, start, end-start, unix.MADV_DONTNEED)
-		}
-	}
 }
