@@ -14,21 +14,15 @@ import (
 // The gate must not stretch timers further than the machine expects.
 const _ = uint64(machine.DozeInterval - doze.Interval)
 
-// runClock drives the node's timers until the node stops: the Raft ticks, and the router's deadlines and gossip. It
-// also sends gossip when the TLS certificate has been renewed.
+// runClock drives the node's timers until the node stops: the Raft ticks, and the router's deadlines and gossip.
 func (n *Node) runClock() {
 	ticks := clock.NewTicker(n.cfg.TickInterval)
 	defer ticks.Stop()
 	routes := clock.NewTimer(machine.RouterInterval)
 	defer routes.Stop()
-	expiry := n.certificateExpiry()
 	tick := func() {
 		n.machine.Tick(n.cfg.TickInterval)
 		n.executor.Tick()
-		if renewed := n.certificateExpiry(); renewed != expiry {
-			expiry = renewed
-			n.machine.GossipSoon()
-		}
 	}
 	for {
 		select {

@@ -153,7 +153,6 @@ func (n *Node) measure() {
 	var load affinity.Meter
 	var sizes sizes
 	var now wire.Measured
-	var full uint64
 	var refused []string
 	for round := 0; ; round++ {
 		if round%int(usage.Interval/copyInterval) == 0 {
@@ -169,11 +168,6 @@ func (n *Node) measure() {
 		}
 		if round%int(affinity.MeterInterval/copyInterval) == 0 {
 			n.measureLoad(&load)
-		}
-		// Gossip has a bit for each database that has recently rejected a write with OOM.
-		if bits := n.fullDatabases.bits(); bits != full {
-			full = bits
-			n.machine.GossipSoon()
 		}
 		if lines := n.refusalGossip(); !slices.Equal(lines, refused) {
 			refused = lines

@@ -73,14 +73,15 @@ func (m *Machine) GossipSoon() {
 	m.gossip.due = true
 }
 
-// checkIndexGossip schedules gossip if the state of this node's search indexes, in own, differs from what was last
-// sent. Comparing with the previous sample instead would miss a brief state that gossip has carried in between, and
-// peers would then keep that state.
-func (m *Machine) checkIndexGossip(own *wire.Gossip) {
+// checkGossip schedules gossip if this node's search indexes, full databases or certificate, in own, differ from what
+// was last sent. Comparing with the previous sample instead would miss a brief state that gossip has carried in
+// between, and peers would then keep that state.
+func (m *Machine) checkGossip(own *wire.Gossip) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	sent := &m.gossip.latest
-	m.gossip.due = m.gossip.due || own.Indexes != sent.Indexes || !slices.Equal(own.Reindexing, sent.Reindexing)
+	m.gossip.due = m.gossip.due || own.Indexes != sent.Indexes || !slices.Equal(own.Reindexing, sent.Reindexing) ||
+		own.FullDatabases != sent.FullDatabases || own.CertificateExpiry != sent.CertificateExpiry
 }
 
 // AnnounceEpoch makes the next CheckDeadlines tell all nodes that this one has the cluster map of an epoch.

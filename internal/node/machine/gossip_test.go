@@ -22,6 +22,7 @@ type host struct {
 	probed   []katakv.NodeID
 	told     map[katakv.NodeID]bool // by gossip
 	reply    *wire.MapReply
+	own      wire.Gossip
 }
 
 func (h *host) Cores() []machine.Core                     { return nil }
@@ -31,7 +32,8 @@ func (h *host) Time() replica.Time                        { return replica.Time{
 func (h *host) Publish(t *router.Topology)                { h.topology = t }
 func (h *host) Topology() *router.Topology                { return h.topology }
 func (h *host) SetGrants(map[katakv.NodeID]replica.Grant) {}
-func (h *host) Own() wire.Gossip                          { return wire.Gossip{} }
+func (h *host) Own() wire.Gossip                          { return h.own }
+func (h *host) Answered() uint64                          { return 0 }
 func (h *host) SetDozing(bool)                            {}
 func (h *host) ClockChanged(machine.ClockChange)          {}
 func (h *host) Judged(liveness.Verdict)                   {}
@@ -183,6 +185,32 @@ func TestAllHearWhoKnowsOfAClosedCluster(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
 		if told := tells(func(s *placement.Settings) { s.ReadOnly = readOnly }); told != nodes-1 {
 			t.Errorf("read-only=%v: %d nodes are told, want %d", readOnly, told, nodes-1)
+		}
+	}
+}
+
+// A state that begins and ends between two ticks may have been sent with another change.
+func TestGossipRetractsABriefState(t *testing.T) {
+	for name, c := range map[string]struct {
+		brief wire.Gossip
+		sends bool
+	}{
+		"no change":     {wire.Gossip{}, false},
+		"reindexing":    {wire.Gossip{Reindexing: []katakv.ShardID{1}}, true},
+		"full database": {wire.Gossip{FullDatabases: 1}, true},
+		"certificate":   {wire.Gossip{CertificateExpiry: 1}, true},
+	} {
+		m, h := start(t, 3)
+		m.Receive(2, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		h.own = c.brief
+		m.GossipSoon()
+		m.CheckDeadlines()
+		h.own = wire.Gossip{}
+		clear(h.told)
+		m.Tick(time.Second)
+		m.CheckDeadlines()
+		if h.told[2] != c.sends {
+			t.Errorf("%s: gossip was sent: %t, want %t", name, h.told[2], c.sends)
 		}
 	}
 }

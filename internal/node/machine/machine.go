@@ -185,7 +185,7 @@ func (m *Machine) Tick(interval time.Duration) {
 	m.ticked = now
 	limit := m.ExtendIfDelayed(StallLimit)
 	own := m.host.Own()
-	m.checkIndexGossip(&own)
+	m.checkGossip(&own)
 	t, disk, reindexing := m.host.Topology(), own.Disk(), own.Reindexing
 	self, alone := t.Self, t.Map != nil && len(t.Map.Nodes) == 1
 	for _, c := range m.host.Cores() {
