@@ -84,11 +84,11 @@ func (p *hybridParser) acceptOption(keyword string) bool {
 	return true
 }
 
-// acceptCount consumes the next argument if it is an integer, and returns it. Clauses of FT.HYBRID may begin with the
+// acceptCount consumes the next argument if parse accepts it, and returns it. Clauses of FT.HYBRID may begin with the
 // number of their arguments. ok is false if there is no such count.
-func (p *hybridParser) acceptCount() (count int, ok bool) {
+func (p *hybridParser) acceptCount(parse func([]byte) (int64, bool)) (count int, ok bool) {
 	if p.more() {
-		_, ok = syntax.ParseInt(p.rest[0])
+		_, ok = parse(p.rest[0])
 	}
 	if ok {
 		count = p.number(0)
@@ -101,7 +101,7 @@ func (p *hybridParser) acceptCount() (count int, ok bool) {
 // omit it then.
 func (p *hybridParser) counted(accept func() bool) {
 	clause := p.option
-	count, _ := p.acceptCount()
+	count, _ := p.acceptCount(syntax.ParseWholeNumber)
 	list := p.take(count)
 	// The parser temporarily sees only the counted arguments, so that accept cannot read past the clause.
 	after := p.rest
@@ -157,7 +157,7 @@ func (p *hybridParser) acceptAlias(score int) bool {
 // YIELD_SCORE_AS. The number of subqueries may precede it. The query is only kept as text, since it may refer to PARAMS
 // that follow.
 func (p *hybridParser) searchClause() {
-	if count, ok := p.acceptCount(); ok && count != 2 {
+	if count, ok := p.acceptCount(syntax.ParseWholeNumber); ok && count != 2 {
 		p.check(syntax.Invalidf("FT.HYBRID supports only two subqueries: SEARCH, then VSIM"))
 	}
 	if !p.acceptOption("search") {
@@ -237,7 +237,7 @@ func (p *hybridParser) acceptRangeOption() bool {
 // POLICY ADHOC selects an exact search, and BATCH_SIZE is validated and ignored. A count of all these arguments may
 // come first, and must then be right.
 func (p *hybridParser) filterClause() {
-	count, counted := p.acceptCount()
+	count, counted := p.acceptCount(syntax.ParseInt) // a word such as 1e3 is the query
 	end := len(p.rest) - count
 	for p.filter = p.word(); p.more(); {
 		if p.acceptOption("batch_size") {

@@ -130,6 +130,7 @@ func TestHybridStepsAndSyntax(t *testing.T) {
 		{rrf + "LOAD 6 @__key AS id @__score AS s LIMIT 0 1", "5: id k0 s 1"},
 		{rrf + "LOAD 1 @g APPLY @__score*4 AS x SORTBY 2 x ASC LIMIT 0 2", "5: g g2 x 1.33333333333, g g3 x 2"},
 		{rrf + "SORTBY 3 @g desc n MAX 1", "5: __key k4 __score 1 g g4 n 4"},
+		{rrf + "SORTBY 3.0 @g desc n MAX 1", "5: __key k4 __score 1 g g4 n 4"},
 		{rrf + "FILTER @__score<0.6 LOAD 1 n", "2: n 3, n 2"},
 		{rrf + "APPLY @__score>0.9 AS top GROUPBY 1 @top REDUCE SUM 1 @n AS sum LOAD 1 n SORTBY 1 @top", "2: top 0 sum 6, top 1 sum 4"},
 		{rrf + "LOAD * LIMIT 0 1", "5: n 0 t w0 g g0 v \x00\x00\x00\x00 padding "},
@@ -143,6 +144,8 @@ func TestHybridStepsAndSyntax(t *testing.T) {
 		{"SEARCH none VSIM @v $p FILTER 5 @g:{g3} POLICY BATCHES BATCH_SIZE 9 COMBINE RRF LOAD 1 n", "1: n 3"},
 		{"SEARCH none VSIM @v $p FILTER word POLICY ADHOC FILTER @n>3 LOAD 1 n", "1: n 4"},
 		{"SEARCH none VSIM @v \x00\x00\x80\x40 KNN 2 K 1 LOAD 1 n", "1: n 4"},
+		{"SEARCH none VSIM @v \x00\x00\x80\x40 KNN 2.0 K 1 LOAD 1 n", "1: n 4"},
+		{"SEARCH none VSIM @v \x00\x00\x80\x40 FILTER 1e3", "0: "},
 		{"SEARCH w2 SCORER BM25STD.NORM VSIM @v $p FILTER none COMBINE LINEAR 0", "1: __key k2 __score 0.3"},
 		{"SEARCH w2 SCORER BM25STD.TANH YIELD_SCORE_AS s VSIM @v $p FILTER none LOAD 1 n", "1: s 0.333333333333 n 2"},
 

@@ -64,7 +64,7 @@ func (s *HybridSteps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 // lets clients omit the @, which the parser of FT.AGGREGATE requires. The copy includes two more arguments, which may
 // be MAX and its number. ASC or DESC is a direction only directly after a property.
 func markSortKeys(args [][]byte) [][]byte {
-	count, _ := syntax.ParseInt(args[1])
+	count, _ := syntax.ParseWholeNumber(args[1])
 	end := 2 + int(min(max(count, 0), int64(len(args)-2)))
 	args = slices.Clone(args[:min(end+2, len(args))])
 	keys, followsProperty := args[2:end], false
