@@ -120,13 +120,8 @@ type redis struct {
 func (r *redis) start(t *testing.T) {
 	t.Helper()
 	_, port, _ := net.SplitHostPort(r.addr)
-	process, err := redisproc.Start(t.Context(), r.server, r.dir, port, "--appendonly", "yes",
+	r.process = require.RedisProcess(t, r.server, r.dir, port, "--appendonly", "yes",
 		"--appendfsync", r.appendfsync, "--no-appendfsync-on-rewrite", "no", "--auto-aof-rewrite-percentage", "0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.process = process
-	t.Cleanup(func() { process.Stop(0) })
 	ctx, cancel := context.WithTimeout(t.Context(), redisPatience)
 	defer cancel()
 	require.Eventually(t, redisPatience, func() error {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -32,11 +31,7 @@ func startRedisSentinel(t *testing.T, program, master string, downAfter time.Dur
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	sentinel, err := redisproc.Start(t.Context(), tool(t, program), dir, require.FreePort(t), filepath.Join(dir, "conf"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { sentinel.Stop(0) })
+	sentinel := require.RedisProcess(t, tool(t, program), dir, require.FreePort(t), filepath.Join(dir, "conf"))
 	return sentinel.Addr
 }
 

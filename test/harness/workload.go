@@ -12,11 +12,12 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (
-	bankAccounts, bankBalance = 16, 1000
+	bankAccounts, bankBalance = 16, workload.Deposit
 	chainLinks                = 12
 	sessionKeys               = 50
 	// sessionEpoch is in the year 2100, in milliseconds since 1970. Sessions expire after it.

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// deposit is the initial balance of each account.
-	deposit = 1000
+	// Deposit is the initial balance of each account.
+	Deposit = 1000
 	// maxAmount is the largest transfer of a [Bank].
 	maxAmount = 100
 )
@@ -63,7 +63,7 @@ func (b *Bank) Transfer(c *Client, done func()) {
 		default:
 			deposits := Command{"msetnx"}
 			for _, account := range b.Accounts {
-				deposits = append(deposits, account, strconv.Itoa(deposit))
+				deposits = append(deposits, account, strconv.Itoa(Deposit))
 			}
 			c.Send(NoRetry(deposits), func(Result) { done() })
 		}
@@ -157,7 +157,7 @@ func (b *Bank) checkBalances(opened bool, replies []check.Reply) error {
 	for _, n := range balances {
 		total += n
 	}
-	if want := int64(len(balances) * deposit); total != want {
+	if want := int64(len(balances) * Deposit); total != want {
 		return fmt.Errorf("a transaction was not atomic: balances %v total %d, expected %d", balances, total, want)
 	}
 	b.opened = true

@@ -22,7 +22,6 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/paging"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
-	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -50,12 +49,8 @@ func startTestServer(t *testing.T, program string, args ...string) *testServer {
 	if program == "" {
 		t.Skip("this server is not installed in .bin/servers")
 	}
-	process, err := redisproc.Start(t.Context(), program, t.TempDir(), require.FreePort(t),
+	process := require.RedisProcess(t, program, t.TempDir(), require.FreePort(t),
 		append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { process.Stop(0) })
 	s := &testServer{t: t, addr: process.Addr}
 	require.Eventually(t, time.Minute, func() (err error) {
 		s.conn, err = (&remote.Server{Addr: s.addr}).Dial(t.Context())

@@ -537,12 +537,13 @@ func TestAnElectionUnderWayIsNotBegunAnew(t *testing.T) {
 	}
 }
 
-// Only the former leader can win, but its own pre-vote was lost, and its ticks are slow because it was delayed.
-func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
-	h := newHarness(t, 3, 1)
+// deposeLongerLog isolates the leader of shard 1, with an entry that the others lack, until it steps down.
+func deposeLongerLog(t *testing.T) (h *harness, ahead, behind int) {
+	t.Helper()
+	h = newHarness(t, 3, 1)
 	h.elect()
-	ahead := h.leader(1)
-	behind := (ahead + 1) % 3
+	ahead = h.leader(1)
+	behind = (ahead + 1) % 3
 	h.cores[ahead].Submit(h.request(1, "incr"))
 	for range 8 * core.DefaultElectionTicks {
 		h.talk(ahead)
@@ -552,6 +553,12 @@ func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
 	if h.cores[ahead].Status()[1].Leads {
 		t.Fatal("the isolated leader has not stepped down")
 	}
+	return h, ahead, behind
+}
+
+// Only the former leader can win, but its own pre-vote was lost, and its ticks are slow because it was delayed.
+func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
+	h, ahead, behind := deposeLongerLog(t)
 	for range 3 * core.DefaultElectionTicks {
 		h.cores[behind].Tick()
 		h.talk(ahead, behind)
@@ -563,16 +570,7 @@ func TestLongerLogCampaignsAgainWhenAsked(t *testing.T) {
 
 // Only one candidate can win, and its request for a vote is lost. It must not wait for Raft's random timeout.
 func TestCandidateRepeatsALostVoteRequest(t *testing.T) {
-	h := newHarness(t, 3, 1)
-	h.elect()
-	ahead := h.leader(1)
-	behind := (ahead + 1) % 3
-	h.cores[ahead].Submit(h.request(1, "incr"))
-	for range 8 * core.DefaultElectionTicks {
-		h.talk(ahead)
-		h.cores[ahead].Tick()
-	}
-	h.talk(ahead)
+	h, ahead, behind := deposeLongerLog(t)
 	lost := false
 	asksForVote := func(f core.Frame) bool {
 		return slices.ContainsFunc(f.Message.Items, func(item wire.RaftItem) bool {

@@ -75,7 +75,13 @@ func FreeAddr(t testing.TB) string {
 func redis(t testing.TB, program, port string, args []string) (addr string) {
 	t.Helper()
 	// With the default hz, each blocking command may take up to 100 ms longer.
-	server, err := redisproc.Start(t.Context(), program, t.TempDir(), port, append([]string{"--hz", "500"}, args...)...)
+	return RedisProcess(t, program, t.TempDir(), port, append([]string{"--hz", "500"}, args...)...).Addr
+}
+
+// RedisProcess is [redisproc.Start] for a server that stops with the test. A failed test shows its log.
+func RedisProcess(t testing.TB, program, dir, port string, args ...string) *redisproc.Server {
+	t.Helper()
+	server, err := redisproc.Start(t.Context(), program, dir, port, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,5 +91,5 @@ func redis(t testing.TB, program, port string, args []string) (addr string) {
 			t.Logf("Redis's log:\n%s", server.Log())
 		}
 	})
-	return server.Addr
+	return server
 }
