@@ -10,6 +10,9 @@ import (
 // HasLastIndex reports whether a node has the only replica of a shard that can answer searches. Without that replica,
 // searches would fail until another one has built its indexes. Nodes that are stopping do not count, except this one.
 func HasLastIndex(s *placement.Shard, reports []Report, node katakv.NodeID) bool {
+	if s.Slots == nil { // the meta shard has no indexes
+		return false
+	}
 	own := find(reports, node)
 	if r, ok := s.ReplicaOn(node); !ok || r.Quarantined || !own.Heard || own.IndexStamp == 0 ||
 		slices.Contains(own.Reindexing, s.ID) {
@@ -24,7 +27,5 @@ func HasLastIndex(s *placement.Shard, reports []Report, node katakv.NodeID) bool
 }
 
 func hasAnyLastIndex(m *placement.Map, reports []Report, node katakv.NodeID) bool {
-	return slices.ContainsFunc(m.Shards, func(s placement.Shard) bool {
-		return s.Slots != nil && HasLastIndex(&s, reports, node)
-	})
+	return slices.ContainsFunc(m.Shards, func(s placement.Shard) bool { return HasLastIndex(&s, reports, node) })
 }

@@ -58,7 +58,7 @@ func (c *Controller) mayPromote(s *placement.Shard, ready []katakv.ReplicaID) bo
 // are.
 func (c *Controller) keepsIndexes(s *placement.Shard, removed katakv.ReplicaID) bool {
 	r, found := s.Replica(removed)
-	return !found || s.Slots == nil || !affinity.HasLastIndex(s, c.liveness.Reports, r.Node)
+	return !found || !affinity.HasLastIndex(s, c.liveness.Reports, r.Node)
 }
 
 // keepsMajority reports whether most voters of the shard are on live nodes after one replica is removed and another is

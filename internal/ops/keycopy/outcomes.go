@@ -36,8 +36,6 @@ func (r *run) refusedLocked() (refused []KeyProblem) {
 	return refused
 }
 
-var errManyRefused = fmt.Errorf("the target rejected more than %d keys", maxRefused)
-
 // recordRefusal handles the error of writing a key. If the target will never accept the value, it records the key for
 // the report and returns nil, so that the run continues. It returns any other error for a retry, and fails once
 // maxRefused keys were rejected.
@@ -48,7 +46,7 @@ func (r *run) recordRefusal(key Key, err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, known := r.mu.refused[key]; !known && len(r.mu.refused) >= maxRefused {
-		return fmt.Errorf("%w, most recently with: %w", errManyRefused, err)
+		return remote.Permanentf("the target rejected more than %d keys, most recently with: %w", maxRefused, err)
 	}
 	r.mu.refused[key] = err.Error()
 	return nil

@@ -67,7 +67,7 @@ func (r *run) succeeded() {
 // failed records a failure for the progress report, and returns nil if the caller should retry. It returns an error if
 // the failure is permanent, access is denied, or nothing in the run has succeeded for GiveUpAfter.
 func (r *run) failed(err error) error {
-	if remote.IsPermanent(err) || remote.IsDenied(err) || errors.Is(err, errManyRefused) {
+	if remote.IsPermanent(err) || remote.IsDenied(err) {
 		return err
 	}
 	r.mu.Lock()

@@ -258,8 +258,12 @@ func (e *Election) Campaign() {
 	// A replica that has missed a change of members may be unable to win, while a new voter waits for it. That voter's
 	// answer does not count here, but the request makes it campaign: see answerVote. A replica that has just won must
 	// not ask, since its followers would conclude that it no longer leads, and stop honoring their lease grants.
+	if s.RaftState != raft.StatePreCandidate {
+		return
+	}
+	known := e.raft.voters()
 	for _, id := range e.target.Voters {
-		if s.RaftState == raft.StatePreCandidate && !slices.Contains(e.raft.voters(), uint64(id)) {
+		if !slices.Contains(known, uint64(id)) {
 			e.request(raftpb.MsgPreVote, uint64(id), s.GetTerm()+1)
 		}
 	}
