@@ -36,7 +36,6 @@ type Field struct {
 
 // Metrics are measurements of one node.
 type Metrics struct {
-	Node     katakv.NodeID
 	Boot     katakv.BootID
 	Leading  int
 	Replicas int
@@ -78,7 +77,7 @@ type CoreTimes struct {
 
 // Metrics returns the measurements of this node. Most are zero while it waits for a cluster.
 func (n *Node) Metrics() Metrics {
-	out := Metrics{Node: n.Topology().Self, DiskNearlyFull: n.disk.status().NearlyFull}
+	out := Metrics{DiskNearlyFull: n.disk.status().NearlyFull}
 	m := n.backend.Load()
 	if m == nil {
 		return out

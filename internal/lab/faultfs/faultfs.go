@@ -28,8 +28,8 @@ type Faults struct {
 
 	// FailWrites and FailReads are how many writes and reads fail with EIO; Forever means all.
 	FailWrites, FailReads int
-	// WriteDelay is added to each write, and a random duration up to WriteJitter.
-	WriteDelay, WriteJitter time.Duration
+	// WriteDelay is added to each write.
+	WriteDelay time.Duration
 
 	// Full makes writes and allocations fail with ENOSPC after FullAfterBytes more bytes. The write that reaches the
 	// limit is short. Then creating files and directories fails too. Overwriting counts as well, as on a disk that

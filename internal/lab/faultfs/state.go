@@ -124,7 +124,7 @@ func (s *state) beforeWrite(ctx context.Context, n *node, bytes int) (allowed in
 		return bytes, 0
 	}
 	faults := s.get()
-	if errno := pause(ctx, nil, s.draw(faults.WriteDelay, faults.WriteJitter)); errno != 0 {
+	if errno := pause(ctx, nil, faults.WriteDelay); errno != 0 {
 		return 0, errno
 	}
 	s.mu.Lock()

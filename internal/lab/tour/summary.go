@@ -18,7 +18,6 @@ type Summary struct {
 	Version    string
 	Date       time.Time
 	Processors int
-	Keys       int
 	Took       time.Duration
 	// Ran are the completed steps, in their usual order.
 	Ran   []string

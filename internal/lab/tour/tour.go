@@ -221,7 +221,6 @@ func (t *tour) loadKeys(ctx context.Context) error {
 		return fmt.Errorf("load the keys: %w", err)
 	}
 	took := clock.Monotonic() - began
-	t.summary.Keys = all
 	t.screen.line("%s keys are loaded, each on the disks of a majority: %s, %s a second.",
 		thousands(all), milliseconds(took),
 		thousands(int(float64(all)/took.Seconds())))

@@ -172,7 +172,6 @@ func (q *queue) connection() (net.Conn, string) {
 func (q *queue) stats(s *PeerStats) {
 	q.mu.Lock()
 	s.Connected = q.mu.state == stateUp
-	s.Address = q.mu.address
 	s.QueuedBytes = len(q.mu.pending) + q.mu.writingBytes
 	q.mu.Unlock()
 	s.Sent, s.Dropped = q.counters.sent.Load(), q.counters.dropped.Load()

@@ -10,9 +10,8 @@ import (
 
 // PeerStats has counters of one class of messages between this node and another, since Start.
 type PeerStats struct {
-	Node    katakv.NodeID
-	Class   wire.Class
-	Address string // of the last connection for sending
+	Node  katakv.NodeID
+	Class wire.Class
 
 	Connected   bool   // for sending
 	Connects    uint64 // how often a connection for sending was made

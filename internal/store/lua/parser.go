@@ -209,7 +209,7 @@ func (p *parser) statement() stmt {
 			name := p.expect(nameToken)
 			// The name is declared before the body is parsed, so that the function can call itself.
 			v := p.declare(name.text)
-			return &localFunctionStmt{v, p.functionBody(name.text, false, line)}
+			return &localFunctionStmt{v, p.functionBody(false, line)}
 		}
 		return p.localStatement()
 	case "return":
@@ -317,17 +317,17 @@ func (p *parser) forStatement(line int) stmt {
 func (p *parser) functionStatement(line int) stmt {
 	p.advance()
 	name := p.expect(nameToken)
-	target, full, method := p.resolve(name.text, name.line), name.text, false
+	target, method := p.resolve(name.text, name.line), false
 	for p.token.kind == "." || p.token.kind == ":" {
 		method = p.token.kind == ":"
 		p.advance()
 		field := p.expect(nameToken)
-		target, full = &indexExpr{target, &constExpr{constant(field.text)}, field.line}, full+"."+field.text
+		target = &indexExpr{target, &constExpr{constant(field.text)}, field.line}
 		if method {
 			break
 		}
 	}
-	return &assignStmt{[]expr{target}, []expr{p.functionBody(full, method, line)}, line}
+	return &assignStmt{[]expr{target}, []expr{p.functionBody(method, line)}, line}
 }
 
 // localStatement parses Lua's "local a, b = values", after the keyword. The variables are declared only after the
@@ -378,10 +378,10 @@ func (p *parser) expressionStatement() stmt {
 // functionBody parses a Lua function from its parameter list to its "end", in a scope of its own. A method gets the
 // implicit first parameter self. A variadic function gets the local variable arg, in which Lua 5.1 still offers the
 // extra arguments as a table.
-func (p *parser) functionBody(name string, method bool, line int) *functionExpr {
+func (p *parser) functionBody(method bool, line int) *functionExpr {
 	p.enter(0) // rejects a script that nests too deeply
 	defer p.leave()
-	f := &funcState{parent: p.function, proto: &proto{chunk: p.chunkName, name: name, line: line}}
+	f := &funcState{parent: p.function, proto: &proto{chunk: p.chunkName, line: line}}
 	p.function = f
 	if method {
 		f.proto.parameters = append(f.proto.parameters, p.declare("self"))

@@ -125,7 +125,7 @@ func (p *parser) simpleExpression() expr {
 		return p.table()
 	case "function":
 		p.advance()
-		return p.functionBody("", false, t.line)
+		return p.functionBody(false, t.line)
 	}
 	return p.suffixedExpression()
 }

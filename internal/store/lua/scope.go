@@ -24,7 +24,6 @@ type funcState struct {
 // proto is a compiled function. All its closures share it.
 type proto struct {
 	chunk string
-	name  string
 	line  int
 	// slots is the largest number of local variables at a time, including the parameters.
 	slots int

@@ -8,7 +8,6 @@ type Stats struct {
 	DiskBytes int64
 	// LiveBytes is the size of all live records.
 	LiveBytes int64
-	Replicas  int
 	// Tombstones is the number of destroyed replicas that the log still knows.
 	Tombstones int
 
@@ -28,7 +27,7 @@ type Stats struct {
 func (l *Log) Stats() Stats {
 	s := l.counters
 	s.Segments, s.SpareSegments = len(l.segments), len(l.spares)
-	s.Replicas, s.Tombstones = len(l.replicas), len(l.tombstones)
+	s.Tombstones = len(l.tombstones)
 	s.DiskBytes = int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes
 	for i := range l.segments {
 		s.DiskBytes += l.segments[i].size

@@ -453,9 +453,7 @@ func (x *Indexer) Counts() Counts {
 
 // Status describes one index in one replica. It may lag behind writes.
 type Status struct {
-	Shard katakv.ShardID
 	Index uint64
-	Name  string
 	// Building is set during a backfill.
 	Building bool
 	Progress float64
@@ -473,8 +471,7 @@ func (x *Indexer) Status() (rows []Status) {
 	for p := range x.partitionsLocked() {
 		s, sum := &p.state, sizeOf(p.state.segments)
 		rows = append(rows, Status{
-			Shard: p.replica.shard, Index: p.index.ID, Name: p.index.Name,
-			Building: s.building(), Progress: s.progress(p.index),
+			Index: p.index.ID, Building: s.building(), Progress: s.progress(p.index),
 			Documents: sum.entries, Segments: len(s.segments), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
 		})
 	}

@@ -122,7 +122,7 @@ func (s *state) progress(ix *definition) float64 {
 }
 
 func (s *state) buildingError(ix *definition) error {
-	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.segments).entries}
+	return &BuildingError{Progress: s.progress(ix)}
 }
 
 // segmentRef is a state's reference to an immutable segment: where it is stored, and which entries are deleted in that

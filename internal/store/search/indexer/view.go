@@ -29,8 +29,7 @@ func (v *View) Content(key []byte) (schema.Content, error) { return v.update.con
 
 // BuildingError means that a replica is still indexing existing keys.
 type BuildingError struct {
-	Progress  float64 // from 0 to below 1
-	Documents int     // indexed so far
+	Progress float64 // from 0 to below 1
 }
 
 // Error implements error.
