@@ -91,8 +91,9 @@ func (s *submission) finish(now time.Duration) {
 	s.node.loneWrites.end(now)
 	if router.AnySpooled(s.stage.Calls) {
 		go func() {
+			defer func() { s.proceed(clock.Monotonic()) }()
+			defer panics.Recover("pipeline", s.fail)
 			s.stage.Receiver.Claim(s.stage.Calls)
-			s.proceed(clock.Monotonic())
 		}()
 		return
 	}
