@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -29,15 +30,17 @@ type workspace struct {
 	envelopes []envelope
 	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
 	multis [][]queuedCommand
-	// publishes is set if one of those is PUBLISH, which is executed when its reply is written.
+	// publishes is set once the batch has a PUBLISH. That is executed when its reply is written, so later scripts keep
+	// their messages until then too.
 	publishes bool
 	picked    picked
 	// firstArgs are those of the first call as the client sent them, for the slow log.
 	firstArgs [][]byte
 	// asksFrequency is set if one of the calls is OBJECT FREQ, which may wait for other nodes.
 	asksFrequency bool
-	// errors are the replies to commands that were refused before they became a call.
-	errors []earlyError
+	deferred      []deferred
+	// defers is set if one of those is a control command.
+	defers bool
 	bytes  int
 	// control is the command that ended the batch because the server answers it itself, or nil.
 	control     *command.Spec
@@ -48,12 +51,6 @@ type workspace struct {
 	writer *resp.Writer
 	// arena is reusable memory for the arguments of commands on the fast path.
 	arena *resp.Arena
-}
-
-// earlyError is the error for a rejected command. Its reply goes before that of the call at position before.
-type earlyError struct {
-	before int
-	err    *katakv.Error
 }
 
 // workspaces is shared by all servers of the process. It holds about as many as there are busy connections.
@@ -76,25 +73,25 @@ func (w *workspace) release() {
 
 // clear empties the batch and drops its references, so that the pool keeps no values alive.
 func (w *workspace) clear() {
-	w.publishes = false
+	w.publishes, w.defers = false, false
 	clear(w.calls)
 	clear(w.envelopes)
-	clear(w.errors)
-	w.calls, w.envelopes, w.errors, w.bytes = w.calls[:0], w.envelopes[:0], w.errors[:0], 0
+	clear(w.deferred)
+	w.calls, w.envelopes, w.deferred, w.bytes = w.calls[:0], w.envelopes[:0], w.deferred[:0], 0
 	w.control, w.controlArgs, w.unbatched, w.multis, w.firstArgs = nil, nil, nil, nil, nil
 	w.topology, w.endReason, w.executed, w.asksFrequency = nil, nil, false, false
 	w.picked.clear()
 }
 
 func (w *workspace) full() bool {
-	return len(w.calls)+len(w.errors) >= maxBatchCommands || w.bytes >= maxBatchBytes
+	return len(w.calls)+len(w.deferred) >= maxBatchCommands || w.bytes >= maxBatchBytes
 }
 
 func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 	c.server.recorder.CountRejected(args, err)
 	c.recordRefusal(c.specOf(args), err)
 	c.endCachingChoice()
-	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
+	w.deferred = append(w.deferred, deferred{before: len(w.calls), err: err})
 }
 
 // collect parses buffered commands into a batch of data commands, and records an error for each command that it
@@ -103,9 +100,7 @@ func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 // Any other error means that the input is not valid RESP, and the connection must end.
 func (c *conn) collect(w *workspace, topology *router.Topology) error {
 	w.clear()
-	// The PUBLISH of a batched MULTI runs only when its reply is written. A later script's messages must not overtake
-	// it.
-	for !w.full() && (!w.publishes || !c.nextMayPublish()) {
+	for !w.full() {
 		args, err := c.parser.Next()
 		if err != nil {
 			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch
@@ -141,6 +136,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 		case c.push.Monitoring() && usesKeyspace(spec):
 			c.rejectCommand(w, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(w, topology): // the whole transaction has joined the batch as one call
+		case c.deferControl(w, queuedCommand{spec, args}, topology):
 		// The batch ends before a command that cannot join it. That command runs only after execute has finished the
 		// batch, so it sees the effects of all earlier commands, and its reply follows theirs.
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
@@ -175,7 +171,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	// OBJECT FREQ may need an estimate from other nodes after the batch has run.
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
-	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads()})
+	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads(), KeepsMessages: w.publishes})
 	w.envelopes = append(w.envelopes, e)
 	c.endCachingChoice() // CLIENT CACHING applies to one command only
 	return true
@@ -259,49 +255,50 @@ func (c *conn) execute(w *workspace) bool {
 			c.flush(w)
 			return false
 		}
-		c.run(w.calls, w.envelopes, w.topology)
+		c.run(w, 0, len(w.calls))
 		c.finishBatch(w)
 	} else if !w.executed {
 		c.recordPicked(&w.picked, nil, c.lapStart, 0) // rejected commands, for hot keys and MONITOR
 	}
 	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
 	// batch.
-	topology := w.topology
-	c.holdReplies(w.calls, func() { c.run(w.calls, w.envelopes, topology) })
-	// Clients match replies to commands only by their order. Commands that collect has rejected are not among the
-	// calls, so their errors are merged back in at the positions where they arrived.
-	early := w.errors
-	for i := range w.calls {
-		for len(early) > 0 && early[0].before == i {
-			w.writer.Error(early[0].err.Error())
-			early = early[1:]
-		}
-		// A postponed call has not run yet. It runs now, after the replies before it are sent.
-		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
-			return false
-		}
-		c.replies.unwritten -= w.calls[i].Reply.Bytes()
-		c.absorb(&w.calls[i])
-		c.writeCall(w, topology, i)
-		w.calls[i].Reply = command.Reply{} // it was written: release its memory before the others are
-		if w.writer.Len() >= c.replies.small && !c.spill(w) {
-			if !c.flush(w) {
-				return false
-			}
-			c.replies.releaseSent()
-		}
-	}
-	for _, e := range early {
-		w.writer.Error(e.err.Error())
-	}
-	// As in Redis, a command that is rejected inside MULTI makes EXEC abort. EXEC is a control command and ends the
-	// batch, so this always happens before it runs.
-	if len(w.errors) > 0 {
-		c.transaction.fail()
+	c.holdReplies(w.calls, func() { c.run(w, 0, len(w.calls)) })
+	if !c.writeBatch(w) {
+		return false
 	}
 	c.replies.release() // now, because a control command may follow that waits for long
 	defer c.outbox.Release()
 	return c.outbox.Len() == 0 || c.flush(w)
+}
+
+// writeBatch encodes the replies of an executed batch in the order of its commands. It returns false if the connection
+// must end.
+func (c *conn) writeBatch(w *workspace) (connected bool) {
+	queue, failed, connected := w.deferred, false, true
+	// The messages that belong to applied writes are published even if the client has gone.
+	for i := 0; i < len(w.calls) && (connected || w.publishes); i++ {
+		call := &w.calls[i]
+		queue = c.answerDeferred(w, queue, i, failed)
+		// A postponed call has not run yet. It runs now, after the replies before it are sent.
+		if call.Postponed() && (!connected || !c.runPostponed(w, i)) {
+			return false
+		}
+		failed = failed || w.defers && pipeline.Interrupted(w.calls[i:i+1])
+		if c.replies.unwritten -= call.Reply.Bytes(); call.KeepsMessages {
+			c.publishMessages(&call.Reply)
+		}
+		c.absorb(call)
+		c.writeCall(w, w.topology, i)
+		call.Reply = command.Reply{} // it was written: release its memory before the others are
+		if !connected {
+			w.writer.Reset()
+		} else if w.writer.Len() >= c.replies.small && !c.spill(w) {
+			connected = c.flush(w)
+			c.replies.releaseSent()
+		}
+	}
+	c.answerDeferred(w, queue, len(w.calls), failed)
+	return connected
 }
 
 // isPostponed reports whether a reply means that its command was not executed, and must be sent again.
@@ -312,7 +309,7 @@ func isPostponed(r *command.Reply) bool {
 // runPostponed executes the calls from position i on that were postponed because the replies of the batch took too much
 // memory. It sends the replies before them first, so that a connection holds a bounded amount. It returns false if the
 // connection must end.
-func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool {
+func (c *conn) runPostponed(w *workspace, i int) bool {
 	if !c.flush(w) {
 		return false
 	}
@@ -320,12 +317,12 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	if !c.awaitPauseFor(w.calls[i:]...) {
 		return false
 	}
-	calls, envelopes, n := w.calls[i:], w.envelopes[i:], 1
+	calls, n := w.calls[i:], 1
 	for n < len(calls) && calls[n].Postponed() {
 		n++
 	}
-	c.run(calls[:n], envelopes[:n], topology)
-	c.holdReplies(calls, func() { c.run(calls, envelopes, topology) })
+	c.run(w, i, i+n)
+	c.holdReplies(calls, func() { c.run(w, i, len(w.calls)) })
 	return true
 }
 

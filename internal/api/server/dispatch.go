@@ -57,11 +57,15 @@ func runsApart(call *router.Call) bool {
 	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
 }
 
-// run executes the commands of a pipeline in order, and fills in their replies.
-func (c *conn) run(calls []router.Call, envelopes []envelope, topology *router.Topology) {
+// run executes a range of the calls of w in order, and fills in their replies.
+func (c *conn) run(w *workspace, from, to int) {
+	calls, envelopes := w.calls[from:to], w.envelopes[from:to]
 	admitted := c.replies.awaitCapacity(calls)
 	for len(calls) > 0 {
-		batch := c.nextBatch(calls, envelopes, topology)
+		batch := c.nextBatch(calls, envelopes, w.topology)
+		if w.defers { // writes with other commands between them are no bulk write
+			batch.Order = router.OrderStrict
+		}
 		// If the user has lost a permission since the commands were parsed, the batch ends before the first forbidden
 		// call, which the next iteration refuses.
 		switch permitted := c.permittedCalls(batch.Calls); {

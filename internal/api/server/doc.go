@@ -10,8 +10,8 @@
 //	read ──> parse all complete commands ──> batch of calls ──> Backend.Run ──> replies in order ──> write
 //
 // Consecutive data commands form one batch, bounded in number and bytes. Commands about the connection or the
-// server stand between batches, so each sees the effects of what was sent before it. The replies of everything
-// that was read together leave in one write.
+// server stand between batches or are deferred, so each sees the effects of what was sent before it. The replies of
+// everything that was read together leave in one write.
 //
 // Most batches take a shortcut. Reads go to Backend.TryRead. Writes go to Backend.TrySubmit, and a goroutine of the
 // node sends their replies.

@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -223,9 +222,7 @@ func (r *request) writeExecuted(
 	for _, q := range commands {
 		if q.runsOnShards() {
 			// A script's messages were kept in its reply, to stay in order with the transaction's PUBLISH commands.
-			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
-				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
-			})
+			r.publishMessages(&answers[0])
 			if isFlush(q.spec) && answers[0].Err == nil { // as in Redis, a flush also drops search indexes
 				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}

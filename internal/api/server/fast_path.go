@@ -79,7 +79,7 @@ func (c *conn) tryFastPath() bool {
 // isSimple reports whether a batch has all the input, and only data commands that may run now.
 func (c *conn) isSimple(w *workspace) bool {
 	return errors.Is(w.endReason, resp.ErrIncomplete) && !c.parser.Pending() && len(w.calls) > 0 &&
-		len(w.errors) == 0 && !w.asksFrequency && c.server.pauses.current.Load() == nil
+		len(w.deferred) == 0 && !w.asksFrequency && c.server.pauses.current.Load() == nil
 }
 
 // tryReadBatch answers a batch of reads without waiting, for the fast path. Scripts and SORT are excluded, because they

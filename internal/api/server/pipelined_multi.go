@@ -49,19 +49,6 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	return true
 }
 
-// nextMayPublish reports whether the next command in the input may run a script, without consuming it. A script's
-// pub/sub messages would overtake the PUBLISH commands of transactions in the same batch, which run only when their
-// replies are written. If the command cannot be identified, the answer is true.
-func (c *conn) nextMayPublish() bool {
-	defer c.parser.Rewind(c.parser.Bookmark())
-	args := c.parser.Lookahead()
-	if args == nil {
-		return c.parser.Pending()
-	}
-	spec, refusal := c.resolve(args)
-	return refusal != nil || spec.Flags.Has(command.SpecScript) || spec.Group == command.GroupKata
-}
-
 // lookaheadToExec parses ahead from a MULTI to its EXEC, so that the transaction can join a batch. It returns the
 // queued commands, and those of them that run on shards: all but PUBLISH. It returns none if a command is rejected,
 // changes the connection or has not arrived, or if they exceed maxBatchBytes.

@@ -26,7 +26,7 @@ func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	crossSlot.Calls = make([]Call, len(t.Commands))
 	for i, op := range t.Commands {
 		op.DB, op.ScriptRules = t.DB, whole.Operation.ScriptRules
-		crossSlot.Calls[i] = Call{Operation: op, Tracked: whole.Tracked}
+		crossSlot.Calls[i] = Call{Operation: op, Tracked: whole.Tracked, KeepsMessages: whole.KeepsMessages}
 	}
 	run(crossSlot)
 	whole.Reply = crossSlot.AtomicReply()
