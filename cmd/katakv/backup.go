@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
@@ -43,7 +43,7 @@ to start over.`,
   katakv restore /backups/2026-03-01 --addr 127.0.0.1:8400`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bytesPerSecond, err := config.ParseBytes(rate)
+			bytesPerSecond, err := bytesize.Parse(rate)
 			if err != nil {
 				return usagef("--rate: %w", err)
 			}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 )
@@ -56,7 +56,7 @@ func (f *copyFlags) register(cmd *cobra.Command) {
 // file.
 func (f *copyFlags) runE(run func(context.Context, string, keycopy.Config) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		rate, err := config.ParseBytes(f.rate)
+		rate, err := bytesize.Parse(f.rate)
 		if err != nil {
 			return usagef("--rate: %w", err)
 		}

@@ -1,18 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/spf13/pflag"
-
-	"github.com/katakv/katakv/cmd/katakv/clusterconfig"
 	"github.com/katakv/katakv/cmd/katakv/config"
 )
 
@@ -93,31 +88,6 @@ func TestChartVersion(t *testing.T) {
 	chart, err := os.ReadFile("../../deploy/helm/katakv/Chart.yaml")
 	if want := "\nversion: " + version + "\nappVersion: " + version + "\n"; err != nil || !strings.Contains(string(chart), want) {
 		t.Errorf("Chart.yaml lacks %q (%v)", want, err)
-	}
-}
-
-func TestChartKnowsAllSettings(t *testing.T) {
-	data, err := os.ReadFile("../../deploy/helm/katakv/values.schema.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var schema struct {
-		Properties map[string]struct{ PropertyNames struct{ Enum []string } }
-	}
-	if err := json.Unmarshal(data, &schema); err != nil {
-		t.Fatal(err)
-	}
-	var initial, cluster []string
-	flags := &pflag.FlagSet{}
-	new(settingsFlags).add(flags)
-	flags.VisitAll(func(f *pflag.Flag) { initial = append(initial, f.Name) })
-	for _, s := range clusterconfig.Settings {
-		cluster = append(cluster, s.Name)
-	}
-	for group, want := range map[string][]string{"nodeSettings": config.Names(), "initialSettings": initial, "clusterSettings": cluster} {
-		if got := schema.Properties[group].PropertyNames.Enum; !slices.Equal(got, want) {
-			t.Errorf("values.schema.json, %s: got %q, want %q", group, got, want)
-		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/ops/keycopy"
@@ -100,7 +100,7 @@ func surveyText(s *importer.Survey, rate int64) string {
 	}
 	if rate > 0 && s.Bytes > rate {
 		_, _ = fmt.Fprintf(&b, "Copying takes at least %s at --rate %s, and comparing as long again.\n",
-			secondsText(float64(s.Bytes)/float64(rate)), config.FormatBytes(rate))
+			secondsText(float64(s.Bytes)/float64(rate)), bytesize.Format(rate))
 	}
 	if !s.Follows {
 		b.WriteString("It does not support PSYNC: set notify-keyspace-events to KA, and import with --events.\n")

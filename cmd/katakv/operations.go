@@ -149,8 +149,8 @@ func setOperation() *operation {
 	long := strings.Builder{}
 	long.WriteString("Change settings of the running cluster. Several settings are applied atomically;\n" +
 		"follow and read-only must be set alone.\n")
-	for _, s := range clusterconfig.Settings {
-		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.Name, s.Kind, s.Default, s.Usage)
+	for _, s := range placement.SettingTable {
+		fmt.Fprintf(&long, "\n  %s=%s (default %s)\n      %s", s.Name, s.Kind(), s.Default, s.Usage)
 	}
 	return &operation{
 		use:   "set NAME=VALUE...",

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 )
 
@@ -88,12 +88,12 @@ func parseMaxValue(text string) (int, error) {
 	if text == "" {
 		return 0, nil
 	}
-	n, err := config.ParseBytes(text)
+	n, err := bytesize.Parse(text)
 	if err != nil {
 		return 0, usagef("max-value-bytes: %w", err)
 	}
 	if n < 1 || n > katakv.MaxValueBytes {
-		return 0, usagef("max-value-bytes: %s is not between 1B and %s", text, config.FormatBytes(katakv.MaxValueBytes))
+		return 0, usagef("max-value-bytes: %s is not between 1B and %s", text, bytesize.Format(katakv.MaxValueBytes))
 	}
 	return int(n), nil
 }

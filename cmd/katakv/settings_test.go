@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/katakv/katakv/cmd/katakv/clusterconfig"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/testbed/manual"
 )
 
@@ -30,8 +30,8 @@ func TestSettings(t *testing.T) {
 		fmt.Fprintf(&b, "| `--%s` | %s |\n", f.Name, usage)
 	})
 	b.WriteString("\n## Cluster settings\n\nChange them at run time with `katakv set NAME=VALUE`.\n\n| Setting | Default | Meaning |\n| --- | --- | --- |\n")
-	for _, s := range clusterconfig.Settings {
-		row(&b, s.Name, s.Kind, s.Default, s.Usage)
+	for _, s := range placement.SettingTable {
+		row(&b, s.Name, s.Kind(), s.Default, s.Usage)
 	}
 	b.WriteString("\n")
 	manual.Part(t, "../../docs/reference/settings.md", "settings", b.String())

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/archive"
@@ -99,7 +99,7 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 		case placement.AllDatabases:
 			name = "All databases"
 		}
-		fmt.Fprintf(&b, "%s: limit %s, policy %v\n", name, config.FormatBytes(limit.MaxBytes), limit.Eviction)
+		fmt.Fprintf(&b, "%s: limit %s, policy %v\n", name, bytesize.Format(limit.MaxBytes), limit.Eviction)
 	}
 	if view.SentinelMaster != 0 {
 		fmt.Fprintf(&b, "Sentinel master: %v\n", view.SentinelMaster)

@@ -124,32 +124,3 @@ const (
 	// LeadersEven always spreads leaders evenly.
 	LeadersEven LeaderPlacement = "even"
 )
-
-// OrDefault returns p, or the default if p is empty.
-func (p LeaderPlacement) OrDefault() LeaderPlacement { return cmp.Or(p, LeadersFollowClients) }
-
-// Validate returns an error unless p is one of the choices.
-func (p LeaderPlacement) Validate() error {
-	if p.OrDefault() == LeadersFollowClients || p == LeadersEven {
-		return nil
-	}
-	return fmt.Errorf("settings: leader-placement is %q, want %q or %q", p, LeadersFollowClients, LeadersEven)
-}
-
-// SetLeaderPlacement changes [Settings.LeaderPlacement].
-type SetLeaderPlacement struct {
-	Placement LeaderPlacement `json:"placement"`
-}
-
-// String says what the step does.
-func (s *SetLeaderPlacement) String() string {
-	return fmt.Sprintf("set the placement of leaders to %s", s.Placement.OrDefault())
-}
-
-func (s *SetLeaderPlacement) apply(m *Map) (*Map, error) {
-	if s.Placement.OrDefault() == m.Settings.LeaderPlacement.OrDefault() {
-		return nil, ErrNoChange
-	}
-	return m.withFeature("changes of leader-placement", feature.LeaderPlacement,
-		func(settings *Settings) { settings.LeaderPlacement = s.Placement })
-}

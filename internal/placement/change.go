@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
 // ErrNoChange is returned for a change that would leave the map as it is. Nothing is recorded, and the epoch stays.
@@ -79,7 +81,7 @@ type Change struct {
 	SetMaxFeatureLevel *SetMaxFeatureLevel `json:"setMaxFeatureLevel,omitempty"`
 }
 
-// step is implemented by every field of a [Change].
+// step is the behavior of a field of a [Change]; see stepOf.
 type step interface {
 	// apply returns a new map, still with the old epoch. It shares with m whatever it does not change.
 	apply(m *Map) (*Map, error)
@@ -122,11 +124,116 @@ func (c Change) step() (step, error) {
 	fields := reflect.ValueOf(c)
 	for i := range fields.NumField() {
 		if field := fields.Field(i); field.Kind() == reflect.Pointer && !field.IsNil() {
-			steps = append(steps, field.Interface().(step))
+			steps = append(steps, stepOf(field.Interface()))
 		}
 	}
 	if len(steps) != 1 {
 		return nil, fmt.Errorf("it holds %d steps, want 1", len(steps))
 	}
 	return steps[0], nil
+}
+
+// The steps below only store a value: their rows in [SettingTable] apply and describe them. The tags besides json are
+// for the OpenAPI description.
+
+// SetDeadAfter sets how long a node may be silent before it is declared dead.
+type SetDeadAfter struct {
+	DeadAfter time.Duration `json:"deadAfter"`
+}
+
+// SetAuditEvery sets the time within which the replicas of every shard are compared once.
+type SetAuditEvery struct {
+	AuditEvery time.Duration `json:"auditEvery"`
+}
+
+// SetHold starts or ends a hold: while it lasts no move begins, and no node is declared dead.
+type SetHold struct {
+	Hold bool `json:"hold"`
+}
+
+// SetAutoSplit turns automatic splits of shards on or off.
+type SetAutoSplit struct {
+	AutoSplit bool `json:"autoSplit"`
+}
+
+// SetSplitBytes sets the size on disk above which a shard is split; zero means the default.
+type SetSplitBytes struct {
+	SplitBytes int64 `json:"splitBytes"`
+}
+
+// SetMoves sets how many moves may be under way at a time; zero means the default.
+type SetMoves struct {
+	Moves int `json:"moves"`
+}
+
+// SetPlainDatabase0 chooses what the plain port shows as database 0. A change may hide keys: the proposer checks that.
+type SetPlainDatabase0 struct {
+	Database PlainDatabase0 `json:"database"`
+}
+
+// SetLeaderPlacement changes [Settings.LeaderPlacement].
+type SetLeaderPlacement struct {
+	Placement LeaderPlacement `json:"placement"`
+}
+
+// SetPipelineOrder changes [Settings.PipelineOrder].
+type SetPipelineOrder struct {
+	Order PipelineOrder `json:"order"`
+}
+
+// SetMultiKeyCommands changes [Settings.MultiKeyCommands].
+type SetMultiKeyCommands struct {
+	Commands MultiKeyCommands `json:"commands"`
+}
+
+// SetSearchDialect changes [Settings.SearchDefaultDialect].
+type SetSearchDialect struct {
+	Dialect SearchDialect `json:"dialect" minimum:"1" maximum:"4"`
+}
+
+// SetScriptTimeout changes [Settings.ScriptTimeLimit].
+type SetScriptTimeout struct {
+	Timeout time.Duration `json:"timeout" doc:"From 10 ms to 1 hour."`
+}
+
+// SetKeyspaceEvents chooses the keyspace events to which clients may subscribe.
+type SetKeyspaceEvents struct {
+	Events keyevent.Classes `json:"events"`
+}
+
+// SetMaxValueBytes raises the limit on the size of a value. It never lowers it: stored values may be as large as the
+// current limit, and above a lower one clients could neither modify them nor write them back after a DUMP.
+type SetMaxValueBytes struct {
+	MaxValueBytes int `json:"maxValueBytes" doc:"Up to 64 MiB; it cannot be lowered."`
+}
+
+// SetArchive chooses where changes and copies of all shards are archived; empty: nowhere.
+type SetArchive struct {
+	Archive string `json:"archive" doc:"A URL without secrets; empty: none."`
+}
+
+// SetArchiveKeep sets the archive's retention for point-in-time recovery; zero: unlimited.
+type SetArchiveKeep struct {
+	ArchiveKeep time.Duration `json:"archiveKeep" doc:"0: for ever."`
+}
+
+// SetFeed enables or disables the change feed (CDC), which applications and standbys read.
+type SetFeed struct {
+	Feed bool `json:"feed"`
+}
+
+// SetFeedStreams chooses the Redis streams to which the cluster writes changes of keys; empty: none. The proposer
+// checks the text and that the keys are free.
+type SetFeedStreams struct {
+	FeedStreams string `json:"feedStreams"`
+}
+
+// SetHistoryBytes sets how much of its history a shard keeps for readers that fall behind; zero means the default.
+type SetHistoryBytes struct {
+	HistoryBytes int64 `json:"historyBytes" doc:"0: the default."`
+}
+
+// SetMaxFeatureLevel sets a limit above which the feature level does not rise; zero means no limit.
+type SetMaxFeatureLevel struct {
+	Level katakv.FeatureLevel `json:"level" doc:"0: no limit."`
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/katakv/katakv"
 )
@@ -113,18 +112,4 @@ func (m *Map) spareNode(s *Shard, source katakv.NodeID) katakv.NodeID {
 	return slices.MinFunc(spare, func(a, b *Node) int {
 		return cmp.Or(zones[a.Zone]-zones[b.Zone], held[a.ID]*b.Weight-held[b.ID]*a.Weight)
 	}).ID
-}
-
-// SetAuditEvery sets the time within which the replicas of every shard are compared once.
-type SetAuditEvery struct {
-	AuditEvery time.Duration `json:"auditEvery"`
-}
-
-// String says what the step does.
-func (a *SetAuditEvery) String() string {
-	return fmt.Sprintf("compare the replicas of every shard once in %v", a.AuditEvery)
-}
-
-func (a *SetAuditEvery) apply(m *Map) (*Map, error) {
-	return m.withSettings(func(s *Settings) { s.AuditEvery = a.AuditEvery })
 }

@@ -75,12 +75,10 @@ func (b *Batch) apply(m *Map) (*Map, error) {
 // combinable reports whether a step may be part of an atomic batch of cluster map changes. Most settings and users may.
 // The other steps, such as moves, splits and read-only mode, start protocols of several phases.
 func combinable(s step) bool {
-	switch s.(type) {
-	case *SetReplicas, *SetLeaderPlacement, *SetHold, *SetDeadAfter, *SetAuditEvery, *SetAutoSplit, *SetSplitBytes,
-		*SetMoves, *SetPlainDatabase0, *SetKeyspaceEvents, *SetMaxBytes, *SetEviction, *SetMaxValueBytes,
-		*SetSearchDialect, *SetBusyReplyThreshold, *SetScriptTimeout,
-		*SetPipelineOrder, *SetMultiKeyCommands, *SetArchive, *SetArchiveKeep, *SetHistoryBytes, *SetFeed,
-		*SetFeedStreams, *SetMaxFeatureLevel, *ChangeUsers:
+	switch s := s.(type) {
+	case settingStep:
+		return !s.setting.alone
+	case *ChangeUsers:
 		return true
 	}
 	return false

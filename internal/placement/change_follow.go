@@ -48,10 +48,21 @@ func ParseFollowed(text string) (f Followed, err error) {
 // promotion. The cluster then stays read-only until a [SetReadOnly] enables writes, because replicated changes may
 // still be in flight.
 type SetFollow struct {
-	Follow string `json:"follow"`
+	Follow string `json:"follow" doc:"The primary's URL; empty: promote this standby."`
 	// Resync lets a standby that has stopped, because the identity of its primary changed, copy the cluster that now
 	// answers at the same URL.
 	Resync bool `json:"resync,omitempty"`
+}
+
+// parseFollow parses the setting follow: a URL, "none" or "resync".
+func parseFollow(text string) (SetFollow, error) {
+	if text == "none" || text == "resync" {
+		return SetFollow{Resync: text == "resync"}, nil
+	}
+	if _, err := ParseFollowed(text); err != nil {
+		return SetFollow{}, SecretError(err.Error())
+	}
+	return SetFollow{Follow: text}, nil
 }
 
 // String says what the step does.

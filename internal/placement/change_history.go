@@ -45,102 +45,34 @@ func (m *Map) HistoryBytesOf(s *Shard) uint64 {
 	return m.KeptHistoryBytes() * uint64(m.sharesOf(s))
 }
 
-// SetArchive chooses where changes and copies of all shards are archived; empty: nowhere.
-type SetArchive struct {
-	Archive string `json:"archive"`
-}
-
-// String says what the step does.
-func (a *SetArchive) String() string {
-	if a.Archive == "" {
-		return "disable archiving"
+// admitArchive refuses an archive URL that holds a secret. Setting the current value again needs no feature level.
+func admitArchive(m *Map, archive string) error {
+	if err := m.RequireLevel("archives", feature.RestorePoints); err != nil && archive != m.Settings.Archive {
+		return err
 	}
-	return "archive all changes"
+	return checkArchive(archive)
 }
 
-// apply returns the map with a new archive URL, which must hold no secret. Setting the current value again needs no
-// feature level.
-func (a *SetArchive) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("archives", feature.RestorePoints); err != nil && a.Archive != m.Settings.Archive {
-		return nil, err
-	}
-	if err := checkArchive(a.Archive); err != nil {
-		return nil, err
-	}
-	return m.withSettings(func(s *Settings) { s.Archive = a.Archive })
-}
-
-// SetArchiveKeep sets the archive's retention for point-in-time recovery; zero: unlimited.
-type SetArchiveKeep struct {
-	ArchiveKeep time.Duration `json:"archiveKeep"`
-}
-
-// String says what the step does.
-func (k *SetArchiveKeep) String() string {
-	if k.ArchiveKeep == 0 {
+// describeRetention says what a change of archive-keep does.
+func describeRetention(keep time.Duration) string {
+	if keep == 0 {
 		return "keep the archive indefinitely"
 	}
-	if days := k.ArchiveKeep / (24 * time.Hour); days*24*time.Hour == k.ArchiveKeep {
-		return fmt.Sprintf("keep the archive for %d days", days)
+	if keep%day == 0 {
+		return fmt.Sprintf("keep the archive for %d days", keep/day)
 	}
-	return fmt.Sprintf("keep the archive for %v", k.ArchiveKeep)
+	return fmt.Sprintf("keep the archive for %v", keep)
 }
 
-func (k *SetArchiveKeep) apply(m *Map) (*Map, error) {
-	return m.withFeature("archives", feature.RestorePoints, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
-}
-
-// SetHistoryBytes sets how much of its history a shard keeps for readers that fall behind; zero means the default.
-type SetHistoryBytes struct {
-	HistoryBytes int64 `json:"historyBytes"`
-}
-
-// String says what the step does.
-func (b *SetHistoryBytes) String() string {
-	return fmt.Sprintf("keep up to %d bytes of each shard's changes", b.HistoryBytes)
-}
-
-func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
-	return m.withFeature("change histories", feature.ChangeLog, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
-}
-
-// SetFeed enables or disables the change feed (CDC), which applications and standbys read.
-type SetFeed struct {
-	Feed bool `json:"feed"`
-}
-
-// String says what the step does.
-func (f *SetFeed) String() string {
-	if f.Feed {
-		return "enable the change feed"
+func checkFeedStreams(name, streams string) error {
+	if len(streams) > maxFeedStreamsBytes || !printable(strings.ReplaceAll(streams, " ", "")) {
+		return fmt.Errorf("settings: %s must have at most %d ASCII characters", name, maxFeedStreamsBytes)
 	}
-	return "disable the change feed"
-}
-
-func (f *SetFeed) apply(m *Map) (*Map, error) {
-	return m.withFeature("change feeds", feature.ChangeLog, func(s *Settings) { s.Feed = f.Feed })
+	return nil
 }
 
 // HasFeeds reports whether the change log is needed for CDC: by the change feed, or by feed streams.
 func (s *Settings) HasFeeds() bool { return s.Feed || s.FeedStreams != "" }
-
-// SetFeedStreams chooses the Redis streams to which the cluster writes changes of keys; empty: none. The proposer
-// checks the text and that the keys are free.
-type SetFeedStreams struct {
-	FeedStreams string `json:"feedStreams"`
-}
-
-// String says what the step does.
-func (f *SetFeedStreams) String() string {
-	if f.FeedStreams == "" {
-		return "stop writing changes to streams"
-	}
-	return "write changes to these streams: " + f.FeedStreams
-}
-
-func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
-	return m.withFeature("change feed streams", feature.ChangeLog, func(s *Settings) { s.FeedStreams = f.FeedStreams })
-}
 
 // secretWords are in the names of parameters that hold secrets.
 var secretWords = []string{"key", "secret", "token", "pass", "credential", "sig"}

@@ -45,10 +45,6 @@ func (s *Settings) ScriptTimeLimit() time.Duration {
 	return cmp.Or(s.ScriptTimeout, DefaultScriptTimeout)
 }
 
-func (s *Settings) validateScripts() error {
-	return cmp.Or(checkBusyThreshold(s.BusyAfter()), checkScriptTimeout(s.ScriptTimeLimit()))
-}
-
 func checkBusyThreshold(d time.Duration) error {
 	if d < 0 || d%time.Millisecond != 0 {
 		return fmt.Errorf("settings: busy-reply-threshold is %v, want 0 or more, in whole milliseconds", d)
@@ -56,17 +52,17 @@ func checkBusyThreshold(d time.Duration) error {
 	return nil
 }
 
-func checkScriptTimeout(d time.Duration) error {
+func checkScriptTimeout(name string, d time.Duration) error {
 	if d < MinScriptTimeout || d > MaxScriptTimeout || d%time.Millisecond != 0 {
-		return fmt.Errorf("settings: script-timeout is %v, want %v to %v, in whole milliseconds",
-			d, MinScriptTimeout, MaxScriptTimeout)
+		return fmt.Errorf("settings: %s is %v, want %v to %v, in whole milliseconds",
+			name, d, MinScriptTimeout, MaxScriptTimeout)
 	}
 	return nil
 }
 
 // SetBusyReplyThreshold changes [Settings.BusyAfter]. Zero means never.
 type SetBusyReplyThreshold struct {
-	Threshold time.Duration `json:"threshold"`
+	Threshold time.Duration `json:"threshold" minimum:"0" doc:"0: never."`
 }
 
 // String says what the step does.
@@ -88,23 +84,15 @@ func (b *SetBusyReplyThreshold) apply(m *Map) (*Map, error) {
 		func(s *Settings) { s.BusyReplyThreshold = cmp.Or(BusyThreshold(b.Threshold), neverBusy) })
 }
 
-// SetScriptTimeout changes [Settings.ScriptTimeLimit].
-type SetScriptTimeout struct {
-	Timeout time.Duration `json:"timeout"`
+// admitScriptTimeout refuses zero, which would be stored as the default. The limit in effect is no change.
+func admitScriptTimeout(m *Map, d time.Duration) error {
+	if d == m.Settings.ScriptTimeLimit() {
+		return ErrNoChange
+	}
+	return checkScriptTimeout("script-timeout", d)
 }
 
-// String says what the step does.
-func (t *SetScriptTimeout) String() string {
-	return fmt.Sprintf("end scripts that run for more than %v", t.Timeout)
-}
-
-func (t *SetScriptTimeout) apply(m *Map) (*Map, error) {
-	if err := checkScriptTimeout(t.Timeout); err != nil {
-		return nil, err
-	}
-	if t.Timeout == m.Settings.ScriptTimeLimit() {
-		return nil, ErrNoChange
-	}
-	return m.withFeature("changes of script-timeout", feature.LongScripts,
-		func(s *Settings) { s.ScriptTimeout = t.Timeout })
+func parseBusyThreshold(text string) (SetBusyReplyThreshold, error) {
+	d, err := time.ParseDuration(text)
+	return SetBusyReplyThreshold{Threshold: d}, err
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
-
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // SearchDialect is a version of the syntax of search queries. Zero means 1.
@@ -26,25 +24,9 @@ func ParseSearchDialect(text string) (SearchDialect, error) {
 // String returns the number of the dialect.
 func (d SearchDialect) String() string { return strconv.Itoa(int(cmp.Or(d, 1))) }
 
-func (d SearchDialect) validate() error {
+var dialects = syntax[SearchDialect]{kind: "1|2|3|4", parse: ParseSearchDialect, choices: []SearchDialect{1, 2, 3, 4}}
+
+func checkDialect(_ string, d SearchDialect) error {
 	_, err := ParseSearchDialect(d.String())
 	return err
-}
-
-// SetSearchDialect changes [Settings.SearchDefaultDialect].
-type SetSearchDialect struct {
-	Dialect SearchDialect `json:"dialect"`
-}
-
-// String says what the step does.
-func (d *SetSearchDialect) String() string {
-	return fmt.Sprintf("set the default search dialect to %v", d.Dialect)
-}
-
-func (d *SetSearchDialect) apply(m *Map) (*Map, error) {
-	if d.Dialect.String() == m.Settings.SearchDefaultDialect.String() {
-		return nil, ErrNoChange
-	}
-	return m.withFeature("changes of search-default-dialect", feature.SearchDialect,
-		func(s *Settings) { s.SearchDefaultDialect = d.Dialect })
 }

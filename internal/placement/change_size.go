@@ -2,7 +2,10 @@ package placement
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/feature"
 )
 
@@ -15,8 +18,8 @@ const (
 
 // SetMaxBytes sets the limit on the size of a database; zero: there is none. Database is the internal number.
 type SetMaxBytes struct {
-	Database uint8 `json:"database"`
-	MaxBytes int64 `json:"maxBytes"`
+	Database uint8 `json:"database" default:"0" doc:"0 to 15; 16: the database 0 that only the plain port has."`
+	MaxBytes int64 `json:"maxBytes" doc:"0: no limit."`
 }
 
 // String says what the step does.
@@ -33,7 +36,7 @@ func (b *SetMaxBytes) apply(m *Map) (*Map, error) {
 
 // SetEviction chooses what happens when a database has reached its limit. Database is the internal number.
 type SetEviction struct {
-	Database uint8    `json:"database"`
+	Database uint8    `json:"database" default:"0"`
 	Eviction Eviction `json:"eviction"`
 }
 
@@ -81,4 +84,38 @@ func (l *DatabaseLimits) validate() error {
 		}
 	}
 	return nil
+}
+
+func parseMaxBytes(text string) (step SetMaxBytes, err error) {
+	if step.Database, text, err = cutDatabase(text); err == nil {
+		step.MaxBytes, err = bytesize.Parse(text)
+	}
+	return step, err
+}
+
+func parsePolicy(text string) (step SetEviction, err error) {
+	if step.Database, text, err = cutDatabase(text); err != nil {
+		return step, err
+	}
+	if step.Eviction, err = ParseEviction(text); err != nil {
+		return step, AdviceError(err.Error())
+	}
+	return step, nil
+}
+
+// cutDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The
+// prefix "all" yields AllDatabases, the reserved number of the limit that all databases share.
+func cutDatabase(value string) (database uint8, rest string, err error) {
+	number, rest, some := strings.Cut(value, ":")
+	if !some {
+		return 0, value, nil
+	}
+	if number == "all" {
+		return AllDatabases, rest, nil
+	}
+	n, err := strconv.ParseUint(number, 10, 8)
+	if n >= AllDatabases && err == nil {
+		err = AdviceError(fmt.Sprintf("there is no database %d", n))
+	}
+	return uint8(n), rest, err
 }

@@ -14,7 +14,7 @@
 //	PlanLeaders(m)    // choose the leaders of shards
 //	PlanLevel(m)      // raise the feature level to what all nodes support
 //
-// [Summarize] describes a plan to operators.
+// [Summarize] describes a plan to operators. [SettingTable] defines the settings that they can change.
 //
 // A map that [Decode] or [Map.Apply] has returned is valid: every slot belongs to exactly one shard, and the replicas
 // of a shard are on distinct known nodes. Maps and changes travel as JSON, versioned by [MapVersion]. Unknown fields

@@ -82,22 +82,10 @@ func (r *RaiseFeatureLevel) apply(m *Map) (*Map, error) {
 	return &next, nil
 }
 
-// SetMaxFeatureLevel sets a limit above which the feature level does not rise; zero means no limit.
-type SetMaxFeatureLevel struct {
-	Level katakv.FeatureLevel `json:"level"`
-}
-
-// String says what the step does.
-func (l *SetMaxFeatureLevel) String() string {
-	if l.Level == 0 {
-		return "let the feature level rise"
+// admitLevelLimit refuses a limit below the cluster's feature level.
+func admitLevelLimit(m *Map, limit katakv.FeatureLevel) error {
+	if limit != 0 && limit < m.FeatureLevel {
+		return fmt.Errorf("the cluster is at feature level %d already, which cannot be lowered", m.FeatureLevel)
 	}
-	return fmt.Sprintf("keep the feature level from rising above %d", l.Level)
-}
-
-func (l *SetMaxFeatureLevel) apply(m *Map) (*Map, error) {
-	if l.Level != 0 && l.Level < m.FeatureLevel {
-		return nil, fmt.Errorf("the cluster is at feature level %d already, which cannot be lowered", m.FeatureLevel)
-	}
-	return m.withSettings(func(s *Settings) { s.MaxFeatureLevel = l.Level })
+	return nil
 }

@@ -3,10 +3,8 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
 // MapVersion is the version of the encoded form of [Map].
@@ -79,101 +77,6 @@ type Addresses struct {
 	Cluster string `json:"cluster"` // Redis Cluster clients
 	Plain   string `json:"plain"`   // every other Redis client
 	HTTP    string `json:"http"`    // HTTP API, health
-}
-
-// Settings apply to the whole cluster.
-type Settings struct {
-	Replicas      int `json:"replicas"`      // voters per shard
-	MaxValueBytes int `json:"maxValueBytes"` // largest value accepted
-
-	// RequestRetention is how long a shard remembers a request, in whole milliseconds; zero means the default.
-	RequestRetention time.Duration `json:"requestRetention,omitempty"`
-
-	// Consistency applies to reads that do not choose one.
-	Consistency katakv.Consistency `json:"consistency,omitzero"`
-
-	// StrongReads is how a leader makes sure that it still leads before it answers a strong read.
-	StrongReads StrongReads `json:"strongReads,omitempty"`
-
-	// DeadAfter is how long a node may be silent before it is declared dead and its replicas are rebuilt elsewhere, in
-	// whole milliseconds; zero means DefaultDeadAfter.
-	DeadAfter time.Duration `json:"deadAfter,omitempty"`
-
-	// AuditEvery is the time within which the replicas of every shard are compared once, in whole milliseconds; zero
-	// means DefaultAuditEvery.
-	AuditEvery time.Duration `json:"auditEvery,omitempty"`
-
-	// Hold pauses changes of the cluster: no move begins, and no node is declared dead.
-	Hold bool `json:"hold,omitempty"`
-
-	// AutoSplit lets the controller split shards that are too large or too busy.
-	AutoSplit bool `json:"autoSplit,omitempty"`
-
-	// SplitBytes is the size on one node's disk above which a shard is too large; zero means DefaultSplitBytes.
-	SplitBytes int64 `json:"splitBytes,omitempty"`
-
-	// PlainDatabase0 chooses what the plain port shows as database 0.
-	PlainDatabase0 PlainDatabase0 `json:"plainDatabase0,omitempty"`
-
-	// PipelineOrder chooses in which order the commands of a pipeline take effect on the plain port.
-	PipelineOrder PipelineOrder `json:"pipelineOrder,omitempty"`
-
-	// MultiKeyCommands chooses whether commands such as MSET are atomic across shards.
-	MultiKeyCommands MultiKeyCommands `json:"multiKeyCommands,omitempty"`
-
-	// SearchDefaultDialect applies to search queries without DIALECT.
-	SearchDefaultDialect SearchDialect `json:"searchDefaultDialect,omitempty"`
-
-	// BusyReplyThreshold and ScriptTimeout are zero for their defaults. [Settings.BusyAfter] and
-	// [Settings.ScriptTimeLimit] return the effective values.
-	BusyReplyThreshold BusyThreshold `json:"busyReplyThreshold,omitempty"`
-	ScriptTimeout      time.Duration `json:"scriptTimeout,omitempty"`
-
-	// LeaderPlacement chooses whether leaders follow the clients.
-	LeaderPlacement LeaderPlacement `json:"leaderPlacement,omitempty"`
-
-	// Moves is how many moves may be under way at a time; zero means the controller's default.
-	Moves int `json:"moves,omitempty"`
-
-	// KeyspaceEvents are the keyspace events to which clients may subscribe.
-	KeyspaceEvents keyevent.Classes `json:"keyspaceEvents,omitzero"`
-
-	// Archive is the URL of the archive of all changes; empty: there is none.
-	Archive string `json:"archive,omitempty"`
-
-	// ArchiveKeep is the archive's retention for point-in-time recovery; zero means unlimited.
-	ArchiveKeep time.Duration `json:"archiveKeep,omitempty"`
-
-	// HistoryBytes is how much of its history of changes a shard keeps for readers that fall behind; zero means
-	// DefaultHistoryBytes.
-	HistoryBytes int64 `json:"historyBytes,omitempty"`
-
-	// Feed enables the change feed (CDC), which applications and standbys read.
-	Feed bool `json:"feed,omitempty"`
-
-	// ReadOnly makes the cluster reject clients' writes.
-	ReadOnly bool `json:"readOnly,omitempty"`
-
-	// FeedStreams describes the Redis streams to which the cluster writes changes of keys. The function
-	// cdc.ParseFeedStreams reads it.
-	FeedStreams string `json:"feedStreams,omitempty"`
-
-	// Limits are the limits on the size of databases.
-	Limits DatabaseLimits `json:"limits,omitzero"`
-
-	// Follow is the URL of the primary that this cluster replicates as a standby; see [ParseFollowed]. Empty: none.
-	Follow string `json:"follow,omitempty"`
-	// FollowSince is the epoch at which the cluster became a standby. It identifies that period without clients'
-	// writes, and is cleared only when the cluster accepts writes again: any later replication must then begin anew.
-	// Zero: the cluster accepts writes, or has not been a standby since it last did.
-	FollowSince katakv.Epoch `json:"followSince,omitempty"`
-	// FollowResync is the epoch at which an operator last told the standby to accept a source that has changed, and to
-	// copy it again; see [SetFollow]. Zero: never.
-	FollowResync katakv.Epoch `json:"followResync,omitempty"`
-
-	// MaxFeatureLevel is a limit for the feature level. With one, nodes can return to an older program; zero means no
-	// limit.
-	MaxFeatureLevel katakv.FeatureLevel `json:"maxFeatureLevel,omitempty"`
 }
 
 // PlainDatabase0 chooses what the plain port shows as database 0.

@@ -37,58 +37,17 @@ func (m *Map) Validate() error {
 
 // validate checks that every setting is in its range.
 func (s Settings) validate() error {
-	if s.Replicas < 1 || s.Replicas > katakv.MaxReplicas {
-		return fmt.Errorf("settings: %d replicas, want 1 to %d", s.Replicas, katakv.MaxReplicas)
-	}
-	if s.MaxValueBytes < 1 || s.MaxValueBytes > katakv.MaxValueBytes {
-		return fmt.Errorf("settings: value limit %d, want 1 to %d", s.MaxValueBytes, katakv.MaxValueBytes)
+	for i := range SettingTable {
+		if err := SettingTable[i].validate(SettingTable[i].Name, &s); err != nil {
+			return err
+		}
 	}
 	if s.RequestRetention < 0 || s.RequestRetention > katakv.MaxRequestRetention ||
 		s.RequestRetention%time.Millisecond != 0 {
 		return fmt.Errorf("settings: request id retention is %v, want up to %v in whole milliseconds",
 			s.RequestRetention, katakv.MaxRequestRetention)
 	}
-	if s.DeadAfter != 0 && (s.DeadAfter < MinDeadAfter || s.DeadAfter%time.Millisecond != 0) {
-		return fmt.Errorf("settings: dead-after is %v, want %v at least, in whole milliseconds",
-			s.DeadAfter, MinDeadAfter)
-	}
-	if s.AuditEvery != 0 && (s.AuditEvery < MinAuditEvery || s.AuditEvery%time.Millisecond != 0) {
-		return fmt.Errorf("settings: audit-every is %v, want %v at least, in whole milliseconds",
-			s.AuditEvery, MinAuditEvery)
-	}
-	if s.SplitBytes != 0 && s.SplitBytes < MinSplitBytes {
-		return fmt.Errorf("settings: split-bytes is %d, want %d at least", s.SplitBytes, MinSplitBytes)
-	}
-	if d := s.PlainDatabase0.OrDefault(); d != DatabaseSpread && d != DatabaseSingle {
-		return fmt.Errorf("settings: database 0 of the plain port is %q, want %q or %q",
-			d, DatabaseSpread, DatabaseSingle)
-	}
-	if err := errors.Join(s.PipelineOrder.Validate(), s.MultiKeyCommands.Validate()); err != nil {
-		return err
-	}
-	if err := errors.Join(s.LeaderPlacement.Validate(), s.SearchDefaultDialect.validate()); err != nil {
-		return err
-	}
-	if s.HistoryBytes != 0 && s.HistoryBytes < MinHistoryBytes {
-		return fmt.Errorf("settings: history-bytes is %d, want %d at least", s.HistoryBytes, MinHistoryBytes)
-	}
-	if s.ArchiveKeep != 0 && s.ArchiveKeep < MinArchiveKeep {
-		return fmt.Errorf("settings: archive-keep is %v, want %v at least", s.ArchiveKeep, MinArchiveKeep)
-	}
-	if len(s.Archive) > maxArchiveBytes || !printable(s.Archive) {
-		return fmt.Errorf("settings: the archive's URL must have at most %d visible ASCII characters", maxArchiveBytes)
-	}
-	if len(s.FeedStreams) > maxFeedStreamsBytes || !printable(strings.ReplaceAll(s.FeedStreams, " ", "")) {
-		return fmt.Errorf("settings: feed-streams must have at most %d ASCII characters",
-			maxFeedStreamsBytes)
-	}
-	if len(s.Follow) > maxFollowBytes || !printable(s.Follow) {
-		return fmt.Errorf("settings: follow must have at most %d visible ASCII characters", maxFollowBytes)
-	}
-	if s.Moves < 0 || s.Moves > MaxMoves {
-		return fmt.Errorf("settings: %d moves at a time, want 1 to %d", s.Moves, MaxMoves)
-	}
-	if err := errors.Join(s.Limits.validate(), s.validateScripts()); err != nil {
+	if err := s.Limits.validate(); err != nil {
 		return err
 	}
 	if !s.Consistency.Valid() {

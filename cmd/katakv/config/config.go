@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
@@ -152,11 +153,11 @@ func (c *Config) findings() []error {
 	}
 	if c.MemoryBytes != 0 && c.MemoryBytes < MinSmallMemoryBytes {
 		finding("memory", "%s is too little: give the node at least %s",
-			FormatBytes(c.MemoryBytes), FormatBytes(MinSmallMemoryBytes))
+			bytesize.Format(c.MemoryBytes), bytesize.Format(MinSmallMemoryBytes))
 	}
 	if c.CopyBytesPerSecond < minCopyBytesPerSecond {
 		finding("copy-rate", "%s per second is too low: use at least %s",
-			FormatBytes(c.CopyBytesPerSecond), FormatBytes(minCopyBytesPerSecond))
+			bytesize.Format(c.CopyBytesPerSecond), bytesize.Format(minCopyBytesPerSecond))
 	}
 	if c.TickInterval < minTickInterval || c.TickInterval > maxTickInterval {
 		finding("tick-interval", "%v is not between %v and %v", c.TickInterval, minTickInterval, maxTickInterval)

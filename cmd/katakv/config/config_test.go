@@ -2,7 +2,6 @@ package config_test
 
 import (
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
 // load runs Load over flags ("name=value"), environment and the text of a file.
@@ -183,56 +183,6 @@ func TestFileIsMissing(t *testing.T) {
 	}
 }
 
-func TestParseBytes(t *testing.T) {
-	tests := []struct {
-		text string
-		want int64 // -1 for an error
-	}{
-		{"0", 0},
-		{"4096", 4096},
-		{"1B", 1},
-		{"64MiB", 64 << 20},
-		{"64 mib", 64 << 20},
-		{"1.5GiB", 3 << 29},
-		{"10MB", 10e6},
-		{"2TiB", 2 << 40},
-		{"9223372036854775807", math.MaxInt64},
-		{"9223372036854775808", -1},
-		{"8388608TiB", -1},
-		{"-1", -1},
-		{"-0.5KiB", -1},
-		{"NaN", -1},
-		{"InfB", -1},
-		{"", -1},
-		{"MiB", -1},
-		{"5 apples", -1},
-	}
-	for _, test := range tests {
-		got, err := config.ParseBytes(test.text)
-		if test.want < 0 && err == nil || test.want >= 0 && (err != nil || got != test.want) {
-			t.Errorf("ParseBytes(%q): got %d, %v, want %d", test.text, got, err, test.want)
-		}
-	}
-}
-
-func FuzzParseBytes(f *testing.F) {
-	for _, s := range []string{"1", "64MiB", "1.5gb", "-3", "1e18KiB", "0x10", ""} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		n, err := config.ParseBytes(text)
-		if err != nil {
-			return
-		}
-		if n < 0 {
-			t.Fatalf("%q became %d", text, n)
-		}
-		if again, err := config.ParseBytes(config.FormatBytes(n)); err != nil || again != n {
-			t.Fatalf("%d became %s, then %d (%v)", n, config.FormatBytes(n), again, err)
-		}
-	})
-}
-
 func TestMemoryFits(t *testing.T) {
 	for _, bytes := range []int64{config.MinSmallMemoryBytes, config.MinMemoryBytes - 1<<20, config.MinMemoryBytes, config.EarlierMemoryBytes, 8 << 30} {
 		cfg := config.Default()
@@ -241,8 +191,8 @@ func TestMemoryFits(t *testing.T) {
 		engine, others := m.CacheBytes+2*m.MemTableBytes, 6*int64(m.InflightBytes)+int64(m.WindowBytes)
 		most := bytes / 8 * 7 // the runtime's limit, and with cgo what the engine takes beside it
 		if engine+others > most || m.GoLimitBytes > most {
-			t.Errorf("%s: engine %s, others %s, limit of the runtime %s", config.FormatBytes(bytes), config.FormatBytes(engine),
-				config.FormatBytes(others), config.FormatBytes(m.GoLimitBytes))
+			t.Errorf("%s: engine %s, others %s, limit of the runtime %s", bytesize.Format(bytes), bytesize.Format(engine),
+				bytesize.Format(others), bytesize.Format(m.GoLimitBytes))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
 // TestContainerMemory reads the files that Linux shows in several kinds of containers.
@@ -101,7 +102,7 @@ func TestMemoryOfANode(t *testing.T) {
 		cfg.FitMemory(config.FindCapacity(root, test.nodes), !test.earlier)
 		problem := cfg.MemoryProblem(test.container)
 		if cfg.MemoryBytes != test.want || !strings.Contains(problem, test.problem) || (test.problem == "") != (problem == "") {
-			t.Errorf("%+v: got %s, %q", test, config.FormatBytes(cfg.MemoryBytes), problem)
+			t.Errorf("%+v: got %s, %q", test, bytesize.Format(cfg.MemoryBytes), problem)
 		}
 		if want := cmp.Or(test.container, test.machine>>10<<10); cfg.MachineBytes != want {
 			t.Errorf("%+v: the machine counts as %d bytes, want %d", test, cfg.MachineBytes, want)

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/textfile"
 )
 
@@ -113,7 +114,7 @@ func readFile(path string) (map[string]string, error) {
 		return nil, fmt.Errorf("read configuration %s: %w", path, err)
 	}
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("configuration %s is larger than %s", path, FormatBytes(maxFileBytes))
+		return nil, fmt.Errorf("configuration %s is larger than %s", path, bytesize.Format(maxFileBytes))
 	}
 	parsed, err := parse(textfile.Decode(data))
 	if err != nil && redisconf.IsConfiguration(data) {

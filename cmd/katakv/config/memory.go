@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
@@ -90,7 +91,7 @@ func (c *Config) GoLimitProblem(limit int64) string {
 		return ""
 	}
 	return fmt.Sprintf("GOMEMLIMIT is too low for a node with %s of memory, and is ignored: remove it, and size the "+
-		"node with %s", FormatBytes(c.MemoryBytes), EnvName("memory"))
+		"node with %s", bytesize.Format(c.MemoryBytes), EnvName("memory"))
 }
 
 // Under constant writes, the files of a node take up to fileCopies times its maxmemory, plus fileBaseBytes for the log.
@@ -112,10 +113,10 @@ func (c *Config) TmpfsProblem(limit, size int64) string {
 	advice := "limit the size of the tmpfs"
 	if files > 0 {
 		advice = fmt.Sprintf("give the container %s, with %s=%s",
-			FormatBytes((memory+files+1<<20-1)>>20<<20), EnvName("memory"), FormatBytes(memory))
+			bytesize.Format((memory+files+1<<20-1)>>20<<20), EnvName("memory"), bytesize.Format(memory))
 	}
 	return fmt.Sprintf("the data directory is on a tmpfs, whose files count toward the container's limit of %s: "+
-		"the kernel may kill the node; use a volume on a disk, or %s", FormatBytes(limit), advice)
+		"the kernel may kill the node; use a volume on a disk, or %s", bytesize.Format(limit), advice)
 }
 
 // MemoryProblem returns a warning if the node may use more memory than its container's limit, or "". limit is in bytes,
@@ -126,13 +127,13 @@ func (c *Config) MemoryProblem(limit int64) string {
 	}
 	// The container limit of which MemoryBytes is the default share, rounded up to whole MiB.
 	enough := (c.MemoryBytes/containerNumerator*containerDenominator + 1<<20 - 1) >> 20 << 20
-	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", FormatBytes(enough))
+	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", bytesize.Format(enough))
 	if least := int64(MinSmallMemoryBytes / containerNumerator * containerDenominator); limit < least {
-		advice = fmt.Sprintf("give the container at least %s", FormatBytes(least))
+		advice = fmt.Sprintf("give the container at least %s", bytesize.Format(least))
 	}
 	return fmt.Sprintf("the node may use up to %s of memory, but its container is limited to %s: "+
 		"under load the kernel will kill it; %s",
-		FormatBytes(c.MemoryBytes), FormatBytes(limit), advice)
+		bytesize.Format(c.MemoryBytes), bytesize.Format(limit), advice)
 }
 
 // Memory divides the memory of a node among its components.

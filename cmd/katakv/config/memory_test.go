@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -33,7 +34,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||
 			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.InputBytes < 2*m.CommandBytes ||
 			m.GoCeilingBytes < m.GoLimitBytes || m.GoCeilingBytes >= test.search {
-			t.Errorf("%+v: got %s, %+v", test, config.FormatBytes(cfg.MemoryBytes), m)
+			t.Errorf("%+v: got %s, %+v", test, bytesize.Format(cfg.MemoryBytes), m)
 		}
 	}
 }

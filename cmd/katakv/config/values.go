@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
 // setting describes one setting: its name everywhere, and how it is read and written.
@@ -91,20 +93,20 @@ var settings = []setting{
 			if c.MemoryBytes == 0 {
 				return auto
 			}
-			return FormatBytes(c.MemoryBytes)
+			return bytesize.Format(c.MemoryBytes)
 		},
 		func(c *Config, s string) (err error) {
 			if s == auto {
 				s = "0"
 			}
-			c.MemoryBytes, err = ParseBytes(s)
+			c.MemoryBytes, err = bytesize.Parse(s)
 			return err
 		},
 	},
 	{
 		"copy-rate", "SIZE", "bandwidth limit for sending replicas, in bytes per second",
-		func(c *Config) string { return FormatBytes(c.CopyBytesPerSecond) },
-		func(c *Config, s string) (err error) { c.CopyBytesPerSecond, err = ParseBytes(s); return err },
+		func(c *Config) string { return bytesize.Format(c.CopyBytesPerSecond) },
+		func(c *Config, s string) (err error) { c.CopyBytesPerSecond, err = bytesize.Parse(s); return err },
 	},
 	boolean("insecure-listen", "allow remote connections without TLS or a password; only for trusted networks",
 		func(c *Config) *bool { return &c.InsecureListen }),

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
@@ -69,7 +69,7 @@ func applyMaxMemory(
 		logger.Warn(fmt.Sprintf("the existing data exceeded maxmemory, as KataKV counts it, "+
 			"so the limit is raised to %s and no keys are evicted: set maxmemory to %d in the configuration, or run "+
 			"CONFIG SET maxmemory %d to enforce the lower limit",
-			config.FormatBytes(next.Applied), next.Applied, next.Configured))
+			bytesize.Format(next.Applied), next.Applied, next.Configured))
 	}
 	err = setSharedLimit(ctx, n, placement.DatabaseLimit{MaxBytes: next.Applied, Eviction: wanted.Eviction})
 	if err != nil || !first && next == last || ctx.Err() != nil {

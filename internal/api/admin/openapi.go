@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// openapi describes the routes of this port. It is written by hand, and tests compare it with the routes.
+// openapi describes the routes of this port. It is written by hand, and tests compare it with the routes. Only the
+// steps that change settings are generated, by `go test ./cmd/katakv -run TestSettings -rewrite`.
 //
 //go:embed openapi.json
 var openapi []byte

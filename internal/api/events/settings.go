@@ -3,31 +3,15 @@ package events
 import (
 	"fmt"
 	"reflect"
-	"regexp"
-	"strings"
 
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// irregularNames has the fields of placement.Settings whose names in `katakv set` do not follow from their own. Fields
-// with an empty name are internal, or compared separately.
-var irregularNames = map[string]string{
-	"KeyspaceEvents": "notify-keyspace-events", "Limits": "", "FollowSince": "", "FollowResync": "",
-}
-
-var wordBoundary = regexp.MustCompile(`([a-z])([A-Z0-9])`)
-
-// compareSettings logs the changes of settings, feature level and users between two cluster maps. It uses reflection,
-// so that a new setting is logged without a change here: the field FooBar is shown as foo-bar, its name in `katakv
-// set`.
+// compareSettings logs the changes of settings, feature level and users between two cluster maps.
 func (l *Log) compareSettings(before, now *placement.Map) {
-	old, current := reflect.ValueOf(before.Settings), reflect.ValueOf(now.Settings)
+	old, current := reflect.ValueOf(before.Settings), reflect.ValueOf(&now.Settings).Elem()
 	for i := range current.NumField() {
-		field := current.Type().Field(i).Name
-		name, irregular := irregularNames[field]
-		if !irregular {
-			name = strings.ToLower(wordBoundary.ReplaceAllString(field, "$1-$2"))
-		}
+		name := now.Settings.NameOf(current.Field(i).Addr().Interface())
 		if was, is := settingText(old.Field(i)), settingText(current.Field(i)); name != "" && was != is {
 			l.add(Setting, "%s changed from %s to %s", name, was, is)
 		}

@@ -54,6 +54,7 @@ var Packages = map[string]Rule{
 	".": {Pure: true},
 
 	"internal/base/backoff":      {Pure: true},
+	"internal/base/bytesize":     {Pure: true},
 	"internal/base/cast":         {Pure: true},
 	"internal/base/codec":        {Pure: true},
 	"internal/base/english":      {Pure: true},

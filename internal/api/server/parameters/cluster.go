@@ -1,7 +1,6 @@
 package parameters
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -18,21 +16,7 @@ import (
 // apply to all nodes. Those without a set function are read-only here. Those that Redis lacks have the same names as in
 // `katakv set`.
 func (c *Config) clusterParameters() []parameter {
-	events := setting("notify-keyspace-events", func(s *placement.Settings) any { return s.KeyspaceEvents.String() })
-	events.set = setKeyspaceEvents
-	dialect := setting("search-default-dialect", func(s *placement.Settings) any { return s.SearchDefaultDialect })
-	dialect.set = setSearchDialect
-	return []parameter{
-		events, dialect,
-		setting("replicas", func(s *placement.Settings) any { return s.Replicas }),
-		setting("dead-after",
-			func(s *placement.Settings) any { return cmp.Or(s.DeadAfter, placement.DefaultDeadAfter) }),
-		setting("audit-every",
-			func(s *placement.Settings) any { return cmp.Or(s.AuditEvery, placement.DefaultAuditEvery) }),
-		setting("hold", func(s *placement.Settings) any { return s.Hold }),
-		setting("auto-split", func(s *placement.Settings) any { return s.AutoSplit }),
-		setting("split-bytes",
-			func(s *placement.Settings) any { return cmp.Or(s.SplitBytes, placement.DefaultSplitBytes) }),
+	all := []parameter{
 		{name: "requirepass", inMap: true, set: setPassword, get: c.password},
 		{
 			name: "proto-max-bulk-len", inMap: true, get: c.maxValueBytes,
@@ -42,11 +26,33 @@ func (c *Config) clusterParameters() []parameter {
 		{name: "maxmemory", inMap: true, set: c.setMaxMemory, get: maxMemory},
 		{name: "maxmemory-policy", inMap: true, set: c.setEviction, get: eviction},
 	}
+	for _, row := range placement.SettingTable {
+		if row.Config != 0 {
+			all = append(all, parameterOf(row))
+		}
+	}
+	return all
+}
+
+// parameterOf returns the parameter for a setting that has the same name and syntax in CONFIG as in `katakv set`.
+func parameterOf(row placement.Setting) parameter {
+	p := setting(row.Name, row.Text)
+	if row.Config == placement.ConfigSet {
+		p.set = func(c *change, value string) (wrong string) {
+			step, err := row.Parse(value)
+			if err != nil {
+				return err.Error()
+			}
+			c.add(step)
+			return ""
+		}
+	}
+	return p
 }
 
 // setting returns a parameter that shows a cluster setting in CONFIG GET. CONFIG SET cannot change it, and refers to
 // `katakv set` instead. Its value is empty until the node has joined a cluster.
-func setting(name string, get func(*placement.Settings) any) parameter {
+func setting(name string, get func(*placement.Settings) string) parameter {
 	return parameter{
 		name: name, howToChange: "it is a setting of the whole cluster: use `katakv set " + name + "=VALUE`",
 		inMap: true,
@@ -54,32 +60,12 @@ func setting(name string, get func(*placement.Settings) any) parameter {
 			if s.cluster == nil {
 				return ""
 			}
-			return fmt.Sprint(get(&s.cluster.Settings))
+			return get(&s.cluster.Settings)
 		},
 	}
 }
 
 func (c *change) add(setting placement.Change) { c.settings = append(c.settings, setting) }
-
-// setKeyspaceEvents adds a new value of notify-keyspace-events to the change, or returns why the value is invalid.
-func setKeyspaceEvents(c *change, value string) (wrong string) {
-	events, err := keyevent.Parse(value)
-	if err != nil {
-		return err.Error()
-	}
-	c.add(placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}})
-	return ""
-}
-
-// setSearchDialect adds a new value of search-default-dialect to the change, or returns why the value is invalid.
-func setSearchDialect(c *change, value string) (wrong string) {
-	dialect, err := placement.ParseSearchDialect(value)
-	if err != nil {
-		return err.Error()
-	}
-	c.add(placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: dialect}})
-	return ""
-}
 
 func (c *Config) password(s scope) string {
 	if c.Auth.Users(s.cluster).Default().AnyPassword() {

@@ -32,7 +32,7 @@ func milliseconds(
 	name string, least, most int64, get func(*placement.Settings) time.Duration,
 	set func(time.Duration) placement.Change,
 ) parameter {
-	p := setting(name, func(s *placement.Settings) any { return get(s).Milliseconds() })
+	p := setting(name, func(s *placement.Settings) string { return formatInt(get(s).Milliseconds()) })
 	p.set = func(c *change, value string) string {
 		n, wrong := parseRange(least, most)(value)
 		if wrong == "" {

@@ -1,4 +1,4 @@
-package config
+package bytesize
 
 import (
 	"errors"
@@ -25,8 +25,8 @@ var units = []struct {
 	{"B", 1},
 }
 
-// ParseBytes reads a size such as 64MiB, 1.5GiB, 10MB or 4096. Case does not matter.
-func ParseBytes(text string) (int64, error) {
+// Parse reads a size such as 64MiB, 1.5GiB, 10MB or 4096. Case does not matter.
+func Parse(text string) (int64, error) {
 	number, unit := strings.TrimSpace(text), int64(1)
 	for _, u := range units {
 		if len(number) > len(u.suffix) && strings.EqualFold(number[len(number)-len(u.suffix):], u.suffix) {
@@ -51,8 +51,8 @@ func ParseBytes(text string) (int64, error) {
 	return int64(f), nil
 }
 
-// FormatBytes writes a size in the largest unit that divides it: 64MiB. ParseBytes reads it back.
-func FormatBytes(n int64) string {
+// Format writes a size in the largest unit that divides it: 64MiB. Parse reads it back.
+func Format(n int64) string {
 	for _, u := range slices.Backward(units[:4]) { // the binary units
 		if n >= u.bytes && n%u.bytes == 0 {
 			return strconv.FormatInt(n/u.bytes, 10) + u.suffix
