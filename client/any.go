@@ -7,11 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// connectionCommands are refused by Do because they change or report the state of one connection, and calls share
-// connections. The values are hints for the error.
-var connectionCommands = map[string]string{
-	"auth": "", "hello": "", "quit": "", "reset": "", "select": "", "readonly": "", "readwrite": "", "asking": "",
-	"client|setname": "", "client|setinfo": "", "client|getname": "", "client|id": "", "client|info": "",
+// alternatives are hints for the error with which Do refuses a command on the state of one connection.
+var alternatives = map[string]string{
 	"kata|consistency": "choose a level with With", "kata|session": "use a Session", "kata|last": "use Tell",
 	"kata|with": "choose with With", "kata|in": "choose with Database",
 	"multi": "use Transact", "exec": "use Transact", "discard": "use Transact",
@@ -41,7 +38,8 @@ func anyCall(args []any) (*call, error) {
 		return k, nil
 	}
 	name := info.name
-	if hint, refuse := connectionCommands[name]; refuse {
+	if info.stateful {
+		hint := alternatives[name]
 		if hint != "" {
 			hint = ": " + hint
 		}
@@ -51,7 +49,7 @@ func anyCall(args []any) (*call, error) {
 	k.hasKataOnce = name == "kata|once"
 	// Look past prefixes such as KATA ONCE: an error from a script does not prove that nothing was written.
 	if inner, _ := innerCommand(k.args); inner != nil {
-		k.script = inner.name == "eval" || inner.name == "evalsha" || inner.name == "fcall"
+		k.script = inner.script && inner.writes
 	}
 	k.wait = blockingOf(k.args)
 	k.onDatabase = info.onDatabase

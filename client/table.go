@@ -23,7 +23,7 @@ type commandInfo struct {
 
 	firstKey, countAt, streamsAt, commandAt, timeoutAt int
 
-	writes, onDatabase, constantTime, hasSubcommands bool
+	writes, onDatabase, constantTime, hasSubcommands, script, stateful bool
 }
 
 var commandTable = sync.OnceValue(func() map[string]*commandInfo {
@@ -34,7 +34,7 @@ var commandTable = sync.OnceValue(func() map[string]*commandInfo {
 		}
 		c := &commandInfo{}
 		_, err := fmt.Sscan(line, &c.name, &c.arity, &c.firstKey, &c.countAt, &c.streamsAt, &c.commandAt, &c.timeoutAt,
-			&c.writes, &c.onDatabase, &c.constantTime, &c.hasSubcommands)
+			&c.writes, &c.onDatabase, &c.constantTime, &c.hasSubcommands, &c.script, &c.stateful)
 		invariant.NoError(err, "read the command table")
 		table[c.name] = c
 	}

@@ -29,7 +29,8 @@ func TestCommandTableIsCurrent(t *testing.T) {
 		want += fmt.Sprintln(s.FullName(), s.Arity*bit[s.Refusal == ""], s.FirstKey*bit[s.RunsOnShards()], s.CountAt,
 			s.StreamsAt, s.CommandAt, s.TimeoutAt, bit[s.Flags.Has(command.SpecWrite)],
 			bit[s.Target == command.TargetDatabase || s.Group == command.GroupSearch],
-			bit[strings.HasPrefix(s.Complexity, "O(1)")], bit[len(s.Subcommands) > 0])
+			bit[strings.HasPrefix(s.Complexity, "O(1)")], bit[len(s.Subcommands) > 0],
+			bit[s.Flags.Has(command.SpecScript)], bit[s.Flags.Has(command.SpecStateful)])
 	}
 	if *manual.Rewrite {
 		if err := os.WriteFile("table.txt", []byte(want), 0o644); err != nil {

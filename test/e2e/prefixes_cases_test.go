@@ -215,13 +215,14 @@ func drawPrefixCases(t *testing.T, addr string) (cases []*prefixCase) {
 }
 
 // jsonArguments has what follows the first key of a JSON command, if that is more than a path.
-var jsonArguments = command.ByCommand(map[string]string{
-	"$.* 2":          "json.set json.merge json.numincrby json.nummultby json.numpowby json.arrappend json.arrindex",
-	"$.* 0 1":        "json.arrinsert json.arrtrim",
-	`$.* "y"`:        "json.strappend",
-	"l $.*":          "json.mget",
-	"$.n 3 l $.a []": "json.mset",
-})
+var jsonArguments = map[string]string{
+	"json.set": "$.* 2", "json.merge": "$.* 2", "json.numincrby": "$.* 2", "json.nummultby": "$.* 2",
+	"json.numpowby": "$.* 2", "json.arrappend": "$.* 2", "json.arrindex": "$.* 2",
+	"json.arrinsert": "$.* 0 1", "json.arrtrim": "$.* 0 1",
+	"json.strappend": `$.* "y"`,
+	"json.mget":      "l $.*",
+	"json.mset":      "$.n 3 l $.a []",
+}
 
 // drawPrefixCase returns a call that succeeds on its fixture, with several keys if the command takes several.
 func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {

@@ -18,10 +18,6 @@ var absentCategories = []string{
 	"@array", "@bloom", "@cms", "@cuckoo", "@tdigest", "@timeseries", "@topk",
 }
 
-// hiddenCommands occur in saved rules, but not in applications: Redis 6 has the first three, and modules use the
-// others internally. A pattern covers only the names that are not in the command table.
-var hiddenCommands = []string{"host:", "post", "stralgo", "ft.*", "_ft.*", "search.*", "timeseries.*"}
-
 // errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.
 var errDatabases = errors.New("per-database permissions are not supported; restrict the user with key patterns")
 
@@ -33,14 +29,7 @@ func isAbsent(name string) bool {
 	if hasSpaces(name) || lookup(container) != nil {
 		return false
 	}
-	// The lists name all commands of a module by one pattern, such as "ft.*".
-	if module, _, found := strings.Cut(container, "."); found {
-		container = module + ".*"
-	}
-	return slices.Contains(absentCategories, name) || slices.Contains(hiddenCommands, container) ||
-		slices.ContainsFunc(command.UnsupportedCommands, func(u command.Unsupported) bool {
-			return slices.Contains(strings.Fields(u.Names), container)
-		})
+	return slices.Contains(absentCategories, name) || command.KnownElsewhere(container)
 }
 
 // CheckFeatureLevel returns an error if the user has an ACL rule that older nodes in a cluster at this feature level

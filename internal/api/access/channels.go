@@ -10,16 +10,12 @@ import (
 // channelsOf returns the arguments of a command that are pub/sub channels and need an ACL check, and whether they are
 // patterns. As in Redis, unsubscribing and subcommands, such as those of PUBSUB, need no channel permission.
 func channelsOf(spec *command.Spec, args [][]byte) (names [][]byte, patterns bool) {
-	if spec.Parent() != nil || len(args) < 2 {
-		return nil, false
-	}
-	switch spec.Name {
-	case "publish", "spublish":
+	switch {
+	case len(args) < 2:
+	case spec.Flags.Has(command.SpecPublishes):
 		return args[1:2], false
-	case "subscribe", "ssubscribe":
-		return args[1:], false
-	case "psubscribe":
-		return args[1:], true
+	case spec.Flags.Has(command.SpecSubscribes):
+		return args[1:], spec.Flags.Has(command.SpecPatterns)
 	}
 	return nil, false
 }

@@ -54,18 +54,6 @@ func (v *Decision) Explain(u *User) string {
 	return fmt.Sprintf("User %s has no permissions to run the '%s' command", u.Name(), v.Object)
 }
 
-// redisEquivalents has, by id, the Redis command that does the same as some KATA command. The positions of their keys
-// differ.
-var redisEquivalents = func() []*command.Spec {
-	all := make([]*command.Spec, command.Count())
-	names := []string{"get", "set", "del", "watch", "type", "json.get", "json.set", "json.merge", "json.del"}
-	for _, name := range names {
-		all[lookup("kata|"+name).ID()] = lookup(name)
-	}
-	all[lookup("kata|http").ID()] = lookup("sync") // both reveal all data
-	return all
-}()
-
 // Check decides whether the user's ACL rules allow a command with its keys and channels. The number of its arguments
 // must have been checked. For a prefix such as KATA WITH, and for KATA TRANSACTION, the commands inside are checked. If
 // those cannot be parsed, the command is allowed here, and fails later with the parse error.
@@ -144,8 +132,8 @@ func (u *User) check(spec *command.Spec, args [][]byte) (furthest Decision) {
 func (s *selector) check(spec *command.Spec, args [][]byte) Decision {
 	// A KATA command such as KATA GET needs the permission of its Redis equivalent, but has its own key positions.
 	named := spec
-	if equivalent := redisEquivalents[spec.ID()]; equivalent != nil {
-		named = equivalent
+	if spec.PermissionOf != "" {
+		named = command.Named(spec.PermissionOf)
 	}
 	if !s.commands.allows(named, args) {
 		return Decision{Reason: DeniedCommand, Object: named.FullName()}

@@ -145,7 +145,7 @@ type Subject struct {
 // slow commands. For a command that contains other commands, or has more than maxSubjectKeys keys, it returns no keys.
 // Only users with access to all keys can see such a command.
 func subjectOf(op *command.Operation) (s Subject) {
-	if name := op.Spec.Name; name == "publish" || name == "spublish" {
+	if op.Spec.Flags.Has(command.SpecPublishes) {
 		channel := string(op.Args[1][:min(len(op.Args[1]), katakv.MaxKeyBytes)])
 		return Subject{Channel: &channel}
 	}

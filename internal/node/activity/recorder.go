@@ -3,7 +3,6 @@ package activity
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -88,7 +87,7 @@ func (r *recorder) add(now time.Time, client Client, c *Command) {
 	recent, past := r.rates.at(now, ratePeriod), r.history.at(now, historyPeriod)
 	recent.commands += c.Weight
 	recent.clients.add(client, c.Weight).merge(clientUse{Bytes: bytes, Command: vote[string]{name, c.Weight}})
-	if strings.HasPrefix(name, "object|") { // asking how hot a key is must not heat it
+	if op.Spec.Flags.Has(command.SpecInspects) { // asking how hot a key is must not heat it
 		return
 	}
 	for k, keys := range sampledKeys(op, maxCountedKeys, &r.dice) {

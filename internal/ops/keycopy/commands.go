@@ -135,10 +135,13 @@ type effect struct {
 	executable bool
 }
 
-// silent are commands that change no key.
-var silent = map[string]bool{
-	"ping": true, "replconf": true, "publish": true, "spublish": true, "multi": true, "exec": true, "script": true,
-	"function": true, "keydb.rreplay": true,
+// silent reports whether a replicated command changes no key. That includes all subcommands of SCRIPT and FUNCTION.
+func silent(name string) bool {
+	spec := command.Named(name)
+	if spec == nil {
+		return name == "keydb.rreplay"
+	}
+	return spec.Flags.Has(command.SpecReplicatesNothing) || spec.Container() && spec.Group == command.GroupScripting
 }
 
 // effectOf classifies a command from the source's replication stream: which keys or whole databases it may have
@@ -148,7 +151,7 @@ func effectOf(selected int, args [][]byte) effect {
 	e := effect{selected: selected}
 	name := string(bytes.ToLower(args[0]))
 	switch {
-	case silent[name], name == "xadd" && len(stream.Replayed(args)) == 0: // a duplicate of an idempotent XADD
+	case silent(name), name == "xadd" && len(stream.Replayed(args)) == 0: // a duplicate of an idempotent XADD
 	case name == "select" && len(args) == 2:
 		if n, ok := syntax.ParseInt(args[1]); ok {
 			e.selected = int(n)
@@ -216,15 +219,12 @@ var executableGroups = map[command.Group]bool{
 	command.GroupList: true, command.GroupSortedSet: true, command.GroupGeo: true, command.GroupStream: true,
 }
 
-// executableNames are the commands on a key's expiry that can be replayed too. Redis replicates all relative expiry
-// times by these.
-var executableNames = map[string]bool{"pexpireat": true, "expireat": true, "persist": true}
-
 // isExecutable reports whether a replicated command with one key can be replayed on the target. A command with a
 // truncated argument cannot.
 func isExecutable(args [][]byte) bool {
 	spec, known := lookUp(args)
-	if !known || !spec.Flags.Has(command.SpecWrite) || !executableGroups[spec.Group] && !executableNames[spec.Name] {
+	if !known || !spec.Flags.Has(command.SpecWrite) ||
+		!executableGroups[spec.Group] && !spec.Flags.Has(command.SpecReplicatesExpiry) {
 		return false
 	}
 	return !slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) == maxKeptBytes })

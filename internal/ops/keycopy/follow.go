@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -159,23 +160,17 @@ func expiresSoon(at int64) bool {
 	return at > 0 && at < clock.Wall().Add(expiryMargin).UnixMilli()
 }
 
-// replacing are commands on one key that also change or remove its expiry.
-var replacing = map[string]bool{
-	"set": true, "setex": true, "psetex": true, "getset": true, "getex": true, "mset": true, "getdel": true,
-	"msetex": true, "increx": true, "delex": true, "delifeq": true,
-}
-
 // expiryAfter returns a key's expiry after a replicated command, given its expiry before; both in Unix milliseconds, 0
 // for none. Replay tracks the expiry to avoid changing a key that has expired at the target. It returns false for
 // commands whose effect on the expiry it does not compute: the key must then be read again.
 func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 	name := string(bytes.ToLower(args[0]))
-	switch {
+	switch spec, known := command.Lookup(args[0]); {
 	case name == "persist":
 		return 0, true
 	case name == "pexpireat" && len(args) == 3:
 		return syntax.ParseInt(args[2])
-	case name == "pexpireat", name == "expireat", replacing[name]:
+	case known && spec.Flags&(command.SpecReplicatesExpiry|command.SpecChangesExpiry) != 0:
 		return 0, false
 	}
 	return expires, true

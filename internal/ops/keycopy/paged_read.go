@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/paging"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 const (
@@ -251,8 +252,9 @@ func (p *pagedRead) catchUp(ctx context.Context, o *observation) error {
 	for _, c := range changes {
 		for _, args := range c.commands {
 			name := string(bytes.ToLower(args[0]))
-			// executableNames only change the key's expiry, which is read with every page.
-			if c.history != o.history || !executableNames[name] && !p.collector.Apply(name, args[2:]) {
+			spec, known := command.Lookup(args[0])
+			onlyExpiry := known && spec.Flags.Has(command.SpecReplicatesExpiry) // the expiry is read with every page
+			if c.history != o.history || !onlyExpiry && !p.collector.Apply(name, args[2:]) {
 				return paging.ErrChanged
 			}
 		}

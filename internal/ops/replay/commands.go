@@ -23,23 +23,12 @@ const (
 	chunkArgs, chunkBytes = 4000, 128 << 10
 )
 
-// ignored are the commands that change no data. MULTI and EXEC can be dropped because [replay.scan] has cut off an
+// ignored reports whether a command changes no data. MULTI and EXEC can be dropped because [replay.scan] has cut off an
 // incomplete transaction, and a failed load is discarded.
-var ignored = map[string]bool{
-	"multi": true, "exec": true, "ping": true, "publish": true, "spublish": true, "replconf": true, "pfdebug": true,
+func ignored(name []byte) bool {
+	spec, known := command.Lookup(name)
+	return known && spec.Flags.Has(command.SpecReplicatesNothing) || string(name) == "pfdebug"
 }
-
-// variadic has the commands that can be divided: after the key they repeat a group of so many arguments.
-var variadic = map[string]int{
-	"lpush": 1, "rpush": 1, "lpushx": 1, "rpushx": 1, "sadd": 1, "srem": 1, "hdel": 1, "zrem": 1, "pfadd": 1,
-	"hset": 2, "hmset": 2, "zadd": 2,
-}
-
-// perKey has the commands that become one command for each key, with so many arguments.
-var perKey = map[string]struct {
-	name string
-	args int
-}{"del": {"del", 1}, "unlink": {"unlink", 1}, "mset": {"set", 2}}
 
 // loadCommands replays the commands of an AOF file on the node, up to the end of its last complete transaction. SELECT
 // and SWAPDB are not sent: they only determine the database to which later commands go.
@@ -52,7 +41,7 @@ func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case err != nil, ignored[string(name)]:
+		case err != nil, ignored(name):
 		case string(name) == "select", string(name) == "swapdb":
 			selected, err = r.switchDatabase(in, selected)
 		default:
@@ -144,13 +133,13 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	if err != nil {
 		return err
 	}
-	// DEL, UNLINK and MSET become one command for each key.
-	if each, ok := perKey[string(name)]; ok && in.Left() > each.args && in.Left()%each.args == 0 {
-		r.args[0] = []byte(each.name)
-		return r.sendInChunks(in, database, each.args, each.args)
-	}
-	if group := variadic[string(name)]; group > 0 && in.Left() > group {
-		return r.sendVariadic(in, database, group)
+	switch spec, known := command.Lookup(name); {
+	case !known:
+	case spec.PerKey != "" && in.Left() > spec.Step && in.Left()%spec.Step == 0:
+		r.args[0] = []byte(spec.PerKey)
+		return r.sendInChunks(in, database, spec.Step, spec.Step)
+	case spec.Repeats > 0 && in.Left() > spec.Repeats:
+		return r.sendVariadic(in, database, spec.Repeats)
 	}
 	args, err := r.readArgs(in, in.Left())
 	if err != nil {

@@ -20,15 +20,6 @@ type Family struct {
 	// FeatureLevel is the lowest level of the commands for clients.
 	FeatureLevel katakv.FeatureLevel
 
-	// These optional fields list commands of the package, separated by spaces, under what holds for them.
-
-	// KeyAccess has the flags of Redis's key specifications, from which ACL permissions follow; see keyAccess.
-	KeyAccess map[string]string
-	// Tips has the tips of COMMAND INFO, and Evidence the replies that prove a change; see [Operation.Modified].
-	Tips, Evidence map[string]string
-	// ReturnValues has the writes that may reply with stored values; see [Operation.ReturnsValues].
-	ReturnValues string
-
 	public, internal []*Spec
 }
 

@@ -112,7 +112,7 @@ func (op *Operation) Writes() bool { return op.Spec.Flags.Has(SpecWrite) }
 func (op *Operation) EmitsKeyMisses() bool {
 	s := op.Spec
 	return s.Flags.Has(SpecReadOnly) && s.Group != "" && s.Group != GroupServer && s.Group != GroupScripting &&
-		!strings.HasPrefix(s.FullName(), "object|")
+		!s.Flags.Has(SpecInspects)
 }
 
 // FeatureLevel returns the level that the cluster must have reached before the operation may be executed.

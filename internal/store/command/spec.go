@@ -1,6 +1,7 @@
 package command
 
 import (
+	"reflect"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -37,6 +38,29 @@ type Spec struct {
 	// CommandAt is the position at which another whole command begins, as in KATA ONCE id SET k v, which this command
 	// executes. The keys are then those of the inner command. 0 if there is none.
 	CommandAt int
+	// DialectAt is the position at which the options of a search query begin, if DIALECT is among them.
+	DialectAt int
+	// Repeats is the size of the groups of arguments that follow the key and options, such as 2 for HSET, if the
+	// command can be divided between them.
+	Repeats int
+	// PerKey names the command that does the same for one key, with Step arguments.
+	PerKey string
+
+	// Access has the flags of Redis's key specifications, from which ACL permissions follow. Flags after a semicolon
+	// apply to all keys but the first. The default is "RW access update" for a write, and "RO access" otherwise.
+	Access string
+	// ACL has the categories, if those in Redis do not follow from the flags and the group.
+	ACL string
+	// PermissionOf names the Redis command whose ACL permission a KATA command needs.
+	PermissionOf string
+	// Info corrects the flags of COMMAND INFO that follow from the row: "noscript -fast" adds one and removes another.
+	// That of a container applies to its subcommands, except HELP.
+	Info string
+	// Tips are those of COMMAND INFO, separated by spaces.
+	Tips string
+	// Evidence is the reply that proves a change; see [Operation.Modified].
+	Evidence Evidence
+
 	// Syntax shows the arguments after the name, for the documentation.
 	Syntax string
 	// Summary is one sentence without a period, for the documentation.
@@ -95,8 +119,6 @@ type Spec struct {
 	onlyKey int
 	// needs is the result of KeyNeeds for a command without VariableNeeds.
 	needs [2]Needs
-	// noTouch is the opposite of CountsAsAccess.
-	noTouch bool
 }
 
 // Func is the code of a command; see [Spec.Exec].
@@ -182,6 +204,9 @@ func (s *Spec) AllowedInTransaction() bool {
 	return s.Exec != nil && s.Target != TargetSlot && s.Target != TargetFunctions
 }
 
+// CountsAsAccess reports whether the command updates the access statistics of its keys.
+func (s *Spec) CountsAsAccess() bool { return s.Flags&(SpecNoTouch|SpecInspects|SpecScript) == 0 }
+
 func (s *Spec) asksLeader() bool { return s.Flags.Has(SpecAsksLeader) }
 
 func (s *Spec) wrongArity() *katakv.Error {
@@ -212,6 +237,19 @@ func ServerSpec(name string, arity int, flags SpecFlags, syntax, since, complexi
 func ContainerSpec(name string, flags SpecFlags, since, summary string, subcommands ...*Spec) *Spec {
 	s := ServerSpec(name, -2, flags, "subcommand [argument ...]", since, "depends on the subcommand", summary)
 	s.Subcommands = subcommands
+	return s
+}
+
+// With completes a row that a function has built: it adds the flags of more, and copies its other fields that are set.
+// It returns s, which must not be in a [Family] yet.
+func (s *Spec) With(more Spec) *Spec {
+	more.Flags |= s.Flags
+	from, to := reflect.ValueOf(more), reflect.ValueOf(s).Elem()
+	for i := range from.NumField() {
+		if !from.Field(i).IsZero() {
+			to.Field(i).Set(from.Field(i))
+		}
+	}
 	return s
 }
 

@@ -2,40 +2,12 @@ package command
 
 import "strings"
 
-// keyAccess says, with the flags of Redis's key specifications, what a command does with its keys. Flags after a
-// semicolon apply to all keys but the first. Commands that are not listed have "RW access update" if they write, and
-// "RO access" otherwise. Data types add theirs through [Family].
-var keyAccess = ByCommand(map[string]string{
-	"RO": "exists memory|usage object|encoding " +
-		"object|freq object|idletime object|refcount touch type watch",
-	"RM delete":                  "del unlink",
-	"OW update":                  "restore restore-asking kata|set",
-	"RW update":                  "expire expireat persist pexpire pexpireat",
-	"RW access delete":           "kata|del migrate",
-	"RO access;OW update":        "copy sort",
-	"RW access delete;OW update": "rename",
-	"RW access delete;OW insert": "renamenx",
-})
-
-// ByCommand inverts a table that is written compactly: it turns a map from a property to a space-separated list of
-// command names into a map from each command name to its property.
-func ByCommand(commandsOf map[string]string) map[string]string {
-	texts := map[string]string{}
-	for text, commands := range commandsOf {
-		for name := range strings.FieldsSeq(commands) {
-			texts[name] = text
-		}
-	}
-	return texts
-}
-
 // KeyAccess returns the flags of Redis's key specifications, such as "RW" and "update", for the first key of the
-// command and for its other keys. COMMAND reports them, and ACL key permissions follow from them. In the table, a
-// semicolon separates the two lists if they differ.
+// command and for its other keys. COMMAND reports them, and ACL key permissions follow from them.
 func (s *Spec) KeyAccess() (first, others []string) {
-	access, known := keyAccess[s.FullName()]
+	access := s.Access
 	switch {
-	case known:
+	case access != "":
 	case s.Flags.Has(SpecWrite):
 		access = "RW access update"
 	default:
@@ -90,23 +62,17 @@ func addKeyNeeds(specs []*Spec) {
 	}
 }
 
-// valueReturning has the commands that write and may reply with what clients have stored. SET does with the option GET.
-var valueReturning = ByCommand(map[string]string{
-	"values": "sort",
-})
-
 // ReturnsValues reports whether the reply may contain stored values, and so may be large. The server delays such writes
 // while unread replies exceed their memory budget.
 func (op *Operation) ReturnsValues() bool {
 	if !op.Writes() || op.MayHaveScripts() {
 		return true
 	}
-	// SET returns the old value only with the option GET, which is also when it needs read permission.
-	if op.Spec.Name == "set" {
-		needs, _ := op.Spec.KeyNeeds(op.Args)
-		return needs&NeedsRead != 0
+	if !op.Spec.Flags.Has(SpecReturnsValues) {
+		return false
 	}
-	return valueReturning[op.Spec.FullName()] != ""
+	// SET returns the old value only with the option GET, which is also when it needs read permission.
+	return op.Spec.VariableNeeds == nil || op.Spec.VariableNeeds(op.Args)&NeedsRead != 0
 }
 
 // ReadsByPattern reports whether the command reads keys whose names it derives from a pattern and the elements of

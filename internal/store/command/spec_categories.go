@@ -2,36 +2,11 @@ package command
 
 import "strings"
 
-// refusedAdminCommands are administration commands of Redis that KataKV refuses, at least in part.
-const refusedAdminCommands = "bgrewriteaof bgsave failover psync replicaof shutdown slaveof sync"
-
-// specialCategories are the ACL categories of commands whose categories in Redis do not follow from their flags and
-// group.
-var specialCategories = ByCommand(map[string]string{
-	"@slow":                             "cluster|countkeysinslot object",
-	"@fast @connection":                 "asking readonly readwrite",
-	"@slow @connection":                 "client|capa client|getname client|id client|setinfo client|setname wait",
-	"@read @fast":                       "lolwut",
-	"@keyspace @read @fast":             "dbsize",
-	"@keyspace @write @dangerous @slow": "flushall flushdb restore restore-asking",
-	"@keyspace @write @fast @dangerous": "swapdb",
-	// It opens connections to any address, which nobody expects of a user who may only @write.
-	"@keyspace @dangerous @slow":                    "migrate",
-	"@write @slow @scripting":                       "function|delete function|flush function|load function|restore",
-	"@write @set @sortedset @list @slow @dangerous": "sort",
-	"@read @set @sortedset @list @slow @dangerous":  "sort_ro",
-	"@slow @scripting": "eval eval_ro evalsha evalsha_ro fcall fcall_ro function|dump function|help function|kill " +
-		"function|list function|stats script|debug script|exists script|flush script|help script|kill " +
-		"script|load script|show",
-	"@dangerous @slow":        "info",
-	"@admin @dangerous @slow": "debug " + refusedAdminCommands,
-})
-
 // Categories returns the command's ACL categories, such as "@read", in a fixed order. They follow from its flags and
-// group, except for the commands in specialCategories, which Redis classifies differently.
+// group, unless the row has [Spec.ACL].
 func (s *Spec) Categories() []string {
-	if categories, ok := specialCategories[s.FullName()]; ok {
-		return strings.Fields(categories)
+	if s.ACL != "" {
+		return strings.Fields(s.ACL)
 	}
 	if s.Container() {
 		return []string{"@slow"} // each subcommand has its own
@@ -55,6 +30,7 @@ func (s *Spec) Categories() []string {
 	add(s.Group == GroupConnection || strings.HasPrefix(s.FullName(), "command"), "@connection")
 	add(s.MayWait(), "@blocking")
 	add(s.Group == GroupTransactions, "@transaction")
-	add(s.Group == GroupPubSub && s.FullName() != "pubsub|help", "@pubsub")
+	add(s.Group == GroupScripting, "@scripting")
+	add(s.Group == GroupPubSub, "@pubsub")
 	return names
 }

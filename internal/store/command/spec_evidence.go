@@ -1,29 +1,34 @@
 package command
 
-// writeEvidence says which reply to a command proves that it has modified its key.
-var writeEvidence = ByCommand(map[string]string{
-	"positive": "expire expireat persist pexpire pexpireat",
-	"count":    "del unlink",
-})
+// Evidence is the kind of reply which proves that a write has modified its key. Zero means that none does.
+type Evidence uint8
+
+// The kinds of evidence.
+const (
+	EvidenceSuccess  Evidence = iota + 1 // any reply but an error
+	EvidenceOK                           // OK
+	EvidencePositive                     // a number above zero
+	EvidenceCount                        // the number of the command's keys
+	EvidenceElement                      // a string, or an array that is not empty
+)
 
 // Modified reports whether a reply proves that the operation has modified its i-th key. If it returns false, the key
-// may or may not have changed. CLIENT TRACKING with NOLOOP uses it to recognize a client's own writes. writeEvidence
-// names the kind of reply that is proof for each command.
+// may or may not have changed. CLIENT TRACKING with NOLOOP uses it to recognize a client's own writes.
 func (op *Operation) Modified(i int, reply *Reply) bool {
 	if reply.Kind == ReplyError || i > 0 && op.Spec.Join == JoinNone { // further keys are sources
 		return false
 	}
-	switch writeEvidence[op.Spec.FullName()] {
-	case "success":
+	switch op.Spec.Evidence {
+	case EvidenceSuccess:
 		return true
-	case "ok":
+	case EvidenceOK:
 		return reply.Kind == ReplyOK
-	case "positive":
+	case EvidencePositive:
 		return reply.Kind == ReplyInt && reply.Int > 0
-	case "count":
+	case EvidenceCount:
 		// A lower count does not say which of the keys were modified.
 		return reply.Int == int64(op.NumKeys())
-	case "element":
+	case EvidenceElement:
 		return reply.Kind == ReplyBulk || len(reply.Array) > 0
 	}
 	return false

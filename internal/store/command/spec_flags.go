@@ -1,7 +1,7 @@
 package command
 
-// SpecFlags are properties of a command. Most are Redis's command flags.
-type SpecFlags uint16
+// SpecFlags are properties of a command. The first nine are Redis's command flags.
+type SpecFlags uint64
 
 // The flags.
 const (
@@ -33,6 +33,49 @@ const (
 	// SpecScript marks a command that executes a script. COMMAND does not show this flag, nor SpecWrite for such a
 	// command.
 	SpecScript
+	// SpecReturnsValues marks a write that may reply with stored values; see [Operation.ReturnsValues].
+	SpecReturnsValues
+	// SpecNoTouch marks a command that does not update the access statistics of its keys, by which eviction chooses. It
+	// reveals nothing of the value, or only holds other commands.
+	SpecNoTouch
+	// SpecInspects marks a command that reports how a key is stored or used. It implies SpecNoTouch, does not make the
+	// key hot, and causes no keymiss event.
+	SpecInspects
+	// SpecChangesExpiry marks a write of a value that may also change or remove the key's expiry.
+	SpecChangesExpiry
+	// SpecReplicatesExpiry marks a command by which Redis replicates changes of expiry times, including relative ones.
+	SpecReplicatesExpiry
+	// SpecReplicatesNothing marks a command that occurs in Redis's replication stream or AOF, but changes no data.
+	SpecReplicatesNothing
+	// SpecConsumes marks a write that consumer groups need to read a stream.
+	SpecConsumes
+	// SpecAddsJob marks a write that job queues use although its data type is no queue.
+	SpecAddsJob
+	// SpecFlushes marks a command that deletes all keys of one or all databases.
+	SpecFlushes
+	// SpecReadsIndex marks a search command whose reply depends on the indexed keys.
+	SpecReadsIndex
+	// SpecByHash marks a script command that takes a SHA-1 in place of the source.
+	SpecByHash
+	// SpecByFunction marks a script command that takes a function's name in place of the source.
+	SpecByFunction
+	// SpecPublishes marks a command that sends a message to the channel in its first argument.
+	SpecPublishes
+	// SpecSubscribes marks a command that subscribes to all its arguments.
+	SpecSubscribes
+	// SpecPatterns marks a pub/sub command whose arguments are patterns.
+	SpecPatterns
+	// SpecShardChannels marks a pub/sub command that cluster clients route by its channels.
+	SpecShardChannels
+	// SpecWhileSubscribed marks a command that a RESP2 subscriber may send.
+	SpecWhileSubscribed
+	// SpecNotQueued marks a command that is handled at once between MULTI and EXEC.
+	SpecNotQueued
+	// SpecStateful marks a command that the Go client refuses, because it changes or reports the state of one
+	// connection.
+	SpecStateful
+	// SpecOpaque marks a container that is a single command in Redis's table, and so has its own flags in COMMAND INFO.
+	SpecOpaque
 )
 
 // Has reports whether all flags in want are set.

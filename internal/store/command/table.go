@@ -2,7 +2,6 @@ package command
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -22,10 +21,9 @@ var (
 	table, nodeTable map[string]*Spec
 )
 
-// Install builds the command table from all data types and the other families (groups of related commands), and merges
-// their per-command properties into this package's tables. Package catalog calls it once, when it is initialized. It
-// panics if a type is incomplete, a name or number is used twice, or a family has rows but is not listed. Finally it
-// precomputes the ACL key permissions of public commands, and which commands leave access statistics untouched.
+// Install builds the command table from all data types and the other families (groups of related commands). Package
+// catalog calls it once, when it is initialized. It panics if a type is incomplete, a name or number is used twice, or
+// a family has rows but is not listed. Finally it precomputes the ACL key permissions of public commands.
 func Install(types []*DataType, others ...*Family) {
 	invariant.Check(table == nil, "the command table is installed twice")
 	for _, d := range types {
@@ -36,17 +34,11 @@ func Install(types []*DataType, others ...*Family) {
 	var public, internal []*Spec
 	for _, f := range families {
 		public, internal = append(public, f.public...), append(internal, f.internal...)
-		maps.Copy(keyAccess, ByCommand(f.KeyAccess))
-		maps.Copy(outputTips, ByCommand(f.Tips))
-		maps.Copy(writeEvidence, ByCommand(f.Evidence))
-		maps.Copy(valueReturning, ByCommand(map[string]string{"values": f.ReturnValues}))
 	}
 	invariant.Check(len(public)+len(internal) == rowsAdded, "a family of commands is not listed in package catalog")
 	sorted = buildSorted(public)
 	table, nodeTable = buildTable(sorted), buildTable(internal)
 	addKeyNeeds(sorted)
-	markNoTouch(sorted)
-	markNoTouch(internal)
 }
 
 // checkInstalled panics if the command table is missing. The program would otherwise treat every command and type as

@@ -3,6 +3,7 @@ package command_test
 import (
 	"bytes"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -334,6 +335,28 @@ func TestFrontPathDoesNotAllocate(t *testing.T) {
 		})
 		if allocs != 0 {
 			t.Errorf("%q: got %v allocations, want 0", line, allocs)
+		}
+	}
+}
+
+// TestWordsInRows looks for misspelled flags and names, which would otherwise have no effect.
+func TestWordsInRows(t *testing.T) {
+	access := regexp.MustCompile(`^(;?(RO|RW|OW|RM)( (access|insert|update|delete|variable_flags))*){0,2}$`)
+	for _, top := range command.All() {
+		for _, s := range append([]*command.Spec{top}, top.Subcommands...) {
+			if !access.MatchString(s.Access) {
+				t.Errorf("%s: invalid Access %q", s.FullName(), s.Access)
+			}
+			for word := range strings.FieldsSeq(s.Info) {
+				if flags := (&command.Spec{Info: strings.TrimPrefix(word, "-")}).InfoFlags(); len(flags) != 1 {
+					t.Errorf("%s: unknown flag %q in Info", s.FullName(), word)
+				}
+			}
+			for _, name := range []string{s.PermissionOf, s.PerKey} {
+				if name != "" && command.Named(name) == nil {
+					t.Errorf("%s names the unknown command %q", s.FullName(), name)
+				}
+			}
 		}
 	}
 }

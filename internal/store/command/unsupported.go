@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -70,4 +71,19 @@ func Lacks(fullName string) (reason string, lacks bool) {
 		return reason, true
 	}
 	return "unknown command", true
+}
+
+// hiddenCommands occur in saved ACL rules, but not in applications: Redis 6 has the first three, and modules use the
+// others internally. A pattern covers only the names that are not in the command table.
+var hiddenCommands = []string{"host:", "post", "stralgo", "ft.*", "_ft.*", "search.*", "timeseries.*"}
+
+// KnownElsewhere reports whether a lower-case name without a row is a command of Redis or Valkey.
+func KnownElsewhere(name string) bool {
+	// The lists name all commands of a module by one pattern, such as "ft.*".
+	if module, _, found := strings.Cut(name, "."); found {
+		name = module + ".*"
+	}
+	return slices.Contains(hiddenCommands, name) || slices.ContainsFunc(UnsupportedCommands, func(u Unsupported) bool {
+		return slices.Contains(strings.Fields(u.Names), name)
+	})
 }

@@ -169,7 +169,7 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 	w.Int(int64(last))
 	w.Int(int64(step))
 	writeSimpleSet(w, s.Categories())
-	w.StringSet(s.Tips()...)
+	w.StringSet(strings.Fields(s.Tips)...)
 	writeKeySpecs(w, keySpecs(s))
 	subcommands := supportedSubcommands(s)
 	w.SetHeader(len(subcommands))

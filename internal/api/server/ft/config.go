@@ -82,12 +82,8 @@ func (x execution) setDialect(value string) (command.Reply, error) {
 // option is inserted before the client's options, so a DIALECT of the client overrides it. Other commands are returned
 // unchanged, and so are all queries while the setting is the built-in default.
 func (s *Service) withDialect(c *Call) [][]byte {
-	optionsAt, dialect := 3, s.dialect()
-	if c.Spec.Name == "ft.hybrid" {
-		optionsAt = 2
-	}
-	queries := []string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.explain", "ft.explaincli"}
-	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt || !slices.Contains(queries, c.Spec.Name) {
+	optionsAt, dialect := c.Spec.DialectAt, s.dialect()
+	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt || optionsAt == 0 {
 		return c.Args
 	}
 	return slices.Concat(c.Args[:optionsAt], [][]byte{[]byte("DIALECT"), []byte(dialect.String())}, c.Args[optionsAt:])

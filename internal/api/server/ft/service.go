@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 	"maps"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
@@ -110,9 +109,7 @@ var handlers = map[string]handler{
 func Commands() iter.Seq[string] { return maps.Keys(handlers) }
 
 // ReadsDocuments reports whether a command's reply depends on the indexed keys.
-func ReadsDocuments(spec *command.Spec) bool {
-	return slices.Contains([]string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.tagvals", "ft.info"}, spec.Name)
-}
+func ReadsDocuments(spec *command.Spec) bool { return spec.Flags.Has(command.SpecReadsIndex) }
 
 // maxAttempts bounds how often a command starts over because its index was altered or replaced meanwhile.
 const maxAttempts = 8

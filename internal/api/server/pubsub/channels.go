@@ -12,13 +12,12 @@ import (
 )
 
 // kindOf returns whether a pub/sub command works on patterns (PSUBSCRIBE), shard channels (SSUBSCRIBE, SPUBLISH) or
-// ordinary channels. The prefix "p" or "s" decides. PUBLISH and SUBSCRIBE begin with those letters without having a
-// prefix.
-func kindOf(name string) channels.Kind {
+// ordinary channels.
+func kindOf(spec *command.Spec) channels.Kind {
 	switch {
-	case name[0] == 'p' && name != "publish":
+	case spec.Flags.Has(command.SpecPatterns):
 		return channels.Pattern
-	case name[0] == 's' && name != "subscribe":
+	case spec.Flags.Has(command.SpecShardChannels):
 		return channels.ShardChannel
 	}
 	return channels.Channel
@@ -27,7 +26,7 @@ func kindOf(name string) channels.Kind {
 // Subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It registers the connection for each channel or pattern, and
 // writes one confirmation or error for each. A name that is already subscribed is only confirmed.
 func (c *Client) Subscribe(r *control.Request) {
-	s, kind := c.ensureSubscriber(), kindOf(r.Spec.Name)
+	s, kind := c.ensureSubscriber(), kindOf(r.Spec)
 	c.Hold()             // the confirmation must precede the first message
 	s.unannounced = true // the reply waits until the other nodes know of the change
 	for _, name := range r.Args[1:] {
@@ -49,7 +48,7 @@ func (c *Client) Subscribe(r *control.Request) {
 // Unsubscribe answers UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE, with one confirmation for each name, subscribed or
 // not. Without names it ends all subscriptions of the kind.
 func (c *Client) Unsubscribe(r *control.Request) {
-	s, kind, names := c.subscriber.Load(), kindOf(r.Spec.Name), r.Args[1:]
+	s, kind, names := c.subscriber.Load(), kindOf(r.Spec), r.Args[1:]
 	if len(names) == 0 && s != nil {
 		for _, name := range slices.Sorted(maps.Keys(s.names[kind])) {
 			names = append(names, []byte(name))
@@ -91,7 +90,7 @@ func (c *Client) confirm(r *control.Request, kind channels.Kind, name []byte) {
 
 // Publish is PUBLISH and SPUBLISH.
 func (c *Client) Publish(r *control.Request) {
-	backend, kind := c.port.Backend, kindOf(r.Spec.Name)
+	backend, kind := c.port.Backend, kindOf(r.Spec)
 	remote := backend.Channels().Counts().Remote(kind, r.Args[1]) // first, since a receiver may unsubscribe at once
 	r.W.Int(int64(remote + backend.Publish(kind, r.Args[1], r.Args[2])))
 }

@@ -16,20 +16,29 @@ var _ = serverCommands.Add(serverSpecs()...)
 // no Exec, because the server answers them without a shard.
 func serverSpecs() []*command.Spec {
 	return slices.Concat(observingSpecs(), savingSpecs(), []*command.Spec{
-		command.ContainerSpec("acl", anyState, "6.0.0", "Groups the commands for users", aclSpecs()...),
+		command.ContainerSpec("acl", anyState, "6.0.0", "Groups the commands for users", aclSpecs()...).
+			With(command.Spec{Info: "noscript"}),
 		{
-			Name: "command", Arity: -1, Flags: anyState, Since: "2.8.13",
-			Complexity: "O(N) for N commands", Summary: "Describes every command", Subcommands: commandSpecs(),
+			Name: "command", Arity: -1, Flags: anyState, Since: "2.8.13", Complexity: "O(N) for N commands",
+			Tips:    "nondeterministic_output_order",
+			Summary: "Describes every command", Subcommands: commandSpecs(),
 		},
 		command.ServerSpec("info", -1, anyState, "[section [section ...]]", "1.0.0", "O(1)",
-			"Describes the node in sections of name:value lines"),
-		command.ContainerSpec("config", observing, "2.0.0", "Groups the commands for parameters", configSpecs()...),
+			"Describes the node in sections of name:value lines").
+			With(command.Spec{
+				ACL:  "@dangerous @slow",
+				Tips: "nondeterministic_output request_policy:all_shards response_policy:special",
+			}),
+		command.ContainerSpec("config", observing, "2.0.0", "Groups the commands for parameters", configSpecs()...).
+			With(command.Spec{Info: "noscript"}),
 		command.ServerSpec("role", 1, command.SpecAdmin|connectionFlags, "", "2.8.12", "O(1)",
-			"Returns master and the replicas of the node, or slave and the primary on a standby"),
+			"Returns master and the replicas of the node, or slave and the primary on a standby").
+			With(command.Spec{Info: "-admin noscript"}),
 		command.ServerSpec("time", 1, connectionFlags, "", "2.6.0", "O(1)",
-			"Returns the node's clock as seconds and microseconds"),
+			"Returns the node's clock as seconds and microseconds").
+			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("lolwut", -1, connectionFlags, "[VERSION version]", "5.0.0", "O(1)",
-			"Shows a small picture, and the versions"),
+			"Shows a small picture, and the versions").With(command.Spec{ACL: "@read @fast", Info: "readonly"}),
 	})
 }
 
@@ -38,12 +47,12 @@ func commandSpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("count", 2, anyState, "", "2.8.13", "O(1)", "Returns the number of commands"),
 		command.ServerSpec("docs", -2, anyState, "[command-name [command-name ...]]", "7.0.0", "O(N) for N commands",
-			"Returns the documentation of commands"),
+			"Returns the documentation of commands").With(command.Spec{Tips: "nondeterministic_output_order"}),
 		command.ServerSpec("info", -2, anyState, "[command-name [command-name ...]]", "2.8.13", "O(N) for N commands",
-			"Returns arity, flags and keys of commands"),
+			"Returns arity, flags and keys of commands").With(command.Spec{Tips: "nondeterministic_output_order"}),
 		command.ServerSpec("list", -2, anyState,
 			"[FILTERBY <MODULE name | ACLCAT category | PATTERN pattern>]", "7.0.0", "O(N) for N commands",
-			"Returns the names of the commands"),
+			"Returns the names of the commands").With(command.Spec{Tips: "nondeterministic_output_order"}),
 		command.ServerSpec("getkeys", -3, anyState, "command [argument ...]", "2.8.13", "O(N) for N arguments",
 			"Returns the keys of a whole command"),
 		command.ServerSpec("getkeysandflags", -3, anyState, "command [argument ...]", "7.0.0", "O(N) for N arguments",
@@ -61,8 +70,10 @@ func configSpecs() []*command.Spec {
 		command.HelpSpec("5.0.0"),
 		command.ServerSpec("set", -4, observing, "parameter value [parameter value ...]", "2.0.0",
 			"O(N) for N parameters",
-			"Changes parameters of this port until the node stops, or of the whole cluster"),
-		command.ServerSpec("resetstat", 2, observing, "", "2.0.0", "O(1)", "Resets this port's counters in INFO"),
+			"Changes parameters of this port until the node stops, or of the whole cluster").
+			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
+		command.ServerSpec("resetstat", 2, observing, "", "2.0.0", "O(1)", "Resets this port's counters in INFO").
+			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		{
 			Name: "rewrite", Arity: 2,
 			Refusal: "configuration files are never written; under `katakv serve` the cluster's parameters " +
@@ -78,7 +89,8 @@ var _ = serverCommands.Add(&command.Spec{
 	Complexity: "O(N) for a value of N bytes",
 	Summary:    "Moves a key to another database, unless it exists there",
 }, &command.Spec{
-	Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "4.0.0", FeatureLevel: feature.CrossShardTransactions, Complexity: "O(N) for N bytes in both databases",
+	Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Since: "4.0.0",
+	FeatureLevel: feature.CrossShardTransactions, Complexity: "O(N) for N bytes in both databases",
+	ACL:     "@keyspace @write @fast @dangerous",
 	Summary: "Exchanges the keys of two databases from 1 to 15",
 })

@@ -5,22 +5,32 @@ import "github.com/katakv/katakv/internal/store/command"
 // clientSpecs are the subcommands of CLIENT.
 func clientSpecs() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("id", 2, connectionFlags, "", "5.0.0", "O(1)", "Returns the connection's id"),
-		command.ServerSpec("getname", 2, connectionFlags, "", "2.6.9", "O(1)", "Returns the connection's name"),
-		command.ServerSpec("setname", 3, connectionFlags, "connection-name", "2.6.9", "O(1)", "Names the connection"),
-		command.ServerSpec("setinfo", 4, connectionFlags, "LIB-NAME libname | LIB-VER libver", "7.2.0", "O(1)",
-			"Sets the name or version of the client library"),
+		command.ServerSpec("id", 2, connectionFlags|command.SpecStateful, "", "5.0.0", "O(1)",
+			"Returns the connection's id").With(command.Spec{ACL: "@slow @connection", Info: "-fast"}),
+		command.ServerSpec("getname", 2, connectionFlags|command.SpecStateful, "", "2.6.9", "O(1)",
+			"Returns the connection's name").With(command.Spec{ACL: "@slow @connection", Info: "-fast"}),
+		command.ServerSpec("setname", 3, connectionFlags|command.SpecStateful, "connection-name", "2.6.9", "O(1)",
+			"Names the connection").
+			With(command.Spec{
+				ACL: "@slow @connection", Tips: "request_policy:all_nodes response_policy:all_succeeded", Info: "-fast",
+			}),
+		command.ServerSpec("setinfo", 4, connectionFlags|command.SpecStateful, "LIB-NAME libname | LIB-VER libver",
+			"7.2.0", "O(1)", "Sets the name or version of the client library").
+			With(command.Spec{
+				ACL: "@slow @connection", Tips: "request_policy:all_nodes response_policy:all_succeeded", Info: "-fast",
+			}),
 		command.ServerSpec("capa", -3, anyState, "capability [capability ...]", "8.0.0", "O(1)",
 			"Declares what the client can handle. REDIRECT has no effect: the plain port forwards commands"),
 		{
 			Name: "import-source", Arity: 3,
 			Refusal: "there is no import mode that suspends expiry; use `katakv import`",
 		},
-		command.ServerSpec("info", 2, anyState, "", "6.2.0", "O(1)", "Describes the connection"),
+		command.ServerSpec("info", 2, anyState|command.SpecStateful, "", "6.2.0", "O(1)", "Describes the connection").
+			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("list", -2, observing,
 			"[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
 			"O(N) for N connections",
-			"Describes the connections of this port"),
+			"Describes the connections of this port").With(command.Spec{Tips: "nondeterministic_output"}),
 		command.HelpSpec("5.0.0"),
 	}
 }

@@ -14,15 +14,18 @@ func observingSpecs() []*command.Spec {
 		command.ContainerSpec("commandlog", observing, "8.1.0",
 			"Groups the commands for slow requests, large requests and large replies", commandLogSpecs()...),
 		command.ContainerSpec("latency", observing, "2.8.13", "Groups the commands for how long requests took",
-			latencySpecs()...),
+			latencySpecs()...).With(command.Spec{Info: "noscript"}),
 		command.ContainerSpec("memory", anyState, "4.0.0", "Groups the commands for memory", memorySpecs()...),
-		command.ContainerSpec("debug", observing, "1.0.0", "Holds commands for tests of clients", debugSpecs()...),
+		command.ContainerSpec("debug", observing|command.SpecOpaque, "1.0.0", "Holds commands for tests of clients",
+			debugSpecs()...).With(command.Spec{ACL: "@admin @dangerous @slow", Info: "noscript"}),
 		{
-			Name: "module", Arity: -2, Flags: observing,
-			Syntax: "subcommand [argument ...]", Since: "4.0.0", Complexity: "depends on the subcommand",
-			Summary: "Groups the commands for modules", Subcommands: []*command.Spec{
+			Name: "module", Arity: -2, Flags: observing, Syntax: "subcommand [argument ...]", Since: "4.0.0",
+			Complexity: "depends on the subcommand", Info: "noscript",
+			Summary: "Groups the commands for modules",
+			Subcommands: []*command.Spec{
 				command.ServerSpec("list", 2, observing, "", "4.0.0", "O(1)",
-					"Lists the Redis modules whose commands are built in"),
+					"Lists the Redis modules whose commands are built in").
+					With(command.Spec{Tips: "nondeterministic_output_order"}),
 				{Name: "load", Arity: -3, Refusal: "modules are built in"},
 				{Name: "loadex", Arity: -3, Refusal: "modules are built in"},
 				{Name: "unload", Arity: 3, Refusal: "modules are built in"},
@@ -30,8 +33,10 @@ func observingSpecs() []*command.Spec {
 			},
 		},
 		command.ServerSpec("monitor", 1, observing, "", "1.0.0", "O(1) for each command shown",
-			"Streams the commands of all clients: of the cluster on the plain port, else of this node"),
-		command.ContainerSpec("hotkeys", 0, "8.6.0", "Groups the commands that track hot keys", hotKeysSpecs()...),
+			"Streams the commands of all clients: of the cluster on the plain port, else of this node").
+			With(command.Spec{Info: "noscript"}),
+		command.ContainerSpec("hotkeys", 0, "8.6.0", "Groups the commands that track hot keys", hotKeysSpecs()...).
+			With(command.Spec{Info: "noscript"}),
 	}
 }
 
@@ -41,11 +46,15 @@ func hotKeysSpecs() []*command.Spec {
 		command.ServerSpec("start", -2, command.SpecAdmin,
 			"METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] "+
 				"[SLOTS count slot [slot ...]]", "8.6.0", "O(1)",
-			"Starts tracking hot keys: in the cluster on the plain port, else on this node"),
+			"Starts tracking hot keys: in the cluster on the plain port, else on this node").
+			With(command.Spec{Tips: "request_policy:special"}),
 		command.ServerSpec("get", 2, command.SpecAdmin, "", "8.6.0", "O(N) for N nodes",
-			"Returns the keys with the most time and network traffic"),
-		command.ServerSpec("stop", 2, command.SpecAdmin, "", "8.6.0", "O(1)", "Stops tracking and keeps the results"),
-		command.ServerSpec("reset", 2, command.SpecAdmin, "", "8.6.0", "O(1)", "Discards the results"),
+			"Returns the keys with the most time and network traffic").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:special response_policy:special"}),
+		command.ServerSpec("stop", 2, command.SpecAdmin, "", "8.6.0", "O(1)", "Stops tracking and keeps the results").
+			With(command.Spec{Tips: "request_policy:special"}),
+		command.ServerSpec("reset", 2, command.SpecAdmin, "", "8.6.0", "O(1)", "Discards the results").
+			With(command.Spec{Tips: "request_policy:special"}),
 		command.HelpSpec("5.0.0"),
 	}
 }
@@ -54,9 +63,12 @@ func hotKeysSpecs() []*command.Spec {
 func slowlogSpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("get", -2, observing, "[count]", "2.2.12", "O(N) for N entries",
-			"Returns the newest slow requests of this port: ten, or as many as said, -1 for all"),
-		command.ServerSpec("len", 2, observing, "", "2.2.12", "O(1)", "Returns how many slow requests are remembered"),
-		command.ServerSpec("reset", 2, observing, "", "2.2.12", "O(N) for N entries", "Clears the slow log"),
+			"Returns the newest slow requests of this port: ten, or as many as said, -1 for all").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes"}),
+		command.ServerSpec("len", 2, observing, "", "2.2.12", "O(1)", "Returns how many slow requests are remembered").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes response_policy:agg_sum"}),
+		command.ServerSpec("reset", 2, observing, "", "2.2.12", "O(N) for N entries", "Clears the slow log").
+			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		command.HelpSpec("5.0.0"),
 	}
 }
@@ -65,14 +77,18 @@ func slowlogSpecs() []*command.Spec {
 func latencySpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("histogram", -2, observing, "[command [command ...]]", "7.0.0", "O(N) for N commands",
-			"Returns this port's latency histograms by command"),
+			"Returns this port's latency histograms by command").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes response_policy:special"}),
 		command.ServerSpec("latest", 2, observing, "", "2.8.13", "O(1)",
-			"Returns the newest spike of each kind, with latency-monitor-threshold above zero"),
+			"Returns the newest spike of each kind, with latency-monitor-threshold above zero").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes response_policy:special"}),
 		command.ServerSpec("history", 3, observing, "event", "2.8.13", "O(1)",
-			"Returns up to 160 spikes of a kind, one a second at most"),
+			"Returns up to 160 spikes of a kind, one a second at most").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes response_policy:special"}),
 		command.ServerSpec("reset", -2, observing, "[event [event ...]]", "2.8.13", "O(1)",
-			"Clears the latency spikes"),
-		command.ServerSpec("doctor", 2, observing, "", "2.8.13", "O(1)", "Describes the latency spikes"),
+			"Clears the latency spikes").With(command.Spec{Tips: "request_policy:all_nodes response_policy:agg_sum"}),
+		command.ServerSpec("doctor", 2, observing, "", "2.8.13", "O(1)", "Describes the latency spikes").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_nodes response_policy:special"}),
 		{Name: "graph", Arity: 3, Refusal: "use LATENCY HISTORY, or the node's console"},
 		command.HelpSpec("5.0.0"),
 	}
@@ -81,10 +97,13 @@ func latencySpecs() []*command.Spec {
 // memorySpecs are the subcommands of MEMORY.
 func memorySpecs() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("stats", 2, anyState, "", "4.0.0", "O(1)", "Returns what the node's process uses"),
-		command.ServerSpec("doctor", 2, anyState, "", "4.0.0", "O(1)", "Describes the node's memory usage"),
+		command.ServerSpec("stats", 2, anyState, "", "4.0.0", "O(1)", "Returns what the node's process uses").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
+		command.ServerSpec("doctor", 2, anyState, "", "4.0.0", "O(1)", "Describes the node's memory usage").
+			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
 		command.ServerSpec("purge", 2, anyState, "", "4.0.0", "O(N) for N bytes in use",
-			"Gives unused memory back to the system"),
+			"Gives unused memory back to the system").
+			With(command.Spec{Tips: "request_policy:all_shards response_policy:all_succeeded"}),
 		{Name: "malloc-stats", Arity: 2, Refusal: "use MEMORY STATS, or /metrics of the HTTP port"},
 		command.HelpSpec("5.0.0"),
 	}

@@ -19,27 +19,42 @@ func savingSpecs() []*command.Spec {
 	}
 	return []*command.Spec{
 		command.ServerSpec("save", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
-			"Writes dump.rdb under katakv redis-server. Otherwise it returns OK and writes no file"),
+			"Writes dump.rdb under katakv redis-server. Otherwise it returns OK and writes no file").
+			With(command.Spec{Info: "noscript no_async_loading"}),
 		command.ServerSpec("lastsave", 1, command.SpecAdmin|connectionFlags, "", "1.0.0", "O(1)",
-			"Returns the time of the last snapshot under katakv redis-server, and otherwise the present time"),
-		{Name: "bgsave", Arity: -1, Flags: command.SpecAdmin, Refusal: saved},
-		{Name: "bgrewriteaof", Arity: 1, Flags: command.SpecAdmin, Refusal: saved},
+			"Returns the time of the last snapshot under katakv redis-server, and otherwise the present time").
+			With(command.Spec{Tips: "nondeterministic_output", Info: "-admin"}),
+		{
+			Name: "bgsave", Arity: -1, Flags: command.SpecAdmin, Info: "noscript no_async_loading", Refusal: saved,
+		},
+		{
+			Name: "bgrewriteaof", Arity: 1, Flags: command.SpecAdmin, Info: "noscript no_async_loading", Refusal: saved,
+		},
 		{
 			Name: "waitaof", Arity: 4, Flags: command.SpecStale, Group: command.GroupKeyspace,
 			Syntax: "numlocal numreplicas timeout", Since: "7.2.0", Complexity: "O(1)",
+			Tips: "request_policy:all_shards response_policy:agg_min", Info: "blocking",
 			Summary: "Returns at once on how many disks every write acknowledged so far is at least: one, and how " +
 				"many others",
 		},
-		{Name: "failover", Arity: -1, Refusal: role},
-		replicaOf("replicaof", "5.0.0"),
-		replicaOf("slaveof", "1.0.0"),
-		command.ServerSpec("sync", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
-			"Sends one snapshot of all data and closes the connection, for redis-cli --rdb"),
-		command.ServerSpec("replconf", -1, command.SpecAdmin|command.SpecLoading|command.SpecStale,
-			"[option value ...]", "3.0.0", "O(1)", "Accepts the options that redis-cli --rdb sends before SYNC"),
-		{Name: "psync", Arity: -3, Refusal: replica},
 		{
-			Name: "shutdown", Arity: -1, Flags: command.SpecAdmin | command.SpecNoMulti,
+			Name: "failover", Arity: -1, ACL: "@admin @dangerous @slow", Info: "admin noscript", Refusal: role,
+		},
+		replicaOf("replicaof", "5.0.0").With(command.Spec{Info: "noscript no_async_loading"}),
+		replicaOf("slaveof", "1.0.0").With(command.Spec{Info: "noscript no_async_loading"}),
+		command.ServerSpec("sync", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
+			"Sends one snapshot of all data and closes the connection, for redis-cli --rdb").
+			With(command.Spec{Info: "noscript no_async_loading"}),
+		command.ServerSpec("replconf", -1,
+			command.SpecAdmin|command.SpecLoading|command.SpecStale|command.SpecReplicatesNothing, "[option value ...]",
+			"3.0.0", "O(1)", "Accepts the options that redis-cli --rdb sends before SYNC").
+			With(command.Spec{Info: "noscript allow_busy"}),
+		{
+			Name: "psync", Arity: -3, ACL: "@admin @dangerous @slow", Info: "admin noscript no_async_loading no_multi",
+			Refusal: replica,
+		},
+		{
+			Name: "shutdown", Arity: -1, Flags: command.SpecAdmin | command.SpecNoMulti, Info: "noscript allow_busy",
 			Refusal: "stop the node's process with SIGTERM; only `katakv redis-server` accepts this command",
 		},
 	}

@@ -37,22 +37,22 @@ var _ = searchCommands.Add(
 		"Returns the aliases of the database with their indexes, for Valkey GLIDE"),
 	command.ServerSpec("ft._list", 1, command.SpecReadOnly, "", "2.0.0", "O(N) for N indexes",
 		"Lists the indexes of the database whose keys the user may read"),
-	command.ServerSpec("ft.info", -2, command.SpecReadOnly, "index [option ...]", "1.0.0", "O(N) for N shards",
-		"Returns the definition, document count and build progress of an index"),
-	command.ServerSpec("ft.search", -3, command.SpecReadOnly,
+	command.ServerSpec("ft.info", -2, command.SpecReadOnly|command.SpecReadsIndex, "index [option ...]", "1.0.0",
+		"O(N) for N shards", "Returns the definition, document count and build progress of an index"),
+	command.ServerSpec("ft.search", -3, command.SpecReadOnly|command.SpecReadsIndex,
 		"index query [NOCONTENT] [WITHSCORES] [RETURN count field [field ...]] [SORTBY field [ASC | DESC]] "+
 			"[LIMIT offset count] [PARAMS count name value [name value ...]] [DIALECT dialect] [option ...]",
-		"1.0.0", perMatch, "Returns the documents that match a query"),
-	command.ServerSpec("ft.aggregate", -3, command.SpecReadOnly,
+		"1.0.0", perMatch, "Returns the documents that match a query").With(command.Spec{DialectAt: 3}),
+	command.ServerSpec("ft.aggregate", -3, command.SpecReadOnly|command.SpecReadsIndex,
 		"index query [step ...] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [option ...]", "1.1.0", perMatch,
-		"Groups, transforms, filters and sorts the documents that match a query"),
+		"Groups, transforms, filters and sorts the documents that match a query").With(command.Spec{DialectAt: 3}),
 	hybridSpec(),
-	command.ServerSpec("ft.tagvals", 3, command.SpecReadOnly|command.SpecDangerous, "index field", "1.0.0",
-		"O(N) for N tags", "Returns the distinct values of a TAG field"),
+	command.ServerSpec("ft.tagvals", 3, command.SpecReadOnly|command.SpecDangerous|command.SpecReadsIndex,
+		"index field", "1.0.0", "O(N) for N tags", "Returns the distinct values of a TAG field"),
 	command.ServerSpec("ft.explain", -3, command.SpecReadOnly, explainSyntax, "1.0.0", "O(1)",
-		"Shows how a query is parsed"),
+		"Shows how a query is parsed").With(command.Spec{DialectAt: 3}),
 	command.ServerSpec("ft.explaincli", -3, command.SpecReadOnly, explainSyntax, "1.0.0", "O(1)",
-		"Shows how a query is parsed, as an array of lines"),
+		"Shows how a query is parsed, as an array of lines").With(command.Spec{DialectAt: 3}),
 	command.ContainerSpec("ft.cursor", 0, "1.1.0", "Reads the result of FT.AGGREGATE in pages"),
 	command.ServerSpec("ft.cursor|read", -4, command.SpecReadOnly, "index cursor [COUNT count]", "1.1.0",
 		"O(N) for N rows", "Returns the next rows of a cursor"),
@@ -68,10 +68,10 @@ var _ = searchCommands.Add(
 // hybridSpec returns the row of FT.HYBRID, which the server answers by querying the shards. It needs the feature level
 // of hybrid searches.
 func hybridSpec() *command.Spec {
-	s := command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly,
+	s := command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly|command.SpecReadsIndex,
 		"index SEARCH query [option ...] VSIM field vector [option ...] [COMBINE method count [option ...]] "+
 			"[step ...] [PARAMS count name value [name value ...]] [TIMEOUT milliseconds]",
-		"8.4.0", perMatch, "Ranks documents by both a text query and a vector query")
+		"8.4.0", perMatch, "Ranks documents by both a text query and a vector query").With(command.Spec{DialectAt: 2})
 	s.FeatureLevel = feature.HybridSearch
 	return s
 }

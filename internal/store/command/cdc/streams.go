@@ -171,17 +171,11 @@ func FeedStreamOf(streams []FeedStream, database uint8, key []byte) *FeedStream 
 	return nil
 }
 
-// consumerWrites lists the write commands that consumer groups need to read a stream.
-var consumerWrites = command.ByCommand(map[string]string{
-	"reads": "xack xclaim xautoclaim xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy " +
-		"xgroup|setid",
-})
-
 // CheckFeedWrite returns an error if the operation would modify a CDC stream, which only the cluster may write. The
 // commands of consumer groups, such as XACK, are allowed. Scripts and transactions pass: their commands must be checked
 // one by one. database is a parameter because those commands do not name theirs.
 func CheckFeedWrite(op *command.Operation, database uint8, streams []FeedStream) *katakv.Error {
-	if len(streams) == 0 || !op.Writes() || op.MayHaveScripts() || consumerWrites[op.Spec.FullName()] != "" {
+	if len(streams) == 0 || !op.Writes() || op.MayHaveScripts() || op.Spec.Flags.Has(command.SpecConsumes) {
 		return nil
 	}
 	// The ACL permissions distinguish the keys that a command writes from those that it only reads, such as COPY's

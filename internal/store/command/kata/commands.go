@@ -13,27 +13,31 @@ var _ = Commands.Add(command.ContainerSpec("kata", command.SpecLoading|command.S
 // shards execute are added next to their code.
 func kataSubcommands() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("consistency", -2, command.SpecLoading|command.SpecStale|command.SpecFast,
+		command.ServerSpec("consistency", -2,
+			command.SpecLoading|command.SpecStale|command.SpecFast|command.SpecStateful,
 			"[STRONG | SESSION | BOUNDED age | EVENTUAL | DEFAULT] [REPLICA]", sinceRedis, "O(1)",
 			"Sets or returns the connection's consistency level for reads"),
-		command.ServerSpec("session", -2, command.SpecStale|command.SpecFast, "[token]", sinceRedis,
-			"O(N) for N shards used",
+		command.ServerSpec("session", -2, command.SpecStale|command.SpecFast|command.SpecStateful, "[token]",
+			sinceRedis, "O(N) for N shards used",
 			"Returns the connection's session token, or merges another one into it"),
-		command.ServerSpec("last", 2, command.SpecLoading|command.SpecStale|command.SpecFast, "", sinceRedis,
-			"O(N) for N shards",
+		command.ServerSpec("last", 2, command.SpecLoading|command.SpecStale|command.SpecFast|command.SpecStateful, "",
+			sinceRedis, "O(N) for N shards",
 			"Returns, for each shard of the last reply, its index, node, level and age"),
 		{
-			Name: "watch", Arity: 4, Flags: command.SpecFast,
+			Name: "watch", Arity: 4, Flags: command.SpecFast | command.SpecNotQueued | command.SpecStateful,
 			FirstKey: 2, LastKey: 2, Step: 1, Syntax: "key <revision | ABSENT>", Since: sinceRedis, Complexity: "O(1)",
-			Summary: "Watches a key, as WATCH does, from a revision on that was seen before",
+			PermissionOf: "watch",
+			Summary:      "Watches a key, as WATCH does, from a revision on that was seen before",
 		},
 		command.ServerSpec("crossslot", 3, command.SpecLoading|command.SpecStale|command.SpecFast, "<ON | OFF>",
 			sinceRedis, "O(1)",
 			"Lets a connection to the cluster port use keys of several slots together, as on the plain port"),
 		command.ServerSpec("conflicts", 2, command.SpecAdmin|command.SpecStale, "", sinceRedis, "O(1)",
 			"Returns the keys for which this node's transactions over several slots have competed most"),
+		// Like SYNC, it reveals all data.
 		command.ServerSpec("http", 2, command.SpecAdmin|command.SpecNoMulti, "", sinceRedis, "O(1)",
-			"Turns a connection to the plain port into one for the HTTP requests of backups and restores"),
+			"Turns a connection to the plain port into one for the HTTP requests of backups and restores").
+			With(command.Spec{PermissionOf: "sync"}),
 		command.HelpSpec(sinceRedis),
 	}
 }

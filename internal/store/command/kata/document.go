@@ -71,8 +71,8 @@ func callDocument(tx command.Tx, v command.KeyInfo, args [][]byte) command.Reply
 }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "kata|json.get", Syntax: "key path", Arity: 4, Flags: command.SpecReadOnly,
-	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.GET", Exec: getDocument,
+	Name: "kata|json.get", Syntax: "key path", Arity: 4, Flags: command.SpecReadOnly, Since: sinceRedis,
+	FeatureLevel: feature.JSON, Complexity: "that of JSON.GET", PermissionOf: "json.get", Exec: getDocument,
 	Summary: "Returns the revision of a document, and what JSON.GET and PEXPIRETIME return",
 })
 
@@ -95,7 +95,7 @@ var _ = Commands.Add(writeDocumentSpec("json.set"), writeDocumentSpec("json.merg
 // writeDocumentSpec returns the row of KATA JSON.SET or KATA JSON.MERGE. name is the JSON command that it wraps.
 func writeDocumentSpec(name string) *command.Spec {
 	return &command.Spec{
-		Name: "kata|" + name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
+		Name: "kata|" + name, PermissionOf: name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
 		Syntax: "key path value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax +
 			" | KEEPTTL | PERSIST]",
 		Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of " + strings.ToUpper(name),
@@ -155,8 +155,8 @@ func writeDocument(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.del", Syntax: "key path [IF revision | IF PRESENT]", Arity: -4, Flags: command.SpecWrite,
-	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.DEL", Exec: deleteDocument,
-	Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
+	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.DEL", PermissionOf: "json.del",
+	Exec: deleteDocument, Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
 	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
 })
 

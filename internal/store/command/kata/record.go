@@ -172,7 +172,7 @@ func DeleteRecord(key []byte, c Condition) command.Operation {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|get", Syntax: "key [PEXPIRETIME]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
-	Since: sinceRedis, Complexity: "O(1)", Exec: getRecord, Options: checkGetRecord,
+	Since: sinceRedis, Complexity: "O(1)", PermissionOf: "get", Exec: getRecord, Options: checkGetRecord,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		if len(args) > 3 {
 			return feature.RecordExpiry
@@ -211,8 +211,8 @@ func wrongType(t command.Type) command.Reply {
 var _ = Commands.Add(&command.Spec{
 	Name:   "kata|set",
 	Syntax: "key value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax + " | KEEPTTL]", Arity: -4,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: sinceRedis, Complexity: "O(1)", Exec: setRecord,
-	Options: checkSetRecord,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: sinceRedis, Complexity: "O(1)", Access: "OW update",
+	PermissionOf: "set", Exec: setRecord, Options: checkSetRecord,
 	Overwrites: func(args [][]byte) bool {
 		o, _ := parseSetRecord(args)
 		return !o.needsOld()
@@ -254,7 +254,8 @@ func setRecord(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|del", Syntax: "key [IF revision | IF PRESENT]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: sinceRedis, Complexity: "O(1)", Exec: deleteRecord, Options: checkDeleteRecord,
+	Since: sinceRedis, Complexity: "O(1)", Access: "RW access delete", PermissionOf: "del", Exec: deleteRecord,
+	Options: checkDeleteRecord,
 	Summary: "Deletes a key if the condition holds; returns whether it did, and the revision that the record has now",
 })
 

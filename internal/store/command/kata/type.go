@@ -12,8 +12,9 @@ import (
 func Describe(key []byte) command.Operation { return command.New("kata|type", key) }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "kata|type", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast,
-	Group: command.GroupKata, Since: sinceRedis, FeatureLevel: feature.DescribeKey, Complexity: "O(1)", Exec: describe,
+	Name: "kata|type", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast | command.SpecNoTouch,
+	Group: command.GroupKata, Since: sinceRedis, FeatureLevel: feature.DescribeKey, Complexity: "O(1)",
+	PermissionOf: "type", Exec: describe,
 	Summary: "Returns what TYPE returns, the revision of a key's record, how many elements it has, or bytes if it is " +
 		"a string, and what PEXPIRETIME returns",
 })

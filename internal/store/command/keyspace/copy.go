@@ -19,7 +19,7 @@ var (
 
 var _ = Commands.Add(&command.Spec{
 	Name: "rename", Syntax: "key newkey", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1, Flags: command.SpecWrite,
-	Since: "1.0.0", Complexity: "O(1); O(N) to another slot", Exec: rename,
+	Since: "1.0.0", Complexity: "O(1); O(N) to another slot", Access: "RW access delete;OW update", Exec: rename,
 	Summary: "Renames a key, and overwrites what the new name held",
 })
 
@@ -38,7 +38,7 @@ func rename(tx command.Tx, args [][]byte) command.Reply {
 var _ = Commands.Add(&command.Spec{
 	Name: "renamenx", Syntax: "key newkey", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1,
 	Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0", Complexity: "O(1); O(N) to another slot",
-	Exec:    renameNX,
+	Access: "RW access delete;OW insert", Exec: renameNX,
 	Summary: "Renames a key only when the new name is unused",
 })
 
@@ -99,8 +99,8 @@ func CopyOptions(args [][]byte) (database int64, replace bool) {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]", Arity: -3, FirstKey: 1, LastKey: 2,
-	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0",
-	Complexity: "O(N) for a value of N bytes", Exec: copyKey, Options: syntax.Check(parseCopy),
+	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(N) for a value of N bytes",
+	Access: "RO access;OW update", Exec: copyKey, Options: syntax.Check(parseCopy),
 	Summary: "Copies the value of a key to another one, with its time to live, if that is absent or REPLACE is given",
 })
 

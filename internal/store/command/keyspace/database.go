@@ -39,6 +39,7 @@ var (
 var _ = Commands.Add(&command.Spec{
 	Name: "dbsize", Arity: 1, Target: command.TargetDatabase, Flags: command.SpecReadOnly | command.SpecCountsKeys,
 	Group: command.GroupServer, Since: "1.0.0", Complexity: "O(N) for N keys written since the last count",
+	ACL: "@keyspace @read @fast", Tips: "request_policy:all_shards response_policy:agg_sum", Info: "fast",
 	Exec:    databaseSize,
 	Summary: "Counts keys: of the slots this node leads on the cluster port, of all on the plain port",
 })
@@ -64,7 +65,8 @@ func countKeys(tx command.Tx, w command.Walk) (n int64, next int) {
 var _ = Commands.Add(&command.Spec{
 	Name: "keys", Syntax: "pattern", Arity: 2, Target: command.TargetDatabase,
 	Flags: command.SpecReadOnly | command.SpecCountsKeys | command.SpecDangerous, Since: "1.0.0",
-	Complexity: "O(N) for N keys in the database", Exec: keys,
+	Complexity: "O(N) for N keys in the database", Tips: "nondeterministic_output_order request_policy:all_shards",
+	Exec:    keys,
 	Summary: "Returns the keys that match a pattern, up to a size limit; use SCAN for more",
 })
 
@@ -116,15 +118,18 @@ func CheckFlush(args [][]byte) *katakv.Error {
 }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "flushall", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: command.SpecWrite | command.SpecDangerous,
-	Group: command.GroupServer, Since: "1.0.0", Complexity: "O(1) for each shard",
+	Name: "flushall", Syntax: "[ASYNC | SYNC]", Arity: -1,
+	Flags: command.SpecWrite | command.SpecDangerous | command.SpecFlushes, Group: command.GroupServer, Since: "1.0.0",
+	Complexity: "O(1) for each shard", ACL: "@keyspace @write @dangerous @slow",
+	Tips:    "request_policy:all_shards response_policy:all_succeeded",
 	Summary: "Deletes all keys of all databases, on all nodes",
 })
 
 var _ = Commands.Add(&command.Spec{
 	Name: "flushdb", Syntax: "[ASYNC | SYNC]", Arity: -1, Target: command.TargetDatabase,
-	Flags: command.SpecWrite | command.SpecDangerous, Group: command.GroupServer, Since: "1.0.0",
-	Complexity: "O(1) for each shard", Exec: flushDatabase, Options: CheckFlush,
+	Flags: command.SpecWrite | command.SpecDangerous | command.SpecFlushes, Group: command.GroupServer, Since: "1.0.0",
+	Complexity: "O(1) for each shard", ACL: "@keyspace @write @dangerous @slow",
+	Tips: "request_policy:all_shards response_policy:all_succeeded", Exec: flushDatabase, Options: CheckFlush,
 	Summary: "Deletes all keys of the database, on all nodes",
 })
 

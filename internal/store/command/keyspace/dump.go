@@ -13,7 +13,7 @@ import (
 
 var _ = Commands.Add(&command.Spec{
 	Name: "dump", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "2.6.0",
-	Complexity: "O(N) for a value of N bytes", Exec: dump,
+	Complexity: "O(N) for a value of N bytes", Tips: "nondeterministic_output", Exec: dump,
 	Summary: "Returns a value for RESTORE, in the oldest format of Redis that keeps all of it",
 })
 
@@ -71,7 +71,7 @@ var _ = Commands.Add(
 		"Sets a key to what DUMP returned here or on Redis, to expire after ttl milliseconds, "+
 			"or at that time (ABSTTL); 0: never"),
 	restoreSpec("restore-asking", "3.0.0", "restore", command.GroupServer,
-		"Like RESTORE: the MIGRATE of a Redis Cluster sends it"),
+		"Like RESTORE: the MIGRATE of a Redis Cluster sends it").With(command.Spec{Info: "asking"}),
 )
 
 // restoreSpec returns the row of RESTORE or RESTORE-ASKING. The feature level that a call needs depends on the type in
@@ -80,8 +80,9 @@ func restoreSpec(name, since, aliasOf string, group command.Group, summary strin
 	return &command.Spec{
 		Name: name, AliasOf: aliasOf, Arity: -4, Flags: command.SpecWrite | command.SpecDenyOOM, Group: group,
 		Syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Since: since,
-		Complexity: "O(N) for a value of N bytes", Exec: restore, Options: syntax.Check(parseRestore),
-		ValueOverhead: command.MaxValueOverhead, Summary: summary, OptionsFeatureLevel: payloadLevel,
+		Complexity: "O(N) for a value of N bytes", Access: "OW update", ACL: "@keyspace @write @dangerous @slow",
+		Exec: restore, Options: syntax.Check(parseRestore), ValueOverhead: command.MaxValueOverhead,
+		Summary: summary, OptionsFeatureLevel: payloadLevel,
 	}
 }
 

@@ -83,18 +83,20 @@ var _ = Commands.Add(
 	expireSpec("pexpire", "milliseconds", "2.6.0", "Sets a key's TTL in milliseconds",
 		timeFormat{unit: 1, fromNow: true}),
 	expireSpec("expireat", "unix-time-seconds", "1.2.0", "Sets a key's expiry time in seconds since 1970",
-		timeFormat{unit: 1000}),
+		timeFormat{unit: 1000}).With(command.Spec{Flags: command.SpecReplicatesExpiry}),
 	expireSpec("pexpireat", "unix-time-milliseconds", "2.6.0",
-		"Sets a key's expiry time in milliseconds since 1970", timeFormat{unit: 1}),
+		"Sets a key's expiry time in milliseconds since 1970", timeFormat{unit: 1}).
+		With(command.Spec{Flags: command.SpecReplicatesExpiry}),
 )
 
 // expireSpec returns the row of a command that sets when a key expires.
 func expireSpec(name, argument, since, summary string, m timeFormat) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT]", Arity: -3,
-		Flags: command.SpecWrite | command.SpecFast, Since: since, Complexity: "O(1)",
-		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return expire(tx, args, m) },
-		Options: func(args [][]byte) *katakv.Error { return checkExpire(args, m) },
+		Flags: command.SpecWrite | command.SpecFast, Since: since, Complexity: "O(1)", Access: "RW update",
+		Evidence: command.EvidencePositive,
+		Exec:     func(tx command.Tx, args [][]byte) command.Reply { return expire(tx, args, m) },
+		Options:  func(args [][]byte) *katakv.Error { return checkExpire(args, m) },
 		Summary: summary + ", optionally only if it has no expiry (NX), has one (XX), or the new one is later (GT) " +
 			"or earlier (LT)",
 	}
@@ -133,9 +135,9 @@ func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
 
 var _ = Commands.Add(
 	ttlSpec("ttl", "1.0.0", "Returns in how many seconds a key expires; -1: never, -2: there is no such key",
-		timeFormat{unit: 1000, fromNow: true}),
+		timeFormat{unit: 1000, fromNow: true}).With(command.Spec{Tips: "nondeterministic_output"}),
 	ttlSpec("pttl", "2.6.0", "Returns in how many milliseconds a key expires; -1: never, -2: there is no such key",
-		timeFormat{unit: 1, fromNow: true}),
+		timeFormat{unit: 1, fromNow: true}).With(command.Spec{Tips: "nondeterministic_output"}),
 	ttlSpec("expiretime", "7.0.0",
 		"Returns when a key expires, in seconds since 1970; -1: never, -2: there is no such key",
 		timeFormat{unit: 1000}),
@@ -147,8 +149,9 @@ var _ = Commands.Add(
 // ttlSpec returns the row of a command that returns when a key expires.
 func ttlSpec(name, since, summary string, m timeFormat) *command.Spec {
 	return &command.Spec{
-		Name: name, Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: since,
-		Complexity: "O(1)", Exec: func(tx command.Tx, args [][]byte) command.Reply { return ttl(tx, args[1], m) },
+		Name: name, Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast | command.SpecNoTouch,
+		Since: since, Complexity: "O(1)",
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return ttl(tx, args[1], m) },
 		Summary: summary,
 	}
 }
@@ -174,8 +177,9 @@ func ttl(tx command.Tx, key []byte, m timeFormat) command.Reply {
 }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "persist", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecFast, Since: "2.2.0",
-	Complexity: "O(1)", Exec: persist,
+	Name: "persist", Syntax: "key", Arity: 2,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReplicatesExpiry, Since: "2.2.0", Complexity: "O(1)",
+	Access: "RW update", Evidence: command.EvidencePositive, Exec: persist,
 	Summary: "Removes a key's TTL",
 })
 

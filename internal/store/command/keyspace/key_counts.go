@@ -123,7 +123,8 @@ func CountKeys(s katakv.Slot) command.Operation {
 var _ = Commands.Add(&command.Spec{
 	Name: "cluster|countkeysinslot", Syntax: "slot", Arity: 3, Target: command.TargetSlot,
 	Flags: command.SpecReadOnly | command.SpecCountsKeys, Group: command.GroupCluster, Since: "3.0.0",
-	Complexity: "O(N) for N keys in the slot", Exec: countKeysInSlot, Options: syntax.CheckSlot(2),
+	Complexity: "O(N) for N keys in the slot", ACL: "@slow", Info: "-readonly", Exec: countKeysInSlot,
+	Options: syntax.CheckSlot(2),
 	Summary: "Counts the keys of a slot, wherever it is led",
 })
 

@@ -15,8 +15,9 @@ var _ = Commands.Add(&command.Spec{
 	Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 		"[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
 	FirstKey: migrateKey, LastKey: migrateKey, Step: 1, FindKeys: migrateKeys,
-	Complexity: "that of DUMP and DEL here, and of RESTORE at the other server",
-	Summary:    "Moves keys to a Redis, Valkey or KataKV: deletes each that the other server has, unless COPY is given",
+	Complexity: "that of DUMP and DEL here, and of RESTORE at the other server", Access: "RW access delete",
+	ACL: "@keyspace @dangerous @slow", Tips: "nondeterministic_output",
+	Summary: "Moves keys to a Redis, Valkey or KataKV: deletes each that the other server has, unless COPY is given",
 })
 
 const (

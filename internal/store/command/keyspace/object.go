@@ -11,11 +11,12 @@ import (
 )
 
 var _ = Commands.Add(&command.Spec{
-	Name: "object", Syntax: "subcommand [argument ...]", Arity: -2,
-	Since: "2.2.3", Complexity: "depends on the subcommand",
+	Name: "object", Syntax: "subcommand [argument ...]", Arity: -2, Since: "2.2.3",
+	Complexity: "depends on the subcommand",
 	Subcommands: []*command.Spec{
 		command.HelpSpec("6.2.0"),
 	},
+	ACL:     "@slow",
 	Summary: "Groups the commands for how values are held",
 })
 
@@ -23,8 +24,8 @@ var _ = Commands.Add(&command.Spec{
 const maxEmbeddedBytes = 44
 
 var _ = Commands.Add(&command.Spec{
-	Name: "object|encoding", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
-	Complexity: "O(1)", Exec: objectEncoding,
+	Name: "object|encoding", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects,
+	Since: "2.2.3", Complexity: "O(1)", Access: "RO", Tips: "nondeterministic_output", Exec: objectEncoding,
 	Summary: "Returns the encoding that Redis would use for the value, such as embstr or listpack",
 })
 
@@ -48,8 +49,8 @@ func objectEncoding(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = Commands.Add(&command.Spec{
-	Name: "object|refcount", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
-	Complexity: "O(1)", Exec: objectRefcount,
+	Name: "object|refcount", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects,
+	Since: "2.2.3", Complexity: "O(1)", Access: "RO", Tips: "nondeterministic_output", Exec: objectRefcount,
 	Summary: "Returns 1: keys share no values",
 })
 
@@ -64,12 +65,14 @@ func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
 var errNoAccessStats = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
 
 var _ = Commands.Add(&command.Spec{
-	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
-	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectIdleTime,
+	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects,
+	Since: "2.2.3", Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Access: "RO",
+	Tips: "nondeterministic_output", Exec: objectIdleTime,
 	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &command.Spec{
-	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "4.0.0",
-	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectFrequency,
+	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects, Since: "4.0.0",
+	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Access: "RO", Tips: "nondeterministic_output",
+	Exec:    objectFrequency,
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
 
@@ -118,9 +121,9 @@ func checkMemoryUsage(args [][]byte) *katakv.Error {
 const usageSamples = 64
 
 var _ = Commands.Add(&command.Spec{
-	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: command.SpecReadOnly,
+	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: command.SpecReadOnly | command.SpecNoTouch,
 	Group: command.GroupServer, Since: "4.0.0",
-	Complexity: "O(M) for M elements that are looked at, 64 if there are so many", Exec: memoryUsage,
+	Complexity: "O(M) for M elements that are looked at, 64 if there are so many", Access: "RO", Exec: memoryUsage,
 	Options: checkMemoryUsage,
 	Summary: "Returns the size of a key and its value in bytes; an estimate for a large collection",
 })

@@ -128,7 +128,8 @@ func scanShardPage(tx command.Tx, args [][]byte, brief bool) command.Reply {
 var _ = Commands.Add(&command.Spec{
 	Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Target: command.TargetDatabase,
 	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for each call, O(N) for N keys in all",
-	Exec: scan, Options: syntax.Check(ParseScan),
+	Tips: "nondeterministic_output request_policy:special response_policy:special", Exec: scan,
+	Options: syntax.Check(ParseScan),
 	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
 })
 
@@ -176,7 +177,8 @@ func ClientCursor(database uint8, cursor uint64) []byte {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "randomkey", Arity: 1, Target: command.TargetDatabase, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(1)", Exec: randomKey,
+	Complexity: "O(1)", Tips: "nondeterministic_output request_policy:all_shards response_policy:special",
+	Exec:    randomKey,
 	Summary: "Returns a random key, or nil if the database is empty",
 })
 

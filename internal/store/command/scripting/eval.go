@@ -20,14 +20,15 @@ const (
 )
 
 var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the commands for scripts",
-	scriptSubcommands()...), &command.Spec{
+	scriptSubcommands()...).With(command.Spec{Info: "noscript"}), &command.Spec{
 	Name: "function", Arity: -2, Syntax: "subcommand [argument ...]", Since: "7.0.0",
-	Complexity: "depends on the subcommand",
-	Summary:    "Groups the commands for functions",
+	Complexity: "depends on the subcommand", Info: "noscript",
+	Summary: "Groups the commands for functions",
 	Subcommands: []*command.Spec{
 		command.HelpSpec("5.0.0"),
 		command.ServerSpec("kill", 2, 0, "", "7.0.0", "O(1)",
-			"Ends the long-running functions of all nodes, and rolls back their writes"),
+			"Ends the long-running functions of all nodes, and rolls back their writes").
+			With(command.Spec{Tips: "request_policy:all_shards response_policy:one_succeeded", Info: "allow_busy"}),
 	},
 })
 
@@ -47,11 +48,15 @@ func scriptSubcommands() []*command.Spec {
 	return []*command.Spec{
 		help, show,
 		row("load", 3, "script", "O(N) for N bytes",
-			"Loads a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1"),
+			"Loads a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1").
+			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",
-			"Returns for each script whether EVALSHA would find it"),
-		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts"),
-		row("kill", 2, "", "O(1)", "Ends the long-running scripts of all nodes, and rolls back their writes"),
+			"Returns for each script whether EVALSHA would find it").
+			With(command.Spec{Tips: "request_policy:all_shards response_policy:agg_logical_and"}),
+		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts").
+			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
+		row("kill", 2, "", "O(1)", "Ends the long-running scripts of all nodes, and rolls back their writes").
+			With(command.Spec{Tips: "request_policy:all_shards response_policy:one_succeeded", Info: "allow_busy"}),
 		{
 			Name: "debug", Arity: 3, Syntax: "<YES | SYNC | NO>", Since: "3.2.0",
 			Refusal: "a script runs where its shard's leader is; return what you want to see",
@@ -76,9 +81,9 @@ var _ = Commands.Add(
 		}),
 	scriptSpec("evalsha", "sha1", "2.6.0",
 		"Executes a script that was loaded, or executed by EVAL on this node, by its SHA-1",
-		command.SpecWrite, checkNamedScript, noScript),
+		command.SpecWrite|command.SpecByHash, checkNamedScript, noScript),
 	scriptSpec("evalsha_ro", "sha1", "7.0.0", "Executes a read-only script by its SHA-1",
-		command.SpecReadOnly, checkNamedScript, noScript),
+		command.SpecReadOnly|command.SpecByHash, checkNamedScript, noScript),
 )
 
 // scriptSpec returns the row of EVAL, EVALSHA, FCALL or a read-only variant. source is the name of the first argument
@@ -90,7 +95,9 @@ func scriptSpec(name, source, since, summary string, flags command.SpecFlags, ch
 	s := &command.Spec{
 		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
 		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Scripts,
-		Complexity: "that of the script", Exec: exec, Options: check, Summary: summary,
+		Complexity: "that of the script", ACL: "@slow @scripting",
+		Info: "-write noscript skip_monitor no_mandatory_keys", Exec: exec, Options: check,
+		Summary: summary,
 	}
 	if source == "script" { // a hash or a function's name is replaced by the source before a shard looks at flags
 		s.Declares = declaredFlags
@@ -150,10 +157,10 @@ func ScriptOf(op *command.Operation) (name []byte, by ScriptBy) {
 	if !op.Spec.Flags.Has(command.SpecScript) || len(op.Args) <= scriptSource {
 		return nil, by
 	}
-	switch op.Spec.Name {
-	case "evalsha", "evalsha_ro":
+	switch {
+	case op.Spec.Flags.Has(command.SpecByHash):
 		by = ByHash
-	case "fcall", "fcall_ro":
+	case op.Spec.Flags.Has(command.SpecByFunction):
 		by = ByFunction
 	}
 	return op.Args[scriptSource], by

@@ -18,8 +18,9 @@ var (
 )
 
 var _ = Commands.Add(
-	functionSpec("fcall", "Calls a function atomically; an error rolls back its writes", command.SpecWrite),
-	functionSpec("fcall_ro", "Calls a read-only function", command.SpecReadOnly),
+	functionSpec("fcall", "Calls a function atomically; an error rolls back its writes",
+		command.SpecWrite|command.SpecByFunction),
+	functionSpec("fcall_ro", "Calls a read-only function", command.SpecReadOnly|command.SpecByFunction),
 )
 
 // functionSpec returns the row of FCALL or FCALL_RO. The client's node turns a call of a known function into an EVAL

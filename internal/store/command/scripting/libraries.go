@@ -32,6 +32,9 @@ var (
 
 // librarySpec returns the row of a subcommand of FUNCTION. Its Exec reads and compiles all stored libraries, which are
 // in one key of an internal database, and passes them to exec.
+//
+// Unlike in Redis, LOAD, DELETE and RESTORE have no tips for routing: they change the whole cluster, so they would fail
+// on the second node.
 func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summary string,
 	check func([][]byte) *katakv.Error,
 	exec func(tx command.Tx, args [][]byte, all script.Libraries) command.Reply,
@@ -51,18 +54,27 @@ func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summar
 
 var _ = Commands.Add(
 	librarySpec("load", "[REPLACE] function-code", -3, command.SpecWrite,
-		"Loads a library of functions for FCALL on all nodes, and returns its name", checkFunctionLoad, functionLoad),
+		"Loads a library of functions for FCALL on all nodes, and returns its name", checkFunctionLoad, functionLoad).
+		With(command.Spec{Info: "denyoom"}),
 	librarySpec("delete", "library-name", 3, command.SpecWrite, "Deletes a library and its functions", nil,
 		functionDelete),
 	librarySpec("flush", "[ASYNC | SYNC]", -2, command.SpecWrite, "Deletes all libraries", checkFunctionFlush,
-		functionFlush),
+		functionFlush).
+		With(command.Spec{Tips: "request_policy:all_shards response_policy:all_succeeded"}),
 	librarySpec("restore", "serialized-libraries [FLUSH | APPEND | REPLACE]", -3, command.SpecWrite,
-		"Adds the libraries that FUNCTION DUMP has returned", checkFunctionRestore, functionRestore),
-	librarySpec("dump", "", 2, command.SpecReadOnly, "Returns all libraries, for FUNCTION RESTORE", nil, functionDump),
+		"Adds the libraries that FUNCTION DUMP has returned", checkFunctionRestore, functionRestore).
+		With(command.Spec{Info: "denyoom"}),
+	librarySpec("dump", "", 2, command.SpecReadOnly, "Returns all libraries, for FUNCTION RESTORE", nil, functionDump).
+		With(command.Spec{ACL: "@slow @scripting", Info: "-readonly"}),
 	librarySpec("list", "[LIBRARYNAME library-name-pattern] [WITHCODE]", -2, command.SpecReadOnly,
-		"Returns the libraries and their functions", syntax.Check(parseFunctionList), functionList),
+		"Returns the libraries and their functions", syntax.Check(parseFunctionList), functionList).
+		With(command.Spec{ACL: "@slow @scripting", Tips: "nondeterministic_output_order", Info: "-readonly"}),
 	librarySpec("stats", "", 2, command.SpecReadOnly, "Returns how many libraries and functions there are", nil,
-		functionStats),
+		functionStats).
+		With(command.Spec{
+			ACL: "@slow @scripting", Tips: "nondeterministic_output request_policy:all_shards response_policy:special",
+			Info: "-readonly allow_busy",
+		}),
 )
 
 func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {

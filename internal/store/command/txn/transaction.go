@@ -96,8 +96,8 @@ var _ = Commands.AddInternal(transactionSpec("transaction", command.SpecWrite),
 
 func transactionSpec(name string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Arity: -3, Flags: flags, FirstKey: transactionKey, LastKey: transactionKey, Step: 1,
-		Exec: execute, HasCommands: true, IsTransaction: true,
+		Name: name, Arity: -3, Flags: flags | command.SpecNoTouch, FirstKey: transactionKey, LastKey: transactionKey,
+		Step: 1, Exec: execute, HasCommands: true, IsTransaction: true,
 		Options: func(args [][]byte) *katakv.Error { return checkTransaction(args, flags) },
 	}
 }

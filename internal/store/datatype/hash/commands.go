@@ -25,7 +25,8 @@ func checkFields(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "hset", Syntax: "key field value [field value ...]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
-	Exec: openHash.Then(hashSet), Options: checkFields,
+	Access: "RW update", Evidence: command.EvidenceSuccess, Repeats: 2, Exec: openHash.Then(hashSet),
+	Options: checkFields,
 	Summary: "Sets fields of a hash and returns how many of them are new",
 })
 
@@ -45,7 +46,8 @@ func hashSet(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "hmset", Syntax: "key field value [field value ...]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(N) for N fields",
-	Exec: openHash.Then(hashSetMany), Options: checkFields,
+	Access: "RW update", Evidence: command.EvidenceSuccess, Repeats: 2, Exec: openHash.Then(hashSetMany),
+	Options: checkFields,
 	Summary: "Sets fields of a hash",
 })
 
@@ -57,7 +59,7 @@ func hashSetMany(tx command.Tx, args [][]byte, h *collection.Map) command.Reply 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetnx", Syntax: "key field value", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
-	Exec:    openHash.Then(hashSetNew),
+	Access: "RW insert", Evidence: command.EvidencePositive, Exec: openHash.Then(hashSetNew),
 	Summary: "Sets a field of a hash only if it is absent",
 })
 
@@ -110,8 +112,8 @@ func hashValues(h *collection.Map, fields [][]byte) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "hgetall", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
-	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Name: "hgetall", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "2.0.0",
+	Complexity: "O(N) for N fields", Tips: "nondeterministic_output_order",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return hashAll(tx, args[1], command.ReplyMap, true, true)
 	},
@@ -119,8 +121,8 @@ var _ = commands.Add(&command.Spec{
 })
 
 var _ = commands.Add(&command.Spec{
-	Name: "hkeys", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
-	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Name: "hkeys", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "2.0.0",
+	Complexity: "O(N) for N fields", Tips: "nondeterministic_output_order",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return hashAll(tx, args[1], command.ReplyArray, true, false)
 	},
@@ -128,8 +130,8 @@ var _ = commands.Add(&command.Spec{
 })
 
 var _ = commands.Add(&command.Spec{
-	Name: "hvals", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly,
-	Since: "2.0.0", Complexity: "O(N) for N fields",
+	Name: "hvals", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "2.0.0",
+	Complexity: "O(N) for N fields", Tips: "nondeterministic_output_order",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return hashAll(tx, args[1], command.ReplyArray, false, true)
 	},
@@ -147,13 +149,13 @@ func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values 
 
 var _ = commands.Add(&command.Spec{
 	Name: "hlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: openHash.Then(datatype.CountElements),
+	Complexity: "O(1)", Access: "RO", Exec: openHash.Then(datatype.CountElements),
 	Summary: "Returns how many fields a hash has",
 })
 
 var _ = commands.Add(&command.Spec{
 	Name: "hstrlen", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "3.2.0",
-	Complexity: "O(1)", Exec: openHash.Then(hashValueLength),
+	Complexity: "O(1)", Access: "RO", Exec: openHash.Then(hashValueLength),
 	Summary: "Returns the length of a field's value in bytes",
 })
 
@@ -164,13 +166,14 @@ func hashValueLength(_ command.Tx, args [][]byte, h *collection.Map) command.Rep
 
 var _ = commands.Add(&command.Spec{
 	Name: "hexists", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: openHash.Then(datatype.HasElement),
+	Complexity: "O(1)", Access: "RO", Exec: openHash.Then(datatype.HasElement),
 	Summary: "Returns whether a hash has a field",
 })
 
 var _ = commands.Add(&command.Spec{
 	Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "2.0.0", Complexity: "O(N) for N fields", Exec: openHash.Then(hashDelete),
+	Since: "2.0.0", Complexity: "O(N) for N fields", Access: "RW delete", Evidence: command.EvidencePositive,
+	Repeats: 1, Exec: openHash.Then(hashDelete),
 	Summary: "Deletes fields of a hash and returns how many existed",
 })
 
@@ -181,7 +184,8 @@ func hashDelete(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "hincrby", Syntax: "key field increment", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.0.0", Complexity: "O(1)",
-	Exec: openHash.Then(hashAdd), Options: func(args [][]byte) *katakv.Error { return syntax.CheckIntegers(args[1:]) },
+	Evidence: command.EvidenceSuccess, Exec: openHash.Then(hashAdd),
+	Options: func(args [][]byte) *katakv.Error { return syntax.CheckIntegers(args[1:]) },
 	Summary: "Adds to the integer in a field",
 })
 
@@ -225,7 +229,7 @@ func checkFloatIncrement(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "hincrbyfloat", Syntax: "key field increment", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.6.0", Complexity: "O(1)",
-	Exec: openHash.Then(hashAddFloat), Options: checkFloatIncrement,
+	Evidence: command.EvidenceSuccess, Exec: openHash.Then(hashAddFloat), Options: checkFloatIncrement,
 	Summary: "Increments a field by a floating-point number",
 })
 
@@ -254,7 +258,7 @@ func hashAddFloat(tx command.Tx, args [][]byte, h *collection.Map) command.Reply
 var _ = commands.Add(&command.Spec{
 	Name: "hscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Arity: -3,
 	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N fields",
-	Exec: openHash.Then(hashScan), Options: datatype.CheckCursor,
+	Tips: "nondeterministic_output", Exec: openHash.Then(hashScan), Options: datatype.CheckCursor,
 	Summary: "Returns some fields with their values and a cursor for the next call; 0 ends the scan",
 })
 
@@ -265,7 +269,7 @@ func hashScan(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: command.SpecReadOnly, Since: "6.2.0",
-	Complexity: "O(N) for N fields returned", Exec: openHash.Then(hashRandom),
+	Complexity: "O(N) for N fields returned", Tips: "nondeterministic_output", Exec: openHash.Then(hashRandom),
 	Options: datatype.CheckRandom("withvalues"),
 	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
 })

@@ -99,7 +99,8 @@ func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *com
 	return &command.Spec{
 		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT] FIELDS numfields field [field ...]", Arity: -6,
 		Flags: command.SpecWrite | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields",
-		Exec: func(tx command.Tx, args [][]byte) command.Reply { return hashExpire(tx, args, unit, absolute) },
+		Access: "RW update",
+		Exec:   func(tx command.Tx, args [][]byte) command.Reply { return hashExpire(tx, args, unit, absolute) },
 		Summary: "Makes hash fields expire " + when + ". Returns for each field 1 (set), 2 (deleted), 0 " +
 			"(condition not met) or -2 (absent)",
 	}
@@ -173,7 +174,8 @@ func openFields(tx command.Tx, args [][]byte) (*collection.Map, [][]byte, *katak
 
 var _ = commands.Add(&command.Spec{
 	Name: "hpersist", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields", Exec: hashPersist,
+	Flags: command.SpecWrite | command.SpecFast, Since: "7.4.0", Complexity: "O(N) for N fields", Access: "RW update",
+	Exec:    hashPersist,
 	Summary: "Keeps fields of a hash from expiring: for each 1, -1 if it does not expire, -2 if it is absent",
 })
 
@@ -203,8 +205,10 @@ func hashPersist(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = commands.Add(
-	hashTTLSpec("httl", "how many seconds fields of a hash have to live", 1000, false),
-	hashTTLSpec("hpttl", "how many milliseconds fields of a hash have to live", 1, false),
+	hashTTLSpec("httl", "how many seconds fields of a hash have to live", 1000, false).
+		With(command.Spec{Tips: "nondeterministic_output"}),
+	hashTTLSpec("hpttl", "how many milliseconds fields of a hash have to live", 1, false).
+		With(command.Spec{Tips: "nondeterministic_output"}),
 	hashTTLSpec("hexpiretime", "when fields of a hash expire, in seconds since 1970", 1000, true),
 	hashTTLSpec("hpexpiretime", "when fields of a hash expire, in milliseconds since 1970", 1, true),
 )

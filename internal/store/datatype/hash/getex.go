@@ -11,8 +11,9 @@ import (
 
 var _ = commands.Add(&command.Spec{
 	Name: "hgetdel", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire,
-	Complexity: "O(N) for N fields", Exec: hashGetDelete,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "8.0.0",
+	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Access: "RW access delete",
+	Exec:    hashGetDelete,
 	Summary: "Returns the values of fields of a hash, and deletes them",
 })
 
@@ -40,8 +41,8 @@ func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hgetex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST] FIELDS numfields field [field ...]",
-	Arity: -5, Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire,
-	Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
+	Arity: -5, Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "8.0.0",
+	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
 	Summary: "Returns the values of fields of a hash, and changes when they expire",
 })
 
@@ -89,8 +90,9 @@ func checkHashSetExpire(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetex", Arity: -6, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.0.0",
-	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: hashSetExpire,
-	Options: checkHashSetExpire, Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
+	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Access: "RW update", Exec: hashSetExpire,
+	Options: checkHashSetExpire,
+	Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
 		" | KEEPTTL] FIELDS numfields field value [field value ...]",
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := parseFieldOptions(nil, args, true)

@@ -21,25 +21,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{
-	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Collections,
-	KeyAccess: map[string]string{
-		"RO":               "hexists hlen hstrlen",
-		"RW insert":        "hsetnx",
-		"RW delete":        "hdel",
-		"RW update":        "hmset hset hsetex hexpire hexpireat hpexpire hpexpireat hpersist",
-		"RW access delete": "hgetdel",
-	},
-	Tips: map[string]string{
-		"nondeterministic_output":       "hpttl hrandfield hscan httl",
-		"nondeterministic_output_order": "hgetall hkeys hvals",
-	},
-	Evidence: map[string]string{
-		"success":  "hincrby hincrbyfloat hmset hset",
-		"positive": "hdel hsetnx",
-	},
-	ReturnValues: "hgetdel hgetex",
-}
+var commands = command.Family{Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Collections}
 
 // dumpHash encodes a hash in Redis's RDB format, as DUMP returns it. A hash in which any field has a TTL needs another
 // RDB type, which begins with the earliest expiry time and has a time for each field.

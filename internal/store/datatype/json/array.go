@@ -56,7 +56,8 @@ func arrayInsert(c call) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "json.arrpop", Syntax: "key [FORMAT <STRINGS | EXPAND1 | EXPAND>] [path [index]]", Arity: -2,
-	Flags: command.SpecWrite, Since: "1.0.0", Complexity: perMatch, Exec: writing("json.arrpop", arrayPop),
+	Flags: command.SpecWrite | command.SpecReturnsValues, Since: "1.0.0", Complexity: perMatch,
+	Exec:    writing("json.arrpop", arrayPop),
 	Summary: "Removes and returns an element, by default the last, of the arrays at a path",
 })
 

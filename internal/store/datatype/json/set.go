@@ -17,7 +17,8 @@ import (
 var _ = commands.Add(&command.Spec{
 	Name: "json.set", Syntax: "key path value [NX | XX] [FPHA <BF16 | FP16 | FP32 | FP64>]", Arity: -4, Flags: grows,
 	Since: "1.0.0", Complexity: perByte, Exec: writing("json.set", set),
-	Summary: "Creates a document, replaces the values at a path, or adds a member to an object",
+	Evidence: command.EvidenceOK,
+	Summary:  "Creates a document, replaces the values at a path, or adds a member to an object",
 })
 
 // condition is NX, XX or neither.
@@ -204,7 +205,8 @@ func setMany(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "json.merge", Syntax: "key path value [FORMAT JSON]", Arity: -4, Flags: grows, Since: "2.6.0",
 	Complexity: perByte, Exec: writing("json.merge", merge),
-	Summary: "Applies a JSON merge patch (RFC 7396) to the values at a path",
+	Evidence: command.EvidenceOK,
+	Summary:  "Applies a JSON merge patch (RFC 7396) to the values at a path",
 })
 
 // merge implements JSON.MERGE: it applies a JSON merge patch (RFC 7396) to each value at a path. If the path has no
@@ -233,7 +235,8 @@ var _ = commands.Add(
 func deleteSpec(name, summary string) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key [path]", Arity: -2, Flags: command.SpecWrite, Since: "1.0.0", Complexity: perByte,
-		Exec: writing("json.del", deleteValues), Summary: summary,
+		Evidence: command.EvidencePositive, Exec: writing("json.del", deleteValues),
+		Summary: summary,
 	}
 }
 
@@ -252,8 +255,8 @@ func deleteValues(c call) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "json.clear", Syntax: "key [path]", Arity: -2, Flags: command.SpecWrite, Since: "2.0.0",
-	Complexity: perByte, Exec: writing("json.clear", clearValues),
+	Name: "json.clear", Syntax: "key [path]", Arity: -2, Flags: command.SpecWrite, Since: "2.0.0", Complexity: perByte,
+	Evidence: command.EvidencePositive, Exec: writing("json.clear", clearValues),
 	Summary: "Empties the arrays and objects at a path, and sets the numbers to 0",
 })
 

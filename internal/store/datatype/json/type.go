@@ -25,8 +25,6 @@ var Type = &command.DataType{
 
 var commands = command.Family{
 	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.JSON,
-	Evidence:     map[string]string{"ok": "json.merge json.set", "positive": "json.clear json.del json.forget"},
-	ReturnValues: "json.arrpop",
 }
 
 func dump(s collection.Store, e *rdb.Encoder) { e.Document(document.Text(s)) }

@@ -12,15 +12,15 @@ import (
 
 var _ = commands.Add(&command.Spec{
 	Name: "lmove", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT>", Arity: 5, FirstKey: 1, LastKey: 2,
-	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(1)",
-	Exec: moveBetween, Options: checkMove,
+	Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecReturnsValues, Since: "6.2.0",
+	Complexity: "O(1)", Access: "RW access delete;RW insert", Exec: moveBetween, Options: checkMove,
 	Summary: "Moves an element from an end of one list to an end of another, or of the same one, and returns it",
 })
 
 var _ = commands.Add(waitingMoveSpec(&command.Spec{
 	Name: "blmove", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", Arity: 6, FirstKey: 1,
-	LastKey: 2, Step: 1, TimeoutAt: 5, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0",
-	Complexity: "O(1)", Exec: moveBetween, Options: checkMove,
+	LastKey: 2, Step: 1, TimeoutAt: 5, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecReturnsValues,
+	Since: "6.2.0", Complexity: "O(1)", Access: "RW access delete;RW insert", Exec: moveBetween, Options: checkMove,
 	Summary: "Like LMOVE, but blocks until the timeout for an element",
 }))
 
@@ -32,13 +32,15 @@ func moveBetween(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "rpoplpush", Syntax: "source destination", Arity: 3, FirstKey: 1, LastKey: 2, Step: 1,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.2.0", Complexity: "O(1)", Exec: moveLastToFront,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecReturnsValues, Since: "1.2.0", Complexity: "O(1)",
+	Access: "RW access delete;RW insert", Exec: moveLastToFront,
 	Summary: "Moves the last element of a list to the front of another and returns it, as LMOVE RIGHT LEFT does",
 })
 
 var _ = commands.Add(waitingMoveSpec(&command.Spec{
 	Name: "brpoplpush", Syntax: "source destination timeout", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1, TimeoutAt: 3,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.2.0", Complexity: "O(1)", Exec: moveLastToFront,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecReturnsValues, Since: "2.2.0", Complexity: "O(1)",
+	Access: "RW access delete;RW insert", Exec: moveLastToFront,
 	Summary: "Like RPOPLPUSH, but blocks until the timeout for an element",
 }))
 
@@ -120,15 +122,16 @@ func popSeveral(tx command.Tx, o datatype.MultiPop) command.Reply {
 
 var _ = commands.Add(multiPopSpec(&command.Spec{
 	Name: "lmpop", Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -4, CountAt: 1,
-	Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(N+M) for N keys and M elements that are removed",
+	Flags: command.SpecWrite | command.SpecReturnsValues, Since: "7.0.0",
+	Complexity: "O(N+M) for N keys and M elements that are removed", Access: "RW access delete",
 	Summary: "Removes elements from the first non-empty list, and returns them with the key",
 }))
 
 var _ = commands.Add(command.BlockingSpec(command.TypeList, multiPopSpec(&command.Spec{
 	Name: "blmpop", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Arity: -5, CountAt: 2,
-	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0",
-	Complexity: "O(N+M) for N keys and M elements that are removed",
-	Summary:    "Like LMPOP, but blocks until the timeout for an element",
+	TimeoutAt: 1, Flags: command.SpecWrite | command.SpecReturnsValues, Since: "7.0.0",
+	Complexity: "O(N+M) for N keys and M elements that are removed", Access: "RW access delete",
+	Summary: "Like LMPOP, but blocks until the timeout for an element",
 })))
 
 // waitingMoveSpec completes the row of BLMOVE or BRPOPLPUSH as a blocking command; see [command.BlockingSpec]. The
@@ -156,8 +159,9 @@ var _ = commands.Add(
 // and the shard's leader makes the client wait.
 func waitingPopSpec(name, which string, from End) *command.Spec {
 	return command.BlockingSpec(command.TypeList, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1,
-		LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
+		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecReturnsValues, FeatureLevel: feature.Collections,
+		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0",
+		Complexity: "O(N) for N keys", Access: "RW access delete",
 		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +
 			" until the timeout, or indefinitely with 0",
 		Exec: func(tx command.Tx, args [][]byte) command.Reply {

@@ -121,8 +121,10 @@ var _ = commands.Add(
 	sortSpec("sort", sortSyntax+" [STORE destination]", "1.0.0",
 		"Returns the elements of a list, a set or a sorted set in order, or what keys hold that are named after "+
 			"them, or stores that as a list",
-		command.SpecWrite|command.SpecDenyOOM),
-	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", command.SpecReadOnly),
+		command.SpecWrite|command.SpecDenyOOM|command.SpecReturnsValues).
+		With(command.Spec{Access: "RO access;OW update", ACL: "@write @set @sortedset @list @slow @dangerous"}),
+	sortSpec("sort_ro", sortSyntax, "7.0.0", "Like SORT without STORE", command.SpecReadOnly).
+		With(command.Spec{ACL: "@read @set @sortedset @list @slow @dangerous"}),
 )
 
 // sortSpec returns the row of SORT or SORT_RO. FindKeys locates the sorted key and the destination of STORE.

@@ -15,11 +15,13 @@ var openList = datatype.NewOpener(command.TypeList, Open)
 
 var _ = commands.Add(
 	pushSpec("lpush", "1.0.0", "Adds elements to the front of a list, one after the other, and returns its length",
-		Left, false),
+		Left, false).With(command.Spec{Evidence: command.EvidenceSuccess}),
 	pushSpec("rpush", "1.0.0", "Adds elements to the end of a list and returns its length", Right,
-		false),
-	pushSpec("lpushx", "2.2.0", "Like LPUSH if there is such a list", Left, true),
-	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", Right, true),
+		false).With(command.Spec{Evidence: command.EvidenceSuccess}),
+	pushSpec("lpushx", "2.2.0", "Like LPUSH if there is such a list", Left, true).
+		With(command.Spec{Evidence: command.EvidencePositive}),
+	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", Right, true).
+		With(command.Spec{Evidence: command.EvidencePositive}),
 )
 
 // pushSpec returns the row of LPUSH, RPUSH or, if present is set, of their variants that require an existing list.
@@ -27,9 +29,9 @@ func pushSpec(name, since, summary string, at End, present bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key element [element ...]", Arity: -3,
 		Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: since,
-		Complexity: "O(N) for N elements that are added",
-		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return push(tx, args, at, present) },
-		Summary:    summary,
+		Complexity: "O(N) for N elements that are added", Access: "RW insert", Repeats: 1,
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return push(tx, args, at, present) },
+		Summary: summary,
 	}
 }
 
@@ -65,9 +67,11 @@ var _ = commands.Add(
 // popSpec returns the row of LPOP or RPOP. at is the end of the list from which the command pops.
 func popSpec(name, summary string, at End) *command.Spec {
 	return &command.Spec{
-		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",
-		Complexity: "O(N) for N elements that are removed",
-		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return pop(tx, args, at) }, Options: checkPop,
+		Name: name, Syntax: "key [count]", Arity: -2,
+		Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "1.0.0",
+		Complexity: "O(N) for N elements that are removed", Access: "RW access delete",
+		Evidence: command.EvidenceElement,
+		Exec:     func(tx command.Tx, args [][]byte) command.Reply { return pop(tx, args, at) }, Options: checkPop,
 		Summary: summary,
 	}
 }
@@ -109,7 +113,7 @@ func popFrom(tx command.Tx, key []byte, l *List, at End, n int64) [][]byte {
 
 var _ = commands.Add(&command.Spec{
 	Name: "llen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: datatype.Length(command.TypeList),
+	Complexity: "O(1)", Access: "RO", Exec: datatype.Length(command.TypeList),
 	Summary: "Returns how many elements a list has",
 })
 
@@ -149,8 +153,9 @@ func listIndex(_ command.Tx, args [][]byte, l *List) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "lset", Syntax: "key index element", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "1.0.0", Complexity: "O(log(N)) for N elements", Exec: openList.Then(listSet),
+	Name: "lset", Syntax: "key index element", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.0",
+	Complexity: "O(log(N)) for N elements", Access: "RW update", Evidence: command.EvidenceSuccess,
+	Exec:    openList.Then(listSet),
 	Summary: "Replaces the element at an index",
 })
 
@@ -197,8 +202,8 @@ func listRange(tx command.Tx, args [][]byte, l *List) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "ltrim", Syntax: "key start stop", Arity: 4, Flags: command.SpecWrite, Since: "1.0.0",
-	Complexity: "O(N) for N elements that are removed, or that are left", Exec: openList.Then(listTrim),
-	Options: syntax.CheckIntegers,
+	Complexity: "O(N) for N elements that are removed, or that are left", Access: "RW delete",
+	Exec: openList.Then(listTrim), Options: syntax.CheckIntegers,
 	Summary: "Removes the elements that are not between two indexes",
 })
 
@@ -229,7 +234,7 @@ func checkInsert(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "linsert", Syntax: "key <BEFORE | AFTER> pivot element", Arity: 5,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.2.0", Complexity: "O(N) for N elements up to the pivot",
-	Exec: openList.Then(listInsert), Options: checkInsert,
+	Access: "RW insert", Evidence: command.EvidencePositive, Exec: openList.Then(listInsert), Options: checkInsert,
 	Summary: "Adds an element before or after the first one that is equal to another, and returns the list's length; " +
 		"-1: there is none",
 })
@@ -254,8 +259,8 @@ func listInsert(tx command.Tx, args [][]byte, l *List) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "lrem", Syntax: "key count element", Arity: 4, Flags: command.SpecWrite, Since: "1.0.0",
-	Complexity: "O(N) for N elements that are looked at", Exec: openList.Then(listRemove),
-	Options: datatype.CheckNegatable,
+	Complexity: "O(N) for N elements that are looked at", Access: "RW delete", Evidence: command.EvidencePositive,
+	Exec: openList.Then(listRemove), Options: datatype.CheckNegatable,
 	Summary: "Removes the first elements that are equal to one, or the last for a count below zero, or all for zero; " +
 		"returns how many",
 })

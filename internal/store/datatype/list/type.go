@@ -18,23 +18,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{
-	Group: command.GroupList, Category: "@list", FeatureLevel: feature.Collections,
-	KeyAccess: map[string]string{
-		"RO":                         "llen",
-		"RW insert":                  "linsert lpush lpushx rpush rpushx",
-		"RW delete":                  "lrem ltrim",
-		"RW access delete;RW insert": "lmove rpoplpush blmove brpoplpush",
-		"RW update":                  "lset",
-		"RW access delete":           "lpop rpop lmpop blpop brpop blmpop",
-	},
-	Evidence: map[string]string{
-		"success":  "lpush lset rpush",
-		"positive": "linsert lpushx lrem rpushx",
-		"element":  "lpop rpop",
-	},
-	ReturnValues: "blmove blmpop blpop brpop brpoplpush lmove lmpop lpop rpop rpoplpush",
-}
+var commands = command.Family{Group: command.GroupList, Category: "@list", FeatureLevel: feature.Collections}
 
 // maxListpackBytes is the largest size of a list that Redis stores as one listpack.
 const maxListpackBytes = 8 << 10

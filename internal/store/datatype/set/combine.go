@@ -26,7 +26,7 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 	return []*command.Spec{
 		{
 			Name: name, Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
-			Flags: command.SpecReadOnly, Since: "1.0.0", Complexity: cost,
+			Flags: command.SpecReadOnly, Since: "1.0.0", Complexity: cost, Tips: "nondeterministic_output_order",
 			Exec: func(tx command.Tx, args [][]byte) command.Reply {
 				sets, err := openSets(tx, args[1:])
 				if err != nil {
@@ -41,6 +41,7 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 		{
 			Name: store, Syntax: "destination key [key ...]", Arity: -3, FirstKey: 1, LastKey: -1, Step: 1,
 			Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.0", Complexity: cost,
+			Access: "OW update;RO access", Evidence: command.EvidencePositive,
 			Exec: func(tx command.Tx, args [][]byte) command.Reply {
 				sets, err := openSets(tx, args[2:])
 				if err != nil {

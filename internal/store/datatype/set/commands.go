@@ -13,7 +13,8 @@ var openSet = datatype.NewOpener(command.TypeSet, collection.OpenSet)
 
 var _ = commands.Add(&command.Spec{
 	Name: "sadd", Syntax: "key member [member ...]", Arity: -3,
-	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(N) for N members",
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast | command.SpecAddsJob, Since: "1.0.0",
+	Complexity: "O(N) for N members", Access: "RW insert", Evidence: command.EvidencePositive, Repeats: 1,
 	Exec:    openSet.Then(setAdd),
 	Summary: "Adds members to a set and returns how many of them are new",
 })
@@ -36,7 +37,8 @@ func setAdd(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "srem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(N) for N members", Exec: openSet.Then(setRemove),
+	Since: "1.0.0", Complexity: "O(N) for N members", Access: "RW delete", Evidence: command.EvidencePositive,
+	Repeats: 1, Exec: openSet.Then(setRemove),
 	Summary: "Removes members from a set and returns how many existed",
 })
 
@@ -46,7 +48,7 @@ func setRemove(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "sismember", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: openSet.Then(datatype.HasElement),
+	Complexity: "O(1)", Access: "RO", Exec: openSet.Then(datatype.HasElement),
 	Summary: "Returns whether a set has a member",
 })
 
@@ -66,7 +68,7 @@ func setHasMany(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "smembers", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(N) for N members", Exec: openSet.Then(setMembers),
+	Complexity: "O(N) for N members", Tips: "nondeterministic_output_order", Exec: openSet.Then(setMembers),
 	Summary: "Returns all members of a set",
 })
 
@@ -76,13 +78,14 @@ func setMembers(tx command.Tx, _ [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "scard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: openSet.Then(datatype.CountElements),
+	Complexity: "O(1)", Access: "RO", Exec: openSet.Then(datatype.CountElements),
 	Summary: "Returns how many members a set has",
 })
 
 var _ = commands.Add(&command.Spec{
 	Name: "smove", Syntax: "source destination member", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1,
-	Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: setMove,
+	Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0", Complexity: "O(1)",
+	Access: "RW access delete;RW insert", Exec: setMove,
 	Summary: "Moves a member from one set to another",
 })
 
@@ -118,8 +121,8 @@ func setMove(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "sscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: command.SpecReadOnly,
-	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Exec: openSet.Then(setScan),
-	Options: datatype.CheckCursor,
+	Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members", Tips: "nondeterministic_output",
+	Exec: openSet.Then(setScan), Options: datatype.CheckCursor,
 	Summary: "Returns some members, and a cursor for the next call; 0 ends the scan",
 })
 
@@ -128,8 +131,10 @@ func setScan(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "spop", Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(N) for N members returned", Exec: openSet.Then(setPop), Options: datatype.CheckPop,
+	Name: "spop", Syntax: "key [count]", Arity: -2,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "1.0.0",
+	Complexity: "O(N) for N members returned", Access: "RW access delete", Tips: "nondeterministic_output",
+	Evidence: command.EvidenceElement, Exec: openSet.Then(setPop), Options: datatype.CheckPop,
 	Summary: "Removes a random member of a set, or up to count, and returns them",
 })
 
@@ -176,7 +181,8 @@ func checkRandomMembers(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "srandmember", Syntax: "key [count]", Arity: -2, Flags: command.SpecReadOnly, Since: "1.0.0",
-	Complexity: "O(N) for N members returned", Exec: openSet.Then(setRandom), Options: checkRandomMembers,
+	Complexity: "O(N) for N members returned", Tips: "nondeterministic_output", Exec: openSet.Then(setRandom),
+	Options: checkRandomMembers,
 	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
 })
 

@@ -17,26 +17,7 @@ var Type = &command.DataType{
 	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
 }
 
-var commands = command.Family{
-	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Collections,
-	KeyAccess: map[string]string{
-		"RO":                         "scard sismember",
-		"RW insert":                  "sadd",
-		"RW delete":                  "srem",
-		"RW access delete;RW insert": "smove",
-		"RW access delete":           "spop",
-		"OW update;RO access":        "sunionstore sdiffstore sinterstore",
-	},
-	Tips: map[string]string{
-		"nondeterministic_output":       "spop srandmember sscan",
-		"nondeterministic_output_order": "sdiff sinter smembers sunion",
-	},
-	Evidence: map[string]string{
-		"positive": "sadd sdiffstore sinterstore srem sunionstore",
-		"element":  "spop",
-	},
-	ReturnValues: "spop",
-}
+var commands = command.Family{Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Collections}
 
 // dumpSet encodes a set in Redis's RDB format, as DUMP returns it.
 func dumpSet(s collection.Store, e *rdb.Encoder) {

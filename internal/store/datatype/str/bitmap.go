@@ -329,7 +329,7 @@ func checkBitOp(args [][]byte) *katakv.Error {
 var _ = bitmapCommands.Add(&command.Spec{
 	Name: "bitop", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]", Arity: -4,
 	FirstKey: 2, LastKey: -1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.6.0",
-	Complexity: "O(N) for N bytes of all values", Exec: bitOp, Options: checkBitOp,
+	Complexity: "O(N) for N bytes of all values", Access: "OW update;RO access", Exec: bitOp, Options: checkBitOp,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		return bitOperations[string(syntax.Lower(nil, args[1]))].level
 	},

@@ -139,8 +139,9 @@ func checkBitFieldRO(args [][]byte) *katakv.Error {
 
 var _ = bitmapCommands.Add(&command.Spec{
 	Name: "bitfield", Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "3.2.0",
-	Complexity: "O(N) for N integers", Exec: requireString(bitField), Options: syntax.Check(parseFields),
-	VariableNeeds: bitFieldNeeds, VariableAccess: func(args [][]byte) string { return accessFor[bitFieldNeeds(args)] },
+	Complexity: "O(N) for N integers", Access: "RW access update variable_flags", Exec: requireString(bitField),
+	Options: syntax.Check(parseFields), VariableNeeds: bitFieldNeeds,
+	VariableAccess: func(args [][]byte) string { return accessFor[bitFieldNeeds(args)] },
 	Syntax: "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | INCRBY encoding " +
 		"offset increment> ...]",
 	Summary: "Returns, sets and adds to integers of 1 to 64 bits within a value",

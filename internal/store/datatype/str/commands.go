@@ -41,8 +41,10 @@ func requireString(
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "getset", Syntax: "key value", Arity: 3, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(1)", Exec: getSet,
+	Name: "getset", Syntax: "key value", Arity: 3,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast | command.SpecReturnsValues |
+		command.SpecChangesExpiry,
+	Since: "1.0.0", Complexity: "O(1)", Evidence: command.EvidenceSuccess, Exec: getSet,
 	Summary: "Sets the value of a key and returns the old one",
 })
 
@@ -58,8 +60,9 @@ func getSet(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "getdel", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0",
-	Complexity: "O(1)", Exec: getDel,
+	Name: "getdel", Syntax: "key", Arity: 2,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues | command.SpecChangesExpiry, Since: "6.2.0",
+	Complexity: "O(1)", Access: "RW access delete", Evidence: command.EvidenceElement, Exec: getDel,
 	Summary: "Returns the value of a key and deletes it",
 })
 
@@ -77,7 +80,7 @@ func getDel(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "mget", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
 	Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0", Complexity: "O(N) for N keys",
-	Join: command.JoinArray, Exec: mget,
+	Join: command.JoinArray, Tips: "request_policy:multi_shard", Exec: mget,
 	Summary: "Returns the values of several keys",
 })
 
@@ -101,8 +104,10 @@ func checkPairs(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "mset", Syntax: "key value [key value ...]", Arity: -3, FirstKey: 1, LastKey: -1, Step: 2,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.1", Complexity: "O(N) for N keys", Join: command.JoinOK,
-	Overwrites: always, Exec: mset, Options: checkPairs,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecChangesExpiry, Since: "1.0.1",
+	Complexity: "O(N) for N keys", Join: command.JoinOK, Overwrites: always, Access: "OW update",
+	Evidence: command.EvidenceSuccess, Tips: "request_policy:multi_shard response_policy:all_succeeded", PerKey: "set",
+	Exec: mset, Options: checkPairs,
 	Summary: "Sets the values of several keys atomically, also across shards",
 })
 
@@ -116,7 +121,7 @@ func mset(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "msetnx", Syntax: "key value [key value ...]", Arity: -3, FirstKey: 1, LastKey: -1, Step: 2,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.1", Complexity: "O(N) for N keys",
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.1", Complexity: "O(N) for N keys", Access: "OW insert",
 	Exec: msetNX, Options: checkPairs,
 	Summary: "Sets the values of several keys only when all are absent",
 })
@@ -135,7 +140,8 @@ func msetNX(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "append", Syntax: "key value", Arity: 3, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
-	Since: "2.0.0", Complexity: "O(N) for N bytes more", Exec: requireString(appendTo),
+	Since: "2.0.0", Complexity: "O(N) for N bytes more", Access: "RW insert", Evidence: command.EvidenceSuccess,
+	Exec:    requireString(appendTo),
 	Summary: "Appends to the value of a key and returns the new length",
 })
 
@@ -145,7 +151,7 @@ func appendTo(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "strlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.2.0",
-	Complexity: "O(1)", Exec: requireString(strlen),
+	Complexity: "O(1)", Access: "RO", Exec: requireString(strlen),
 	Summary: "Returns the length of a value in bytes",
 })
 
@@ -198,7 +204,8 @@ var checkOffset = syntax.CheckAtLeast(2, 0, syntax.Invalidf("offset is out of ra
 
 var _ = commands.Add(&command.Spec{
 	Name: "setrange", Syntax: "key offset value", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "2.2.0", Complexity: "O(N) for N bytes written", Exec: requireString(setRange), Options: checkOffset,
+	Since: "2.2.0", Complexity: "O(N) for N bytes written", Access: "RW update", Exec: requireString(setRange),
+	Options: checkOffset,
 	Summary: "Overwrites a part of a value, with zeros before it if the value is shorter, and returns the new length",
 })
 

@@ -15,8 +15,8 @@ var checkDecrement = syntax.CheckAtLeast(2, -math.MaxInt64, syntax.Invalidf("dec
 
 var _ = commands.Add(&command.Spec{
 	Name: "incrby", Syntax: "key increment", Arity: 3,
-	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: incrBy,
-	Options: syntax.CheckIntegers,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)",
+	Evidence: command.EvidenceSuccess, Exec: incrBy, Options: syntax.CheckIntegers,
 	Summary: "Adds to the integer at a key",
 })
 
@@ -27,8 +27,8 @@ func incrBy(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "decrby", Syntax: "key decrement", Arity: 3,
-	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Exec: decrBy,
-	Options: checkDecrement,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.0.0", Complexity: "O(1)",
+	Evidence: command.EvidenceSuccess, Exec: decrBy, Options: checkDecrement,
 	Summary: "Subtracts from the integer at a key",
 })
 
@@ -39,14 +39,14 @@ func decrBy(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "incr", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(1)",
+	Since: "1.0.0", Complexity: "O(1)", Evidence: command.EvidenceSuccess,
 	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return add(tx, args[1], 1) },
 	Summary: "Adds one to the integer at a key",
 })
 
 var _ = commands.Add(&command.Spec{
 	Name: "decr", Syntax: "key", Arity: 2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(1)",
+	Since: "1.0.0", Complexity: "O(1)", Evidence: command.EvidenceSuccess,
 	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return add(tx, args[1], -1) },
 	Summary: "Subtracts one from the integer at a key",
 })
@@ -80,7 +80,7 @@ func add(tx command.Tx, key []byte, delta int64) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "incrbyfloat", Syntax: "key increment", Arity: 3,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.6.0", Complexity: "O(1)",
-	Exec:    requireString(incrByFloat),
+	Evidence: command.EvidenceSuccess, Exec: requireString(incrByFloat),
 	Summary: "Increments a key by a floating-point number",
 })
 

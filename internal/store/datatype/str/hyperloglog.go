@@ -46,7 +46,8 @@ func writeHyperLogLog(tx command.Tx, key []byte, h hyperloglog.Sketch) *katakv.E
 var _ = hyperLogLogCommands.Add(&command.Spec{
 	Name: "pfadd", Syntax: "key [element ...]", Arity: -2,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "2.8.9",
-	Complexity: "O(1) for each element", Exec: pfAdd,
+	Complexity: "O(1) for each element", Access: "RW insert", Evidence: command.EvidencePositive, Repeats: 1,
+	Exec:    pfAdd,
 	Summary: "Adds elements to a HyperLogLog, and returns whether that changed it",
 })
 
@@ -99,7 +100,7 @@ func mergeHyperLogLogs(tx command.Tx, keys [][]byte) (registers *hyperloglog.Reg
 
 var _ = hyperLogLogCommands.Add(&command.Spec{
 	Name: "pfcount", Syntax: "key [key ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1, Flags: command.SpecReadOnly,
-	Since: "2.8.9", Complexity: "O(N) for N keys", Exec: pfCount,
+	Since: "2.8.9", Complexity: "O(N) for N keys", Access: "RW access", Exec: pfCount,
 	Summary: "Estimates the cardinality of the union of HyperLogLogs",
 })
 
@@ -127,7 +128,8 @@ func pfCount(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = hyperLogLogCommands.Add(&command.Spec{
 	Name: "pfmerge", Syntax: "destkey [sourcekey ...]", Arity: -2, FirstKey: 1, LastKey: -1, Step: 1,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.8.9", Complexity: "O(N) for N keys", Exec: pfMerge,
+	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.8.9", Complexity: "O(N) for N keys",
+	Access: "RW access insert;RO access", Exec: pfMerge,
 	Summary: "Adds the elements of HyperLogLogs to the first one",
 })
 

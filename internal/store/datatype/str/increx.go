@@ -106,10 +106,12 @@ func (o *boundedIncrement) parseNumber(what string, text []byte) (*big.Float, *k
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "increx", Syntax: "key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [" +
+	Name: "increx",
+	Syntax: "key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [" +
 		datatype.ExpirySyntax + " | PERSIST] [ENX]",
-	Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.8.0",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(1)", Exec: requireString(incrEx), Options: checkIncrEx,
+	Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast | command.SpecChangesExpiry,
+	Since: "8.8.0", FeatureLevel: feature.Redis8Commands, Complexity: "O(1)", Exec: requireString(incrEx),
+	Options: checkIncrEx,
 	Summary: "Increments a number within bounds, sets its expiry, and returns the new value and the applied " +
 		"increment. A result out of bounds changes nothing, or is capped with SATURATE",
 })

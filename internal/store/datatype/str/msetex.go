@@ -38,8 +38,10 @@ func checkMSetEx(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "msetex", Syntax: "numkeys key value [key value ...] [NX | XX] [" + datatype.ExpirySyntax + " | KEEPTTL]",
-	Arity: -4, CountAt: 1, CountsPairs: true, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "8.4.0",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
+	Arity: -4, CountAt: 1, CountsPairs: true,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecChangesExpiry, Since: "8.4.0",
+	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for N keys", Access: "OW update",
+	Tips: "request_policy:multi_shard response_policy:all_succeeded", Exec: msetEx, Options: checkMSetEx,
 	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
 })
 

@@ -58,9 +58,9 @@ func checkSet(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name:   "set",
 	Syntax: "key value [NX | XX | " + comparisonSyntax + "] [GET] [" + datatype.ExpirySyntax + " | KEEPTTL]", Arity: -3,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "1.0.0",
-	Complexity: "O(1); O(N) to compare a value of N bytes", Exec: set, Options: checkSet, VariableNeeds: setNeeds,
-	VariableAccess: setAccess,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecReturnsValues | command.SpecChangesExpiry,
+	Since: "1.0.0", Complexity: "O(1); O(N) to compare a value of N bytes", Access: "RW access update variable_flags",
+	Evidence: command.EvidenceOK, Exec: set, Options: checkSet, VariableNeeds: setNeeds, VariableAccess: setAccess,
 	Overwrites: func(args [][]byte) bool {
 		o, _ := parseSet(args)
 		return !o.needsOld()
@@ -116,7 +116,7 @@ func set(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "setnx", Syntax: "key value", Arity: 3, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast,
-	Since: "1.0.0", Complexity: "O(1)", Exec: setNX,
+	Since: "1.0.0", Complexity: "O(1)", Access: "OW insert", Evidence: command.EvidencePositive, Exec: setNX,
 	Summary: "Sets the value of a key only when it is absent",
 })
 
@@ -139,16 +139,18 @@ func checkSetWithExpiry(option *datatype.ExpiryOption) func(args [][]byte) *kata
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "setex", Syntax: "key seconds value", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "2.0.0", Complexity: "O(1)", Overwrites: always, Exec: setWithExpiry(&datatype.ExpireIn),
+	Name: "setex", Syntax: "key seconds value", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecChangesExpiry, Since: "2.0.0", Complexity: "O(1)",
+	Overwrites: always, Access: "OW update", Evidence: command.EvidenceSuccess, Exec: setWithExpiry(&datatype.ExpireIn),
 	Options: checkSetWithExpiry(&datatype.ExpireIn),
 	Summary: "Sets the value of a key, which expires after some seconds",
 })
 
 var _ = commands.Add(&command.Spec{
-	Name: "psetex", Syntax: "key milliseconds value", Arity: 4, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "2.6.0", Complexity: "O(1)", Overwrites: always, Exec: setWithExpiry(&datatype.ExpireInMs),
-	Options: checkSetWithExpiry(&datatype.ExpireInMs),
+	Name: "psetex", Syntax: "key milliseconds value", Arity: 4,
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecChangesExpiry, Since: "2.6.0", Complexity: "O(1)",
+	Overwrites: always, Access: "OW update", Evidence: command.EvidenceSuccess,
+	Exec: setWithExpiry(&datatype.ExpireInMs), Options: checkSetWithExpiry(&datatype.ExpireInMs),
 	Summary: "Sets the value of a key, which expires after some milliseconds",
 })
 
@@ -188,8 +190,8 @@ func checkGetEx(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "getex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST]", Arity: -2,
-	Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0", Complexity: "O(1)", Exec: requireString(getEx),
-	Options: checkGetEx,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues | command.SpecChangesExpiry, Since: "6.2.0",
+	Complexity: "O(1)", Exec: requireString(getEx), Options: checkGetEx,
 	Summary: "Returns the value of a key, and changes when it expires",
 })
 
@@ -228,9 +230,10 @@ func checkDelEx(args [][]byte) *katakv.Error {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "delex", Syntax: "key [" + comparisonSyntax + "]", Arity: -2, Flags: command.SpecWrite | command.SpecFast,
-	Since: "8.4.0", Complexity: "O(1); O(N) to compare a value of N bytes", Exec: delEx, Options: checkDelEx,
-	VariableAccess: delExAccess,
+	Name: "delex", Syntax: "key [" + comparisonSyntax + "]", Arity: -2,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecChangesExpiry, Since: "8.4.0",
+	Complexity: "O(1); O(N) to compare a value of N bytes", Access: "RW delete variable_flags", Exec: delEx,
+	Options: checkDelEx, VariableAccess: delExAccess,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { // older nodes cannot decode an unknown condition
 		return command.LevelIf(len(args) > 2 && !new(comparison).take(args[2:]), feature.Redis8Commands)
 	},
@@ -254,8 +257,9 @@ func delEx(tx command.Tx, args [][]byte) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "delifeq", Syntax: "key value", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Since: "9.0.0",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for a value of N bytes",
+	Name: "delifeq", Syntax: "key value", Arity: 3,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecChangesExpiry, Since: "9.0.0",
+	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for a value of N bytes", Access: "RM delete",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return deleteIf(tx, args[1], comparison{by: compareEqual, operand: args[2]})
 	},

@@ -12,30 +12,7 @@ var Type = &command.DataType{
 	RDB:      rdb.String,
 }
 
-var commands = command.Family{
-	Group: command.GroupString, Category: "@string",
-	KeyAccess: map[string]string{
-		"RO":                              "strlen",
-		"RM delete":                       "delifeq",
-		"OW update":                       "mset msetex psetex setex",
-		"OW insert":                       "msetnx setnx",
-		"RW insert":                       "append pfadd",
-		"RW delete variable_flags":        "delex",
-		"RW update":                       "setrange",
-		"RW access":                       "pfcount",
-		"RW access delete":                "getdel",
-		"RW access update variable_flags": "bitfield set",
-		"RW access insert;RO access":      "pfmerge",
-		"OW update;RO access":             "bitop",
-	},
-	Evidence: map[string]string{
-		"success":  "append decr decrby getset incr incrby incrbyfloat mset psetex setex",
-		"ok":       "set",
-		"positive": "pfadd setnx",
-		"element":  "getdel",
-	},
-	ReturnValues: "getdel getex getset",
-}
+var commands = command.Family{Group: command.GroupString, Category: "@string"}
 
 var bitmapCommands = command.Family{Group: command.GroupBitmap, Category: "@bitmap"}
 

@@ -129,10 +129,12 @@ func (c *claimer) take(p Pending, entry command.Reply) {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xclaim", Syntax: "key group consumer min-idle-time id [id ...] [IDLE ms] " +
+	Name: "xclaim",
+	Syntax: "key group consumer min-idle-time id [id ...] [IDLE ms] " +
 		"[TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
-	Arity: -6, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
-	Complexity: "O(1) for each id", Exec: onGroup(claim),
+	Arity: -6, Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues | command.SpecConsumes,
+	Since: "5.0.0", Complexity: "O(1) for each id", Access: "RW update", Tips: "nondeterministic_output",
+	Exec:    onGroup(claim),
 	Summary: "Gives pending entries to another consumer if they were delivered long enough ago, and returns them",
 })
 
@@ -218,8 +220,9 @@ func parseAutoClaim(args [][]byte) (o autoClaimOptions, err *katakv.Error) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xautoclaim", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]", Arity: -6,
-	Flags: command.SpecWrite | command.SpecFast, Since: "6.2.0",
-	Complexity: "O(1) if COUNT is small", Exec: onGroup(autoClaim), Options: syntax.Check(parseAutoClaim),
+	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues | command.SpecConsumes, Since: "6.2.0",
+	Complexity: "O(1) if COUNT is small", Access: "RW delete", Tips: "nondeterministic_output",
+	Exec: onGroup(autoClaim), Options: syntax.Check(parseAutoClaim),
 	Summary: "Like XCLAIM for the pending entries from an id on, and returns a cursor, the entries, and the ids of " +
 		"those that were deleted",
 })

@@ -8,8 +8,9 @@ import (
 )
 
 var _ = commands.Add(&command.Spec{
-	Name: "xdel", Syntax: "key id [id ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "5.0.0", Complexity: "O(1) for each id", Exec: OpenKey.Then(streamDelete),
+	Name: "xdel", Syntax: "key id [id ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
+	Complexity: "O(1) for each id", Access: "RW delete", Evidence: command.EvidencePositive,
+	Exec:    OpenKey.Then(streamDelete),
 	Summary: "Deletes entries of a stream and returns how many there were; groups keep them as pending",
 })
 
@@ -42,9 +43,10 @@ func parseStreamTrim(args [][]byte) (o streamAddOptions, err *katakv.Error) {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xtrim", Syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
-	Arity: -4, Flags: command.SpecWrite, Since: "5.0.0", Complexity: "O(N) for N entries that are removed",
-	Exec: OpenKey.Then(streamTrim), Options: syntax.Check(parseStreamTrim),
+	Name: "xtrim", Syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]", Arity: -4,
+	Flags: command.SpecWrite, Since: "5.0.0", Complexity: "O(N) for N entries that are removed", Access: "RW delete",
+	Tips: "nondeterministic_output", Evidence: command.EvidencePositive, Exec: OpenKey.Then(streamTrim),
+	Options: syntax.Check(parseStreamTrim),
 	Summary: "Removes the oldest entries of a stream, down to a number of entries or up to an id, and returns how " +
 		"many; with ~ it leaves up to a hundred more, and costs less",
 })
@@ -107,7 +109,7 @@ func parseStreamSetID(args [][]byte) (o streamIDOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xsetid", Syntax: "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]", Arity: -3,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "5.0.0", Complexity: "O(1)",
-	Exec: openExistingStream.Then(streamSetID), Options: syntax.Check(parseStreamSetID),
+	Access: "RW update", Exec: openExistingStream.Then(streamSetID), Options: syntax.Check(parseStreamSetID),
 	Summary: "Sets the id above which the next entry of a stream must be, for tools that copy streams",
 })
 

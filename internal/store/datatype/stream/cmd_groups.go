@@ -86,8 +86,8 @@ func (exec groupFunc) at(key int, open datatype.Opener[*Stream], absent func(_, 
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|create", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "5.0.0",
-	Complexity: "O(1)", Exec: OpenKey.At(2, createGroup), Options: syntax.Check(parseGroupOptions),
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecConsumes, Since: "5.0.0", Complexity: "O(1)",
+	Access: "RW insert", Exec: OpenKey.At(2, createGroup), Options: syntax.Check(parseGroupOptions),
 	Summary: "Creates a consumer group, which gets the entries after an id",
 })
 
@@ -118,8 +118,9 @@ func createGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xgroup|setid", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Arity: -5, Flags: command.SpecWrite,
-	Since: "5.0.0", Complexity: "O(1)", Exec: onXGroup(setGroupID), Options: syntax.Check(parseGroupOptions),
+	Name: "xgroup|setid", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Arity: -5,
+	Flags: command.SpecWrite | command.SpecConsumes, Since: "5.0.0", Complexity: "O(1)", Access: "RW update",
+	Exec: onXGroup(setGroupID), Options: syntax.Check(parseGroupOptions),
 	Summary: "Sets the id after which a consumer group gets entries",
 })
 
@@ -144,8 +145,8 @@ func setGroupID(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xgroup|destroy", Syntax: "key group", Arity: 4, Flags: command.SpecWrite, Since: "5.0.0",
-	Complexity: "O(1)", Exec: openForXGroup.At(2, destroyGroup),
+	Name: "xgroup|destroy", Syntax: "key group", Arity: 4, Flags: command.SpecWrite | command.SpecConsumes,
+	Since: "5.0.0", Complexity: "O(1)", Access: "RW delete", Exec: openForXGroup.At(2, destroyGroup),
 	Summary: "Deletes a consumer group with its pending entries",
 })
 
@@ -163,8 +164,8 @@ func destroyGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xgroup|createconsumer", Syntax: "key group consumer", Arity: 5,
-	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0", Complexity: "O(1)",
-	Exec:    onXGroup(createConsumerAlone),
+	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecConsumes, Since: "6.2.0", Complexity: "O(1)",
+	Access: "RW insert", Exec: onXGroup(createConsumerAlone),
 	Summary: "Creates a consumer in a group",
 })
 
@@ -186,8 +187,8 @@ func createConsumer(tx command.Tx, key []byte, g *Group, name []byte) *Consumer 
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xgroup|delconsumer", Syntax: "key group consumer", Arity: 5, Flags: command.SpecWrite,
-	Since: "5.0.0", Complexity: "O(N) for N pending entries", Exec: onXGroup(deleteConsumerOf),
+	Name: "xgroup|delconsumer", Syntax: "key group consumer", Arity: 5, Flags: command.SpecWrite | command.SpecConsumes,
+	Since: "5.0.0", Complexity: "O(N) for N pending entries", Access: "RW delete", Exec: onXGroup(deleteConsumerOf),
 	Summary: "Deletes a consumer with its pending entries, and returns how many it had",
 })
 

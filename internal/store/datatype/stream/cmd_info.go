@@ -55,7 +55,8 @@ func describeGroups(_ command.Tx, _ [][]byte, s *Stream) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xinfo|consumers", Syntax: "key group", Arity: 4, Flags: command.SpecReadOnly, Since: "5.0.0",
-	Complexity: "O(N) for N consumers", Exec: openExistingStream.At(2, describeConsumers),
+	Complexity: "O(N) for N consumers", Tips: "nondeterministic_output",
+	Exec: openExistingStream.At(2, describeConsumers),
 	Summary: "Describes the consumers of a group: how many entries each has not acknowledged, and how many " +
 		"milliseconds ago it asked for entries and got some",
 })

@@ -60,7 +60,7 @@ func parseNack(args [][]byte) (o nackOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xnack", Syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
 	Arity: -7, Flags: command.SpecWrite | command.SpecFast, Since: "8.8.0", FeatureLevel: feature.Redis8Commands,
-	Complexity: "O(1) for each id", Exec: onGroup(nack),
+	Complexity: "O(1) for each id", Access: "RW update", Exec: onGroup(nack),
 	Summary: "Releases pending entries so that any consumer can claim them at once. The delivery count decreases " +
 		"(SILENT), stays (FAIL) or becomes the maximum (FATAL)",
 })

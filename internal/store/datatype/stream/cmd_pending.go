@@ -22,8 +22,9 @@ func parseExactIDs(args [][]byte) ([]ID, *katakv.Error) {
 }
 
 var _ = commands.Add(&command.Spec{
-	Name: "xack", Syntax: "key group id [id ...]", Arity: -4, Flags: command.SpecWrite | command.SpecFast,
-	Since: "5.0.0", Complexity: "O(1) for each id", Exec: OpenKey.Then(acknowledge),
+	Name: "xack", Syntax: "key group id [id ...]", Arity: -4,
+	Flags: command.SpecWrite | command.SpecFast | command.SpecConsumes, Since: "5.0.0", Complexity: "O(1) for each id",
+	Access: "RW update", Exec: OpenKey.Then(acknowledge),
 	Summary: "Acknowledges entries, which are no longer pending then, and returns how many were",
 })
 
@@ -97,7 +98,7 @@ func parsePending(args [][]byte) (o pendingOptions, err *katakv.Error) {
 var _ = commands.Add(&command.Spec{
 	Name: "xpending", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]", Arity: -3,
 	Flags: command.SpecReadOnly, Since: "5.0.0", Complexity: "O(N) for N pending entries returned, or for N consumers",
-	Exec: onGroup(showPending), Options: syntax.Check(parsePending),
+	Tips: "nondeterministic_output", Exec: onGroup(showPending), Options: syntax.Check(parsePending),
 	Summary: "Returns how many entries of a group are pending, and for which consumers; or some of them, with " +
 		"consumer, milliseconds since the last delivery, and number of deliveries",
 })

@@ -40,10 +40,12 @@ type groupRead struct {
 const maxDeliveredBytes = 16 << 20
 
 var _ = commands.Add(&command.Spec{
-	Name: "xreadgroup", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] " +
+	Name: "xreadgroup",
+	Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] " +
 		"[NOACK] STREAMS key [key ...] id [id ...]",
-	Arity: -7, Flags: command.SpecWrite, Since: "5.0.0", StreamsAt: 4, FindKeys: streamReadKeys, Wait: streamWait,
-	Complexity: "O(N) for N entries returned", Exec: readGroups, Options: syntax.Check(syntax.ParseXRead),
+	Arity: -7, Flags: command.SpecWrite | command.SpecReturnsValues, Since: "5.0.0", StreamsAt: 4,
+	FindKeys: streamReadKeys, Wait: streamWait, Complexity: "O(N) for N entries returned", Access: "RO access",
+	Exec: readGroups, Options: syntax.Check(syntax.ParseXRead),
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := syntax.ParseXRead(args)
 		return command.LevelIf(o.Claims, feature.Redis8Commands)

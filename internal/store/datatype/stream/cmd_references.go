@@ -70,7 +70,8 @@ func parseDeletion(args [][]byte) (refs References, ids [][]byte, err *katakv.Er
 
 var _ = commands.Add(&command.Spec{
 	Name: "xdelex", Syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.2.0", Complexity: "O(1) for each id", Exec: deleteEntries,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.2.0", Complexity: "O(1) for each id", Access: "RW delete",
+	Exec: deleteEntries,
 	Summary: "Deletes entries, and with DELREF also what groups know of them; with ACKED only those that all groups " +
 		"have acknowledged. For each id, returns 1 if the entry is deleted, 2 if a group needs it, -1 if there is none",
 })
@@ -81,8 +82,8 @@ func deleteEntries(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xackdel", Syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]", Arity: -6,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.2.0",
-	Complexity: "O(1) for each id", Exec: acknowledgeAndDelete,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.2.0", Complexity: "O(1) for each id",
+	Access: "RW update delete", Exec: acknowledgeAndDelete,
 	Summary: "Acknowledges pending entries of a group, and deletes them as XDELEX does",
 })
 

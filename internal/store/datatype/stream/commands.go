@@ -72,7 +72,8 @@ var _ = commands.Add(&command.Spec{
 		o, _ := parseStreamAdd(args)
 		return command.LevelIf(o.producer != nil, feature.Redis8Commands)
 	},
-	Complexity: "O(1), and O(N) for N entries that are removed", Exec: OpenKey.Then(streamAdd), Options: checkStreamAdd,
+	Complexity: "O(1), and O(N) for N entries that are removed", Access: "RW update", Tips: "nondeterministic_output",
+	Evidence: command.EvidenceElement, Exec: OpenKey.Then(streamAdd), Options: checkStreamAdd,
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",
 })
 
@@ -133,5 +134,6 @@ func (o *streamAddOptions) newID(last ID, now int64) (id ID, ok bool) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "5.0.0",
-	Complexity: "O(1)", Exec: datatype.Length(command.TypeStream), Summary: "Returns how many entries a stream has",
+	Complexity: "O(1)", Access: "RO", Exec: datatype.Length(command.TypeStream),
+	Summary: "Returns how many entries a stream has",
 })

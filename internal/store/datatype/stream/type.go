@@ -29,25 +29,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{
-	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Streams,
-	KeyAccess: map[string]string{
-		"RO":               "xlen",
-		"RW insert":        "xgroup|create xgroup|createconsumer",
-		"RW delete":        "xautoclaim xdel xdelex xtrim xgroup|destroy xgroup|delconsumer",
-		"RW update":        "xack xadd xclaim xsetid xgroup|setid xcfgset xidmprecord xnack",
-		"RO access":        "xreadgroup",
-		"RW update delete": "xackdel",
-	},
-	Tips: map[string]string{
-		"nondeterministic_output": "xadd xautoclaim xclaim xinfo|consumers xpending xtrim",
-	},
-	Evidence: map[string]string{
-		"positive": "xdel xtrim",
-		"element":  "xadd",
-	},
-	ReturnValues: "xautoclaim xclaim xreadgroup",
-}
+var commands = command.Family{Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Streams}
 
 // NextPageStart returns the cursor of the page that follows an entry when a stream is paged from newest to oldest: the
 // next lower id. It returns "" if there is no lower id.

@@ -55,7 +55,7 @@ func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algeb
 		{
 			Name: store, Syntax: "destination numkeys key [key ...]" + options, Arity: -4, CountAt: 2, FirstKey: 1,
 			LastKey: 1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: storeSince, Complexity: cost,
-			Options: checkInputs(2),
+			Options: checkInputs(2), Access: "OW update;RO access", Evidence: command.EvidencePositive,
 			Exec: func(tx command.Tx, args [][]byte) command.Reply {
 				c, err := openCombination(tx, args, 2, of)
 				if err != nil {

@@ -142,8 +142,8 @@ func rangeSpec(name, syntax, since, summary string, c rangeCommand) *command.Spe
 var _ = commands.Add(&command.Spec{
 	Name: "zrangestore", Syntax: "destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]", Arity: -5,
 	FirstKey: 1, LastKey: 2, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "6.2.0",
-	Complexity: "O(log(N)+M) for M of N members", Exec: rangeCommand{anyOrder: true, store: 1}.exec,
-	Options: rangeCommand{anyOrder: true, store: 1}.check,
+	Complexity: "O(log(N)+M) for M of N members", Access: "OW update;RO access", Evidence: command.EvidencePositive,
+	Exec: rangeCommand{anyOrder: true, store: 1}.exec, Options: rangeCommand{anyOrder: true, store: 1}.check,
 	Summary: "Stores a range of a sorted set in the destination, and returns its size",
 })
 

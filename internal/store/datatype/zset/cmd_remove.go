@@ -21,10 +21,10 @@ var _ = commands.Add(
 func removalSpec(name, bounds, since, summary string, by rangeBy) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key " + bounds, Arity: 4, Flags: command.SpecWrite, Since: since,
-		Complexity: "O(M*log(N)) for M of N members",
-		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return removeRange(tx, args, by, name) },
-		Options:    rangeCommand{by: by}.check,
-		Summary:    summary + ", and returns how many there were",
+		Complexity: "O(M*log(N)) for M of N members", Access: "RW delete", Evidence: command.EvidencePositive,
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return removeRange(tx, args, by, name) },
+		Options: rangeCommand{by: by}.check,
+		Summary: summary + ", and returns how many there were",
 	}
 }
 
@@ -58,11 +58,12 @@ var _ = commands.Add(
 // sortedPopSpec returns the command table row of ZPOPMIN, or of ZPOPMAX if highest is set.
 func sortedPopSpec(name, summary string, highest bool) *command.Spec {
 	return &command.Spec{
-		Name: name, Syntax: "key [count]", Arity: -2, Flags: command.SpecWrite | command.SpecFast, Since: "5.0.0",
-		Complexity: "O(M*log(N)) for M of N members",
-		Exec:       func(tx command.Tx, args [][]byte) command.Reply { return sortedPop(tx, args, highest) },
-		Options:    datatype.CheckPop,
-		Summary:    summary,
+		Name: name, Syntax: "key [count]", Arity: -2,
+		Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "5.0.0",
+		Complexity: "O(M*log(N)) for M of N members", Access: "RW access delete", Evidence: command.EvidenceElement,
+		Exec:    func(tx command.Tx, args [][]byte) command.Reply { return sortedPop(tx, args, highest) },
+		Options: datatype.CheckPop,
+		Summary: summary,
 	}
 }
 
@@ -108,7 +109,8 @@ func popEnd(tx command.Tx, key []byte, s *SortedSet, highest bool, n int64) []Sc
 
 var _ = commands.Add(multiPopSpec(&command.Spec{
 	Name: "zmpop", Syntax: "numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -4, CountAt: 1,
-	Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
+	Flags: command.SpecWrite | command.SpecReturnsValues, Since: "7.0.0",
+	Complexity: "O(K+M*log(N)) for K keys and M of N members", Access: "RW access delete",
 	Summary: "Removes members from the first non-empty sorted set, and returns them with the key",
 }))
 
@@ -142,7 +144,8 @@ func multiPopSpec(s *command.Spec) *command.Spec {
 
 var _ = commands.Add(command.BlockingSpec(command.TypeSortedSet, multiPopSpec(&command.Spec{
 	Name: "bzmpop", Syntax: "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]", Arity: -5, CountAt: 2,
-	TimeoutAt: 1, Flags: command.SpecWrite, Since: "7.0.0", Complexity: "O(K+M*log(N)) for K keys and M of N members",
+	TimeoutAt: 1, Flags: command.SpecWrite | command.SpecReturnsValues, Since: "7.0.0",
+	Complexity: "O(K+M*log(N)) for K keys and M of N members", Access: "RW access delete",
 	Summary: "Like ZMPOP, but blocks until the timeout for a member",
 })))
 
@@ -155,9 +158,10 @@ var _ = commands.Add(
 // "max", and which is the word for the summary. The command runs as a ZMPOP of one element.
 func waitingSortedPopSpec(name, which, end string) *command.Spec {
 	return command.BlockingSpec(command.TypeSortedSet, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: feature.Collections,
-		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
-		Complexity: "O(K+log(N)) for K keys and N members",
+		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues,
+		FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1,
+		Syntax: "key [key ...] timeout", Since: "5.0.0", Complexity: "O(K+log(N)) for K keys and N members",
+		Access: "RW access delete",
 		Summary: "Removes the member with the " + which + " score from the first non-empty sorted set, and returns " +
 			"it with key and score; blocks until the timeout, or indefinitely with 0",
 		Exec: func(tx command.Tx, args [][]byte) command.Reply {

@@ -14,7 +14,8 @@ import (
 var _ = commands.Add(&command.Spec{
 	Name: "zadd", Syntax: "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]", Arity: -4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.2.0",
-	Complexity: "O(N*log(M)) for N members in a set of M", Exec: sortedAdd, Options: checkSortedAdd,
+	Complexity: "O(N*log(M)) for N members in a set of M", Access: "RW update", Evidence: command.EvidencePositive,
+	Repeats: 2, Exec: sortedAdd, Options: checkSortedAdd,
 	Summary: "Gives members of a sorted set scores, and returns how many are new (CH: or changed; INCR: adds, and " +
 		"returns the score)",
 })
@@ -22,7 +23,8 @@ var _ = commands.Add(&command.Spec{
 var _ = commands.Add(&command.Spec{
 	Name: "zincrby", Syntax: "key increment member", Arity: 4,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "1.2.0",
-	Complexity: "O(log(N)) for N members", Exec: sortedIncrement, Options: checkSortedIncrement,
+	Complexity: "O(log(N)) for N members", Evidence: command.EvidenceSuccess, Exec: sortedIncrement,
+	Options: checkSortedIncrement,
 	Summary: "Adds to the score of a member and returns it",
 })
 
@@ -30,7 +32,8 @@ var openSorted = datatype.NewOpener(command.TypeSortedSet, Open)
 
 var _ = commands.Add(&command.Spec{
 	Name: "zrem", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "1.2.0", Complexity: "O(N*log(M)) for N members of M", Exec: openSorted.Then(sortedRemove),
+	Since: "1.2.0", Complexity: "O(N*log(M)) for N members of M", Access: "RW delete",
+	Evidence: command.EvidencePositive, Repeats: 1, Exec: openSorted.Then(sortedRemove),
 	Summary: "Removes members from a sorted set and returns how many were there",
 })
 
@@ -51,7 +54,7 @@ func sortedRemove(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "zcard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.2.0",
-	Complexity: "O(1)", Exec: openSorted.Then(sortedSize),
+	Complexity: "O(1)", Access: "RO", Exec: openSorted.Then(sortedSize),
 	Summary: "Returns how many members a sorted set has",
 })
 
@@ -149,7 +152,7 @@ func sortedRank(tx command.Tx, args [][]byte, reverse bool) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", Arity: -3,
 	Flags: command.SpecReadOnly, Since: "2.8.0", Complexity: "O(1) for a call, O(N) for all N members",
-	Exec: openSorted.Then(sortedScan), Options: datatype.CheckCursor,
+	Tips: "nondeterministic_output", Exec: openSorted.Then(sortedScan), Options: datatype.CheckCursor,
 	Summary: "Returns some members with their scores, and a cursor for the next call; 0: that was all",
 })
 
@@ -177,7 +180,7 @@ func sortedScan(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "zrandmember", Syntax: "key [count [WITHSCORES]]", Arity: -2, Flags: command.SpecReadOnly, Since: "6.2.0",
-	Complexity: "O(N*log(M)) for N members of M", Exec: openSorted.Then(sortedRandom),
+	Complexity: "O(N*log(M)) for N members of M", Tips: "nondeterministic_output", Exec: openSorted.Then(sortedRandom),
 	Options: datatype.CheckRandom("withscores"),
 	Summary: "Returns a random member, or up to count that differ, or for a count below zero that many, perhaps " +
 		"repeatedly",

@@ -82,7 +82,8 @@ options:
 var _ = geoCommands.Add(&command.Spec{
 	Name: "geoadd", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]", Arity: -5,
 	Flags: command.SpecWrite | command.SpecDenyOOM, Since: "3.2.0",
-	Complexity: "O(N*log(M)) for N members in a set of M", Exec: geoAdd, Options: syntax.Check(parseGeoAdd),
+	Complexity: "O(N*log(M)) for N members in a set of M", Access: "RW update", Exec: geoAdd,
+	Options: syntax.Check(parseGeoAdd),
 	Summary: "Adds members to a geospatial index, and returns how many are new, or with CH have moved as well",
 })
 

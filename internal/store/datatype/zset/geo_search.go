@@ -73,15 +73,18 @@ var _ = geoCommands.Add(
 		"Returns the members in a circle, a box or a polygon", command.SpecReadOnly, geoCommand{}),
 	geoSearchSpec("geosearchstore", -8, "destination source"+geoArguments+geoOrder+" [STOREDIST]", "6.2.0",
 		"Stores the members in a circle, a box or a polygon, and returns how many there are",
-		command.SpecWrite|command.SpecDenyOOM, geoCommand{destinations: 1}),
+		command.SpecWrite|command.SpecDenyOOM, geoCommand{destinations: 1}).
+		With(command.Spec{Access: "OW update;RO access"}),
 	geoSearchSpec("georadius", -6, "key"+aroundPosition+geoWith+geoOrder+geoStore, "3.2.0",
 		"Like GEOSEARCH with a circle around a position, or GEOSEARCHSTORE",
-		command.SpecWrite|command.SpecDenyOOM, geoCommand{circleArgs: 4, mayStore: true}),
+		command.SpecWrite|command.SpecDenyOOM|command.SpecReturnsValues, geoCommand{circleArgs: 4, mayStore: true}).
+		With(command.Spec{Access: "RO access;OW update"}),
 	geoSearchSpec("georadius_ro", -6, "key"+aroundPosition+geoWith+geoOrder, "3.2.10",
 		"Like GEORADIUS without STORE", command.SpecReadOnly, geoCommand{circleArgs: 4}),
 	geoSearchSpec("georadiusbymember", -5, "key"+aroundMember+geoWith+geoOrder+geoStore, "3.2.0",
 		"Like GEOSEARCH with a circle around a member, or GEOSEARCHSTORE",
-		command.SpecWrite|command.SpecDenyOOM, geoCommand{circleArgs: 3, mayStore: true}),
+		command.SpecWrite|command.SpecDenyOOM|command.SpecReturnsValues, geoCommand{circleArgs: 3, mayStore: true}).
+		With(command.Spec{Access: "RO access;OW update"}),
 	geoSearchSpec("georadiusbymember_ro", -5, "key"+aroundMember+geoWith+geoOrder, "3.2.10",
 		"Like GEORADIUSBYMEMBER without STORE", command.SpecReadOnly, geoCommand{circleArgs: 3}),
 )

@@ -25,27 +25,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{
-	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections,
-	KeyAccess: map[string]string{
-		"RO":                  "zcard",
-		"RW delete":           "zrem zremrangebylex zremrangebyrank zremrangebyscore",
-		"RW update":           "zadd geoadd",
-		"RW access delete":    "zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop",
-		"OW update;RO access": "zrangestore zinterstore zunionstore zdiffstore geosearchstore",
-		"RO access;OW update": "georadius georadiusbymember",
-	},
-	Tips: map[string]string{
-		"nondeterministic_output": "zrandmember zscan",
-	},
-	Evidence: map[string]string{
-		"success": "zincrby",
-		"positive": "zadd zdiffstore zinterstore zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore" +
-			" zunionstore",
-		"element": "zpopmax zpopmin",
-	},
-	ReturnValues: "bzmpop bzpopmax bzpopmin georadius georadiusbymember zmpop zpopmax zpopmin",
-}
+var commands = command.Family{Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections}
 
 var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Geo}
 

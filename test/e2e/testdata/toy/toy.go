@@ -26,7 +26,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: "toy", Category: "@toy", FeatureLevel: katakv.MaxFeatureLevel, KeyAccess: map[string]string{"RW insert": "toy.add"},
+	Group: "toy", Category: "@toy", FeatureLevel: katakv.MaxFeatureLevel,
 }
 
 type log struct{ collection.Store }
@@ -51,7 +51,7 @@ var open = datatype.NewOpener(id, func(s collection.Store) log { return log{s} }
 
 var _ = commands.Add(&command.Spec{
 	Name: "toy.add", Syntax: "key text [text ...]", Arity: -3, Flags: command.SpecWrite | command.SpecDenyOOM,
-	Since: "1.0.0", Complexity: "O(N) for N texts", Exec: open.Then(add), Summary: "Appends texts",
+	Since: "1.0.0", Complexity: "O(N) for N texts", Access: "RW insert", Exec: open.Then(add), Summary: "Appends texts",
 })
 
 func add(tx command.Tx, args [][]byte, l log) command.Reply {
