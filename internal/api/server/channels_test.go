@@ -26,6 +26,7 @@ func TestPublishAndSubscribe(t *testing.T) {
 	runSteps(t, a, []step{
 		{"PSUBSCRIBE n*", `["psubscribe" "n*" :3]`},
 		{"SSUBSCRIBE news", `["ssubscribe" "news" :1]`},
+		{"SLOWLOG RESET", "-ERR Can't execute 'slowlog|reset': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"},
 		{"GET a", "-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"},
 		{"PING", `["pong" ""]`},
 		{"PING x", `["pong" "x"]`},

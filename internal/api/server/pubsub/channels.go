@@ -145,13 +145,5 @@ func (c *Client) pubsubNumPat(r *control.Request) {
 // Refuses reports whether a command must be rejected because the connection is a RESP2 subscriber. In RESP2 a client
 // cannot distinguish a reply from a pub/sub message, so Redis allows only a few commands in that state.
 func (c *Client) Refuses(spec *command.Spec) bool {
-	if c.protocol != resp.Protocol2 || !c.Subscribed() {
-		return false
-	}
-	switch spec.Name {
-	case "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
-		"ping", "quit", "reset":
-		return false
-	}
-	return true
+	return c.protocol == resp.Protocol2 && c.Subscribed() && !spec.Flags.Has(command.SpecWhileSubscribed)
 }
