@@ -112,3 +112,16 @@ func showAll(values []resp.Value) string {
 	}
 	return strings.Join(words, " ")
 }
+
+// doAll sends commands at once that are separated by semicolons, and returns their replies.
+func (c *testClient) doAll(pipeline string) string {
+	lines := strings.Split(pipeline, "; ")
+	for i := range lines {
+		lines[i] = encode(strings.Fields(lines[i])...)
+	}
+	c.send(strings.Join(lines, ""))
+	for i := range lines {
+		lines[i] = c.next()
+	}
+	return strings.Join(lines, " ")
+}

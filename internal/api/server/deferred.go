@@ -6,10 +6,11 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
-// If PUBLISH or SELECT ended a batch, the writes around them would need a sync each. So such commands stay in the batch,
-// and their handlers run when it is their turn to be answered. A message thus still follows the writes before it.
+// If PUBLISH or SELECT ended a batch, the writes around them would need a sync each. So such commands stay in the
+// batch, and run when it is their turn to be answered. A message thus still follows the writes before it.
 
 // deferred is a command of a batch that is no call: a rejected one, or a [command.SpecDeferrable] control command.
 type deferred struct {
@@ -58,7 +59,7 @@ func (c *conn) answerDeferred(w *workspace, queue []deferred, call int, failed b
 		default:
 			handlers[d.spec](&r)
 		}
-		r.countControl(d.args, w.writer.Bytes()[written:])
+		r.countControl(d.args, w.writer.Bytes()[min(written, w.writer.Len()):])
 	}
 	return queue
 }

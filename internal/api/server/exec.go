@@ -198,7 +198,7 @@ func (r *request) collectTransaction() *crossSlotTxn {
 		if q.spec.FullName() == "client|caching" && r.push.Tracking().OptIn() {
 			tracks = true
 		}
-		t.publishes = t.publishes || q.spec.Name == "publish" || q.spec.Name == "spublish"
+		t.publishes = t.publishes || q.spec.Flags.Has(command.SpecPublishes)
 		if q.runsOnShards() {
 			t.tracked = tracks
 			t.commands = append(t.commands, command.Operation{Spec: q.spec, DB: r.db.internal(selected), Args: q.args})

@@ -27,8 +27,7 @@ func (c *conn) skipsControl(spec *command.Spec) bool {
 
 // hasEffectNow reports whether a command outside a batch writes or publishes, and is not only queued.
 func (c *conn) hasEffectNow(spec *command.Spec) bool {
-	return !c.transaction.open &&
-		(spec.Flags.Has(command.SpecWrite) || spec.Name == "publish" || spec.Name == "spublish")
+	return !c.transaction.open && spec.Flags&(command.SpecWrite|command.SpecPublishes) != 0
 }
 
 // endInterruption accepts writes again after a failed one, once no more input is waiting.

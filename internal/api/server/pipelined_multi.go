@@ -68,7 +68,7 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 			return queued, commands
 		case spec.AllowedInTransaction() && c.checkOperation(&op, topology) == nil:
 			commands = append(commands, op)
-		case spec.Name != "publish":
+		case !spec.Flags.Has(command.SpecPublishes):
 			return nil, nil
 		}
 		queued, size = append(queued, queuedCommand{spec, args}), size+op.Bytes()+argBytes*len(args)

@@ -145,15 +145,7 @@ func (r *routeTest) send(t *testing.T) string {
 		httpapi.New(httpapi.Config{Backend: &r.spy}).ServeHTTP(w, request)
 		return w.Body.String()
 	}
-	lines := strings.Split(r.pipeline, "; ")
-	for i := range lines {
-		lines[i] = encode(strings.Fields(lines[i])...)
-	}
-	r.client.send(strings.Join(lines, ""))
-	for i := range lines {
-		lines[i] = r.client.next()
-	}
-	return strings.Join(lines, " ")
+	return r.client.doAll(r.pipeline)
 }
 
 func (r *routeTest) last(t *testing.T) *seenBatch {

@@ -67,7 +67,7 @@ func (t *transaction) end() {
 }
 
 // isFlush reports whether the command is FLUSHDB or FLUSHALL.
-func isFlush(spec *command.Spec) bool { return spec.Name == "flushdb" || spec.Name == "flushall" }
+func isFlush(spec *command.Spec) bool { return spec.Flags.Has(command.SpecFlushes) }
 
 // runsOnShards reports whether EXEC sends the command to shards. The server executes the others afterwards, and reports
 // the syntax errors of a flush.
@@ -79,13 +79,7 @@ func (q *queuedCommand) runsOnShards() bool {
 }
 
 // waitsForExec reports whether a command is queued between MULTI and EXEC.
-func waitsForExec(spec *command.Spec) bool {
-	switch spec.FullName() {
-	case "exec", "discard", "multi", "watch", "kata|watch", "quit", "reset":
-		return false
-	}
-	return true
-}
+func waitsForExec(spec *command.Spec) bool { return !spec.Flags.Has(command.SpecNotQueued) }
 
 // inTransaction handles a command after MULTI: EXEC, one that is executed at once, or one to queue.
 func (r *request) inTransaction() {

@@ -62,7 +62,7 @@ func NeedsTransaction(op *command.Operation) bool {
 
 // MayUseOtherKeys reports whether an operation may use keys that it does not name.
 func MayUseOtherKeys(op *command.Operation) bool {
-	return op.MayHaveScripts() || op.Spec.Name == "sort" || op.Spec.Name == "sort_ro"
+	return op.MayHaveScripts() || op.Spec.DerivesKeys != nil
 }
 
 // plan chooses how to execute the next commands of a client's pipeline in order: it returns the kind and length of the

@@ -67,7 +67,7 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
 		return true
 	case length == 1: // Sidekiq's SADD may arrive before its LPUSH, or belong to another shard
-		return makesQueues(op) || op.Spec.Name == "sadd"
+		return makesQueues(op) || op.Spec.Flags.Has(command.SpecAddsJob)
 	}
 	return length <= maxJobPipeline && (makesQueues(op) || op.Spec.Group == command.GroupSet)
 }

@@ -71,6 +71,9 @@ const (
 	SpecWhileSubscribed
 	// SpecNotQueued marks a command that is handled at once between MULTI and EXEC.
 	SpecNotQueued
+	// SpecDeferrable marks a command of the server that may run after later writes of its pipeline, since its reply
+	// does not depend on them.
+	SpecDeferrable
 	// SpecStateful marks a command that the Go client refuses, because it changes or reports the state of one
 	// connection.
 	SpecStateful

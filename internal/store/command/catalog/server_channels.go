@@ -11,7 +11,7 @@ var _ = serverCommands.Add(channelSpecs()...)
 // Cluster, every node accepts those for shard channels too, because messages go to all nodes.
 func channelSpecs() []*command.Spec {
 	const flags = anyState
-	const publishes = command.SpecFast | command.SpecReplicatesNothing | command.SpecPublishes
+	const publishes = command.SpecFast | command.SpecReplicatesNothing | command.SpecPublishes | command.SpecDeferrable
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.PubSub,
