@@ -22,8 +22,8 @@ var _ = connectionCommands.Add(
 	command.ServerSpec("auth", -2, connectionFlags|command.SpecNoAuth|command.SpecStateful, "[username] password",
 		"1.0.0", "O(1)", "Authenticates the connection; without a username, as the default user").
 		With(command.Spec{Info: "noscript allow_busy"}),
-	command.ServerSpec("select", 2, connectionFlags|command.SpecDeferrable|command.SpecStateful, "index", "1.0.0", "O(1)",
-		"Chooses the database, 0 to 15; the cluster port has 0 only"),
+	command.ServerSpec("select", 2, connectionFlags|command.SpecDeferrable|command.SpecStateful, "index", "1.0.0",
+		"O(1)", "Chooses the database, 0 to 15; the cluster port has 0 only"),
 	command.ServerSpec("quit", -1,
 		connectionFlags|command.SpecNoAuth|command.SpecWhileSubscribed|command.SpecNotQueued|command.SpecStateful, "",
 		"1.0.0", "O(1)", "Closes the connection after the replies before it").
