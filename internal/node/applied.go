@@ -15,7 +15,10 @@ func (n *Node) RecordApplied() error {
 	}
 	indexes := map[katakv.ShardID]katakv.Index{}
 	for _, status := range n.Replicas() {
-		indexes[status.Shard] = status.Applied // the only voter applies an entry after it has synced it
+		indexes[status.Shard] = status.Applied // the only voter applies an entry after it has logged it
+	}
+	if err := n.Sync(); err != nil {
+		return err
 	}
 	return n.dir.RecordApplied(m.Cluster, indexes)
 }

@@ -104,6 +104,9 @@ func (n *Node) assemble() error {
 		// From now on, a missing Raft log means lost data and not a first start.
 		err = n.dir.RecordLogs()
 	}
+	if err == nil {
+		err = n.chooseSyncMode(clusterMap)
+	}
 	if err != nil {
 		return errors.Join(adviseOnDamage(err), m.close(n.engineFailed))
 	}
@@ -132,8 +135,7 @@ func adviseOnDamage(err error) error {
 // since it was created when the node joined. Each finished flush wakes the flusher, which then truncates the Raft logs.
 // A fatal error of the engine stops the node.
 func (n *Node) openEngine(m *backend) error {
-	var err error
-	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
+	options := pebble.Options{
 		CacheBytes:     n.cfg.CacheBytes,
 		MemTableBytes:  n.cfg.MemTableBytes,
 		StepBytes:      n.disk.fixedStep(),
@@ -142,6 +144,7 @@ func (n *Node) openEngine(m *backend) error {
 		MustExist:      true, // since the node became a member
 		ReadsYield:     true,
 		Logger:         n.cfg.Logger,
+		Barrier:        n.Sync,
 		OnFlush: func() {
 			if m.flusher != nil {
 				notify(m.flusher.wake)
@@ -152,8 +155,12 @@ func (n *Node) openEngine(m *backend) error {
 			n.engineOnce.Do(func() { close(n.engineFailed) })
 			n.failDisk(err)
 		},
-	})
-	if err != nil {
+	}
+	if n.cfg.tuneEngine != nil {
+		n.cfg.tuneEngine(&options)
+	}
+	var err error
+	if m.engine, err = pebble.Open(n.dir.StatePath(), options); err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
 	m.flusher = &flusher{backend: m, gate: n.Doze, wake: make(chan struct{}, 1)}
@@ -245,6 +252,9 @@ func (n *Node) startBackend(m *backend) {
 				n.failDisk(err)
 			}
 		})
+	}
+	if n.cfg.Sync == SyncEverySecond {
+		n.group.Start(func() { m.writers[0].timer.run(n.group.Stopped(), n.Sync) })
 	}
 	for _, l := range m.loops {
 		n.group.Start(func() {

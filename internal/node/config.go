@@ -13,6 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
 // Defaults.
@@ -82,6 +84,11 @@ type Config struct {
 	// opened again. The log is not synced: the caller syncs the directory after Stop, and discards it after a crash.
 	LoadTime int64
 
+	// Sync is the wanted mode; empty means [SyncAlways]. [Node.SyncStatus] has the one in force.
+	Sync SyncMode
+	// StandsAlone says that the node's settings provide for no peers, which [SyncEverySecond] requires.
+	StandsAlone bool
+
 	// Follow is how this node connects to the primary cluster, if its own cluster is a standby.
 	Follow link.Access
 
@@ -90,6 +97,10 @@ type Config struct {
 	Version string
 	// CertificateExpiry returns when the current TLS certificate expires, which other nodes learn; nil: there is none.
 	CertificateExpiry func() time.Time
+
+	// tuneLog and tuneEngine let tests put the node on a simulated disk.
+	tuneLog    func(*raftlog.Options)
+	tuneEngine func(*pebble.Options)
 }
 
 // DefaultCores returns how many cores (event loops) suit a number of CPUs: two for every five CPUs, rounded, since the
@@ -106,6 +117,7 @@ func (cfg *Config) setDefaults() {
 	cfg.ReadBytes = cmp.Or(cfg.ReadBytes, defaultReadBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)
+	cfg.Sync = cmp.Or(cfg.Sync, SyncAlways)
 	if cfg.Dial == nil {
 		cfg.Dial = transport.DialTCP
 	}

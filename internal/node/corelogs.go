@@ -79,13 +79,16 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
 	// check that the log continues the state.
 	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
+	if n.cfg.tuneLog != nil {
+		n.cfg.tuneLog(&options)
+	}
 	for i := range n.dir.Identity().Cores {
 		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {
 			return nil, fmt.Errorf("open the raft log: %w", err)
 		}
-		// A torn tail is a write whose sync never returned, so no replica has acknowledged it. Invalid data anywhere
-		// else makes Open fail: dropping it could lose committed entries.
+		// A torn tail is a write whose sync never returned, so only SyncEverySecond can have acknowledged it. Invalid
+		// data anywhere else makes Open fail: dropping it could lose committed entries.
 		if recovered.TornBytes > 0 {
 			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)
@@ -104,6 +107,9 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 		w.gate = n.Doze
 		m.writers = append(m.writers, w)
 		replicas = append(replicas, recovered.Replicas...)
+	}
+	if len(m.writers) == 1 {
+		n.syncs.log.Store(m.writers[0].log)
 	}
 	return replicas, nil
 }

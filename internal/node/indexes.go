@@ -19,6 +19,7 @@ func (n *Node) openIndexes(m *backend) (err error) {
 	m.indexes, err = indexing.Open(indexing.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
 		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger, Cluster: host{n},
+		Barrier: n.Sync,
 		Resume: func(shard katakv.ShardID) {
 			resume := func(c *core.Core) error { c.BacklogEnded(shard); return nil }
 			m.cores[machine.CoreOf(shard, len(m.cores))].Put(machine.Event{Do: resume})

@@ -126,6 +126,7 @@ func (n *Node) Info() []Section {
 	}
 	storage := Section{Name: "Persistence", Fields: []Field{
 		{"loading", strconv.Itoa(bit(t.Map == nil))},
+		{"sync", string(n.SyncStatus().Mode)},
 		{"writes_refused", strconv.Itoa(bit(x.DiskNearlyFull))},
 		{"state_disk_bytes", strconv.FormatInt(x.Engine.DiskBytes, 10)},
 		{"state_flushes", strconv.FormatInt(x.Engine.Flushes, 10)},

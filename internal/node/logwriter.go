@@ -37,7 +37,7 @@ type release struct {
 }
 
 // logWriter makes the batches of all cores durable in one log. It writes and syncs all waiting batches together, while
-// the next ones form.
+// the next ones form. With [SyncEverySecond], a batch counts as durable once it is written, and timer syncs it later.
 type logWriter struct {
 	gate *doze.Gate
 	log  *raftlog.Log
@@ -61,6 +61,7 @@ type logWriter struct {
 	conserve atomic.Bool
 	// writes has the durations of the writes.
 	writes latencies
+	timer  syncTimer
 
 	mu struct {
 		sync.Mutex
@@ -75,6 +76,7 @@ type logWriter struct {
 func newLogWriter(log *raftlog.Log, durable func(core int, seq uint64)) *logWriter {
 	w := &logWriter{log: log, durable: durable, wake: newAlarm()}
 	w.mu.last, w.spare = make(map[int]uint64), make(map[int]uint64)
+	w.timer.unsynced = make(chan time.Duration, 1)
 	w.publish()
 	return w
 }
@@ -144,6 +146,9 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 				return fmt.Errorf("tidy the raft log: %w", err)
 			}
 			w.publish()
+			if w.log.UnsyncedBytes() > 0 {
+				w.timer.schedule(clock.Monotonic())
+			}
 		}
 		// An idle node frees the log's buffers, and its timer fires less often.
 		if tidy && w.gate.Dozing() {
@@ -234,6 +239,11 @@ func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 		err = w.log.Probe()
 	} else {
 		err = w.log.Append(batches)
+	}
+	if err == nil && w.log.UnsyncedBytes() > 0 {
+		if w.timer.schedule(began); w.timer.overdue(began) {
+			err = w.log.Sync()
+		}
 	}
 	w.began.Store(0)
 	took := clock.Monotonic() - began

@@ -38,6 +38,7 @@ type Node struct {
 	// grants are the lease grants of other nodes to this one.
 	grants    atomic.Pointer[map[katakv.NodeID]replica.Grant]
 	disk      diskWatch
+	syncs     syncState
 	expired   atomic.Int64 // keys that have expired in shards that this node led
 	failing   atomic.Bool
 	takesPart atomic.Bool // set once the data directory is known to be no old copy, and Raft may run
@@ -99,6 +100,7 @@ func Open(cfg Config) (*Node, error) {
 		engineFailed:   make(chan struct{}),
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
+	n.syncs.waiters = make(chan struct{}, maxSyncWaiters)
 	n.measureDisk()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())

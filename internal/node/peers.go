@@ -121,6 +121,10 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		n.Fail(err)
 		return
 	}
+	if err := n.chooseSyncMode(clusterMap); err != nil {
+		n.failDisk(err)
+		return
+	}
 	// If the map changes users, this node must not confirm its epoch until blocked clients have been checked against
 	// the new permissions. That check blocks, so it runs on another goroutine.
 	enforce := n.Changes.BeginEnforcing(before.Map, clusterMap)

@@ -142,7 +142,7 @@ func (n *Node) stopAll() {
 	n.stopGroup()
 	var err error
 	if m != nil {
-		err = m.close(n.engineFailed)
+		err = errors.Join(n.Sync(), m.close(n.engineFailed))
 	}
 	if err := errors.Join(err, n.dir.Close()); err != nil {
 		n.cfg.Logger.Error("cannot close the data directory: check the disk", "error", err)

@@ -68,6 +68,7 @@ func (n *Node) pulse() {
 func (n *Node) monitorLatency() {
 	monitor := machine.LatencyMonitor{Machine: n.machine}
 	var before wire.Latency
+	var syncs syncMeter
 	for {
 		pause, _ := n.Doze.Delay(slowness.Interval)
 		due := clock.Monotonic() + pause
@@ -84,6 +85,7 @@ func (n *Node) monitorLatency() {
 		for _, w := range b.writers {
 			writes.Merge(w.takeWrites())
 		}
+		n.meterSyncs(&syncs, writes)
 		latency, probeDisk := monitor.Step(writes, delay)
 		if probeDisk {
 			b.writers[0].probe()

@@ -243,4 +243,6 @@ const (
 	SearchScores katakv.FeatureLevel = 14
 	// CopiedDialect adds searchDefaultDialect to a standby's catalog, and to the extras of a restore.
 	CopiedDialect katakv.FeatureLevel = 14
+	// DeferredSync lets a batch of the Raft log follow unsynced ones, and record their size.
+	DeferredSync katakv.FeatureLevel = 14
 )

@@ -46,6 +46,8 @@ type Host interface {
 	Topology() *router.Topology
 	Ask(ctx context.Context, ops ...command.Operation) []router.Call
 	Engine() engine.Engine
+	// Sync makes all applied writes durable, so that no copy has a write that the node can lose. An error is fatal.
+	Sync() error
 }
 
 // Config configures a [Service].
@@ -188,6 +190,10 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 		view := s.cfg.Host.Engine().NewSnapshot()
 		behind, err := lagging(view, shards, calls)
 		if err == nil && behind == nil {
+			if s.cfg.Host.Sync() != nil {
+				_ = view.Close() // it was never read
+				return nil, errNodeStops
+			}
 			return view, nil
 		}
 		_ = view.Close() // a view of memory: nothing is lost

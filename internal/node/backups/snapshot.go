@@ -67,6 +67,9 @@ func (s *Service) takeCut(
 			err = &cuts.MissedError{Shard: shards[0].Shard, Reason: "has applied changes of the primary meanwhile"}
 		}
 		if err == nil {
+			if s.cfg.Host.Sync() != nil {
+				return 0, nil, errNodeStops
+			}
 			return id, shards, nil
 		}
 		if _, missed := errors.AsType[*cuts.MissedError](err); !missed || attempt == attempts-1 {

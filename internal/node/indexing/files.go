@@ -216,6 +216,11 @@ func (f *files) Exists(number uint64) bool {
 
 // SetManifest implements [indexer.Files].
 func (f *files) SetManifest(data []byte) error {
+	if f.cfg.Barrier != nil {
+		if err := f.cfg.Barrier(); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(f.makeDir(), disk.SyncDir(f.cfg.Dir)); err != nil { // for the names of new files
 		return err
 	}

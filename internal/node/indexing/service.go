@@ -39,6 +39,9 @@ type Config struct {
 	// DiskNearlyFull stops the writing of segments, which would otherwise take the space that the node needs to run.
 	// It leaves them a part of the disk's reserve, because only merges free the space of deleted documents.
 	DiskNearlyFull func() bool
+	// Barrier, unless nil, makes all applied entries durable. A checkpoint names log indexes, which other entries would
+	// get if these were lost.
+	Barrier func() error
 	// Resume is [indexer.Config.Resume].
 	Resume  func(katakv.ShardID)
 	Cluster Cluster

@@ -28,6 +28,12 @@ type Writes struct {
 	total time.Duration
 }
 
+// Count returns the number of writes.
+func (w *Writes) Count() int { return w.count }
+
+// Mean returns their mean duration, less the time that their size explains. There must be a write.
+func (w *Writes) Mean() time.Duration { return w.total / time.Duration(w.count) }
+
 // Add records a write of some bytes, including its sync.
 func (w *Writes) Add(took time.Duration, bytes int64) {
 	w.count++
@@ -71,7 +77,7 @@ type Detector struct {
 func (d *Detector) Step(s Sample) (latency wire.Latency, probeDisk bool) {
 	d.delays.add(s.SchedulingDelay)
 	if s.Writes.count > 0 {
-		d.disk.measure(s.Writes.total / time.Duration(s.Writes.count))
+		d.disk.measure(s.Writes.Mean())
 	}
 	if trip, ok := d.quorumRoundTrip(s.Peers); ok {
 		d.network.measure(trip)

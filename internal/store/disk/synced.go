@@ -51,14 +51,22 @@ func (w *SyncedWriter) WriteAt(data []byte, offset int64) error {
 		}
 		w.release() // the kernel refused a direct write: use the page cache from now on
 	}
+	if err := w.WriteUnsynced(data, offset); err != nil {
+		return err
+	}
+	if err := w.file.SyncData(); err != nil {
+		return fmt.Errorf("sync data: %w", err)
+	}
+	return nil
+}
+
+// WriteUnsynced writes data at an offset through the page cache. The caller syncs the file before the next WriteAt.
+func (w *SyncedWriter) WriteUnsynced(data []byte, offset int64) error {
 	if w.direct != nil {
 		w.direct.end = 0 // this write makes the direct writer's copy of the last block stale
 	}
 	if _, err := w.file.WriteAt(data, offset); err != nil {
 		return fmt.Errorf("write %d bytes at %d: %w", len(data), offset, err)
-	}
-	if err := w.file.SyncData(); err != nil {
-		return fmt.Errorf("sync data: %w", err)
 	}
 	return nil
 }

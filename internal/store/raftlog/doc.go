@@ -18,6 +18,14 @@
 //     is retried, because the page cache can no longer be trusted.
 //   - The Commit of a recovered HardState is never above the last index that the log knows.
 //
+// # Deferred syncs
+//
+// After [Log.DeferSyncs], Append leaves entries of data shards in the page cache, and the guarantees above apply to
+// what [Log.Sync] has covered. A crash of the process still loses nothing. A power failure leaves a prefix of the
+// appends: each batch records how much before it was unsynced, and Open cuts the log at the first invalid batch that no
+// later one knows to be synced. Terms, votes, snapshot marks, tombstones and the meta shard are synced at once, with
+// everything before them. Apart from those, the writer waits for the disk only to create or remove a segment.
+//
 // # How space is reclaimed
 //
 // Whole segments are removed, the oldest first. A record is live if it is a replica's latest HardState or snapshot
@@ -38,8 +46,8 @@
 //
 // # Concurrency
 //
-// All methods of a Log, except Appending, may be called from one goroutine only, the log writer's. A Log has no locks
-// and starts no goroutines. Append and Tidy block on the disk and cannot be cancelled.
+// Appending, DeferSyncs, Sync and UnsyncedBytes may be called from any goroutine, and all other methods only from the
+// log writer's. A Log starts no goroutines. Append, Tidy and Sync block on the disk and cannot be cancelled.
 //
 // # What it leaves to others
 //

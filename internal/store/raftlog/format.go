@@ -18,18 +18,20 @@ package raftlog
 //	| KATARLOG| checksum| version | 0       | segment | oldest  | 0                   |
 //	+---------+---------+---------+---------+---------+---------+---------------------+
 //
-//	batch: what one write made durable, and so all or nothing
-//	 0        4         8         12   13   14   16        24        32        40
-//	+---------+---------+---------+----+----+----+---------+---------+---------+-- - - --+
-//	| KRLB    | checksum| length  | ver| flg| 0  | segment | offset  | oldest  | records |
-//	+---------+---------+---------+----+----+----+---------+---------+---------+-- - - --+
+//	batch: what one write added, and so all or nothing
+//	 0        4         8         12   13   14   16        24        32        36        40
+//	+---------+---------+---------+----+----+----+---------+---------+---------+---------+-- - - --+
+//	| KRLB    | checksum| length  | ver| flg| 0  | segment | offset  | oldest  | unsynced| records |
+//	+---------+---------+---------+----+----+----+---------+---------+---------+---------+-- - - --+
 //
 //	length   of the records in bytes, a multiple of 8: zeroes pad it
 //	flags    1: seal. The segment ends here and its successor exists.
+//	         2: unsynced is not 0. Programs that do not know that field refuse the flag.
 //	segment  the id of this segment: a batch of a recycled segment's earlier use never validates
-//	offset   of this batch in its segment; every byte of the log below it was synced before this batch was
-//	         written. (segment, offset) is the synced position that Open trusts.
+//	offset   of this batch in its segment
 //	oldest   the oldest segment that is still needed; older ones may be missing
+//	unsynced how many bytes directly before this batch were not known to be synced when it was written: 0 unless
+//	         syncs are deferred. (segment, offset - unsynced) is the synced position that Open trusts.
 
 import (
 	"encoding/binary"
@@ -50,7 +52,8 @@ const (
 	// sealBytes is kept free at the end of every segment for its seal, a batch without records.
 	sealBytes = batchHeaderBytes
 
-	flagSeal = 1
+	flagSeal     = 1
+	flagUnsynced = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -104,6 +107,7 @@ func parseSegmentHeader(data []byte, segment uint64) (segmentHeader, error) {
 type batch struct {
 	offset  int
 	end     int
+	synced  int // the offset below which the segment was synced when the batch was written
 	oldest  uint64
 	sealed  bool
 	records []byte
@@ -117,8 +121,11 @@ func beginBatch(b []byte) []byte {
 
 // finishBatch pads the batch b, which beginBatch started, and fills in its header and checksum. segment and offset say
 // where the batch will be written, so that recovery never accepts stale bytes of a recycled file as a batch. oldest is
-// the id of the oldest segment that the log still needs.
-func finishBatch(b []byte, segment uint64, offset int64, oldest uint64, flags byte) []byte {
+// the id of the oldest segment that the log still needs, and unsynced the number of unsynced bytes before offset.
+func finishBatch(b []byte, segment uint64, offset int64, oldest uint64, unsynced int64, flags byte) []byte {
+	if unsynced > 0 {
+		flags |= flagUnsynced
+	}
 	for len(b)%batchAlign != 0 {
 		b = append(b, 0)
 	}
@@ -127,7 +134,8 @@ func finishBatch(b []byte, segment uint64, offset int64, oldest uint64, flags by
 	b[12], b[13] = formatVersion, flags
 	binary.LittleEndian.PutUint64(b[16:], segment)
 	binary.LittleEndian.PutUint64(b[24:], uint64(offset))
-	binary.LittleEndian.PutUint64(b[32:], oldest)
+	binary.LittleEndian.PutUint32(b[32:], uint32(oldest))
+	binary.LittleEndian.PutUint32(b[36:], uint32(unsynced))
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 	return b
 }
@@ -162,12 +170,13 @@ func parseFirstBatch(b []byte, offset int, segment uint64) (batch, error) {
 		return batch{}, errChecksum
 	}
 	// The version is checked after the checksum, so that damage is never reported as a newer format.
-	if b[12] != formatVersion || b[13]&^flagSeal != 0 {
+	if b[12] != formatVersion || b[13]&^(flagSeal|flagUnsynced) != 0 {
 		return batch{}, fmt.Errorf("batch at offset %d of version %d, flags %#x, this program knows version %d: %w",
 			offset, b[12], b[13], formatVersion, ErrVersion)
 	}
 	return batch{
-		offset: offset, end: offset + end, oldest: binary.LittleEndian.Uint64(b[32:]),
+		offset: offset, end: offset + end, oldest: uint64(binary.LittleEndian.Uint32(b[32:])),
+		synced: offset - int(binary.LittleEndian.Uint32(b[36:])),
 		sealed: b[13]&flagSeal != 0, records: b[batchHeaderBytes:end],
 	}, nil
 }
@@ -179,13 +188,14 @@ func looksTorn(data []byte, offset int, segment uint64) bool {
 	return len(b) >= batchHeaderBytes && string(b[:4]) == batchMagic && binary.LittleEndian.Uint64(b[16:]) == segment
 }
 
-// findBatch returns the offset of the first valid batch of segment at or after offset. Recovery searches past invalid
-// bytes with it: a later batch proves that those bytes had been synced, so they are damage and not a torn write.
+// findBatch returns the offset of the first valid batch of segment that was written after the byte at offset had been
+// synced. Recovery searches past invalid bytes with it: such a batch proves that they are damage and not a torn write.
+// Other batches prove nothing, because the page cache writes unsynced pages in any order.
 func findBatch(data []byte, offset int, segment uint64) (int, bool) {
 	// Every batch contains its own offset, so random bytes or a client's value cannot make this loop compute many long
 	// checksums.
 	for at := (offset + batchAlign - 1) / batchAlign * batchAlign; at+batchHeaderBytes <= len(data); at += batchAlign {
-		if _, err := parseBatch(data, at, segment); err == nil {
+		if b, err := parseBatch(data, at, segment); err == nil && b.synced > offset {
 			return at, true
 		}
 	}

@@ -31,6 +31,8 @@ type replicaState struct {
 	first     katakv.Index
 	next      katakv.Index // index of the next entry; 0 until the last index is known
 	entries   []location
+	// term and vote are those of the last HardState that was appended since Open.
+	term, vote uint64
 }
 
 // replica returns the state of a replica, and creates it if needed.

@@ -134,19 +134,22 @@ type Log struct {
 	endsWithEmptyBatch bool
 	// durableOldest is the oldest segment needed according to the last durable batch. Invariant: no segment >=
 	// durableOldest is ever removed.
-	durableOldest uint64
+	durableOldest atomic.Uint64
+	backlog       backlog
 
 	buf      []byte // the batch that is being encoded, with its header
 	bufFlags byte
-	err      error // the first failure; all later calls return it
-	counters Stats // without the sizes
+	// bufNeedsSync says that the batch is synced at once even if syncs are deferred.
+	bufNeedsSync bool
+	err          error // the first failure; all later calls return it
+	counters     Stats // without the sizes
 	// appending is the size of the running Append or Tidy.
 	appending atomic.Int64
 }
 
 // Append writes the updates of all batches in order, syncs them, and returns when they are durable. Usually that is one
 // write and one sync. The log keeps no reference to the batches. After an error it is unknown whether the updates are
-// durable, and the log cannot be used any more.
+// durable, and the log cannot be used any more. [Log.DeferSyncs] makes it omit most syncs.
 func (l *Log) Append(batches []*Batch) error {
 	if l.err != nil {
 		return l.err
@@ -187,7 +190,10 @@ func (l *Log) Probe() error {
 	if l.err != nil {
 		return l.err
 	}
-	return l.writeEmpty()
+	if err := l.writeEmpty(); err != nil {
+		return err
+	}
+	return l.Sync()
 }
 
 // WrittenBytes returns the size of all batches that were written since the log was opened.
@@ -247,11 +253,11 @@ func (l *Log) begin(size int64) error {
 	}
 	// Allocated at once: otherwise large values would be copied each time the buffer grows.
 	l.buf = beginBatch(slices.Grow(l.buf[:0], int(need)))
-	l.bufFlags = 0
+	l.bufFlags, l.bufNeedsSync = 0, false
 	return nil
 }
 
-// writeEmpty writes and syncs a batch without records. Its header proves to recovery that all earlier batches were
+// writeEmpty writes a batch without records. Its header proves to recovery that all earlier batches were
 // synced, and names the oldest segment that is still needed. An error is final for the log.
 func (l *Log) writeEmpty() error {
 	err := l.begin(0)
@@ -272,26 +278,34 @@ func (l *Log) writeUnlessEmpty() error {
 	return l.write()
 }
 
-// write writes the started batch at the end of the active segment and syncs it. The batch's offset may begin a new
-// block of the segment, the unit in which compaction reads it.
+// write writes the started batch at the end of the active segment and syncs it, unless syncs are deferred. The batch's
+// offset may begin a new block of the segment, the unit in which compaction reads it.
 func (l *Log) write() error {
-	// Invariant: a batch is written only after the previous one is synced, so at most the last one can be torn.
-	// Recovery relies on that to tell a torn tail from damage. Overlapping two writes would break it.
+	// Invariant: a batch never claims that more is synced than is. Recovery relies on that to tell a torn tail from
+	// damage. Unless syncs are deferred, the previous batch is synced, so at most the last one can be torn.
+	unsynced := l.UnsyncedBytes()
 	a, empty, oldest := l.active(), len(l.buf) == batchHeaderBytes, l.oldestNeeded()
-	l.buf = finishBatch(l.buf, a.id, a.end, oldest, l.bufFlags)
+	l.buf = finishBatch(l.buf, a.id, a.end, oldest, unsynced, l.bufFlags)
 	if a.end+int64(len(l.buf)) > a.size {
 		invariant.Check(false, "raft log: batch of %d bytes at %d overruns segment %d of %d bytes",
 			len(l.buf), a.end, a.id, a.size)
 	}
-	if err := l.writer.WriteAt(l.buf, a.end); err != nil {
-		return err
+	// A direct write syncs only itself, so it must not follow unsynced batches.
+	if unsynced > 0 || l.backlog.allowed.Load() {
+		if err := l.writeDeferred(oldest); err != nil {
+			return err
+		}
+	} else {
+		if err := l.writer.WriteAt(l.buf, a.end); err != nil {
+			return err
+		}
+		// WriteAt has synced. Only now may durableOldest advance and allow the removal of segments.
+		l.durableOldest.Store(oldest)
+		l.counters.Syncs++
 	}
-	// WriteAt has synced. Only now may durableOldest advance and allow the removal of segments.
 	a.addBatch(a.end)
 	a.end += int64(len(l.buf))
-	l.endsWithEmptyBatch = empty
-	l.durableOldest = oldest
-	l.counters.Syncs++
+	l.endsWithEmptyBatch = empty && unsynced == 0
 	l.counters.Batches++
 	l.counters.WrittenBytes += int64(len(l.buf))
 	if cap(l.buf) > maxIdleBufferBytes {
@@ -309,11 +323,12 @@ func (l *Log) encodeUpdate(u *Update) {
 	}
 	l.counters.Records++
 	if u.Destroyed {
-		l.buf = appendTombstone(l.buf, key)
+		l.buf, l.bufNeedsSync = appendTombstone(l.buf, key), true
 		l.removeReplica(key)
 		return
 	}
 	r := l.replica(key)
+	l.bufNeedsSync = l.bufNeedsSync || !r.deferrable(u)
 	// The mark must precede the entries: on replay it drops all entries that come before it in the log.
 	if u.Snapshot.Index != 0 {
 		start := len(l.buf)
@@ -327,6 +342,7 @@ func (l *Log) encodeUpdate(u *Update) {
 		start := len(l.buf)
 		hs := hardState{term: u.HardState.GetTerm(), vote: u.HardState.GetVote(), commit: u.HardState.GetCommit()}
 		l.buf = appendHardState(l.buf, 0, key, hs)
+		r.term, r.vote = hs.term, hs.vote
 		l.setHardState(r, l.locationOf(start, len(l.buf)))
 	}
 }
@@ -366,13 +382,13 @@ func (l *Log) Release(shard katakv.ShardID, replica katakv.ReplicaID, upTo katak
 	}
 }
 
-// Close closes the files. Everything that was appended is durable already. It may be called twice.
+// Close syncs what is not durable yet, and closes the files. It may be called twice.
 func (l *Log) Close() error {
 	if l.file == nil {
 		return nil
 	}
 	l.writer.Close()
-	err := errors.Join(l.file.Close(), l.newSpare.close())
+	err := errors.Join(l.Sync(), l.file.Close(), l.newSpare.close())
 	l.file = nil
 	if l.err == nil {
 		l.err = ErrClosed

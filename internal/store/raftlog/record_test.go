@@ -126,7 +126,7 @@ func encodeAgain(b []byte, rec *record) []byte {
 // FuzzSegment: any bytes as a segment are refused or replayed, never a panic.
 func FuzzSegment(f *testing.F) {
 	seed := appendSegmentHeader(nil, segmentHeader{segment: 1, oldest: 1})
-	b := finishBatch(append(beginBatch(nil), sampleRecords()...), 1, int64(len(seed)), 1, 0)
+	b := finishBatch(append(beginBatch(nil), sampleRecords()...), 1, int64(len(seed)), 1, 0, 0)
 	seed = append(seed, b...)
 	f.Add(append(seed, make([]byte, 64)...), true)
 	f.Add(seed[:len(seed)-3], false)
@@ -169,7 +169,7 @@ func TestVersions(t *testing.T) {
 	if _, err := parseSegmentHeader(header, 1); !errors.Is(err, ErrVersion) {
 		t.Errorf("got %v, want ErrVersion", err)
 	}
-	b := finishBatch(beginBatch(nil), 1, 0, 1, 0)
+	b := finishBatch(beginBatch(nil), 1, 0, 1, 0, 0)
 	b[12] = 2
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 	if _, err := parseBatch(b, 0, 1); !errors.Is(err, ErrVersion) {

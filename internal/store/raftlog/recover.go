@@ -20,7 +20,7 @@ type Recovered struct {
 	// Tombstones are the destroyed replicas that the log still knows, sorted. It forgets a replica when none of its
 	// records are on the disk any more.
 	Tombstones []ReplicaKey
-	// TornBytes is the size of a torn tail that was cut: a batch that was never acknowledged.
+	// TornBytes is the size of a torn tail that was cut: a batch that was never synced.
 	TornBytes int64
 }
 
@@ -112,7 +112,7 @@ func (l *Log) open() (Recovered, error) {
 	}
 	l.writer.Use(l.file)
 	// A segment is removed only after this process has written a batch that allows it.
-	l.durableOldest = l.segments[0].id
+	l.durableOldest.Store(l.segments[0].id)
 	l.endsWithEmptyBatch = p.lastBatchEmpty || len(found.segments) == 0
 	rec := p.finish(l)
 	rec.TornBytes = found.tornBytes
@@ -218,7 +218,7 @@ func (l *Log) checkNewest(id uint64) (newestState, error) {
 	if errors.Is(headerErr, ErrVersion) {
 		return unfinished, l.damaged(img.name, 0, headerErr)
 	}
-	_, batches := findBatch(img.data, segmentHeaderBytes, id)
+	_, batches := findBatch(img.data, segmentHeaderBytes-1, id)
 	// The header is synced before any batch is written. So an invalid header is damage if batches follow it, and
 	// otherwise the trace of a crash while the file was created.
 	switch {
@@ -265,8 +265,7 @@ func (l *Log) readSegment(id uint64, successors int, newest newestState, p *repl
 	}
 	// This segment is the tail of the log. The rest of it is torn, unless something shows that it had been synced.
 	if at, ok := findBatch(img.data, end, id); ok {
-		// A later batch is written only after this one is synced. Cutting here would drop acknowledged entries or a
-		// vote, and the node could vote twice in a term.
+		// Cutting here would drop synced entries or a vote, and the node could vote twice in a term.
 		return false, l.damaged(img.name, end,
 			fmt.Errorf("%w, and the batch at offset %d records that it was synced", cause, at))
 	}
@@ -350,7 +349,7 @@ func (l *Log) openActive(found scan) error {
 	// The whole rest is zeroed, not only the torn batch, so that no old bytes there can ever be taken for a batch.
 	if tooSmall || slices.ContainsFunc(data[a.end:], func(b byte) bool { return b != 0 }) {
 		if found.tornBytes > 0 {
-			l.opts.Logger.Warn("truncated a torn batch at the end of the raft log: it was never acknowledged",
+			l.opts.Logger.Warn("truncated a torn batch at the end of the raft log: it was never synced",
 				"file", path, "offset", a.end, "bytes", found.tornBytes)
 		}
 		if err := writeZeroes(f, a.end, a.size); err != nil {

@@ -22,7 +22,7 @@ type replay struct {
 	replicas       map[ReplicaKey]*replayedReplica
 	tombstones     map[ReplicaKey]uint64
 	oldest         uint64 // the oldest segment needed, according to the last batch
-	lastBatchEmpty bool   // so everything before it is known to be synced
+	lastBatchEmpty bool   // and it records that everything before it was synced
 	// applied is [Options.Applied].
 	applied map[ReplicaKey]katakv.Index
 }
@@ -57,7 +57,7 @@ func newReplay() *replay {
 // batch applies the records of one verified batch of a segment to the replicas that recovery is rebuilding. It fails
 // for a malformed record, and for a record of a destroyed replica, whose id is never reused.
 func (p *replay) batch(segment uint64, b batch) error {
-	p.oldest, p.lastBatchEmpty = b.oldest, true
+	p.oldest, p.lastBatchEmpty = b.oldest, b.synced == b.offset
 	d, base := decoder{in: b.records}, b.offset+batchHeaderBytes
 	var rec record
 	for {

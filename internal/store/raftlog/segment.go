@@ -167,6 +167,10 @@ func writeZeroes(f vfs.File, start, end int64) error {
 // durable, then the seal is written to the old one, then batches may go to the new one. So a sealed segment without a
 // successor is damage, and so is a segment that has batches although the one before it is not sealed.
 func (l *Log) rollOver(need int64) error {
+	// Recovery takes a successor as proof that all batches before the seal were synced.
+	if err := l.Sync(); err != nil {
+		return err
+	}
 	f, s, err := l.createSegment(l.active().id+1, need, l.oldestNeeded())
 	if err != nil {
 		return err
@@ -189,7 +193,7 @@ func (l *Log) rollOver(need int64) error {
 // seal ends the active segment with a batch that has no records and the seal flag.
 func (l *Log) seal() error {
 	l.buf = beginBatch(l.buf)
-	l.bufFlags = flagSeal
+	l.bufFlags, l.bufNeedsSync = flagSeal, true
 	return l.write()
 }
 
@@ -208,7 +212,7 @@ func (l *Log) oldestNeeded() uint64 {
 // forgets the tombstones in them. It removes the oldest first and syncs the directory after each, so that no crash can
 // leave a gap.
 func (l *Log) removeUnneeded() error {
-	for l.segments[0].id < l.durableOldest {
+	for l.segments[0].id < l.durableOldest.Load() {
 		s := l.segments[0]
 		invariant.Check(len(l.segments) > 1 && s.live == 0,
 			"raft log: removing segment %d with %d live bytes", s.id, s.live)

@@ -11,7 +11,7 @@ type Stats struct {
 	// Tombstones is the number of destroyed replicas that the log still knows.
 	Tombstones int
 
-	// Batches is the number of writes, each followed by a sync, with empty batches and seals.
+	// Batches is the number of writes, with empty batches and seals.
 	Batches int64
 	// Records is the number of updates.
 	Records int64
@@ -26,6 +26,7 @@ type Stats struct {
 // Stats returns the current values. It iterates over all segments.
 func (l *Log) Stats() Stats {
 	s := l.counters
+	s.Syncs += l.backlog.syncs.Load()
 	s.Segments, s.SpareSegments = len(l.segments), len(l.spares)
 	s.Tombstones = len(l.tombstones)
 	s.DiskBytes = int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes

@@ -48,8 +48,8 @@ func (l *Log) tidy() error {
 	}
 	// Only a later batch proves that a batch was synced. Without the empty one, damage to the last records of an idle
 	// log would pass for a torn tail, and be cut silently. The batch also records which segment is the oldest needed,
-	// which allows the removal of those before it.
-	if !l.endsWithEmptyBatch || l.oldestNeeded() > l.durableOldest {
+	// which allows the removal of those before it. After unsynced batches it would prove nothing, and is postponed.
+	if l.UnsyncedBytes() == 0 && (!l.endsWithEmptyBatch || l.oldestNeeded() > l.durableOldest.Load()) {
 		if err := l.writeEmpty(); err != nil {
 			return err
 		}
@@ -294,7 +294,7 @@ func (m *mover) reserve(size int) error {
 	return nil
 }
 
-// flush writes and syncs the batch of records that compaction has copied so far, if one is started.
+// flush writes the batch of records that compaction has copied so far, if one is started.
 func (m *mover) flush() error {
 	if !m.started {
 		return nil

@@ -165,6 +165,9 @@ func (in *ingestion) Commit() error {
 		if err := in.stage(); err != nil {
 			return err
 		}
+		if err := in.engine.writer.barrier(); err != nil {
+			return fmt.Errorf("ingest: %w", err)
+		}
 		defer in.dropCached() // also without tables: something may be derived from deleted records
 		return in.tables.ingest()
 	})

@@ -119,6 +119,10 @@ type Options struct {
 	MachineBytes int64
 	// Logger gets Pebble's messages; nil discards them.
 	Logger *slog.Logger
+	// Barrier, unless nil, is called before commits or an ingestion can reach the disk. It syncs the caller's log, so
+	// that no crash leaves the engine ahead of that. It must not use the engine.
+	Barrier func() error
+
 	// OnFlush is called after each flush, when Durable shows its effect. The package comment says what it may do.
 	OnFlush func()
 	// Fatal is called when the engine can no longer be trusted, such as after a failed write or sync or for a corrupt

@@ -29,6 +29,10 @@ const (
 // to table files: that saves a copy and a merge, a third of the work. A memtable with range deletions always becomes
 // a batch, because the ranges would have to be cut to fit each file.
 func (e *Engine) write(m memtable.Sealed) error {
+	// Pebble may flush what it has at any time.
+	if err := e.writer.barrier(); err != nil {
+		return fmt.Errorf("write to state engine: %w", err)
+	}
 	// The sample estimates how much of the data is new, which decides whether a bulk load may postpone compactions.
 	sample := &keySample{db: e.db}
 	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= e.options.MemTableSize {

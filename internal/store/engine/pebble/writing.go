@@ -43,6 +43,7 @@ type tableWriter struct {
 	log        *slog.Logger
 	fatal      func(error)
 	onFlush    func()
+	barrier    func() error
 
 	pace   pace
 	budget budget
@@ -68,6 +69,9 @@ func newTableWriter(o *Options) *tableWriter {
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 	}
 	w.bulk.usage, w.budget.pace = &w.pace.usage, &w.pace
+	if w.barrier = o.Barrier; w.barrier == nil {
+		w.barrier = func() error { return nil }
+	}
 	if w.onFlush = o.OnFlush; w.onFlush == nil {
 		w.onFlush = func() {}
 	}
