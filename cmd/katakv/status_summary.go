@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -68,6 +69,7 @@ func describeSince(p *problems.Problem, now time.Time) string {
 func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	var b strings.Builder
 	b.WriteString(describeGrowth(view))
+	b.WriteString(describeSync(view.Sync))
 	if view.Moving+view.Planned > 0 {
 		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
 	}
@@ -109,6 +111,20 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 			"To spread them: katakv set leader-placement=even\n", view.PreferredNode)
 	}
 	return b.String()
+}
+
+// describeSync returns the status line about disk syncs, or "" if the node has the default and a fast disk.
+func describeSync(s adminapi.SyncView) string {
+	switch {
+	case s.Overruled != "":
+		return fmt.Sprintf("Disk sync: always. The setting everysec does not apply, because %s.\n", s.Overruled)
+	case s.SlowSync > 0:
+		return fmt.Sprintf("Disk sync: always. Each write waits about %v for it. If a power failure may lose about a "+
+			"second of writes, restart the node with KATAKV_SYNC=everysec.\n", s.SlowSync)
+	case s.Mode == string(node.SyncEverySecond):
+		return "Disk sync: everysec. A power failure can lose about a second of writes.\n"
+	}
+	return ""
 }
 
 // describeGrowth returns a warning for a cluster that was created with one node and has gained another, but still has

@@ -19,6 +19,7 @@
 //	log writer i     logWriter its queue                     Stop, or a failed write
 //	clock, pulse     Node      tickers                       Stop
 //	latency monitor  Node      a timer                       Stop
+//	sync timer       syncTimer unsynced writes (everysec)    Stop, or a failed sync
 //	flusher          flusher   flush requests and a ticker   Stop
 //	reclaimer (3)    reclaimer timers                        Stop
 //	access reports   Node      accesses to keys              Stop

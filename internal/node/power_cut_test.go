@@ -257,7 +257,7 @@ func (l *lone) onDisk(f func(errorfs.Op)) {
 func (l *lone) recover(mode node.SyncMode) (lost int64) {
 	l.Stop()
 	r := l.remains
-	l.disk, l.remains, l.beforeOp = r.disk, nil, nil
+	l.disk, l.exported, l.remains, l.beforeOp = r.disk, r.exported, nil, nil
 	for path := range l.realFiles() {
 		l.must(os.Remove(path))
 	}

@@ -72,7 +72,7 @@ func TestSyncLagIsBounded(t *testing.T) {
 	write := func(index uint64) (synced bool) {
 		update := raftlog.Update{Shard: 1, Replica: 1, Entries: []*raftpb.Entry{{Index: &index}}}
 		w.put(0, &raftlog.Batch{Updates: []raftlog.Update{update}}, index)
-		if err := errors.Join(log.DeferSyncs(true), w.write()); err != nil {
+		if err := errors.Join(log.DeferSyncs(true), w.write(w.durable)); err != nil {
 			t.Fatal(err)
 		}
 		return log.UnsyncedBytes() == 0

@@ -54,6 +54,8 @@ type Config struct {
 	Data string
 	// Single makes the node a replacement for one Redis server: see applyMode and FormsAlone.
 	Single bool
+	// Sync says when a single node syncs its writes.
+	Sync node.SyncMode
 	// Redis is not a setting: it has the directives under `katakv redis-server`, and is otherwise nil. InRedisImage
 	// says that the node runs in the container image that replaces Redis's.
 	Redis        *redisconf.Config
@@ -126,6 +128,7 @@ func Default() Config {
 			Peer: "127.0.0.1:7100", Cluster: "127.0.0.1:7200", Plain: "127.0.0.1:7300", HTTP: "127.0.0.1:7400",
 		},
 		Sentinel:           Sentinel{MasterName: DefaultMasterName, Watchdog: defaultWatchdog},
+		Sync:               node.SyncAlways,
 		TickInterval:       node.DefaultTickInterval,
 		CopyBytesPerSecond: node.DefaultSnapshotBytesPerSecond,
 		RequestTimeout:     katakv.DefaultRequestTimeout,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/bytesize"
+	"github.com/katakv/katakv/internal/node"
 )
 
 // setting describes one setting: its name everywhere, and how it is read and written.
@@ -26,6 +27,18 @@ var settings = []setting{
 		func(c *Config) *string { return &c.Data }),
 	boolean("single", "run in place of one Redis server: serve port 6379, and form a one-node cluster unless joining",
 		func(c *Config) *bool { return &c.Single }),
+	{
+		"sync", "MODE",
+		"always: sync each write to disk; everysec: a single node syncs once a second, and a power failure loses the " +
+			"latest writes",
+		func(c *Config) string { return string(c.Sync) },
+		func(c *Config, s string) error {
+			if c.Sync = node.SyncMode(s); c.Sync != node.SyncAlways && c.Sync != node.SyncEverySecond {
+				return fmt.Errorf("%q is neither always nor everysec", s)
+			}
+			return nil
+		},
+	},
 	text("password-file", "FILE", "password of the default user on a single node; overrides KATAKV_PASSWORD",
 		func(c *Config) *string { return &c.PasswordFile }),
 	text("peer-listen", "HOST:PORT", "address for other nodes", func(c *Config) *string { return &c.Listen.Peer }),

@@ -92,6 +92,12 @@ type backend struct {
 // Readiness implements admin.Backend.
 func (b *backend) Readiness() error { return b.Steering.Readiness(b.config.ShutdownQuorumWait > 0) }
 
+// SyncView implements admin.Backend.
+func (b *backend) SyncView() adminapi.SyncView {
+	s := b.SyncStatus()
+	return adminapi.SyncView{Mode: string(s.Mode), Overruled: s.Overruled, SlowSync: s.SlowSync}
+}
+
 // Metrics implements admin.Backend.
 func (b *backend) Metrics() []admin.Metric { return b.series.Metrics() }
 

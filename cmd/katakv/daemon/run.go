@@ -117,6 +117,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
+			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -249,6 +250,6 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: memory.SearchBytes,
-		ScriptMemory: memory.Script,
+		ScriptMemory: memory.Script, Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(),
 	})
 }

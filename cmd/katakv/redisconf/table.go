@@ -125,7 +125,8 @@ var table = []directive{
 	},
 
 	{
-		class: irrelevant, note: "Every write is synced to disk before it is acknowledged.",
+		class: irrelevant,
+		note:  "Every write is synced to disk before it is acknowledged, unless `KATAKV_SYNC` is `everysec`.",
 		names: "appendfsync stop-writes-on-bgsave-error rdbcompression rdb-del-sync-files " +
 			"rdb-save-incremental-fsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage " +
 			"auto-aof-rewrite-min-size aof-use-rdb-preamble aof-timestamp-enabled aof-rewrite-incremental-fsync " +

@@ -28,6 +28,9 @@ type Backend interface {
 	// Readiness returns why the node is not ready, or nil.
 	Readiness() error
 
+	// SyncView returns when the node syncs its writes.
+	SyncView() adminapi.SyncView
+
 	// Topology returns the node's present view of the cluster, never nil.
 	Topology() *router.Topology
 

@@ -36,7 +36,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
-		PendingReplicas: m.Growth.Replicas, ArchiveVerified: survey.Verified,
+		PendingReplicas: m.Growth.Replicas, ArchiveVerified: survey.Verified, Sync: backend.SyncView(),
 		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}

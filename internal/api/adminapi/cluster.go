@@ -9,6 +9,16 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
+// SyncView says when a node syncs its writes to disk.
+type SyncView struct {
+	// Mode is in force: "always" or "everysec".
+	Mode string `json:"mode"`
+	// Overruled is the reason if the node always syncs although its setting is everysec.
+	Overruled string `json:"overruled,omitempty"`
+	// SlowSync is the mean duration of a sync, if syncs dominate the latency of writes and everysec is possible.
+	SlowSync time.Duration `json:"slowSync,omitempty"`
+}
+
 // ClusterView is the answer of /v1/cluster: the cluster as seen from one node.
 type ClusterView struct {
 	Cluster string        `json:"cluster"`
@@ -23,6 +33,8 @@ type ClusterView struct {
 	// FeatureLevel is that of the cluster. FeatureLevelNote explains why it is lower than what some nodes support.
 	FeatureLevel     katakv.FeatureLevel `json:"featureLevel"`
 	FeatureLevelNote string              `json:"featureLevelNote,omitempty"`
+	// Sync is about the node that answered. Nodes of earlier releases omit it, and always sync.
+	Sync SyncView `json:"sync,omitzero"`
 	// SentinelMaster is the node that the sentinels name; missing: no client has asked one.
 	SentinelMaster katakv.NodeID `json:"sentinelMaster,omitempty"`
 	// PreferredNode is the node on which leaders are concentrated; missing: they are spread evenly.

@@ -119,6 +119,10 @@ type Config struct {
 	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error
 	// KillScripts executes SCRIPT KILL and FUNCTION KILL; nil: they find nothing.
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error
+	// AwaitSync returns when all acknowledged writes are on disk, and SyncMode the value of appendfsync; nil: each
+	// write is synced before it is acknowledged.
+	AwaitSync func(context.Context) error
+	SyncMode  func() string
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

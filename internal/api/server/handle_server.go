@@ -1,7 +1,10 @@
 package server
 
 import (
+	"context"
+	"math"
 	"strconv"
+	"time"
 
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -31,8 +34,9 @@ func (r *request) wait() {
 	}
 }
 
-// waitAOF answers WAITAOF numlocal numreplicas timeout. It returns at once, because acknowledged writes are already on
-// the disks of a majority. One of those disks counts as the local one, and the other Replicas / 2 as replicas.
+// waitAOF answers WAITAOF numlocal numreplicas timeout. It waits only on a single node that defers syncs. Elsewhere,
+// acknowledged writes are already on the disks of a majority. One of those disks counts as the local one, and the other
+// Replicas / 2 as replicas.
 func (r *request) waitAOF() {
 	local, ok1 := syntax.ParseInt(r.Args[1])
 	replicas, ok2 := syntax.ParseInt(r.Args[2])
@@ -44,12 +48,27 @@ func (r *request) waitAOF() {
 	case !ok2 || replicas < 0:
 		r.Fail("value is out of range, must be positive")
 	default:
-		if _, ok := parseTimeout(&r.Request, r.Args[3]); ok {
+		if millis, ok := parseTimeout(&r.Request, r.Args[3]); ok {
+			disks := r.server.awaitSync(millis)
 			r.W.ArrayHeader(2)
-			r.W.Int(1)
+			r.W.Int(disks)
 			r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
 		}
 	}
+}
+
+// awaitSync returns 1 once all acknowledged writes are on the local disk, or 0 after a timeout, unless that is 0.
+func (s *Server) awaitSync(timeoutMillis int64) (disks int64) {
+	ctx := s.ctx
+	if timeoutMillis > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(min(timeoutMillis, math.MaxInt32))*time.Millisecond)
+		defer cancel()
+	}
+	if s.config.AwaitSync != nil && s.config.AwaitSync(ctx) != nil {
+		return 0
+	}
+	return 1
 }
 
 // parseTimeout parses a number of milliseconds, or writes the error.

@@ -97,6 +97,7 @@ func New(config Config) *Server {
 		Context: s.ctx, Backend: config.Backend, Auth: s.auth, Recorder: s.recorder, LogLevel: config.LogLevel,
 		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxOpen,
 		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle, MostConnections: MostConnections(),
+		SyncMode: config.SyncMode,
 	}
 	s.useDirectives(&table)
 	s.parameters = parameters.New(table)

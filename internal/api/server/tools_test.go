@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -169,6 +171,27 @@ func TestMaxMemory(t *testing.T) {
 	})
 	infoHas(t, c, "memory", "maxmemory:104857600", "maxmemory_human:100.00M", "maxmemory_policy:allkeys-lru")
 	runSteps(t, c, []step{{"CONFIG SET maxmemory 0", "+OK"}, {"CONFIG GET maxmemory", `["maxmemory" "0"]`}})
+}
+
+func TestDeferredSyncs(t *testing.T) {
+	synced := make(chan error, 1)
+	n := startNode(t, router.Forward, func(c *server.Config, _ *fakeBackend) {
+		c.SyncMode = func() string { return "everysec" }
+		c.AwaitSync = func(ctx context.Context) error {
+			select {
+			case err := <-synced:
+				return err
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	})
+	synced <- nil
+	runSteps(t, connect(t, n.address()), []step{
+		{"CONFIG GET appendfsync", `["appendfsync" "everysec"]`},
+		{"WAITAOF 1 0 0", "[:1 :1]"},
+		{"WAITAOF 1 0 1", "[:0 :1]"},
+	})
 }
 
 func TestCommandsOfTools(t *testing.T) {

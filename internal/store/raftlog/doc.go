@@ -46,8 +46,9 @@
 //
 // # Concurrency
 //
-// Appending, DeferSyncs, Sync and UnsyncedBytes may be called from any goroutine, and all other methods only from the
-// log writer's. A Log starts no goroutines. Append, Tidy and Sync block on the disk and cannot be cancelled.
+// Appending, DeferSyncs, Sync and UnsyncedBytes may be called from any goroutine, and all other methods from one at a
+// time. A Log starts no goroutines. Append, Tidy and Sync block on the disk and cannot be cancelled. Sync holds
+// backlog.turn meanwhile, and takes only the leaf lock backlog.mu under it.
 //
 // # What it leaves to others
 //

@@ -53,6 +53,7 @@ function showSettings(view) {
     'Feature level': view.featureLevel,
     'Replication factor': s.replicas,
     'Nodes are declared dead after': duration(s.deadAfter / 1e6 || defaultDeadAfterMs),
+    'Disk sync': view.sync?.mode ?? 'always',
     Archive: s.archive ?? 'off',
   };
   if (s.follow) facts['Standby of'] = s.follow;

@@ -64,8 +64,12 @@ func (c *Config) localParameters() []parameter {
 // Each has the explanation that CONFIG SET gives when it rejects a change. A directive from the configuration of
 // `katakv redis-server` replaces the built-in parameter of the same name.
 func (c *Config) fixedParameters() []parameter {
+	syncMode := fixed("appendfsync", "always", "restart a single node with KATAKV_SYNC=always or everysec")
+	if c.SyncMode != nil {
+		syncMode.get = func(scope) string { return c.SyncMode() }
+	}
 	all := []parameter{
-		fixed("appendfsync", "always", "every acknowledged write is on the disks of a majority"),
+		syncMode,
 		fixed("tcp-keepalive", "15", "it is fixed"),
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),

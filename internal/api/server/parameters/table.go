@@ -25,6 +25,7 @@ type Config struct {
 	Auth     *auth.Authenticator
 	Recorder *monitoring.Recorder
 	LogLevel *slog.LevelVar
+	SyncMode func() string // the value of appendfsync; nil: always
 
 	Clustered                         bool
 	TCPPort, Databases, MaxValueBytes int

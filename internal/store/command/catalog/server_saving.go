@@ -34,8 +34,8 @@ func savingSpecs() []*command.Spec {
 			Name: "waitaof", Arity: 4, Flags: command.SpecStale | command.SpecDeferrable, Group: command.GroupKeyspace,
 			Syntax: "numlocal numreplicas timeout", Since: "7.2.0", Complexity: "O(1)",
 			Tips: "request_policy:all_shards response_policy:agg_min", Info: "blocking",
-			Summary: "Returns at once on how many disks every write acknowledged so far is at least: one, and how " +
-				"many others",
+			Summary: "Waits until all acknowledged writes are synced, and returns the number of local and other " +
+				"disks that have them",
 		},
 		{
 			Name: "failover", Arity: -1, ACL: "@admin @dangerous @slow", Info: "admin noscript", Refusal: role,
