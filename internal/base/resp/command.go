@@ -22,6 +22,12 @@ func appendCommand[T []byte | string](dst []byte, args []T) []byte {
 }
 
 func appendHeader(dst []byte, kind byte, n int) []byte {
+	switch {
+	case 0 <= n && n < 10:
+		return append(dst, kind, '0'+byte(n), '\r', '\n')
+	case 10 <= n && n < 100:
+		return append(dst, kind, '0'+byte(n/10), '0'+byte(n%10), '\r', '\n')
+	}
 	dst = append(dst, kind)
 	dst = strconv.AppendInt(dst, int64(n), 10)
 	return append(dst, '\r', '\n')

@@ -3,6 +3,7 @@ package resp
 import (
 	"math"
 	"strconv"
+	"weak"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -21,6 +22,8 @@ type Writer struct {
 	resp2Modules bool
 	buf          []byte
 	refusal      *katakv.Error
+	// released is the last large buffer, until the garbage collector frees it.
+	released weak.Pointer[[]byte]
 }
 
 // NewWriter returns a writer for Protocol2 or Protocol3. It appends to buf, which it owns from then on and which may be
@@ -60,9 +63,21 @@ func (w *Writer) Len() int { return len(w.buf) }
 // Reset removes what was written. It keeps the memory, unless that has grown large.
 func (w *Writer) Reset() {
 	if cap(w.buf) > maxRetainedBytes {
-		w.buf = nil
+		w.released, w.buf = weak.Make(new(w.buf)), nil
 	}
 	w.buf = w.buf[:0]
+}
+
+// reclaim is called before n bytes are written. If they need a large buffer, it takes the released one back, unless
+// that is far too large. So a series of large replies allocates once in each cycle of the garbage collector.
+func (w *Writer) reclaim(n int) {
+	needed := len(w.buf) + n
+	if needed <= max(cap(w.buf), maxRetainedBytes) {
+		return
+	}
+	if old := w.released.Value(); old != nil && needed <= cap(*old) && cap(*old) <= 2*needed {
+		w.buf, *old = append((*old)[:0], w.buf...), nil
+	}
 }
 
 // Discard removes the first n bytes, which have been sent.
@@ -79,7 +94,10 @@ func (w *Writer) TakeRefusal() (err *katakv.Error) {
 }
 
 // Raw appends encoded replies.
-func (w *Writer) Raw(b []byte) { w.buf = append(w.buf, b...) }
+func (w *Writer) Raw(b []byte) {
+	w.reclaim(len(b))
+	w.buf = append(w.buf, b...)
+}
 
 // SimpleString writes s, such as "OK". Line breaks become spaces.
 func (w *Writer) SimpleString(s string) { w.line('+', s) }
@@ -108,7 +126,10 @@ func (w *Writer) Int(n int64) {
 }
 
 // Bulk writes a bulk string of any bytes. A nil slice is an empty string; see [Writer.Null].
-func (w *Writer) Bulk(b []byte) { w.buf = appendBulk(w.buf, b) }
+func (w *Writer) Bulk(b []byte) {
+	w.reclaim(len(b))
+	w.buf = appendBulk(w.buf, b)
+}
 
 // BulkHeader begins a bulk string whose n bytes and line end the caller sends itself.
 func (w *Writer) BulkHeader(n int) { w.buf = appendHeader(w.buf, '$', n) }

@@ -2,6 +2,8 @@ package resp_test
 
 import (
 	"math"
+	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/resp"
@@ -74,5 +76,18 @@ func TestAppendCommand(t *testing.T) {
 	}
 	if got := string(resp.AppendCommandStrings([]byte("x"), "GET", "")); got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWriterReusesAReleasedBuffer(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	w := resp.NewWriter(nil, resp.Protocol2)
+	w.Bulk(make([]byte, 100_000))
+	first, value := &w.Bytes()[0], strings.Repeat("v", 90_000)
+	w.Reset()
+	w.Int(1)
+	w.Bulk([]byte(value))
+	if string(w.Bytes()) != ":1\r\n$90000\r\n"+value+"\r\n" || &w.Bytes()[0] != first {
+		t.Errorf("got %.20q at %p, want both replies at %p", w.Bytes(), w.Bytes(), first)
 	}
 }
