@@ -1,6 +1,8 @@
 package syntax
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 )
@@ -21,7 +23,9 @@ func Matches(pattern, text []byte) bool {
 	hasStar := false
 	for len(text) > 0 {
 		if len(pattern) > 0 && pattern[0] == '*' {
-			pattern = pattern[1:]
+			if pattern = pattern[1:]; len(pattern) == 0 {
+				return true
+			}
 			afterStar, starText, hasStar = pattern, text, true
 			continue
 		}
@@ -32,13 +36,24 @@ func Matches(pattern, text []byte) bool {
 		if !hasStar {
 			return false
 		}
-		starText = starText[1:]
+		starText = skipToMatch(afterStar[0], starText[1:])
 		pattern, text = afterStar, starText
 	}
 	for len(pattern) > 0 && pattern[0] == '*' {
 		pattern = pattern[1:]
 	}
 	return len(pattern) == 0
+}
+
+// skipToMatch drops the leading bytes of text at which a pattern with this first byte cannot begin to match.
+func skipToMatch(first byte, text []byte) []byte {
+	if first == '?' || first == '[' || first == '\\' {
+		return text
+	}
+	if at := bytes.IndexByte(text, first); at >= 0 {
+		return text[at:]
+	}
+	return nil
 }
 
 // matchOne matches one byte with the start of the pattern, which must not be a star, and returns the rest of the
