@@ -22,6 +22,12 @@ type Reader interface {
 	ScanDown(span Span, visit func(key, value []byte) bool) error
 }
 
+// Appender is a Reader that can copy a value straight into the caller's memory.
+type Appender interface {
+	// AppendValue is Get, but appends the value to dst.
+	AppendValue(dst, key []byte) ([]byte, error)
+}
+
 // Keeper is a Reader that keeps data which callers derive from its records, as long as it has capacity. The key of such
 // data is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans;
 // after other changes the caller must notice that the data is out of date.

@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -10,24 +11,35 @@ import (
 
 // readLong returns the bytes of a long string between two positions. If a chunk is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
-	value, err := layout.JoinChunks(from, to, func(number int) []byte { return t.chunk(s, r.Creation, number) })
+	value, err := layout.JoinChunks(from, to, func(space []byte, number int) []byte {
+		return t.chunk(space, s, r.Creation, number)
+	})
 	if err != nil && t.failure == nil {
 		t.refuseDamaged(key, err)
 	}
 	return value
 }
 
-// chunk returns a chunk of a long string, or nil if it does not exist.
-func (t *tx) chunk(s katakv.Slot, creation katakv.Revision, number int) []byte {
+// chunk returns a chunk of a long string, or nil if it does not exist. It may use the capacity of the empty slice
+// space.
+func (t *tx) chunk(space []byte, s katakv.Slot, creation katakv.Revision, number int) []byte {
 	t.key = layout.AppendChunkKey(t.key[:0], t.database, s, creation, uint32(number))
-	value, _ := t.view.raw(t.key)
+	if p, ok := t.view.pendingWrite(t.key); ok {
+		return p.value
+	}
+	value, _ := t.view.readBeforePending(t.key, func(r engine.Reader, key []byte) ([]byte, error) {
+		if a, ok := r.(engine.Appender); ok {
+			return a.AppendValue(space, key)
+		}
+		return r.Get(key)
+	})
 	return value
 }
 
 // oldChunk returns a chunk of a long string that is about to change; nil if the chunk is new. If it is too short, the
 // command is refused.
 func (t *tx) oldChunk(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
-	chunk := t.chunk(s, r.Creation, number)
+	chunk := t.chunk(nil, s, r.Creation, number)
 	if want := min(layout.ChunkBytes, r.Size-number*layout.ChunkBytes); len(chunk) < want && t.failure == nil {
 		t.refuseDamaged(key, layout.ShortChunkError(number, len(chunk), want))
 	}

@@ -1,7 +1,6 @@
 package pebble
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -92,20 +91,23 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return e, nil
 }
 
-// Get implements engine.Reader. It reads a key from the memtables or else from Pebble, without the value cache. The
-// table map's filters rule out most absent keys first. Reads are counted, because their rate steers the throttling of
-// flushes and compactions.
-func (e *Engine) Get(key []byte) ([]byte, error) {
+// Get implements engine.Reader.
+func (e *Engine) Get(key []byte) ([]byte, error) { return e.AppendValue([]byte{}, key) }
+
+// AppendValue implements engine.Appender. It reads a key from the memtables or else from Pebble, without the value
+// cache. The table map's filters rule out most absent keys first. Reads are counted, because their rate steers the
+// throttling of flushes and compactions.
+func (e *Engine) AppendValue(dst, key []byte) ([]byte, error) {
 	e.writer.pace.usage.countRead()
 	if value, state := e.memtables.Get(key); state != memtable.Unknown {
-		return result(bytes.Clone(value), state)
+		return result(append(dst, value...), state)
 	}
 	e.writer.pace.usage.fileReads.Add(1)
 	// A key that may exist is left to Pebble, whose cache of blocks also serves the neighboring elements.
 	if e.tables.Lacks(key) {
 		return nil, engine.ErrNotFound
 	}
-	return get(e.db, key)
+	return getCopy(e.db, key, func(value []byte) []byte { return append(dst, value...) })
 }
 
 // GetShared implements engine.Reader.

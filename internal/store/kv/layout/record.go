@@ -208,11 +208,11 @@ func (r *Record) ExpiredAt(now int64) bool { return r.ExpireAt != 0 && r.ExpireA
 
 // JoinChunks assembles the bytes [from, to) of a long string, which is stored in chunks of ChunkBytes. It reads only
 // the chunks that overlap the range. read returns the chunk with a number, or nil. A missing or short chunk is reported
-// as corruption.
-func JoinChunks(from, to int, read func(number int) []byte) ([]byte, error) {
+// as corruption. read saves a copy if it appends the chunk to space, which is the unused capacity of the result.
+func JoinChunks(from, to int, read func(space []byte, number int) []byte) ([]byte, error) {
 	value := make([]byte, 0, to-from)
 	for at := from; at < to; {
-		chunk, begin := read(at/ChunkBytes), at%ChunkBytes
+		chunk, begin := read(value[len(value):], at/ChunkBytes), at%ChunkBytes
 		end := min(begin+to-at, ChunkBytes)
 		if len(chunk) < end {
 			return nil, ShortChunkError(at/ChunkBytes, len(chunk), end)

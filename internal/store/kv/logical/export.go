@@ -119,7 +119,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 // returned as it is, whereas a missing chunk is left to JoinChunks, which reports it as corruption.
 func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
-	value, err := layout.JoinChunks(0, size, func(number int) (chunk []byte) {
+	value, err := layout.JoinChunks(0, size, func(_ []byte, number int) (chunk []byte) {
 		chunk, failure = e.view.Get(layout.AppendChunkKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
 		return chunk
 	})
