@@ -7,13 +7,15 @@ import (
 	"sort"
 )
 
-// Group identifies the children of one node of a [Counted]. A [Store] may cache them as one packed value while the
-// collection does not change, so that a search is a binary search in memory instead of a scan of the engine.
+// Group identifies the children of one node of a [Counted], or the elements of a [Map]. A [Store] may cache them as one
+// packed value while the collection does not change, so that reads need no scan of the engine.
 type Group struct {
 	// First is the first byte of their names, and the rest lies in [From, To). A nil To means no upper bound. While the
 	// collection does not change, First and From determine To and Pack.
 	First    byte
 	From, To []byte
+	// Last, if it is above First, extends a group without To up to the names that begin with this byte.
+	Last byte
 	// Reads is how often the group must be asked for without a change in between before it is worth packing.
 	Reads int
 	// Pack encodes the subkeys for the cache, or returns nil if they should not be cached.
@@ -24,7 +26,7 @@ type Group struct {
 func (g Group) Bounds() (from, to []byte) {
 	from = append([]byte{g.First}, g.From...)
 	if g.To == nil {
-		return from, []byte{g.First + 1}
+		return from, []byte{max(g.First, g.Last) + 1}
 	}
 	return from, append([]byte{g.First}, g.To...)
 }

@@ -198,7 +198,9 @@ func (m *Map) Clear() {
 // All visits every element until visit returns false. Small collections are visited in Redis's order. name and value
 // are valid during the call of visit, which must not write.
 func (m *Map) All(visit func(name, value []byte) bool) {
-	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value) })
+	if !m.allCached(visit) {
+		m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value) })
+	}
 }
 
 // each visits all stored elements, including expired ones, until visit returns false. They come in hash order if they

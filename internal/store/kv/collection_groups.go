@@ -16,7 +16,10 @@ import (
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
 const groupReadsAt, groupSubkeysAt = 8, 9
 
-// CachedGroup implements [collection.Store]. It returns the children of one tree node packed into one value from the
+// unpackable in place of the number of reads marks a group that is too large or corrupt at this revision.
+const unpackable = 0xff
+
+// CachedGroup implements [collection.Store]. It returns a group of subkeys packed into one value from the
 // engine's cache, so that a read can search them in memory. It returns nil if the caller must scan the subkeys itself.
 // A group is packed only after g.Reads reads at the same revision, so a collection that changes all the time is never
 // packed. Nothing is cached for commands that may write: they also see changes that the engine does not have yet.
@@ -35,18 +38,23 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 		if len(kept) > groupSubkeysAt {
 			return kept[groupSubkeysAt:]
 		}
+		if kept[groupReadsAt] == unpackable {
+			return nil
+		}
 		reads += int(kept[groupReadsAt])
 	}
 	var packed []byte
 	if reads >= g.Reads {
-		packed, reads = c.pack(g), 0
+		if packed, reads = c.pack(g), 0; packed == nil && t.refusal == nil {
+			reads = unpackable
+		}
 	}
 	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupSubkeysAt+len(packed)), uint64(r.Revision))
 	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
 	return packed
 }
 
-// pack reads the children of one tree node from the engine and returns them packed into one value for the cache, or
+// pack reads the subkeys of a group from the engine and returns them packed into one value for the cache, or
 // nil. They count as one subkey toward the read limits. That one check comes after the scan, and also verifies that the
 // shard's state has not changed meanwhile.
 func (c *elements) pack(g collection.Group) []byte {
