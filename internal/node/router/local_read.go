@@ -104,6 +104,9 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	// A read of a collection checks that r.current is still published, so that its subkeys come from one state.
 	r.answers.Guard(r)
 	r.answers.Borrow(r.Lender)
+	if r.batch.Receiver != nil {
+		r.answers.EncodeAs(r.batch.Receiver.Encoding())
+	}
 	// A peer's forward must not block its connection, so the size of its reads is limited.
 	if r.batch.brief {
 		r.answers.StopLongReads()

@@ -2,10 +2,12 @@ package command
 
 import "github.com/katakv/katakv/internal/store/collection"
 
-// Sink takes the elements of a reply one by one, so that the reply need not fit into memory.
+// Sink takes the elements of a reply one by one, and encodes them for the client at once.
 type Sink interface {
 	// Emit takes the next element of a reply of a kind, and keeps none of its memory. A failure refuses the command.
 	Emit(kind ReplyKind, element Reply)
+	// EmitBulk is Emit for a string.
+	EmitBulk(kind ReplyKind, element []byte)
 }
 
 // Array builds a command's whole reply from elements that the command passes over. It streams them to the [Sink] if
@@ -20,7 +22,7 @@ type Array struct {
 
 // NewArray begins a reply of a kind that has elements. expected is the number of values, as far as it is known.
 func NewArray(tx Tx, kind ReplyKind, expected int) Array {
-	a := Array{tx: tx, sink: tx.Sink(), reply: Reply{Kind: kind}, expected: expected}
+	a := Array{tx: tx, sink: tx.Sink(expected), reply: Reply{Kind: kind}, expected: expected}
 	if a.sink == nil && expected > 0 && tx.Hold(expected*collection.ValueBytes) {
 		a.reply.Array = make([]Reply, 0, min(expected, collection.MaxExpected))
 	}
@@ -30,7 +32,7 @@ func NewArray(tx Tx, kind ReplyKind, expected int) Array {
 // AddBulk adds a copy of a string.
 func (a *Array) AddBulk(b []byte) {
 	if a.sink != nil {
-		a.sink.Emit(a.reply.Kind, BulkReply(b))
+		a.sink.EmitBulk(a.reply.Kind, b)
 	} else if a.hold(len(b)) {
 		a.reply.Array = append(a.reply.Array, BulkReply(append([]byte{}, b...)))
 	}

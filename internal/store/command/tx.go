@@ -47,7 +47,8 @@ type Tx interface {
 	// Hold is [collection.Meter.Hold].
 	Hold(bytes int) bool
 	// Sink returns where the elements of the command's reply go, for [Array]; nil: into the reply itself.
-	Sink() Sink
+	// expected is their number, as far as it is known.
+	Sink(expected int) Sink
 
 	// Collection returns the elements of a key that holds a collection of type t. For an absent key it returns an empty
 	// collection; the key exists once elements are written.

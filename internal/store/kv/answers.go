@@ -26,7 +26,7 @@ func NewAnswers(r engine.Reader) Answers { return Answers{tx: tx{view: view{read
 
 // From resets a to the state that [NewAnswers] returns, but reuses its buffers.
 func (a *Answers) From(r engine.Reader) {
-	a.tx, a.recent = tx{view: view{reader: r}, key: a.tx.key, random: a.tx.random}, nil
+	a.tx, a.recent = tx{view: view{reader: r}, key: a.tx.key, random: a.tx.random, encoder: a.tx.encoder}, nil
 }
 
 // SetRecent is for reads with a ShardState that may be older than what the reader holds: recent belongs to the state in
@@ -63,6 +63,9 @@ func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 
 // Borrow makes reads take their memory from l. If that has too little, [TakesTooLong] is true of the reply.
 func (a *Answers) Borrow(l Lender) { a.tx.meter.lender = l }
+
+// EncodeAs lets reads return [command.Spooled] replies in a client's encoding, as if their operations named it.
+func (a *Answers) EncodeAs(e command.Encoding) { a.tx.encoding = e }
 
 // StopLongReads limits how much of collections is read, so that other requests do not wait for long. If a command needs
 // more, [TakesTooLong] is true of its reply.

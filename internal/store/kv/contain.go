@@ -29,10 +29,14 @@ func (t *tx) call(op *command.Operation) command.Reply {
 		if cause := recover(); cause != nil {
 			panics.Report(op.Spec.FullName(), cause)
 			t.refuse(errAbandoned)
+			t.encoder = nil // it may hold a part of the reply
 		}
 	}()
 	held := t.meter.held
 	reply := op.Spec.Exec(t, op.Args)
+	if t.encoder != nil {
+		t.encoder.finish(&reply)
+	}
 	t.meter.held, returned = held+reply.Bytes(), true // all else that the command has held is garbage now
 	return reply
 }

@@ -41,11 +41,19 @@ func (a *Answers) ReadSpooled(m *ShardState, op *command.Operation, s Spooler) c
 }
 
 // Sink implements [command.Tx].
-func (t *tx) Sink() command.Sink {
-	if t.spooler == nil {
-		return nil
+func (t *tx) Sink(expected int) command.Sink {
+	switch {
+	case t.spooler != nil:
+		return t
+	case t.beginEncoding(expected):
+		return t.encoder
 	}
-	return t
+	return nil
+}
+
+// EmitBulk implements [command.Sink].
+func (t *tx) EmitBulk(kind command.ReplyKind, element []byte) {
+	t.Emit(kind, command.BulkReply(element))
 }
 
 // Emit implements [command.Sink].

@@ -23,6 +23,9 @@ type tx struct {
 	eval    *Evaluator // nil if commands may only read
 	sandbox *Sandbox   // nil in a shard
 	spooler Spooler    // nil unless the reply is spooled
+	encoder *encoder   // nil until a reply is encoded in memory
+	// encoding is that of the operations without an [command.Operation.Encoding].
+	encoding command.Encoding
 
 	verdict
 	view   view

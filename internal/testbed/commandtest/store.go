@@ -431,4 +431,4 @@ func (s *Store) Peek(key []byte, from, to int) []byte { return s.Read(key, from,
 func (*Store) Hold(int) bool { return true }
 
 // Sink implements [command.Tx].
-func (*Store) Sink() command.Sink { return nil }
+func (*Store) Sink(int) command.Sink { return nil }

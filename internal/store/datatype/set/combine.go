@@ -32,9 +32,7 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 				if err != nil {
 					return command.ErrorReply(err)
 				}
-				reply := command.TextsReply(combine(sets))
-				reply.Kind = command.ReplySet
-				return reply
+				return combinedReply(tx, combine(sets))
 			},
 			Summary: "Returns " + result,
 		},
@@ -52,6 +50,18 @@ func setAlgebraSpecs(name, result, cost string, combine func([]*collection.Map) 
 			Summary: "Stores " + result + " in the destination, and returns its size",
 		},
 	}
+}
+
+// combinedReply returns a set of members, whose memory the command has charged.
+func combinedReply(tx command.Tx, members [][]byte) command.Reply {
+	sink := tx.Sink(len(members))
+	if sink == nil {
+		return command.Reply{Kind: command.ReplySet, Array: command.TextsReply(members).Array}
+	}
+	for _, member := range members {
+		sink.EmitBulk(command.ReplySet, member)
+	}
+	return command.Reply{Kind: command.ReplySet}
 }
 
 // openSets opens the input sets of a command such as SINTER. An absent key is an empty set, and a key of another type

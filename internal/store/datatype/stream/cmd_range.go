@@ -2,6 +2,7 @@ package stream
 
 import (
 	"math"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
@@ -107,13 +108,23 @@ func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
 	if down {
 		visit = s.Descend
 	}
-	sink := tx.Sink()
+	most := int64(s.size)
+	if o.count > 0 {
+		most = min(most, o.count)
+	}
+	sink := tx.Sink(int(most))
 	if sink == nil {
 		return entriesReply(s, visit, o.from, o.to, o.count)
 	}
-	left := o.count
+	// The sink keeps nothing, so all entries share one reply.
+	left, parts := o.count, []command.Reply{{Kind: command.ReplyBulk}, {Kind: command.ReplyArray}}
+	id, fields := &parts[0], &parts[1]
 	visit(o.from, o.to, func(e Entry) bool {
-		sink.Emit(command.ReplyArray, entryReply(e))
+		id.Bulk, fields.Array = e.ID.AppendText(id.Bulk[:0]), slices.Grow(fields.Array[:0], len(e.Fields))
+		for _, text := range e.Fields {
+			fields.Array = append(fields.Array, command.BulkReply(text))
+		}
+		sink.Emit(command.ReplyArray, command.Reply{Kind: command.ReplyArray, Array: parts})
 		left--
 		return left != 0
 	})
