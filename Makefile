@@ -22,7 +22,7 @@ PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 # BASE_IMAGE replaces the base of the image katakv-redis, which is Alpine.
 BASE_IMAGE ?=
 
-.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -133,10 +133,27 @@ redis-suite:
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
 
+COMMAND_BENCHMARK = $(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands
+SERVERS ?= everysec,redis-server:KATAKV_SYNC=everysec
+
 ## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; six minutes.
 ## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'
 bench-commands:
-	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands $(ARGS)
+	$(COMMAND_BENCHMARK) $(ARGS)
+
+## bench-typical: 24 workloads, mostly reads, on katakv redis-server, compared with Redis 8.8 with everysec; three minutes.
+## SERVERS selects, as in SERVERS=everysec,redis-server@/path/to/katakv:KATAKV_SYNC=everysec:GOMAXPROCS=16
+bench-typical:
+	$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) $(ARGS)
+
+## bench-slow-disk: SET on the same servers while strace delays each sync by 2 ms, then by 8 ms; a minute
+bench-slow-disk:
+	for delay in 2ms 8ms; do echo "$$delay per sync"; \
+		$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) -rows 'SET$$' -sync-delay $$delay $(ARGS) || exit; done
+
+## bench-small: CPU time, bytes written and memory of the same servers under a small application; half an hour, or less with ARGS='-scale 0.2'
+bench-small:
+	$(COMMAND_BENCHMARK) -suite small -servers $(SERVERS) $(ARGS)
 
 ## bench-json: JSON.SET and JSON.GET compared with SET and GET, and JSON.NUMINCRBY in a large and a small document; two minutes
 bench-json:

@@ -5,7 +5,9 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,22 +19,27 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 var (
 	benchCommands = flag.Bool("bench-commands", false, "run TestCommandBenchmark")
 	benchServers  = flag.String("servers", "always,1,always+2,3x1,3",
-		"what TestCommandBenchmark compares with the first: Redis's APPENDFSYNC[+REPLICAS], or NODES[xSHARDS][@BINARY]")
-	benchCPU    = flag.Bool("cpu", false, "show CPU time relative to the first server, instead of throughput")
-	benchRows   = flag.String("rows", "", "a regular expression that selects the rows of TestCommandBenchmark")
-	benchRounds = flag.Int("rounds", 3, "how often TestCommandBenchmark measures each row")
+		"what TestCommandBenchmark compares with the first: Redis's APPENDFSYNC[+REPLICAS], NODES[xSHARDS][@BINARY], "+
+			"or redis-server[@BINARY] for katakv redis-server; KataKV's may be followed by :VARIABLE=VALUE, repeatedly")
+	benchSuite     = flag.String("suite", "writes", "the workloads of TestCommandBenchmark: writes, typical or small")
+	benchScale     = flag.Float64("scale", 1, "multiplies the number of requests of TestCommandBenchmark")
+	benchSyncDelay = flag.Duration("sync-delay", 0, "simulate a slow disk: strace delays each sync of the servers")
+	benchCPU       = flag.Bool("cpu", false, "show CPU time relative to the first server, instead of throughput")
+	benchRows      = flag.String("rows", "", "a regular expression that selects the rows of TestCommandBenchmark")
+	benchRounds    = flag.Int("rounds", 3, "how often TestCommandBenchmark measures each row")
 )
 
 // baselineDir has the programs of Redis 8.8, the baseline of all benchmarks.
 const baselineDir = "../../.bin/servers/redis/bin/"
 
-// commandRow is one run of redis-benchmark with 50 connections.
+// commandRow is one run of redis-benchmark with 50 connections, unless args has -c.
 type commandRow struct {
 	name     string
 	requests int
@@ -92,8 +99,9 @@ func sampleSince(t *testing.T, to target, before []time.Duration, perSecond floa
 	return s
 }
 
-// TestCommandBenchmark is `make bench-commands`. The servers take turns in each round, so that a drift of the machine
-// affects them alike. It fails on error replies; throughput is only reported.
+// TestCommandBenchmark is `make bench-commands`, and with other flags bench-typical, bench-slow-disk and bench-small.
+// The servers take turns in each round, so that a drift of the machine affects them alike. It fails on error replies;
+// throughput is only reported.
 func TestCommandBenchmark(t *testing.T) {
 	if !*benchCommands {
 		t.Skip("needs -bench-commands")
@@ -103,19 +111,35 @@ func TestCommandBenchmark(t *testing.T) {
 	for i, name := range names {
 		servers[i] = startBenchServer(t, name)
 	}
+	columns := fmt.Sprintf("%s |\n|%s", strings.Join(names, " | "), strings.Repeat(" --- |", len(names)+1))
+	rows, clientRows := commandRows, latencyRows
+	switch *benchSuite {
+	case "writes":
+	case "typical":
+		rows, clientRows = typicalRows, typicalClientRows
+		for _, to := range servers {
+			loadTypicalData(t, to)
+		}
+	case "small":
+		fmt.Println("| cost |", columns)
+		compareSmallApplication(t, servers)
+		return
+	default:
+		t.Fatalf("unknown -suite %q", *benchSuite)
+	}
 	compared := "Throughput"
 	if *benchCPU {
 		compared = "CPU time"
 	}
 	fmt.Printf("%s relative to the first server: median (min to max); CPU time per operation (of the leader).\n\n", compared)
-	fmt.Printf("| command | %s |\n|%s\n", strings.Join(names, " | "), strings.Repeat(" --- |", len(names)+1))
+	fmt.Println("| command |", columns)
 	table := ratioTable{logSums: make([]float64, len(servers))}
-	for _, row := range commandRows {
+	for _, row := range rows {
 		if selected.MatchString(row.name) {
 			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
 		}
 	}
-	if name := "BullMQ, 4 workers"; selected.MatchString(name) {
+	if name := "BullMQ, 4 workers"; *benchSuite == "writes" && selected.MatchString(name) {
 		table.addRow(name, startBullMQ(t, servers))
 	}
 	if table.rows > 0 {
@@ -125,18 +149,24 @@ func TestCommandBenchmark(t *testing.T) {
 		}
 		fmt.Println()
 	}
-	for _, row := range latencyRows {
+	for _, row := range clientRows {
 		if selected.MatchString(row.name) {
 			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
 		}
 	}
 }
 
-// latencyRows have one write under way at a time, so they measure latency. The geometric mean leaves them out.
-var latencyRows = []struct {
+// scaled applies -scale to a number of requests.
+func scaled(requests int) int { return max(int(float64(requests)**benchScale), 1) }
+
+// clientRow is a workload that redis-benchmark cannot generate.
+type clientRow struct {
 	name    string
 	measure func(*testing.T, target) sample
-}{
+}
+
+// latencyRows have one write under way at a time, so they measure latency. The geometric mean leaves them out.
+var latencyRows = []clientRow{
 	{"serial BullMQ add", func(t *testing.T, to target) sample { return addSerially(t, to, "serial") }},
 	{"serial BullMQ add, hash tag", func(t *testing.T, to target) sample { return addSerially(t, to, "{serial}") }},
 	{"WATCH of one key by 10 clients", incrementWatched},
@@ -202,25 +232,75 @@ func startBenchServer(t *testing.T, name string) target {
 		count, _ := strconv.Atoi(replicas) // none if it is empty
 		return startBenchRedis(t, policy, count)
 	}
-	size, binary, _ := strings.Cut(name, "@")
+	parts := strings.Split(name, ":")
+	size, binary, _ := strings.Cut(parts[0], "@")
+	command := append(parts[1:], katakvProgram(t, binary))
+	if size == "redis-server" {
+		server := startLaunched(t, append(command, size), benchDirectives("everysec"))
+		waitFor(t, server.Addr, func(client *redis.Client) bool { return client.DBSize(t.Context()).Err() == nil })
+		return target{plain: []string{server.Addr}, pids: []int{server.Process.Pid}}
+	}
 	nodes, shards, hasShards := strings.Cut(size, "x")
 	args := []string{"--nodes", nodes}
 	if hasShards {
 		args = append(args, "--shards", shards)
 	}
-	to, _ := startKatakvBinary(t, binary, args...)
+	to, _ := startKatakvBinary(t, launcher(t, command), args...)
 	return to
+}
+
+// launcher returns a script that executes a command, which may begin with variables, on the disk of -sync-delay. The
+// command keeps the script's process id.
+func launcher(t *testing.T, command []string) (path string) {
+	script := "#!/bin/sh\nexec"
+	if *benchSyncDelay > 0 {
+		// Asynchronous writes cannot be delayed. Without them, KataKV calls fdatasync.
+		script += fmt.Sprintf(" %s -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync,io_submit"+
+			" -e inject=io_submit:error=ENOSYS -e inject=fsync,fdatasync:delay_exit=%d",
+			require.Tool(t, "strace"), benchSyncDelay.Microseconds())
+	}
+	script += " env"
+	for _, word := range command {
+		script += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	path = filepath.Join(t.TempDir(), "server")
+	if err := os.WriteFile(path, []byte(script+` "$@"`), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// startLaunched runs a command with the options of redis-server through a launcher, until the test ends.
+func startLaunched(t *testing.T, command, args []string) *redisproc.Server {
+	server, err := redisproc.Start(t.Context(), launcher(t, command), t.TempDir(), require.FreePort(t), args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { server.Stop(callTimeout) })
+	return server
+}
+
+// benchDirectives returns the options of a redis-server. Only the suite of writes departs from Redis's defaults.
+func benchDirectives(policy string) []string {
+	args := []string{"--appendonly", "yes", "--appendfsync", policy}
+	if *benchSuite == "writes" {
+		return append(args, "--hz", "500", "--auto-aof-rewrite-percentage", "0")
+	}
+	return append(args, "--save", "3600 1 300 100 60 10000")
 }
 
 // startBenchRedis starts a primary and its replicas, all with an AOF. The primary does not wait for its replicas.
 func startBenchRedis(t *testing.T, policy string, replicas int) target {
 	t.Helper()
 	to := target{redis: true}
-	args := []string{
-		"--appendonly", "yes", "--appendfsync", policy, "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
-	}
+	args := append(benchDirectives(policy), "--repl-diskless-sync-delay", "0")
 	for i := range 1 + replicas {
-		address := require.LatestRedis(t, args...)
+		var address string
+		if *benchCommands {
+			address = startLaunched(t, []string{baselineDir + "redis-server"}, args).Addr
+		} else {
+			address = require.LatestRedis(t, args...)
+		}
 		waitFor(t, address, func(client *redis.Client) bool {
 			info := client.InfoMap(t.Context())
 			pid, err := strconv.Atoi(info.Item("Server", "process_id"))
@@ -243,17 +323,18 @@ func (r *commandRow) measure(t *testing.T, to target) sample {
 		runRedisBenchmark(t, to, "-P 64 "+r.fill)
 	}
 	before := cpuTimes(t, to.pids)
-	perSecond := runRedisBenchmark(t, to, fmt.Sprint("-n ", r.requests, " ", r.args))
-	return sampleSince(t, to, before, perSecond, r.requests)
+	perSecond := runRedisBenchmark(t, to, fmt.Sprint("-n ", scaled(r.requests), " ", r.args))
+	return sampleSince(t, to, before, perSecond, scaled(r.requests))
 }
 
 // runRedisBenchmark returns the requests per second. The program exits with an error at the first error reply.
 func runRedisBenchmark(t *testing.T, to target, args string) float64 {
 	cmd := exec.Command(baselineDir+"redis-benchmark", strings.Fields("--csv -u redis://"+to.plain[0]+" "+args)...)
-	cmd.Stderr = t.Output()
+	var warnings strings.Builder // they would break up the table
+	cmd.Stderr = &warnings
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("redis-benchmark %s: %v", args, err)
+		t.Fatalf("redis-benchmark %.200s: %v\n%s", args, err, &warnings)
 	}
 	// The first column is the command, whose quotes are not escaped, so the second one is found from the end.
 	header, row, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")

@@ -116,11 +116,10 @@ func startKatakv(t *testing.T, args ...string) (to target, dir string) {
 	return startKatakvBinary(t, "", args...)
 }
 
-// startKatakvBinary is startKatakv with another build of the program, unless binary is empty.
-func startKatakvBinary(t *testing.T, binary string, args ...string) (to target, dir string) {
+// katakvProgram returns binary or $KATAKV_BIN. If both are empty, it builds the program.
+func katakvProgram(t *testing.T, binary string) string {
 	t.Helper()
-	binary, dir = cmp.Or(binary, os.Getenv("KATAKV_BIN")), filepath.Join(t.TempDir(), "data")
-	if binary == "" {
+	if binary = cmp.Or(binary, os.Getenv("KATAKV_BIN")); binary == "" {
 		binary = filepath.Join(t.TempDir(), "katakv")
 		build := exec.Command("go", "build", "-trimpath", "-o", binary, "./cmd/katakv")
 		build.Dir = "../.."
@@ -128,6 +127,13 @@ func startKatakvBinary(t *testing.T, binary string, args ...string) (to target, 
 			t.Fatalf("build katakv: %v\n%s", err, out)
 		}
 	}
+	return binary
+}
+
+// startKatakvBinary is startKatakv with another build of the program, unless binary is empty.
+func startKatakvBinary(t *testing.T, binary string, args ...string) (to target, dir string) {
+	t.Helper()
+	binary, dir = katakvProgram(t, binary), filepath.Join(t.TempDir(), "data")
 	up := exec.Command(binary, append([]string{"up", "--json", "--data", dir}, args...)...)
 	up.Stderr = t.Output()
 	stdout, err := up.StdoutPipe()
