@@ -199,7 +199,7 @@ func (r *Replica) trimWindow() {
 		limit = needed
 	}
 	r.raft.window.trim(uint64(limit), max(r.cfg.WindowBytes, r.windowLimit))
-	if budget := r.cfg.WindowBytes / commonShare; r.raft.window.bytes > budget {
+	if budget := min(r.cfg.WindowBytes/commonShare, maxCommonBytes); r.raft.window.bytes > budget {
 		r.raft.updateCommonIndex()
 		r.raft.window.trimCommon(uint64(limit), budget)
 	}

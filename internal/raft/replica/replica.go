@@ -37,8 +37,8 @@ const (
 	// after it.
 	windowSlack = 4
 	// commonShare is the share of a window's budget, as a divisor, for entries that all members have. They are kept
-	// only so that the window is trimmed in larger steps.
-	commonShare = 16
+	// only so that the window is trimmed in larger steps, for which maxCommonBytes is enough.
+	commonShare, maxCommonBytes = 16, 512 << 10
 )
 
 // Config holds the settings of a replica.

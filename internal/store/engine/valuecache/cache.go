@@ -192,3 +192,11 @@ func (c *Cache) Sweep() bool {
 	}
 	return false
 }
+
+// Shrink frees the memory of replaced and deleted values in segments that hold little. A large cache has thousands of
+// segments, so a few short-lived keys would otherwise leave many megabytes behind. It evicts nothing.
+func (c *Cache) Shrink() {
+	for i := range c.segments {
+		c.segments[i].shrink()
+	}
+}

@@ -83,6 +83,9 @@ func (r *raced) write(rng *rand.Rand, i int) {
 		r.cache.DeleteRange(engine.Span{Start: racedKey(i), End: racedKey(i + 1)})
 	}
 	r.done[i].Store(n)
+	if rng.IntN(100) == 0 {
+		r.cache.Shrink()
+	}
 	if rng.IntN(4) == 0 {
 		runtime.Gosched()
 	}
@@ -115,6 +118,26 @@ func add(c *valuecache.Cache, key, value string) {
 func has(c *valuecache.Cache, key string) bool {
 	value, _ := c.Get([]byte(key))
 	return value != nil
+}
+
+func TestShrinkFreesDeletedValues(t *testing.T) {
+	const keys, kept, valueBytes = 1000, 100, 2000
+	c := valuecache.New(4 << 30)
+	empty := c.Stats().Bytes
+	for i := range keys {
+		if add(c, fmt.Sprint("key", i), string(make([]byte, valueBytes))); i >= kept {
+			c.Delete(fmt.Append(nil, "key", i))
+		}
+	}
+	c.Shrink()
+	if got := c.Stats().Bytes - empty; got > 2*kept*valueBytes {
+		t.Errorf("%d values of %d bytes take %d", kept, valueBytes, got)
+	}
+	for i := range keys {
+		if got := has(c, fmt.Sprint("key", i)); got != (i < kept) {
+			t.Fatalf("key %d is cached: %t", i, got)
+		}
+	}
 }
 
 func TestCacheKeepsWhatIsRead(t *testing.T) {

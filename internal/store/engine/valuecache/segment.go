@@ -34,9 +34,10 @@ type segment struct {
 	// buckets is the hash table; entries is the number of entries in it.
 	buckets []bucket
 	entries int
-	// chunks is a ring with capacity for as many as the budget allows.
-	chunks         []chunk
-	oldest, newest int
+	// chunks is a ring with capacity for as many as the budget allows, ringChunks. Until the segment needs a second
+	// chunk, the ring has only one element: full rings would take megabytes in a large, empty cache.
+	chunks                     []chunk
+	oldest, newest, ringChunks int
 	// chunksBytes is the size of all chunks, removedBytes that of the removed entries in them.
 	chunksBytes, removedBytes, budget int
 	// hits and misses count calls of get.
@@ -71,8 +72,8 @@ func tagOf(hash uint32) place { return place(hash*0x9E3779B1) >> positionBits <<
 func (p place) has(tag place) bool { return p>>positionBits<<positionBits == tag && p != 0 }
 
 func (s *segment) init(budget int, d *deletions) {
-	s.deletions, s.budget = d, budget
-	s.buckets, s.chunks = make([]bucket, 1), make([]chunk, budget/chunkBytes+2)
+	s.deletions, s.budget, s.ringChunks = d, budget, budget/chunkBytes+2
+	s.buckets, s.chunks = make([]bucket, 1), make([]chunk, 1)
 }
 
 // lock locks the segment, and applies the range deletions that the cache has recorded since the segment was last used.
@@ -231,6 +232,18 @@ func (s *segment) put(hash uint32, key, value []byte) entry {
 	return s.append(hash, key, value)
 }
 
+// shrink frees the unused memory of a segment that has one chunk, if that is at most half full of live entries.
+func (s *segment) shrink() {
+	s.lock()
+	defer s.mu.Unlock()
+	live := len(s.chunks[s.newest]) - s.removedBytes
+	if s.entries == 0 {
+		s.clear()
+	} else if s.oldest == s.newest && 2*live <= s.chunksBytes {
+		s.replaceOnlyChunk(live)
+	}
+}
+
 // replaceOnlyChunk compacts the segment's only chunk: it copies the live entries to a new chunk of the given size, and
 // updates their positions in the hash table. The old chunk is not reused, because readers may still hold its values.
 func (s *segment) replaceOnlyChunk(size int) {
@@ -298,6 +311,7 @@ func (s *segment) remove(p *place) entry {
 // new one.
 func (s *segment) addChunk(n int) {
 	if s.chunksBytes > 0 {
+		s.chunks = append(s.chunks, make([]chunk, s.ringChunks-len(s.chunks))...)
 		s.newest = (s.newest + 1) % len(s.chunks)
 	}
 	size := chunkBytes
