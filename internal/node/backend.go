@@ -163,7 +163,7 @@ func (n *Node) openEngine(m *backend) error {
 	if m.engine, err = pebble.Open(n.dir.StatePath(), options); err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
-	m.flusher = &flusher{backend: m, gate: n.Doze, wake: make(chan struct{}, 1)}
+	m.flusher = &flusher{backend: m, disk: &n.disk, gate: n.Doze, wake: make(chan struct{}, 1)}
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 const (
 	// The interval between measurements of the free space is the time in which writes at fillBytesPerSecond would use
 	// up the spendable space, within these limits.
-	minDiskInterval, maxDiskInterval = 20 * time.Millisecond, 250 * time.Millisecond
+	minDiskInterval, maxDiskInterval = 20 * time.Millisecond, 200 * time.Millisecond
 	fillBytesPerSecond               = 2 << 30
 
 	// freeSpaceAdvice ends the last log message of a node whose disk is full.
@@ -65,6 +65,9 @@ func (d *diskWatch) fixedStep() int64 {
 	}
 	return math.MaxInt64
 }
+
+// minGarbage returns the least garbage in the state engine that is worth a compaction.
+func (d *diskWatch) minGarbage() int64 { return min(minGarbageBytes, d.fixedStep()) }
 
 // watchDisk polls the free disk space until the node stops. It reports a nearly full disk to the cores and the other
 // nodes, and stops the node before the disk is full. It polls more often as the space shrinks, so that fast writes

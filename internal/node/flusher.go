@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// flushInterval is the longest time between two flushes of the state engine: otherwise an idle shard would keep old
-	// log segments for ever.
-	flushInterval = 60 * time.Second
+	// flushInterval is the usual time between two flushes of the state engine: otherwise an idle shard would keep old
+	// log segments for ever. rareFlushInterval applies while a flush would free no disk space. With so little data,
+	// each flush soon causes a compaction of all of it, and the two write more than the log does.
+	flushInterval, rareFlushInterval = time.Minute, 5 * time.Minute
 	// logPressureBytes is the size of a log above which the engine is flushed at once. It limits what a restart
 	// must replay and what the log takes on disk.
 	logPressureBytes = 512 << 20
@@ -25,17 +26,19 @@ const (
 // flusher flushes the state engine regularly, and lets the logs delete entries that the engine then has on disk.
 type flusher struct {
 	backend *backend
+	disk    *diskWatch
 	gate    *doze.Gate
 	wake    chan struct{} // has a token when a flush has ended
 }
 
-// run flushes the state engine when a Raft log exceeds logPressureBytes or flushInterval has passed, until stop is
+// run flushes the state engine when a Raft log exceeds logPressureBytes and periodically, until stop is
 // closed. The engine has no write-ahead log, so log entries can be deleted only once their effects are flushed. After
 // each flush run therefore truncates the logs.
 func (f *flusher) run(stop <-chan struct{}) error {
 	pressure := f.gate.NewTicker(logPressureInterval)
 	defer pressure.Stop()
 	last := clock.Monotonic()
+	checked := last
 	for {
 		var err error
 		select {
@@ -46,9 +49,12 @@ func (f *flusher) run(stop <-chan struct{}) error {
 		case <-pressure.Next():
 			// Every flush ends with a token in wake, also those that the engine starts by itself.
 			if now := clock.Monotonic(); f.logTooLarge() {
-				last, err = now, f.backend.engine.Flush()
-			} else if now-last >= flushInterval {
-				last, err = now, f.backend.engine.FlushThrottled()
+				last, checked, err = now, now, f.backend.engine.Flush()
+			} else if now-checked >= flushInterval {
+				if checked = now; now-last >= rareFlushInterval || f.mayFreeSpace() {
+					last, err = now, f.backend.engine.FlushThrottled()
+				}
+				f.backend.engine.ShrinkCaches()
 			}
 		}
 		if err != nil {
@@ -56,6 +62,9 @@ func (f *flusher) run(stop <-chan struct{}) error {
 		}
 	}
 }
+
+// Routed returns how many batches of clients the node has routed: all writes, but no reads under a lease.
+func (n *Node) Routed() uint64 { return n.machine.Routed() }
 
 // EmptyCaches flushes the state engine and drops its caches, so that an idle node can return the memory to the
 // operating system. The work runs in the node's goroutine group, which keeps the engine open. The caller stops waiting
@@ -80,6 +89,18 @@ func (n *Node) EmptyCaches() {
 func (f *flusher) logTooLarge() bool {
 	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
 	return slices.ContainsFunc(f.backend.writers, large)
+}
+
+// mayFreeSpace reports whether a flush may let a log delete a segment, or the reclaimer collect garbage.
+func (f *flusher) mayFreeSpace() bool {
+	bytes := f.backend.engine.Metrics().DiskBytes
+	for _, w := range f.backend.writers {
+		stats := w.stats.Load()
+		if bytes += stats.LiveBytes; stats.Segments > 1 {
+			return true
+		}
+	}
+	return bytes >= f.disk.minGarbage()
 }
 
 // release lets each log delete the entries whose effects the engine has flushed.

@@ -74,7 +74,7 @@ func (r *reclaimer) collect(ctx context.Context) error {
 			continue
 		}
 		err := collector.Collect(ctx, pebble.CollectOptions{
-			MinBytes: min(minGarbageBytes, d.fixedStep()), SpareBytes: r.spareBytes, UnderLoad: d.tight(),
+			MinBytes: d.minGarbage(), SpareBytes: r.spareBytes, UnderLoad: d.tight(),
 		})
 		if err != nil && ctx.Err() == nil {
 			return err

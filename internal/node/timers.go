@@ -16,7 +16,7 @@ const _ = uint64(machine.DozeInterval - doze.Interval)
 
 // runClock drives the node's timers until the node stops: the Raft ticks, and the router's deadlines and gossip.
 func (n *Node) runClock() {
-	ticks := clock.NewTicker(n.cfg.TickInterval)
+	ticks := n.Doze.NewTicker(n.cfg.TickInterval)
 	defer ticks.Stop()
 	routes := clock.NewTimer(machine.RouterInterval)
 	defer routes.Stop()
@@ -28,7 +28,7 @@ func (n *Node) runClock() {
 		select {
 		case <-n.group.Stopped():
 			return
-		case <-ticks.C:
+		case <-ticks.Next():
 			tick()
 		// A client waits for this node to confirm a new cluster map. CheckDeadlines sends that gossip.
 		case <-n.announced:
@@ -44,7 +44,6 @@ func (n *Node) runClock() {
 				tick()
 				n.machine.CheckDeadlines()
 			}
-			ticks.Reset(n.cfg.TickInterval)
 			routes.Reset(machine.RouterInterval)
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	copyInterval = time.Second
 
 	// sizeInterval is the shortest time between two measurements of the replicas' sizes. Sizes change with flushes, at
-	// least one a minute while there are writes.
+	// least one a minute while there are writes, unless the node has only a few megabytes.
 	sizeInterval = 15 * time.Second
 
 	// sizeStep is how much the size of the whole engine must have changed for a new measurement: far less than a shard

@@ -1,8 +1,8 @@
-// Package doze lets the periodic work of an idle process share a few wake-ups.
+// Package doze lets the periodic work of a process share a few wake-ups, each of which costs more than the work.
 //
 // While a [Gate] is dozing, the timers that go through it fire together, at multiples of [Interval]. Periodic work is
-// slowed down but never stopped. When the dozing ends, timers with a shorter period fire at once. Otherwise the gate
-// changes nothing.
+// slowed down but never stopped. When the dozing ends, timers with a shorter period fire at once. While the process is
+// awake, timers keep their periods, and those that are multiples of [Beat] fire together.
 //
 // # Concurrency
 //

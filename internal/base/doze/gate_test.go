@@ -55,3 +55,29 @@ func TestWakingEndsShortSleeps(t *testing.T) {
 		t.Error("the sleep goes on")
 	}
 }
+
+func TestTimersShareWakeUps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate doze.Gate
+		first := <-gate.NewTicker(doze.Beat).Next()
+		time.Sleep(doze.Beat / 3) // virtual time
+		gate.Sleep(nil, 2*doze.Beat)
+		if got := time.Since(first); got != 2*doze.Beat {
+			t.Errorf("the sleep ended %v after a tick, want two beats", got)
+		}
+	})
+}
+
+func TestBusyCallerKeepsItsTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ticker := new(doze.Gate).NewTicker(doze.Beat)
+		<-ticker.Next()
+		ticker.Next()
+		time.Sleep(doze.Beat * 3 / 2) // virtual time
+		ticker.Next()
+		began := time.Now()
+		if <-ticker.Next(); time.Since(began) != 0 {
+			t.Errorf("waited %v for an overdue tick", time.Since(began))
+		}
+	})
+}

@@ -15,7 +15,7 @@ const (
 	// It is below the read timeouts of common clients.
 	ackTimeout = time.Second
 	// tickInterval is how often the exchange checks for timeouts and for changed peers.
-	tickInterval = ackTimeout / 4
+	tickInterval = ackTimeout / 5
 	// maxUpdatePatternBytes ends an update, so that it does not delay the forwarded requests on its connection.
 	maxUpdatePatternBytes = 256 << 10
 )

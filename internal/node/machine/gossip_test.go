@@ -57,7 +57,8 @@ func start(t *testing.T, nodes int) (*machine.Machine, *host) { return startAs(t
 
 func startAs(t *testing.T, self katakv.NodeID, nodes int) (*machine.Machine, *host) {
 	t.Helper()
-	clusterMap, err := placement.Bootstrap(1, make([]placement.Node, nodes), 1, placement.Settings{Replicas: 3})
+	settings := placement.Settings{Replicas: min(nodes, 3)}
+	clusterMap, err := placement.Bootstrap(1, make([]placement.Node, nodes), 1, settings)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,6 +212,19 @@ func TestGossipRetractsABriefState(t *testing.T) {
 		m.CheckDeadlines()
 		if h.told[2] != c.sends {
 			t.Errorf("%s: gossip was sent: %t, want %t", name, h.told[2], c.sends)
+		}
+	}
+}
+
+func TestOnlySingleNodesStretchShortTimers(t *testing.T) {
+	for nodes, want := range map[int][2]time.Duration{
+		1: {100 * time.Millisecond, 100 * time.Millisecond},
+		3: {machine.RouterInterval, liveness.ProbeInterval},
+	} {
+		m, h := start(t, nodes)
+		deadlines, pulse := m.CheckDeadlines(), m.Pulse()-h.Boot()
+		if got := [2]time.Duration{deadlines.Round(time.Millisecond), pulse.Round(time.Millisecond)}; got != want {
+			t.Errorf("%d nodes: got the delays %v, want %v", nodes, got, want)
 		}
 	}
 }

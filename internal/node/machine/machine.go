@@ -187,7 +187,7 @@ func (m *Machine) Tick(interval time.Duration) {
 	own := m.host.Own()
 	m.checkGossip(&own)
 	t, disk, reindexing := m.host.Topology(), own.Disk(), own.Reindexing
-	self, alone := t.Self, t.Map != nil && len(t.Map.Nodes) == 1
+	self, alone := t.Self, isAlone(t)
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
 		c.Put(Event{tick: true, Do: func(state *core.Core) error {
@@ -204,7 +204,7 @@ func (m *Machine) Tick(interval time.Duration) {
 }
 
 // CheckDeadlines runs the node's periodic routing work: it lets the router retry and time out requests, and sends
-// gossip if that is due. It returns the delay until the next call, which is longer while the node gets no requests.
+// gossip if that is due. It returns the delay until the next call, which is longer while the node has little to do.
 func (m *Machine) CheckDeadlines() (next time.Duration) {
 	soon := false
 	next = RouterInterval
@@ -218,7 +218,10 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 		r.Tick(m.host.Monotonic())
 		m.considerDozing(r, m.host.Monotonic())
 		// The node is resting once this count of requests has not changed for idleAfter.
-		if m.use.record(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
+		m.use.record(r.Taken()+m.host.Answered(), m.host.Monotonic())
+		if m.dozing.sparse(r) {
+			next = m.untilSharedWakeUp()
+		} else if m.use.resting {
 			next = idleInterval
 		}
 		// Changed shard sizes, which a shared memory limit needs, cause gossip at most once in each usageInterval.
@@ -236,6 +239,13 @@ func (m *Machine) Refused() uint64 {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	return m.router.Refused()
+}
+
+// Routed returns how many batches of clients the router has taken.
+func (m *Machine) Routed() uint64 {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	return m.router.Taken()
 }
 
 // Conflicts returns the keys for which this node's transactions have competed most.

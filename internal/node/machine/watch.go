@@ -94,15 +94,15 @@ const progressLimit = 500 * time.Millisecond
 func (m *Machine) Pulse() (next time.Duration) {
 	next = m.host.Boot() + liveness.ProbeInterval
 	m.locks.Router.Lock()
-	resting, dozed := m.use.resting, m.dozing.sincePulse
-	m.dozing.sincePulse = m.dozing.on
+	alone := isAlone(m.router.Topology())
+	resting, excused := m.use.resting, m.dozing.takePulseDelay(alone)
 	m.locks.Router.Unlock()
 	m.Watch(func(w *liveness.Watch) {
 		if m.coresResponsive(w.ExtendIfDelayed(progressLimit)) {
-			// An idle node probes less often. After dozing, this call is late on purpose, which must not count as a
-			// scheduling delay.
-			if w.SetResting(resting); dozed {
-				w.ExcuseDelay(m.host.Boot(), DozeInterval)
+			// An idle node probes less often. On a single node, this call is late on purpose, which must not count as
+			// a scheduling delay.
+			if w.SetResting(resting); excused > 0 {
+				w.ExcuseDelay(m.host.Boot(), excused)
 			}
 			w.Tick(m.host.Boot())
 			m.compareClocks()
@@ -110,6 +110,9 @@ func (m *Machine) Pulse() (next time.Duration) {
 		}
 	})
 	m.logClockChanges()
+	if alone { // there is no node to probe
+		return m.host.Boot() + m.untilSharedWakeUp()
+	}
 	return next
 }
 

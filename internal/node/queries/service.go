@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/doze"
@@ -20,7 +19,7 @@ import (
 )
 
 // maintainInterval is how often a node looks for new definitions and reports its progress. Searches do not wait for it.
-const maintainInterval = 250 * time.Millisecond
+const maintainInterval = 2 * doze.Beat
 
 // indexesPerInterval makes a node with many indexes measure their progress less often.
 const indexesPerInterval = 100

@@ -207,6 +207,11 @@ func (r *Router) Tick(now time.Duration) {
 	r.transactions.coordinator.Tick()
 }
 
+// AwaitsTick reports whether a request may need the next Tick in order to proceed, and not only to time out.
+func (r *Router) AwaitsTick() bool {
+	return len(r.parked) > 0 || len(r.unsent.frames) > 0 || r.admission.held > 0 || r.Coordinates()
+}
+
 // Taken returns how many batches of clients, and forwards of them, have arrived.
 func (r *Router) Taken() uint64 { return r.taken }
 
