@@ -39,10 +39,10 @@ const (
 	// leastPercent keeps the garbage collector from running all the time.
 	leastPercent = 4
 
-	// After idleTime without a collection the node has little to do: the runtime itself collects after two minutes.
-	// Then the heap may only grow by idlePercent, so that the runtime returns the rest to the system.
-	idleTime    = 100 * time.Second
-	idlePercent = 25
+	// The heap needs no more headroom than the process allocates in rareInterval: collections that are so rare cost
+	// next to nothing. It may always grow by idlePercent. The runtime returns the rest to the system.
+	rareInterval = 20 * time.Second
+	idlePercent  = 25
 )
 
 // limitHeap configures the Go garbage collector for the node's memory budget. It sets the runtime's memory limit, and
@@ -57,17 +57,19 @@ func limitHeap(memory config.Memory) {
 	if adjusts {
 		debug.SetGCPercent(collectPercent)
 	}
-	last := clock.Monotonic()
+	const allocations = "/gc/heap/allocs:bytes"
+	last, before, recent := clock.Monotonic(), runtimeBytes(allocations), int64(0)
 	afterCollection(func() {
 		live, now := runtimeBytes("/gc/heap/live:bytes"), clock.Monotonic()
-		limit := heapLimit(live, memory)
+		limit, allocated := heapLimit(live, memory), runtimeBytes(allocations)
 		if memory.GoCeilingBytes > memory.GoLimitBytes {
 			debug.SetMemoryLimit(limit)
 		}
 		if adjusts {
-			debug.SetGCPercent(gcPercent(live, limit, now-last))
+			recent = recentBytes(recent, allocated-before, now-last)
+			debug.SetGCPercent(gcPercent(live, limit, recent))
 		}
-		last = now
+		last, before = now, allocated
 	})
 }
 
@@ -84,18 +86,21 @@ func heapLimit(live int64, memory config.Memory) int64 {
 	return min(max(live+live/growthShare, memory.GoLimitBytes), memory.GoCeilingBytes)
 }
 
+// recentBytes estimates how much the process has allocated in the last rareInterval, from the previous estimate and
+// the allocations and time since then. A short burst adds only its own size. Under load, the estimate doubles with each
+// collection until it no longer limits the headroom.
+func recentBytes(previous, allocated int64, since time.Duration) int64 {
+	return int64(float64(previous+allocated) * rareInterval.Seconds() / (rareInterval + since).Seconds())
+}
+
 // gcPercent returns the GOGC value for a heap with live bytes in a process with the given memory limit. GOGC is the
 // headroom, by which the heap may grow before the next collection, as a percentage of the live data. More headroom
-// saves CPU time and costs memory. since is the time between the last two collections.
-func gcPercent(live, limit int64, since time.Duration) int {
+// saves CPU time and costs memory. recent is the result of recentBytes.
+func gcPercent(live, limit, recent int64) int {
 	wanted := min(max(smallHeapBytes-live, live/4*3), max(maxHeadroom, live/headroomDivisor))
 	// Stay below fullPercent of the limit, but keep a minimum headroom, or the collector would run constantly.
 	headroom := max(min(wanted, limit/100*fullPercent-live), min(minHeadroom, limit/minHeadroomDivisor))
-	most := int64(collectPercent)
-	// Rare collections mean that the node is idle. A lower target makes the runtime return memory to the system.
-	if since >= idleTime {
-		most = idlePercent
-	}
+	most := min(max(recent*100/max(live, 1), idlePercent), collectPercent)
 	return int(min(max(headroom*100/max(live, 1), leastPercent), most))
 }
 

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// A process is idle during an idleInterval in which it uses less than 1/idleShare of a CPU.
-	idleInterval, idleShare = time.Second, 100
+	// A process is idle during an idleInterval in which it uses less than 1/idleShare of a CPU, and routes at most
+	// idleBatches, such as the polls of workers. A small application may use less CPU time, but needs its caches.
+	idleInterval, idleShare, idleBatches = time.Second, 100, 8
 	// Memory is released after startIntervals idle intervals the first time, and after loadIntervals from then on:
 	// emptying the caches in every short pause would only make the next requests slower.
 	startIntervals, loadIntervals = 2, 10
@@ -27,18 +28,19 @@ const (
 // idleWatch decides when an idle process releases memory.
 type idleWatch struct {
 	cpu       time.Duration // used until the last step
+	routed    uint64        // batches until the last step
 	intervals int           // idle ones in a row
 	released  int64         // resident bytes after the last release; zero: there was none
 }
 
-// step is called after each idleInterval with the process's total CPU time, and reports whether to release memory to
-// the system now. The first release comes soon after the start. Later ones need a longer idle period and grown resident
-// memory, because a release slows down the next requests.
-func (w *idleWatch) step(cpu time.Duration, resident func() int64) bool {
-	if w.intervals++; cpu-w.cpu > idleInterval/idleShare {
+// step is called after each idleInterval with the process's total CPU time and routed batches, and reports whether to
+// release memory to the system now. The first release comes soon after the start. Later ones need a longer idle period
+// and grown resident memory, because a release slows down the next requests.
+func (w *idleWatch) step(cpu time.Duration, routed uint64, resident func() int64) bool {
+	if w.intervals++; cpu-w.cpu > idleInterval/idleShare || routed-w.routed > idleBatches {
 		w.intervals = 0
 	}
-	w.cpu = cpu
+	w.cpu, w.routed = cpu, routed
 	if w.released == 0 {
 		return w.intervals >= startIntervals
 	}
@@ -57,7 +59,7 @@ func heldBytes() int64 {
 func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 	w := idleWatch{cpu: clock.CPU()}
 	for n.Doze.Sleep(ctx.Done(), idleInterval) {
-		if !w.step(clock.CPU(), heldBytes) {
+		if !w.step(clock.CPU(), n.Routed(), heldBytes) {
 			continue
 		}
 		if small {
@@ -67,6 +69,6 @@ func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 			runtime.GC() // pools keep their buffers for one more collection
 			debug.FreeOSMemory()
 		}
-		w = idleWatch{cpu: clock.CPU(), released: heldBytes()}
+		w = idleWatch{cpu: clock.CPU(), routed: w.routed, released: heldBytes()}
 	}
 }

@@ -17,7 +17,7 @@ func TestIdleWatch(t *testing.T) {
 		if second > 30 && second <= 60 && second%5 == 0 { // bursts with short pauses
 			cpu, resident = cpu+time.Second/2, 150<<20
 		}
-		if w.step(cpu, func() int64 { return resident }) {
+		if w.step(cpu, 0, func() int64 { return resident }) {
 			resident = 30 << 20
 			w, releases = idleWatch{cpu: cpu, released: resident}, append(releases, second)
 		}
@@ -32,6 +32,15 @@ func TestDerivedLimitRises(t *testing.T) {
 	for live, want := range map[int64]int64{60: 120, 150: 200, 900: 600} {
 		if got := heapLimit(live<<20, memory) >> 20; got != want {
 			t.Errorf("%d MiB live: got a limit of %d MiB, want %d", live, got, want)
+		}
+	}
+}
+
+func TestSmallApplicationIsNotIdle(t *testing.T) {
+	var w idleWatch
+	for second := range uint64(2 * loadIntervals) {
+		if w.step(0, 16*(second+1), heldBytes) {
+			t.Fatalf("memory is released after %d s with 16 writes a second", second)
 		}
 	}
 }
