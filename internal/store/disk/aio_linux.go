@@ -86,3 +86,6 @@ func (q *aioQueue) completed(events []event) (int, syscall.Errno) {
 		}
 	}
 }
+
+// dropCachedPages advises the kernel to remove the clean pages of a file from the page cache.
+func dropCachedPages(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) }

@@ -16,3 +16,5 @@ func (*aioQueue) close() {}
 func (*aioQueue) submit([]*request) int { return 0 }
 
 func (*aioQueue) completed([]event) (int, syscall.Errno) { return 0, syscall.ENOSYS }
+
+func dropCachedPages(uintptr) {}

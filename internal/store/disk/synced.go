@@ -38,7 +38,10 @@ func (w *SyncedWriter) Use(f vfs.File) {
 			return
 		}
 	}
-	w.direct = openDirect(f.Fd(), w.queue)
+	if w.direct = openDirect(f.Fd(), w.queue); w.direct != nil {
+		// Linux caches large writes and reads in large units, and each small unsynced write would dirty a whole one.
+		dropCachedPages(f.Fd())
+	}
 }
 
 // WriteAt writes data at an offset and makes it durable: with one direct write if possible, else with an ordinary
@@ -60,10 +63,18 @@ func (w *SyncedWriter) WriteAt(data []byte, offset int64) error {
 	return nil
 }
 
-// WriteUnsynced writes data at an offset through the page cache. The caller syncs the file before the next WriteAt.
+var zeroBlock [blockBytes]byte
+
+// WriteUnsynced is WriteAt through the page cache, without the sync. The caller syncs the file before the next WriteAt.
 func (w *SyncedWriter) WriteUnsynced(data []byte, offset int64) error {
 	if w.direct != nil {
 		w.direct.end = 0 // this write makes the direct writer's copy of the last block stale
+		// Before the kernel changes a part of an uncached block, it reads that from the disk. A whole block avoids it.
+		if last := (offset + int64(len(data)) - 1) / blockBytes * blockBytes; last >= offset {
+			if _, err := w.file.WriteAt(zeroBlock[:], last); err != nil {
+				return fmt.Errorf("clear the block at %d: %w", last, err)
+			}
+		}
 	}
 	if _, err := w.file.WriteAt(data, offset); err != nil {
 		return fmt.Errorf("write %d bytes at %d: %w", len(data), offset, err)

@@ -56,7 +56,11 @@ func TestSyncedWriter(t *testing.T) {
 			for i := range n {
 				want[at+i] = byte(rng.Uint32())
 			}
-			if err := w.WriteAt(want[at:at+n], int64(at)); err != nil {
+			write := w.WriteAt
+			if rng.IntN(3) == 0 {
+				write = func(data []byte, at int64) error { return errors.Join(w.WriteUnsynced(data, at), f.SyncData()) }
+			}
+			if err := write(want[at:at+n], int64(at)); err != nil {
 				t.Fatal(err)
 			}
 			at += n
