@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -131,4 +133,20 @@ func TestReaderIsKilled(t *testing.T) {
 	if _, err := io.ReadAll(c.conn); isTimeout(err) {
 		t.Error("the connection is still open")
 	}
+}
+
+// stalledDisk lets each lone write time out, while its connection waits until the server stops.
+type stalledDisk struct{ *fakeBackend }
+
+func (stalledDisk) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
+	return func() {
+		batch.Refuse(katakv.Errorf(katakv.CodeUnknown, "timeout"))
+		go done()
+		<-ctx.Done()
+	}, true
+}
+
+func TestLoneWriteTimesOutOnAStalledDisk(t *testing.T) {
+	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) { config.Backend = stalledDisk{b} })
+	run(t, n.address(), "PING => +PONG\nSET k v => -UNKNOWN timeout")
 }
