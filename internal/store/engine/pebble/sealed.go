@@ -16,9 +16,6 @@ const (
 	// batchSlack is added to the estimated size of a batch, which is a little too small.
 	batchSlack = 4 << 10
 
-	// directBytes is the size from which a memtable bypasses Pebble's. Those start at twice this size, and double when
-	// they are half full at a flush. They never shrink.
-	directBytes = 128 << 10
 	// stripePartitions divides the slots into eight stripes. Tables that are written from a memtable end where a stripe
 	// ends, so those of different memtables line up, and one compaction takes only a part of level 0.
 	stripePartitions = 8
@@ -28,7 +25,7 @@ const (
 )
 
 // write moves the records of one of our sealed (full and immutable) memtables into Pebble. A small memtable becomes a
-// batch, which Pebble flushes later with others. A larger one is full or about to be flushed, and is written directly
+// batch, which Pebble flushes later with others. One so large that Pebble would flush it at once is written directly
 // to table files: that saves a copy and a merge, a third of the work. A memtable with range deletions always becomes
 // a batch, because the ranges would have to be cut to fit each file.
 func (e *Engine) write(m memtable.Sealed) error {
@@ -38,7 +35,7 @@ func (e *Engine) write(m memtable.Sealed) error {
 	}
 	// The sample estimates how much of the data is new, which decides whether a bulk load may postpone compactions.
 	sample := &keySample{db: e.db}
-	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= min(e.options.MemTableSize, directBytes) {
+	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= e.options.MemTableSize {
 		e.writeAsTables(m, sample)
 	} else if err := e.writeAsBatch(m, sample); err != nil {
 		return fmt.Errorf("write to state engine: %w", err)
