@@ -47,3 +47,6 @@ func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 	}
 	return errs
 }
+
+// Listed reports whether a node that replaces one Redis server has a peer list, and so is or becomes one of several.
+func (c *Config) Listed() bool { return c.Single && c.Formation.Peers != "" }
