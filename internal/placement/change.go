@@ -26,6 +26,7 @@ type Change struct {
 	UpdateNode   *UpdateNode   `json:"updateNode,omitempty"`
 	SetNodeState *SetNodeState `json:"setNodeState,omitempty"`
 	RemoveNode   *RemoveNode   `json:"removeNode,omitempty"`
+	Shrink       *Shrink       `json:"shrink,omitempty"`
 
 	BeginMove   *BeginMove   `json:"beginMove,omitempty"`
 	PromoteMove *PromoteMove `json:"promoteMove,omitempty"`

@@ -26,7 +26,7 @@ type Map struct {
 	Settings Settings `json:"settings"`
 	// Affinity names the Sentinel master and the preferred node.
 	Affinity Affinity `json:"affinity,omitzero"`
-	// Growth is set if the cluster was created with one node.
+	// Growth is set if the cluster was created with one node, or has returned to one.
 	Growth Growth `json:"growth,omitzero"`
 	// Users are sorted by name. Unless one is called [katakv.DefaultUser], clients have all permissions without
 	// authentication.

@@ -225,6 +225,10 @@ const (
 	RefusalGossip katakv.FeatureLevel = 14
 	// SnapshotRelay lets a node read the snapshots that other nodes have pinned over their peer ports, for SYNC.
 	SnapshotRelay katakv.FeatureLevel = 14
+	// AdminRelay lets a node send requests of the admin API over the peer port, to a node without an HTTP port.
+	AdminRelay katakv.FeatureLevel = 14
+	// Shrink adds the map change shrink.
+	Shrink katakv.FeatureLevel = 14
 	// ShardReservations lets an executor reserve all keys of a shard, for a script that uses very many.
 	ShardReservations katakv.FeatureLevel = 14
 	// LongScripts adds the settings for scripts that run long to the cluster map: busyReplyThreshold, scriptTimeout,

@@ -45,6 +45,8 @@ const (
 	QuerySnapshot
 	// QueryKillScripts kills scripts, from [feature.LongScripts] on. Package supervisor defines its bodies.
 	QueryKillScripts
+	// QueryAdmin is a request of the admin API, from [feature.AdminRelay] on. Package admin defines its bodies.
+	QueryAdmin
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

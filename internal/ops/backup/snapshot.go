@@ -24,12 +24,15 @@ type Snapshot struct {
 type PinnedShard struct {
 	Shard katakv.ShardID `json:"shard"`
 	Index katakv.Index   `json:"index"`
-	// Address is the HTTP address of the node that has pinned the shard.
-	Address string `json:"address"`
+	// Node has pinned the shard. Address is its HTTP address, or empty if that port is closed.
+	Node    katakv.NodeID `json:"node,omitempty"`
+	Address string        `json:"address"`
 }
 
 // SnapshotRequest asks a node for the shards that it has pinned.
 type SnapshotRequest struct {
+	// Node, if not zero, has pinned the shards. The node that gets the request relays them.
+	Node           katakv.NodeID
 	ID             internode.SnapshotID
 	Shards         []katakv.ShardID
 	BytesPerSecond int
