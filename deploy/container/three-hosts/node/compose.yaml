@@ -1,0 +1,13 @@
+# Runs on each of three hosts. The file .env sets HOST_1, HOST_2, HOST_3 and KATAKV_CLUSTER_SECRET.
+# See docs/getting-started/failover.md.
+services:
+  redis:
+    image: katakv-redis
+    pull_policy: never
+    command: redis-server --appendonly yes --requirepass secret
+    restart: unless-stopped
+    network_mode: host  # port 6379 for clients, and 7100 for the other nodes
+    environment:
+      KATAKV_PEERS: ${HOST_1:?},${HOST_2:?},${HOST_3:?}
+      KATAKV_CLUSTER_SECRET: ${KATAKV_CLUSTER_SECRET:?}
+    volumes: ["./redis:/data"]
