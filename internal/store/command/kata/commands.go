@@ -36,7 +36,7 @@ func kataSubcommands() []*command.Spec {
 			"Returns the keys for which this node's transactions over several slots have competed most"),
 		// Like SYNC, it reveals all data.
 		command.ServerSpec("http", 2, command.SpecAdmin|command.SpecNoMulti, "", sinceRedis, "O(1)",
-			"Turns a connection to the plain port into one for the HTTP requests of backups and restores").
+			"Turns a connection to the plain port into one for the HTTP requests of katakv commands").
 			With(command.Spec{PermissionOf: "sync"}),
 		command.HelpSpec(sinceRedis),
 	}
