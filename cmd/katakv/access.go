@@ -122,15 +122,32 @@ func clientOptions(ctx context.Context, timeout time.Duration) client.Options {
 	return client.Options{Timeout: timeout, TLS: a.tls, User: a.user, Password: a.password}
 }
 
-// nodeDialer returns the dial function for peer ports, for commands that talk to nodes as another node would. With TLS,
-// peer ports accept only connections with a node's certificate, so --tls-cert is then required.
-func nodeDialer(ctx context.Context) (transport.DialFunc, error) {
-	files := accessOf(ctx).files
+// addNodeAccess is [addAccess] for commands that use [nodeDialer].
+func addNodeAccess(cmd *cobra.Command) {
+	addVariable(cmd, new(string), config.SecretFileSetting,
+		"read the cluster secret from this file instead of $"+config.EnvName(config.SecretVariable))
+	addAccess(cmd)
+}
+
+// nodeDialer returns the dial function for peer ports, for commands that talk to nodes as another node would. It uses
+// the cluster secret if there is one. Otherwise TLS requires a node's certificate in --tls-cert.
+func nodeDialer(cmd *cobra.Command) (transport.DialFunc, error) {
+	secret, err := config.LoadSecret(cmd.Flag(config.SecretFileSetting).Value.String(), os.LookupEnv)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	if secret != nil {
+		return func(ctx context.Context, address string) (net.Conn, error) {
+			return secret.Dial(ctx, address, transport.DialTCP, nil)
+		}, nil
+	}
+	files := accessOf(cmd.Context()).files
 	if files == (tlsconfig.Files{}) {
 		return transport.DialTCP, nil
 	}
 	if files.Cert == "" {
-		return nil, usagef("peer ports require a node certificate: pass one with --tls-cert and --tls-key")
+		return nil, usagef("peer ports require a node certificate or the cluster secret: " +
+			"pass --tls-cert and --tls-key, or --cluster-secret-file")
 	}
 	keeper, err := tlsconfig.Open(files, slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -51,7 +51,7 @@ client has full access, and nodes without --insecure-listen accept only local cl
 	f.settings.add(flags)
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	addJSONFlag(cmd, &f.asJSON)
-	addAccess(cmd)
+	addNodeAccess(cmd)
 	return cmd
 }
 
@@ -76,7 +76,7 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	options.Peers, options.Cluster = f.peers, bootstrap.NewClusterID(rand.Reader)
-	dial, err := nodeDialer(cmd.Context())
+	dial, err := nodeDialer(cmd)
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ omitted node is running.`,
 				return err
 			}
 			// A node that the plan omits must not be running: it may have newer data, and could still serve clients.
-			dial, err := nodeDialer(cmd.Context())
+			dial, err := nodeDialer(cmd)
 			if err == nil {
 				err = survivor.CheckStopped(cmd.Context(), dial, plan)
 			}
@@ -115,7 +115,7 @@ omitted node is running.`,
 	}
 	cmd.Flags().StringVar(&out, "out", "", "file for the plan")
 	cmd.Flags().StringSliceVar(&accept, "accept", nil, "kinds of data loss to accept: lost-writes, empty-shards")
-	addAccess(cmd)
+	addNodeAccess(cmd)
 	return cmd
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -57,7 +58,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 			}
 			cfg, err := values.Load(file, os.LookupEnv)
 			if err == nil {
-				err = cfg.ReadPasswordFile()
+				err = errors.Join(cfg.ReadPasswordFile(), cfg.ReadSecretFile())
 			}
 			if err != nil {
 				return &settingsError{err}

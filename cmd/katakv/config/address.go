@@ -72,6 +72,9 @@ func (c *Config) checkExposure(name, host, address string) error {
 	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == tlsconfig.Require {
 		return nil
 	}
+	if name == "peer" && c.PeersAuthenticate() {
+		return nil
+	}
 	if c.Redis != nil && name == "plain" {
 		return nil // protected-mode decides
 	}
@@ -85,6 +88,12 @@ func (c *Config) checkExposure(name, host, address string) error {
 	danger := "passwords and data could be read in transit"
 	if name == "peer" {
 		danger = "anyone who connects could read and change everything"
+		if c.hasSecret() {
+			why = "with --cluster-secret-mode prefer it also accepts plaintext"
+			remedy = "use --cluster-secret-mode require"
+		} else {
+			remedy = "set " + EnvName(SecretVariable) + " (generate it with 'openssl rand -hex 32'), " + remedy
+		}
 	}
 	return invalid(name+"-listen",
 		"%s can be reached from other machines, and %s, so %s: %s, listen on 127.0.0.1, or, in a network "+

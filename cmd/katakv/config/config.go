@@ -98,6 +98,12 @@ type Config struct {
 	TLSMode tlsconfig.Mode
 	// TLSAuthClients requires clients to present a certificate signed by the CA (mutual TLS).
 	TLSAuthClients bool
+	// SecretFile has the cluster secret, which protects the peer port in place of the certificate. Secret is not a
+	// setting: it is derived from that file or from SecretVariable, and is nil without either.
+	SecretFile string
+	Secret     *tlsconfig.Secret
+	// SecretMode says whether the node also communicates with nodes that have no cluster secret.
+	SecretMode tlsconfig.Mode
 	// ResetPasswordFile has a new password for the default user; empty: the password stays.
 	ResetPasswordFile string
 	// ArchiveKeyFile has the keys that encrypt the cluster's archive; empty: it is not encrypted.

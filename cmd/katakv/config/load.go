@@ -67,6 +67,9 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 		}
 		sources[name], origins[name] = source, from
 	}
+	if err := vs.config.applySecretVariable(lookup); err != nil {
+		return Config{}, err
+	}
 	// Some defaults depend on whether the node is single. They must be in place before the validation.
 	modeErr := vs.config.applyMode(origins, lookup)
 	findings := append(vs.config.findings(), modeErr)
@@ -157,6 +160,9 @@ func parse(data []byte) (map[string]string, error) {
 func unknownSetting(name string) error {
 	if redisconf.IsDirective(name) {
 		return fmt.Errorf("unknown setting %q: it is a Redis directive, which 'katakv redis-server' accepts", name)
+	}
+	if name == SecretVariable {
+		return fmt.Errorf("unknown setting %q: use %s, or the variable %s", name, SecretFileSetting, EnvName(name))
 	}
 	if near := Nearest(name, Names()); near != "" {
 		return fmt.Errorf("unknown setting %q: did you mean %s?", name, near)

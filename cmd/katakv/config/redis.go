@@ -30,7 +30,7 @@ func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(st
 	vs.config.Redis = redis
 	c, err := vs.Load(file, lookup)
 	if err == nil {
-		err = c.ReadPasswordFile()
+		err = errors.Join(c.ReadPasswordFile(), c.ReadSecretFile())
 	}
 	// In this mode all users come from redis.Accounts, so KataKV's password setting must be applied there.
 	redis.Accounts.OverridePassword, c.Password = c.Password, ""

@@ -2,11 +2,14 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
@@ -26,8 +29,12 @@ const (
 
 // secure wraps the listeners in TLS as the settings require, and merges those of the plain port into one. Redis's
 // tls-port has its own certificate. The other ports use the node's, except for a Unix socket, which has no TLS.
-// Goroutines reload replaced certificates until ctx ends.
+// A cluster secret replaces it on the peer port. Goroutines reload replaced certificates until ctx ends.
 func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
+	if secretIsPassword(cfg) {
+		return errors.New("the cluster secret is also a client's password, which would give that client the rights " +
+			"of a node: generate another secret with 'openssl rand -hex 32'")
+	}
 	var clients, redisClients *tlsconfig.Port
 	if cfg.Secured() {
 		if clients, err = d.secureNode(ctx, cfg, logger); err != nil {
@@ -39,6 +46,7 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 			return err
 		}
 	}
+	d.securePeers(cfg, clients)
 	var listeners []net.Listener
 	for _, listener := range d.plainListeners {
 		switch {
@@ -54,8 +62,8 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 	return nil
 }
 
-// secureNode loads the node's certificate, wraps the peer, cluster, Sentinel and HTTP listeners in TLS, and makes
-// connections to other nodes use TLS. It returns the TLS options for the plain port, whose listeners the caller wraps
+// secureNode loads the node's certificate, wraps the cluster, Sentinel and HTTP listeners in TLS, and makes HTTP
+// requests to other nodes use TLS. It returns the TLS options for the plain port, whose listeners the caller wraps
 // one by one. Each port has a Refusal, which tells plaintext clients in their own protocol that TLS is required.
 func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*tlsconfig.Port, error) {
 	keeper, err := tlsconfig.Open(cfg.TLS, logger)
@@ -63,10 +71,6 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 		return nil, err
 	}
 	d.keepReloading(ctx, keeper)
-	d.peer = tlsconfig.Listen(d.peer, tlsconfig.Port{
-		Keeper: keeper, Mode: cfg.TLSMode,
-		Nodes: true, Refusal: transport.NeedsTLS,
-	})
 	clients := tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode, ClientCerts: cfg.TLSAuthClients,
 		Refusal: redisNeedsTLS, Log: logger,
@@ -81,11 +85,55 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 	if cfg.TLSMode == tlsconfig.Require {
 		d.outgoing = keeper.ClientConfig
 	}
-	d.dial = func(ctx context.Context, address string) (net.Conn, error) {
+	admin.DialPeers(func(ctx context.Context, _, address string) (net.Conn, error) {
 		return keeper.Dial(ctx, cfg.TLSMode, address, transport.DialTCP)
-	}
-	admin.DialPeers(func(ctx context.Context, _, address string) (net.Conn, error) { return d.dial(ctx, address) })
+	})
 	return &clients, nil
+}
+
+// securePeers protects the peer port and the connections to other peer ports, with the cluster secret or else with the
+// node's certificate. While a cluster adopts the secret, nodes without one connect as they did before. clients is the
+// result of secureNode, or nil.
+func (d *openPorts) securePeers(cfg *Config, clients *tlsconfig.Port) {
+	port := tlsconfig.Port{Secret: cfg.Secret, Nodes: true, Refusal: transport.NeedsTLS}
+	var withoutSecret tlsconfig.Dialer
+	switch {
+	case cfg.Secret != nil && cfg.SecretMode == tlsconfig.Require:
+		port.Mode = tlsconfig.Require
+	case clients != nil:
+		port.Keeper, port.Mode = clients.Keeper, cfg.TLSMode
+		withoutSecret = func(ctx context.Context, address string) (net.Conn, error) {
+			return clients.Keeper.Dial(ctx, cfg.TLSMode, address, transport.DialTCP)
+		}
+	case cfg.Secret != nil:
+		port.Mode, withoutSecret = tlsconfig.Prefer, transport.DialTCP
+	default:
+		return
+	}
+	d.peer, d.dial = tlsconfig.Listen(d.peer, port), transport.DialFunc(withoutSecret)
+	if cfg.Secret != nil {
+		d.dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return cfg.Secret.Dial(ctx, address, transport.DialTCP, withoutSecret)
+		}
+	}
+}
+
+// secretIsPassword reports whether the configuration gives a cluster secret to a user as a password.
+func secretIsPassword(cfg *Config) bool {
+	if cfg.Secret == nil {
+		return false
+	}
+	hashes := []string{access.Hash([]byte(cfg.Password))}
+	if cfg.NewCluster != nil && cfg.NewCluster.User != nil {
+		hashes = append(hashes, cfg.NewCluster.User.Passwords...)
+	}
+	if cfg.Redis != nil {
+		users, _ := cfg.Redis.Accounts.Users() // newRedisServer reports an error
+		for _, user := range users {
+			hashes = append(hashes, user.Record().Passwords...)
+		}
+	}
+	return slices.ContainsFunc(hashes, cfg.Secret.Matches)
 }
 
 // openRedisTLS loads the certificate that Redis's tls-* directives name, keeps reloading it until ctx ends, and returns

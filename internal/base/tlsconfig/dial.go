@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 
@@ -16,36 +17,63 @@ type Dialer func(ctx context.Context, address string) (net.Conn, error)
 // not support TLS and mode is Prefer, Dial connects again without TLS, so that a running cluster can enable TLS node by
 // node.
 func (k *Keeper) Dial(ctx context.Context, mode Mode, address string, tcp Dialer) (net.Conn, error) {
-	conn, err := tcp(ctx, address)
+	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	host, _, err := net.SplitHostPort(address)
-	plain, ok := conn.(*net.TCPConn)
-	if err != nil || !ok {
-		_ = conn.Close()
-		return nil, fmt.Errorf("TLS with %s over %T: %w", address, conn, err)
-	}
 	m := k.current.Load()
-	secured := socket.Client(plain, &tls.Config{
+	conn, err := dialTLS(ctx, address, tcp, &tls.Config{
 		MinVersion: tls.VersionTLS12, RootCAs: m.pool, ServerName: host,
 		// crypto/tls would omit a certificate from a CA that the server does not list. Always sending it lets the other
 		// node report what is wrong with it.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &m.cert, nil },
 	})
-	err = secured.HandshakeContext(ctx)
-	if err == nil {
+	if mode == Prefer && errors.Is(err, errNoTLS) {
+		return tcp(ctx, address)
+	}
+	return conn, Explain(err)
+}
+
+// Dial connects to a node that shares a secret, and completes the handshake before ctx ends. If the node has no secret
+// at all and fallback is not nil, Dial connects again with fallback.
+func (s *Secret) Dial(ctx context.Context, address string, tcp, fallback Dialer) (net.Conn, error) {
+	conn, err := dialTLS(ctx, address, tcp, s.client)
+	unverified, rejected := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case !rejected && !errors.Is(err, errNoTLS):
+		return conn, Explain(err)
+	case rejected && isDerived(unverified.UnverifiedCertificates[0]):
+		return nil, errOtherSecret
+	case fallback != nil:
+		return fallback(ctx, address)
+	case rejected:
+		return nil, errNoSecret
+	}
+	return nil, errNoHandshake
+}
+
+// dialTLS connects and performs the client's side of the handshake. It returns errNoTLS if the other side does not
+// answer with TLS.
+func dialTLS(ctx context.Context, address string, tcp Dialer, config *tls.Config) (net.Conn, error) {
+	conn, err := tcp(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	plain, ok := conn.(*net.TCPConn)
+	if !ok {
+		_ = conn.Close()
+		return nil, fmt.Errorf("TLS with %s over %T", address, conn)
+	}
+	secured := socket.Client(plain, config)
+	if err = secured.HandshakeContext(ctx); err == nil {
 		return secured, nil
 	}
 	_ = conn.Close()
-	if ctx.Err() != nil {
+	switch {
+	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	}
-	if isNoTLS(err) {
-		if mode == Prefer {
-			return tcp(ctx, address)
-		}
+	case isNoTLS(err):
 		return nil, errNoTLS
 	}
-	return nil, Explain(err)
+	return nil, err
 }

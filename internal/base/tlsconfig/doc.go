@@ -12,6 +12,8 @@
 // certificate of the accepting node must also have the name that was dialled. Certificates of clients are valid for
 // clients only, and the ports for nodes refuse them.
 //
+// A [Secret] replaces certificate files between nodes: its CA is derived from a secret that they share.
+//
 // A [Keeper] reads its files again when [Keeper.Refresh] is called. If the new files cannot be used, the old ones stay
 // in use.
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 )
 
@@ -18,6 +19,14 @@ type Error struct {
 }
 
 var errNoTLS = NewError("it does not use TLS: enable TLS there, or use --tls-mode prefer")
+
+const secretAdvice = ": use the same KATAKV_CLUSTER_SECRET on all nodes"
+
+var (
+	errOtherSecret = NewError("it has a different cluster secret" + secretAdvice)
+	errNoSecret    = NewError("it has no cluster secret" + secretAdvice)
+	errNoHandshake = NewError("it did not answer the TLS handshake: it is stopping, or has no cluster secret")
+)
 
 // NewError returns an error that was found without package tls.
 func NewError(text string) *Error { return &Error{text: text} }
@@ -49,6 +58,8 @@ func Explain(err error) error {
 			"its certificate is not a node certificate: it must allow both server and client authentication",
 			err,
 		}
+	case errors.As(err, &host) && isDerived(host.Certificate):
+		return &Error{"it requires the cluster secret: set KATAKV_CLUSTER_SECRET", err}
 	case errors.As(err, &host):
 		return &Error{"its certificate is for other addresses: " + host.Error(), err}
 	case errors.As(err, &verify):
@@ -60,6 +71,9 @@ func Explain(err error) error {
 	}
 	return err
 }
+
+// isDerived reports whether a certificate claims to come from a cluster secret.
+func isDerived(cert *x509.Certificate) bool { return slices.Contains(cert.DNSNames, secretHost) }
 
 // isNoTLS reports whether a handshake failed as it does if the other side does not support TLS.
 func isNoTLS(err error) bool {

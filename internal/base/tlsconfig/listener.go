@@ -2,6 +2,7 @@ package tlsconfig
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +35,8 @@ const (
 
 // Port says which connections a port accepts.
 type Port struct {
+	// Secret admits the nodes that share it, and Keeper those whom the other fields describe. One may be nil.
+	Secret *Secret
 	Keeper *Keeper
 	Mode   Mode
 	// Nodes requires a node's certificate from every peer that uses TLS. ClientCerts requires any certificate that the
@@ -43,6 +46,40 @@ type Port struct {
 	Refusal string
 	// Log, if not nil, gets one line for each host and reason of a refusal. Read returns the reason in any case.
 	Log *slog.Logger
+}
+
+// config returns the TLS configuration for a new connection, with the Keeper's current certificate.
+func (p *Port) config() *tls.Config {
+	var config *tls.Config
+	switch {
+	case p.Keeper == nil:
+	case p.Nodes:
+		config = p.Keeper.current.Load().nodes
+	case p.ClientCerts:
+		config = p.Keeper.current.Load().knownClients
+	default:
+		config = p.Keeper.current.Load().clients
+	}
+	if p.Secret != nil {
+		return p.Secret.serverConfig(config)
+	}
+	return config
+}
+
+// explain is [Explain] for a connection that the port has rejected. serverName is the name that the peer asked for.
+func (p *Port) explain(err error, serverName string) error {
+	explained, ok := errors.AsType[*Error](Explain(err))
+	switch {
+	case !ok:
+		return err
+	case serverName == secretHost && p.Secret == nil:
+		return NewError("it uses a cluster secret, and this port has none")
+	case serverName == secretHost:
+		return errOtherSecret
+	case p.Keeper == nil:
+		return errNoSecret
+	}
+	return explained
 }
 
 type listener struct {
@@ -184,7 +221,7 @@ func (c *conn) detect() (net.Conn, error) {
 	case first == HandshakeByte:
 		known, err = c.handshake()
 	case port.Mode == Require:
-		err = errNoTLS
+		err = port.explain(errNoTLS, "")
 		c.refuse(port.Refusal)
 	}
 	if err != nil {
@@ -199,24 +236,15 @@ func (c *conn) detect() (net.Conn, error) {
 	return known, nil
 }
 
-// handshake performs the server's side of the TLS handshake, with the Keeper's current certificate. The port decides
-// whether the peer must present a node's certificate, any certificate of the CA, or none.
+// handshake performs the server's side of the TLS handshake.
 func (c *conn) handshake() (net.Conn, error) {
 	port := &c.listener.port
-	m := port.Keeper.current.Load()
-	config := m.clients
-	switch {
-	case port.Nodes:
-		config = m.nodes
-	case port.ClientCerts:
-		config = m.knownClients
-	}
-	secured := socket.Server(c.tcp, config)
+	secured := socket.Server(c.tcp, port.config())
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {
 		c.refuse("") // crypto/tls has sent an alert; this only lets the client read it
-		return nil, Explain(err)
+		return nil, port.explain(err, secured.ConnectionState().ServerName)
 	}
 	return secured, nil
 }

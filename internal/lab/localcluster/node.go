@@ -192,7 +192,7 @@ const nodesVariable = "KATAKV_LOCAL_NODES"
 var notInherited = []string{
 	"KATAKV_SINGLE", "KATAKV_JOIN", "KATAKV_SENTINEL_LISTEN", "KATAKV_ADVERTISE_SENTINEL",
 	"KATAKV_ADVERTISE_PEER", "KATAKV_ADVERTISE_CLUSTER", "KATAKV_ADVERTISE_PLAIN", "KATAKV_ADVERTISE_HTTP",
-	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA",
+	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA", "KATAKV_CLUSTER_SECRET", "KATAKV_CLUSTER_SECRET_FILE",
 }
 
 // environment returns the environment of a node's process: that of this process without notInherited, plus the number

@@ -129,9 +129,9 @@ const NeedsTLS = "\x15\x03\x01\x00\x02\x02\x46" + "\x15\x03\x01\x00\x02\x02\x46"
 
 var (
 	errNeedsTLS = tlsconfig.NewError(
-		"it speaks TLS only, and no node certificate is configured: set --tls-cert, --tls-key and --tls-ca")
+		"it speaks TLS only: set KATAKV_CLUSTER_SECRET, or a node certificate with --tls-cert, --tls-key and --tls-ca")
 	errSpeaksTLS = tlsconfig.NewError(
-		"it speaks TLS, and this node has no certificate (--tls-cert, --tls-key, --tls-ca)")
+		"it speaks TLS, and this node has no cluster secret (KATAKV_CLUSTER_SECRET) or certificate (--tls-cert)")
 )
 
 // describe guesses from the first bytes which protocol an unknown sender uses, for an error message.
