@@ -78,6 +78,9 @@ func (c *Config) checkExposure(name, host, address string) error {
 	if c.Redis != nil && name == "plain" {
 		return nil // protected-mode decides
 	}
+	if c.Redis != nil && c.Listed() && name == "sentinel" {
+		return nil // it has no data, and a password is no more exposed there than on the Redis port
+	}
 	if c.Single && c.Protected() && name != "peer" && name != "sentinel" {
 		return nil // as in Redis, a password is enough
 	}

@@ -21,7 +21,7 @@ import (
 // listenOn opens a TCP or Unix listener for an endpoint of the plain port. It returns no listener and no error if the
 // machine lacks an optional address or IPv6. A keepAlive of zero selects Go's default, and a negative one disables TCP
 // keepalive.
-func listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error) {
+func (d *openPorts) listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error) {
 	if e.Unix() {
 		return listenUnix(e)
 	}
@@ -32,13 +32,25 @@ func listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error)
 			Enable: true, Idle: keepAlive, Interval: max(keepAlive/probes, time.Second), Count: probes,
 		}
 	}
-	l, err := options.Listen(context.Background(), e.Network, e.Address)
+	l, err := d.listenTCP(options, e)
 	// Redis skips an address of a family that the kernel lacks even if it is not optional.
 	if e.Optional && errors.Is(err, syscall.EADDRNOTAVAIL) ||
 		e.Network == "tcp6" && errors.Is(err, syscall.EAFNOSUPPORT) {
 		return nil, nil
 	}
 	return l, err
+}
+
+// listenTCP opens a TCP endpoint of the plain port, behind the gate if there is one.
+func (d *openPorts) listenTCP(options net.ListenConfig, e *config.Endpoint) (net.Listener, error) {
+	if d.keeper == nil {
+		return options.Listen(context.Background(), e.Network, e.Address)
+	}
+	listeners, err := d.keeper.Listen(options, e.Network, e.Address)
+	if err != nil {
+		return nil, err
+	}
+	return merge(listeners...), nil
 }
 
 // listenUnix opens a Unix socket with the configured permissions. It replaces a socket file that a killed process has

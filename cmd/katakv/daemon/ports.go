@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/gate"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
@@ -23,6 +24,8 @@ type openPorts struct {
 	plain          *mergedListener
 	plainListeners []plainListener
 	advertised     placement.Addresses
+	// keeper is nil unless the client ports refuse connections while the node cannot serve.
+	keeper *gatekeeper
 	// sentinel is nil unless the settings open that port.
 	sentinel           net.Listener
 	advertisedSentinel string
@@ -46,6 +49,9 @@ func listen(cfg *Config) (*openPorts, error) {
 	// An empty merged listener stands for a port that stays closed. The peer port is opened first, because ports on all
 	// interfaces advertise its host.
 	d := &openPorts{peer: merge(), cluster: merge(), http: merge()}
+	if cfg.Redis != nil && cfg.Listed() {
+		d.keeper = new(gatekeeper)
+	}
 	for _, port := range []struct {
 		name, listen, advertise string
 		listener                *net.Listener
@@ -59,7 +65,7 @@ func listen(cfg *Config) (*openPorts, error) {
 		if port.listen == "" {
 			continue
 		}
-		l, err := net.Listen("tcp", port.listen)
+		l, err := d.listenNamed(port.name, port.listen)
 		if err != nil {
 			d.close()
 			return nil, listenError(cfg, port.name, err)
@@ -74,6 +80,15 @@ func listen(cfg *Config) (*openPorts, error) {
 	return d, nil
 }
 
+// listenNamed opens a port other than the plain one.
+func (d *openPorts) listenNamed(name, address string) (_ net.Listener, err error) {
+	if name != "sentinel" || d.keeper == nil {
+		return net.Listen("tcp", address)
+	}
+	d.keeper.sentinel, err = gate.Bind(net.ListenConfig{}, "tcp", address)
+	return d.keeper.sentinel, err
+}
+
 // listenPlain opens the TCP and Unix listeners of the plain port. Unless an advertised address is configured, it
 // advertises the first TCP listener. Addresses that are optional and missing on this machine are skipped, but at least
 // one listener must open.
@@ -84,7 +99,7 @@ func (d *openPorts) listenPlain(cfg *Config) error {
 	}
 	d.advertised.Plain = cfg.Advertise.Plain
 	for _, endpoint := range cfg.PlainEndpoints() {
-		l, err := listenOn(&endpoint, keepAlive)
+		l, err := d.listenOn(&endpoint, keepAlive)
 		if err != nil {
 			return err
 		}

@@ -141,6 +141,9 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	adoption := &adoption{redisData: data}
 	adoption.answerLoading = func(ctx context.Context) {
 		notify(notifyStarting, r.logger)
+		if ports.keeper != nil { // the port refuses clients instead
+			return
+		}
 		loading.Serve(ctx, loading.Config{
 			Listener: ports.plain.share(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
 			Renames:        r.directives.Renames,

@@ -67,6 +67,10 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	if err := ports.secure(running, cfg, out.Logger); err != nil {
 		return err
 	}
+	if ports.keeper != nil {
+		ports.keeper.explainStartup(ports.plain, cfg.Formation.Peers)
+		defer ports.keeper.endStartup()
+	}
 	if cfg.Redis == nil {
 		if err := dropPrivileges(cfg, out.Logger); err != nil {
 			return err
@@ -124,7 +128,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, shared)
-	plainServer := redis(ports.plain, router.Forward, discovery.Plain, plainBackend{shared})
+	plainServer := redis(ports.plainClients(), router.Forward, discovery.Plain, plainBackend{shared})
 	n.Changes.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
 	n.Steering.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
@@ -152,9 +156,11 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	mode.beginServing(ctx, n)
 	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
-	mode.announce(out.Stdout, n, ports)
-	cfg.reportAnswering() // the process that launched a daemon may exit now
-	cfg.reportReady()
+	stopAdmitting := ports.admitClients(n, plainServer, logger, func() {
+		mode.announce(out.Stdout, n, ports)
+		cfg.reportAnswering() // the process that launched a daemon may exit now
+		cfg.reportReady()
+	})
 	go releaseIdleMemory(ctx, n, memory.Small)
 	var group sync.WaitGroup
 	if password != "" {
@@ -164,6 +170,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
+	stopAdmitting()
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
@@ -192,6 +199,9 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 			"data", cfg.Data)
 	}
 	n.Start()
+	if cfg.Listed() {
+		n.Steering.LogTolerance(n.Doze)
+	}
 	n.Changes.CatchUp(ctx)
 	if cfg.Single {
 		if err := prepareSingle(ctx, n, cfg, configure, logger); err != nil {

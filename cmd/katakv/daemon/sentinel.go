@@ -22,10 +22,14 @@ func newSentinel(
 		*steering.Director
 		*membership.Directory
 	}{n, n.Changes, n.Steering, n.Directory}
+	disconnect := plain.Disconnect
+	if ports.keeper != nil { // it disconnects clients itself
+		disconnect = nil
+	}
 	return sentinel.New(sentinel.Config{
 		Listener: ports.sentinel, Backend: backend, Logger: out.Logger, MasterName: cfg.Sentinel.MasterName,
 		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
-		Open: open, MaxConnections: limit, DisconnectClients: plain.Disconnect, DismissClients: plain.Dismiss,
+		Open: open, MaxConnections: limit, DisconnectClients: disconnect, DismissClients: plain.Dismiss,
 		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines, TooManyClients: plain.RecordTooManyClients,
 	})
 }

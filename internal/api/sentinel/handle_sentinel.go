@@ -90,7 +90,7 @@ func (c *conn) myID([]string) { c.w.Strings(c.server.view().id) }
 func (c *conn) checkQuorum(args []string) {
 	switch v := c.server.view(); {
 	case !c.checkName(args[0]):
-	case v.isolated():
+	case v.reachable < v.quorum:
 		c.w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. A failover needs %d nodes", v.reachable, v.quorum))
 	case v.standby:
 		c.fail("this cluster is a standby and has no master: ask the primary's sentinels, or run 'katakv promote'")

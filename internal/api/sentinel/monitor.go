@@ -55,7 +55,7 @@ func (s *Server) monitor(published *view) {
 		}
 		// Let the watchdog kill this node only if the sentinels and all shards would keep their quorums.
 		dog.reset(isMaster && s.dispensable(v))
-		if v.isolated() && hadClients {
+		if v.isolated() && hadClients && s.config.DisconnectClients != nil {
 			if !wasIsolated {
 				s.config.Logger.Warn("this node cannot reach a majority: closing the connections of its plain port, " +
 					"so that Sentinel clients look for another master")

@@ -65,6 +65,7 @@ type Config struct {
 
 	// DisconnectClients closes the connections of the plain port. It is called while a present or former master is
 	// partitioned from the majority: many clients ask a sentinel again only after they have lost their connection.
+	// It may be nil.
 	DisconnectClients func()
 	// DismissClients closes the connections of the plain port between commands. It is called after the master has
 	// moved from this node to another, or the cluster has become a standby.

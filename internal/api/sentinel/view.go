@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -24,6 +25,8 @@ type view struct {
 	// reachable is the number of nodes from which this one receives messages, itself included. A failover needs a
 	// quorum of them.
 	reachable, quorum int
+	// soleVoter says that no other node votes yet, so the cluster works without them.
+	soleVoter bool
 	// standby says that the cluster replicates another one and rejects writes.
 	standby bool
 	// leaving says that this node is shutting down.
@@ -73,11 +76,14 @@ func (s *Server) view() *view {
 		}
 	}
 	v.quorum = members/2 + 1
+	votesElsewhere := func(r placement.Replica) bool { return r.Node != self && !r.Learner }
+	v.soleVoter = !slices.ContainsFunc(m.Shards,
+		func(s placement.Shard) bool { return slices.ContainsFunc(s.Replicas, votesElsewhere) })
 	return v
 }
 
 // isolated reports whether the cluster may have chosen another master without this node.
-func (v *view) isolated() bool { return v.reachable < v.quorum }
+func (v *view) isolated() bool { return v.reachable < v.quorum && !v.soleVoter }
 
 // abstains reports whether clients must ask another sentinel.
 func (v *view) abstains() bool { return v.isolated() || v.standby }

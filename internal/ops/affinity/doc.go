@@ -7,9 +7,10 @@
 //
 // Both are recorded in the cluster map. Neither affects correctness: every node serves every key.
 //
-// From the same reports, a [Shutdown] decides when a node can stop without costing a quorum.
+// From the same reports, a [Shutdown] decides when a node can stop without costing a quorum, [Serving] whether it
+// accepts clients, and [Tolerance] whether the cluster can survive a failure.
 //
 // # Concurrency
 //
-// None: the package is pure, and each Meter, Policy and Shutdown has one caller.
+// None: the package is pure, and each value has one caller.
 package affinity

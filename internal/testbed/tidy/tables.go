@@ -253,6 +253,7 @@ var Packages = map[string]Rule{
 
 	"cmd/katakv":        {Goroutines: true},
 	"cmd/katakv/daemon": {Goroutines: true},
+	"cmd/katakv/gate":   {Goroutines: true},
 
 	"cmd/katakv/rediscli": {Goroutines: true},
 
@@ -305,7 +306,7 @@ var osOwners = []string{
 var kernelOwners = []string{
 	"internal/testbed/sim", "internal/base/clock", "internal/base/socket", "internal/api/admin",
 	"internal/raft/transport", "internal/api/server", "internal/api/server/monitoring", "internal/store/disk",
-	"cmd/katakv/rediscli",
+	"cmd/katakv/rediscli", "cmd/katakv/gate",
 }
 
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
@@ -362,7 +363,7 @@ var Owners = []Owner{
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
-		"cmd/katakv/rediscli",
+		"cmd/katakv/rediscli", "cmd/katakv/gate",
 		"internal/api/loading", "cmd/katakv/config", "internal/api/adminapi",
 	}},
 	{"net/http", []string{
