@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -29,6 +30,12 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("initial-settings: %s", err.Error()) // not wrapped: it is no usage error here
+	}
+	options.Listed = cfg.Listed()
+	// Such nodes get the cluster that one of them would have grown into.
+	if cfg.FindsItself() || cfg.Listed() && cfg.Redis != nil {
+		options.Shards = cmp.Or(options.Shards, bootstrap.AutoShards)
+		options.FirstAlone = options.Replicas == 0 && len(options.Peers) < bootstrap.DefaultReplicas
 	}
 	if cfg.Formation.PasswordFile == "" {
 		return &options, setInitialPassword(&options, cfg.Password)

@@ -118,6 +118,10 @@ func (s *SetNodeState) String() string { return fmt.Sprintf("make node %v %v", s
 
 // apply returns the map with a node marked as active, draining or dead.
 func (s *SetNodeState) apply(m *Map) (*Map, error) {
+	// The controller may have removed a replaced node before the operator declares it dead.
+	if s.State == NodeDead && s.ID != 0 && s.ID < m.NextNode && m.Node(s.ID) == nil {
+		return nil, ErrNoChange
+	}
 	next, err := m.withNode(s.ID, func(n *Node) { n.State = s.State })
 	if err != nil {
 		return nil, err

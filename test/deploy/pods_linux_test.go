@@ -136,10 +136,10 @@ func TestPodsLifeCycle(t *testing.T) {
 	k.start(0)
 	k.wantNoCluster(0, "every peer must answer")
 	k.start(1, 2)
-	k.wantNoCluster(0, "katakv dead n1")
-	k.exec(1, "dead", "n1")
 	k.awaitReady(0)
 	k.exec(1, "status", "--wait")
+	k.settled(3)
+	k.exec(1, "dead", "n1") // the steps of earlier releases still succeed
 	k.remove("n1")
 	check("replaced", 0)
 

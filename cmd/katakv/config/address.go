@@ -50,7 +50,7 @@ func (c *Config) validateAddresses() []error {
 				other, endpoint.name, endpoint.listen))
 		}
 		taken[endpoint.listen] = endpoint.name
-		if c.Single && endpoint.name != "peer" && endpoint.advertise == "" {
+		if c.Single && (endpoint.name != "peer" || c.FindsItself()) && endpoint.advertise == "" {
 			continue // a port on all interfaces is advertised with the host of the peer address
 		}
 		if err := checkAdvertised(host, endpoint.listen, endpoint.advertise); err != nil {

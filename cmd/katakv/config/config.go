@@ -193,7 +193,7 @@ func (c *Config) findings() []error {
 	if c.Join != "" && c.Formation.Peers != "" {
 		finding("join", "it cannot be combined with --peers, which also joins an existing cluster")
 	}
-	errs = append(errs, c.Formation.findings(cmp.Or(c.Advertise.Peer, c.Listen.Peer), c.FormsAlone())...)
+	errs = append(errs, c.Formation.findings(c.peerAddress(), c.FormsAlone())...)
 	errs = append(errs, c.Sentinel.findings()...)
 	return append(errs, c.validateAddresses()...)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -18,7 +19,8 @@ type Formation struct {
 }
 
 // findings validates the settings with which nodes form a cluster from a peer list, and returns all errors. self is the
-// node's advertised peer address. formsAlone says that the node creates a cluster of one, which needs no peer list.
+// node's advertised peer address. It is empty if the node finds itself. formsAlone says that the node creates a
+// cluster of one, which needs no peer list.
 func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 	if f.Peers == "" {
 		if f.PasswordFile != "" {
@@ -41,7 +43,7 @@ func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 		}
 	}
 	// If the listed nodes lost their disks, they would form a second cluster without asking an unlisted member.
-	if !slices.Contains(peers, self) {
+	if self != "" && !slices.Contains(peers, self) {
 		errs = append(errs, invalid("peers", "this node, %s, is not listed: add it on all nodes "+
 			"(with Helm, raise the value replicas instead of using kubectl scale)", self))
 	}
@@ -50,3 +52,52 @@ func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 
 // Listed reports whether a node that replaces one Redis server has a peer list, and so is or becomes one of several.
 func (c *Config) Listed() bool { return c.Single && c.Formation.Peers != "" }
+
+// FindsItself reports whether the node learns its peer address by asking the listed nodes, so that all of them can have
+// the same configuration.
+func (c *Config) FindsItself() bool {
+	host, _, _ := splitAddress(c.Listen.Peer) // validateAddresses reports errors
+	return c.Listed() && c.Advertise.Peer == "" && isUnspecified(host)
+}
+
+// peerAddress returns the advertised peer address, or "" if the node finds itself.
+func (c *Config) peerAddress() string {
+	if c.FindsItself() {
+		return ""
+	}
+	return cmp.Or(c.Advertise.Peer, c.Listen.Peer)
+}
+
+// applyPeerList gives the entries of a single node's peer list the default port, and opens the peer port for them.
+func (c *Config) applyPeerList(given func(name string) bool) error {
+	if !c.Listed() {
+		return nil
+	}
+	peers := strings.Split(c.Formation.Peers, ",")
+	for i := range peers {
+		peers[i] = withPeerPort(peers[i])
+	}
+	c.Formation.Peers, c.Advertise.Peer = strings.Join(peers, ","), withPeerPort(c.Advertise.Peer)
+	switch local := Default().Listen.Peer; {
+	case given("peer-listen"):
+	case isLoopbackAddress(c.Advertise.Peer), c.Advertise.Peer == "" && slices.Contains(peers, local):
+		c.Listen.Peer = local
+	default:
+		c.Listen.Peer = allInterfaces.Peer
+		// insecure-listen may be set only for the sake of clients. Without it, checkExposure reports the port.
+		if c.FindsItself() && c.InsecureListen && !c.PeersAuthenticate() {
+			return invalid("peers", "it opens the peer port, so give all nodes the same KATAKV_CLUSTER_SECRET, "+
+				"such as the output of 'openssl rand -hex 32'")
+		}
+	}
+	return nil
+}
+
+// withPeerPort adds the default peer port to a host without one.
+func withPeerPort(address string) string {
+	if address == "" || strings.Contains(address, ":") && !strings.HasSuffix(address, "]") {
+		return address
+	}
+	_, port, _ := strings.Cut(allInterfaces.Peer, ":")
+	return address + ":" + port
+}

@@ -66,7 +66,7 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
 		c.Listen.Peer = cmp.Or(c.Listen.Peer, allInterfaces.Peer)
 	}
-	return cmp.Or(c.checkRedis(given), c.checkSingleData())
+	return cmp.Or(c.applyPeerList(given), c.checkRedis(given), c.checkSingleData())
 }
 
 // dataDirectory returns the data directory of `katakv redis-server`: by default a subdirectory of Redis's dir, apart
@@ -82,8 +82,8 @@ func dataDirectory(given, dir string) string {
 	return filepath.Join(dir, redisSubdirectory)
 }
 
-// checkRedis rejects configurations that `katakv redis-server` cannot run. That command replaces the cluster's users by
-// those of the directives at each start, so it accepts no other source of users, and does not join a cluster. A member
+// checkRedis rejects configurations that `katakv redis-server` cannot run. That command takes the cluster's users from
+// the directives, so it accepts no other source of users. It joins a cluster only through a peer list. A member
 // of a larger cluster must have a peer port, and clients need at least one listener.
 func (c *Config) checkRedis(given func(name string) bool) error {
 	for _, name := range []string{"initial-password-file", "reset-password-file"} {
@@ -92,15 +92,13 @@ func (c *Config) checkRedis(given func(name string) bool) error {
 		}
 	}
 	id, m, err := datadir.Peek(c.Data) // the node reports an error when it opens the directory
-	for _, name := range []string{"join", "peers"} {
-		if given(name) && err == nil && id.Empty() {
-			return invalid(name, "redis-server would replace the users of that cluster: add nodes with "+
-				"'katakv serve --single --join'")
-		}
+	if given("join") && err == nil && id.Empty() {
+		return invalid("join", "give all nodes the same list and secret instead, such as "+
+			"KATAKV_PEERS=redis-1,redis-2,redis-3 and KATAKV_CLUSTER_SECRET")
 	}
 	if m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
-		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: run "+
-			"'katakv serve --single --data %[1]s' with the settings that the node had in the cluster",
+		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: set "+
+			"KATAKV_PEERS and KATAKV_CLUSTER_SECRET. To return to one node, then run 'katakv shrink'",
 			c.Data, len(m.Nodes))
 	}
 	if len(c.PlainEndpoints()) == 0 {

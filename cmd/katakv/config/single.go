@@ -29,7 +29,7 @@ var allInterfaces = Addresses{"0.0.0.0:7100", "0.0.0.0:7200", "0.0.0.0:7300", "0
 // clusterSettings are the settings that indicate a cluster member. If one is given, the container image does not
 // default to a single node.
 var clusterSettings = []string{
-	"peers", "join", "peer-listen",
+	"join", "peer-listen",
 	"advertise-peer", "advertise-cluster", "advertise-plain", "advertise-http", "advertise-sentinel",
 }
 
@@ -56,7 +56,9 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 	if image && !given("single") {
 		// A single node stays one when it gets cluster settings, because its clients still use port 6379.
 		id, _, err := datadir.Peek(c.Data)
-		c.Single = id.Single || (err != nil || id.Empty()) && !slices.ContainsFunc(clusterSettings, given)
+		// A peer list without any address of the node is that of single nodes, which find themselves in it.
+		undecided := err != nil || id.Empty() || given("peers")
+		c.Single = id.Single || undecided && !slices.ContainsFunc(clusterSettings, given)
 	}
 	if !c.Single {
 		if image {
@@ -71,7 +73,11 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 		return nil
 	}
 	c.Data = cmp.Or(c.Data, singleData)
+	if err := c.applyPeerList(given); err != nil {
+		return err
+	}
 	listen := Default().Listen
+	listen.Peer = c.Listen.Peer
 	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
 		listen.Peer = allInterfaces.Peer
 	}
@@ -121,7 +127,7 @@ func (c *Config) checkSingleData() error {
 	case m != nil && len(m.Nodes) > 1 && !c.peerPortOpen():
 		if self := m.Node(id.Node); self != nil && !isLoopbackAddress(self.Addresses.Peer) {
 			return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, which reach this node at %s: "+
-				"set --peer-listen or --advertise-peer", c.Data, len(m.Nodes), self.Addresses.Peer)
+				"set --peer-listen or --advertise-peer, or --peers", c.Data, len(m.Nodes), self.Addresses.Peer)
 		}
 	}
 	return nil

@@ -51,6 +51,11 @@ func TestSingle(t *testing.T) {
 		{image, "single=false", "", exposed},
 		{image, "join=m:1", "", exposed},
 		{image, "", "peers: m:1", exposed},
+		{image, "peers=a,b,c insecure-listen=true", "", "KATAKV_CLUSTER_SECRET"},
+		{image, "peers=a,b,[::2] tls-cert=c tls-key=k tls-ca=a", "", "true {0.0.0.0:7100 0.0.0.0:7200 0.0.0.0:6379 "},
+		{nil, "single=true peers=a,b,c tls-cert=c tls-key=k tls-ca=a advertise-peer=b", "", "true {0.0.0.0:7100 "},
+		{nil, "single=true peers=a,b,c tls-cert=c tls-key=k tls-ca=a advertise-peer=d", "", "is not listed"},
+		{nil, "single=true peers=127.0.0.1:7100,127.0.0.1:7101", "", "true {127.0.0.1:7100 "},
 	} {
 		cfg, err := load(t, strings.Fields(test.flags), test.env, test.file)
 		if got := fmt.Sprint(cfg.Single, cfg.Listen, err); !strings.Contains(got, test.want) {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/replay"
 	"github.com/katakv/katakv/internal/store/datadir"
@@ -28,6 +30,7 @@ const progressInterval = 5 * time.Second
 // data directory, at the start of `katakv redis-server`. Files that the node knows are not loaded again.
 type adoption struct {
 	*redisData
+	ports *openPorts
 	// answerLoading serves the Redis port until its context ends, and then disconnects its clients. It runs only during
 	// a load: at any other start, clients wait in the listener's backlog until the node serves them.
 	answerLoading func(context.Context)
@@ -55,6 +58,9 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 		return found, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
+	if err := a.askPeers(ctx, cfg, facts, step, logger); err != nil {
+		return found, err
+	}
 	record := facts.record
 	record.Watched, record.Ignored = a.paths(), facts.beside
 	switch step {
@@ -69,6 +75,11 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 		}
 		err = a.adopt(ctx, dir, cfg, &record, facts, logger)
 		return foundFiles{record: record, current: !a.beside.AOF}, err
+	case rejoin:
+		logger.Info("the volume has only a snapshot, which is not loaded: rejoining the cluster")
+		record = redisfiles.Record{Watched: record.Watched, Ignored: record.Ignored, Adopted: facts.files}
+		record.Valkey = a.files.FromValkey()
+		return foundFiles{record: record}, errors.Join(dir.SetRecord(record.String()), dir.Discard())
 	case declineFiles:
 		if declined := record.Unknown(facts.files); len(declined) > 0 {
 			record.Declined = append(record.Declined, declined...)
@@ -98,9 +109,25 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 	return found, dir.Discard()
 }
 
+// askPeers waits until the peers, if there are any, allow a step.
+func (a *adoption) askPeers(
+	ctx context.Context, cfg *Config, facts *adoptionFacts, step adoptionStep, logger *slog.Logger,
+) error {
+	volume := membership.Volume{Files: step == loadFiles}
+	if step == rejoin {
+		volume.Snapshot = facts.snapshotOf
+	}
+	err := meetPeers(ctx, cfg, a.ports, volume, logger)
+	if errors.Is(err, bootstrap.ErrOnlySnapshots) {
+		return fmt.Errorf("%w. To restore %s, give the other nodes empty volumes, and set %s", err,
+			describeFiles(facts.files), assignment(facts.replace()))
+	}
+	return err
+}
+
 // decide returns the step of this start, or the error that asks the operator.
 func (a *adoption) decide(ctx context.Context, cfg *Config, logger *slog.Logger) (*adoptionFacts, adoptionStep, error) {
-	facts, err := a.gather(ctx, cfg.Data, logger)
+	facts, err := a.gather(ctx, cfg, logger)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -117,7 +144,9 @@ func (a *adoption) decide(ctx context.Context, cfg *Config, logger *slog.Logger)
 
 // hasNoKeys runs the node without any port, to see whether it is empty. After an error it is not known to be.
 func hasNoKeys(ctx context.Context, cfg *Config, logger *slog.Logger) bool {
-	n, err := openRestored(cfg, &openPorts{peer: merge()}, slog.New(errorsOnly{logger.Handler()}))
+	alone := *cfg
+	alone.Formation.Peers = ""
+	n, err := openRestored(&alone, &openPorts{peer: merge()}, slog.New(errorsOnly{logger.Handler()}))
 	if err != nil {
 		return false
 	}

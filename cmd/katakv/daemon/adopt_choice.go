@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
@@ -27,6 +28,7 @@ const (
 	leaveData    adoptionStep = iota // there is nothing new
 	loadFiles                        // the files become the data
 	declineFiles                     // the data stays, and the files become known
+	rejoin                           // the node stays empty, and joins the cluster of its snapshot
 )
 
 // adoptionFacts decide the [adoptionStep].
@@ -47,6 +49,8 @@ type adoptionFacts struct {
 	unpacked bool
 	// clustered is set if the data belongs to a cluster of several nodes.
 	clustered bool
+	// snapshotOf is the cluster that has written the files, if the node is empty and has a peer list.
+	snapshotOf katakv.ClusterID
 	// generation tells this data from all that was or will be in the directory. It is the id of the cluster, or if
 	// the data is unidentified, that of its refusal.
 	generation   string
@@ -58,7 +62,9 @@ type adoptionFacts struct {
 }
 
 // needsHashes is false at a first start, which hashes the files while it loads them.
-func (f *adoptionFacts) needsHashes() bool { return f.state.HasData || f.record.Declined != nil }
+func (f *adoptionFacts) needsHashes() bool {
+	return f.state.HasData || f.record.Declined != nil || f.snapshotOf != 0
+}
 
 // id returns a hash of the files and the words. A choice names it, so a variable that is forgotten in a Compose file
 // acts only once, and cannot discard later data.
@@ -91,6 +97,8 @@ func (f *adoptionFacts) putByUser() bool {
 func (f *adoptionFacts) step() (adoptionStep, error) {
 	if !f.state.HasData {
 		switch none := len(f.files) == 0 && !f.incomplete; {
+		case f.snapshotOf != 0 && f.choice != f.replace():
+			return rejoin, nil
 		case none && f.state.Loading && f.choice != f.keep():
 			return 0, fmt.Errorf("the adoption of Redis's data was interrupted, and its files are no longer in %s. "+
 				"Put them back, or start without data: set %s", f.dir, assignment(f.keep()))
@@ -112,7 +120,7 @@ func (f *adoptionFacts) step() (adoptionStep, error) {
 	}
 	loading := "to load Redis's files in place of KataKV's data, which is set aside, set " + assignment(f.replace())
 	if f.clustered {
-		loading = "to load Redis's files into the cluster, keep the data and then run 'katakv import'"
+		loading = "to restore them, stop all nodes, and leave nothing in their volumes but these files in this one"
 	}
 	return 0, fmt.Errorf("%s has files of Redis that are new or have changed since KataKV created its data in %s: "+
 		"%s. That data may have later writes, so nothing was replaced. Choose one and start again:\n"+

@@ -71,7 +71,8 @@ func (d *redisData) relative(path string) string {
 // gather collects the facts that decide whether Redis's data files are loaded: the state of the data directory, the
 // files that earlier starts have loaded, declined or written, the operator's choice, and the hashes of the current
 // files. It writes nothing.
-func (d *redisData) gather(ctx context.Context, data string, logger *slog.Logger) (f *adoptionFacts, err error) {
+func (d *redisData) gather(ctx context.Context, cfg *Config, logger *slog.Logger) (f *adoptionFacts, err error) {
+	data := cfg.Data
 	f = &adoptionFacts{
 		files: make([]redisfiles.Fingerprint, len(d.files.Files)), incomplete: d.files.Missing != nil,
 		choice: os.Getenv(config.EnvName(AdoptVariable)), dir: d.settings.Dir, data: d.dataPath,
@@ -96,6 +97,13 @@ func (d *redisData) gather(ctx context.Context, data string, logger *slog.Logger
 	}
 	paths := d.paths()
 	f.watched = slices.Contains(f.record.Watched, paths[len(paths)-1])
+	if cfg.Listed() && !f.state.HasData {
+		// Redis would ignore an RDB file for the missing AOF, and so an empty cluster would form beside its backup.
+		if len(d.files.Files) == 0 && !f.incomplete && len(d.beside.Files) > 0 {
+			d.files, d.beside, f.files = d.beside, d.files, make([]redisfiles.Fingerprint, 1)
+		}
+		f.snapshotOf = d.files.SnapshotOf()
+	}
 	if f.needsHashes() {
 		if f.files, err = d.files.Fingerprints(ctx, f.record.All()); err != nil {
 			return nil, err

@@ -138,7 +138,7 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 		return err
 	}
 	r.warnOfUnreadableFiles()
-	adoption := &adoption{redisData: data}
+	adoption := &adoption{redisData: data, ports: ports}
 	adoption.answerLoading = func(ctx context.Context) {
 		notify(notifyStarting, r.logger)
 		if ports.keeper != nil { // the port refuses clients instead
@@ -162,7 +162,7 @@ func (r *redisServer) snapshotChoice(ctx context.Context) string {
 		return ""
 	}
 	defer data.close()
-	facts, err := data.gather(ctx, r.cfg.Data, slog.New(slog.DiscardHandler))
+	facts, err := data.gather(ctx, r.cfg, slog.New(slog.DiscardHandler))
 	if err != nil || len(facts.files) == 0 {
 		return ""
 	}

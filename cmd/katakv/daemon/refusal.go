@@ -74,6 +74,10 @@ func adviseSingleNode(err error, cfg *Config, snapshot func() string) error {
 		return err
 	}
 	if _, m, _ := datadir.Peek(cfg.Data); m != nil && len(m.Nodes) > 1 || m == nil && !cfg.StandsAlone() {
+		if cfg.Listed() {
+			return errors.New(strings.Replace(err.Error(), katakv.RejoinAdvice,
+				"start it with an empty volume, so that it copies the data from the other nodes", 1))
+		}
 		return err
 	}
 	return errors.New(strings.Replace(err.Error(), katakv.RejoinAdvice, singleNodeChoices(err, cfg, snapshot), 1))

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -36,6 +37,7 @@ type Config struct {
 	AsValkey bool
 
 	reportReady func() // to systemd
+	startup     membership.Startup
 }
 
 func (c *Config) reportAnswering() {
@@ -64,6 +66,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	defer ports.close()
+	defer cfg.startup.Close()
 	if err := ports.secure(running, cfg, out.Logger); err != nil {
 		return err
 	}
@@ -76,6 +79,11 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 			return err
 		}
 		if err = applyRecovery(cfg.Data, out.Logger); err == nil {
+			err = meetPeers(ctx, cfg, ports, membership.Volume{}, out.Logger)
+		}
+		if ctx.Err() != nil {
+			return nil
+		} else if err == nil {
 			err = serve(ctx, cfg, ports, native{cfg, out.Logger}, out)
 		}
 		return adviseSingleNode(err, cfg, func() string { return "" })
@@ -198,6 +206,7 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 		logger.Warn("this file system cannot sync directories, so a power failure may lose data: use a local disk",
 			"data", cfg.Data)
 	}
+	cfg.startup.Close()
 	n.Start()
 	if cfg.Listed() {
 		n.Steering.LogTolerance(n.Doze)

@@ -34,6 +34,7 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 	options := backup.ExportOptions{Valkey: w.valkey, Info: [][2]string{
 		{"redis-ver", server.RedisVersion},
 		{"ctime", strconv.FormatInt(clock.Wall().Unix(), 10)},
+		{redisfiles.ClusterInfo, w.node.Topology().Map.Cluster.String()},
 		{redisfiles.VersionInfo, w.cfg.Version},
 	}}
 	if w.valkey {

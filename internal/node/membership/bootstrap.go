@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
@@ -50,12 +52,22 @@ func (j *Joiner) status() *wire.NodeStatus {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
 	id := j.cfg.Dir.Identity()
+	m, _ := j.cfg.Dir.Map() // the status then has none
+	s := statusOf(&id, m)
+	s.Zone, s.Addresses, s.Version = j.cfg.Zone, j.cfg.Advertised, j.cfg.Version
+	if id.Empty() && j.cfg.Formation != nil {
+		s.Snapshot = j.cfg.Formation.Snapshot
+	}
+	return s
+}
+
+// statusOf returns the part of a status that follows from the data directory.
+func statusOf(id *datadir.Identity, m *placement.Map) *wire.NodeStatus {
 	s := &wire.NodeStatus{
 		Cluster: id.Cluster, Node: id.Node, Empty: id.Empty(), Active: id.Active(),
-		Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, Version: j.cfg.Version,
 		FeatureLevel: katakv.MaxFeatureLevel,
 	}
-	if m, err := j.cfg.Dir.Map(); err == nil && m != nil {
+	if m != nil {
 		s.Map = m.Encode()
 	}
 	return s
@@ -178,10 +190,10 @@ func (j *Joiner) form() {
 		j.cfg.Host.Fail(err)
 		return
 	}
-	var nextLog time.Duration
+	waits := waitLog{logger: j.cfg.Logger}
 	for {
 		own := j.status()
-		action, reason := former.Step(j.ctx, j.askPeers, own)
+		action, reason := former.Step(j.ctx, askWithin(j.cfg.Dial, joinTimeout), own)
 		switch action {
 		case bootstrap.Done:
 			return
@@ -190,9 +202,8 @@ func (j *Joiner) form() {
 		case bootstrap.Activate:
 			reason = j.bootstrap(&wire.BootstrapRequest{Node: own.Node, Map: own.Map, Activate: true})
 		}
-		if now := clock.Monotonic(); reason != nil && now >= nextLog && j.ctx.Err() == nil {
-			nextLog = now + formLogInterval
-			j.cfg.Logger.Warn("waiting to form or join a cluster", "reason", reason)
+		if reason != nil && j.ctx.Err() == nil {
+			waits.report(reason)
 		}
 		if clock.Sleep(j.ctx, joinInterval) != nil {
 			return
@@ -200,9 +211,24 @@ func (j *Joiner) form() {
 	}
 }
 
-// askPeers is a [bootstrap.Ask] with a timeout for each round of requests.
-func (j *Joiner) askPeers(ctx context.Context, peers []string, requests []wire.Message) ([]wire.Message, []error) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-	return j.cfg.Dial.AskAll(ctx, peers, requests)
+// waitLog logs why a node has no cluster yet, at most every formLogInterval.
+type waitLog struct {
+	logger *slog.Logger
+	next   time.Duration
+}
+
+func (w *waitLog) report(reason error) {
+	if now := clock.Monotonic(); now >= w.next {
+		w.next = now + formLogInterval
+		w.logger.Warn("waiting to form or join a cluster", "reason", reason)
+	}
+}
+
+// askWithin returns a [bootstrap.Ask] with a timeout for each round of requests.
+func askWithin(dial transport.DialFunc, timeout time.Duration) bootstrap.Ask {
+	return func(ctx context.Context, peers []string, requests []wire.Message) ([]wire.Message, []error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return dial.AskAll(ctx, peers, requests)
+	}
 }

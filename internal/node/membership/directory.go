@@ -239,7 +239,7 @@ func (d *Directory) Responds(ctx context.Context, id katakv.NodeID) bool {
 		return false
 	}
 	status, err := d.identify(ctx, address)
-	return err == nil && status.Node == id
+	return err == nil && status.Node == id && status.Starting == ""
 }
 
 // PeerDenied is called by the transport when the node at a peer's address has refused this one. That node may have a

@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -51,6 +53,7 @@ type Joiner struct {
 func (j *Joiner) Run(member bool) {
 	switch {
 	case len(j.cfg.Join) == 0:
+	case member && j.listed() && bootstrap.ServesAlone(j.status()):
 	case member:
 		j.checkJoined()
 	case j.cfg.Formation != nil:
@@ -58,7 +61,12 @@ func (j *Joiner) Run(member bool) {
 	default:
 		j.join()
 	}
+	if j.listed() {
+		j.watchPeers()
+	}
 }
+
+func (j *Joiner) listed() bool { return j.cfg.Formation != nil && j.cfg.Formation.Listed }
 
 // join sends join requests to the addresses of cfg.Join in turn, until a member has added this node to its cluster. A
 // permanent refusal stops the node. Other errors are retried without limit, and each distinct one is logged once.
@@ -174,7 +182,10 @@ func (j *Joiner) checkJoined() {
 		ctx, cancel := context.WithTimeout(j.ctx, seekTimeout)
 		status, err := j.directory.identify(ctx, address)
 		cancel()
-		if err == nil && status.Active && status.Cluster != id.Cluster {
+		if err != nil || j.listed() && (status.Starting != "" || bootstrap.ServesAlone(status)) {
+			continue // in a conflict, that node stops
+		}
+		if status.Active && status.Cluster != id.Cluster {
 			j.cfg.Host.Fail(fmt.Errorf("data directory %s belongs to node %v of cluster %v, but the node at %s "+
 				"belongs to cluster %v: join with an empty directory, or remove --join",
 				j.cfg.Dir.Path(), id.Node, id.Cluster, address, status.Cluster))
@@ -184,8 +195,8 @@ func (j *Joiner) checkJoined() {
 }
 
 // acceptJoin handles another node's request to join: it adds the node to the cluster map, and returns its id and the
-// map. A retry with the same token gets the same id. The request is refused while a member that is not dead has the
-// same peer address. A request without a token is from a member that cannot find the others: it only gets their
+// map. A retry with the same token gets the same id. A member with the same peer address is declared dead first, or
+// the request is refused. A request without a token is from a member that cannot find the others: it only gets their
 // addresses.
 func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	m := j.cfg.Host.Topology().Map
@@ -198,22 +209,15 @@ func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	if req.Token == "" {
 		return &wire.JoinReply{Map: j.directory.mapWithKnownAddresses(m).Encode()}
 	}
-	for i := range m.Nodes {
-		other := &m.Nodes[i]
-		if other.Addresses.Peer != req.Addresses.Peer || other.State == placement.NodeDead || other.Token == req.Token {
-			continue
-		}
-		return &wire.JoinReply{Again: true, Error: fmt.Sprintf(
-			"node %v of the cluster has the same peer address: if its data is lost, "+
-				"run 'katakv dead %v', or wait until it is declared dead; "+
-				"if a majority of the nodes has lost its data, use 'katakv recover'", other.ID, other.ID)}
-	}
-	ctx, cancel := context.WithTimeout(j.ctx, joinTimeout)
-	defer cancel()
-	err := j.cfg.Change(ctx, placement.Change{AddNode: &placement.AddNode{
+	changes, err := controller.PlanJoin(m, j.cfg.Machine.Liveness(m), &placement.AddNode{
 		Token: req.Token, Zone: req.Zone, Weight: int(req.Weight), Addresses: req.Addresses,
 		FeatureLevel: req.FeatureLevel,
-	}})
+	})
+	ctx, cancel := context.WithTimeout(j.ctx, joinTimeout)
+	defer cancel()
+	for ; err == nil && len(changes) > 0; changes = changes[1:] {
+		err = j.cfg.Change(ctx, changes[0])
+	}
 	if err != nil {
 		coded, ok := errors.AsType[*katakv.Error](err)
 		return &wire.JoinReply{Error: err.Error(), Again: !ok || coded.Code != katakv.CodeInvalid}

@@ -65,7 +65,8 @@ type RemovedError struct {
 // Error also says how the computer can take part again.
 func (e *RemovedError) Error() string {
 	return fmt.Sprintf("node %v was removed from cluster %v, and its data is on other nodes: to rejoin as a new "+
-		"node, move %s away and start with --join HOST:PORT, the peer address of a member", e.Node, e.Cluster, e.Dir)
+		"node, move %s away and start with --join HOST:PORT, the peer address of a member, or with its peer list",
+		e.Node, e.Cluster, e.Dir)
 }
 
 // Check returns a RemovedError if the node is not in the map.
@@ -81,5 +82,6 @@ func Check(m *placement.Map, self katakv.NodeID, dir string) error {
 func RecoveredError(m *placement.Map, self katakv.NodeID, dir string) error {
 	return fmt.Errorf("cluster %v was recovered from quorum loss as cluster %v, without the data of node %v: if the "+
 		"recovery plan names this node, run 'katakv recover apply' on %s; otherwise move that directory away and "+
-		"start with --join HOST:PORT, the peer address of a member", m.Continues, m.Cluster, self, dir)
+		"start with --join HOST:PORT, the peer address of a member, or with its peer list",
+		m.Continues, m.Cluster, self, dir)
 }

@@ -44,6 +44,23 @@ type Options struct {
 	// must be random.
 	User     *placement.User
 	TokenKey []byte
+
+	// The other options are for a [Former].
+
+	// Listed is set if the nodes replace one Redis server. They begin with a [Startup], and call [CheckPeers].
+	Listed bool
+	// FirstAlone lets the first peer create a cluster of one node, which the others join.
+	FirstAlone bool
+	// Snapshot is that of this node's [wire.NodeStatus].
+	Snapshot katakv.ClusterID
+}
+
+// founders returns the peers that are in the first map of a [Former].
+func (o *Options) founders() []string {
+	if o.FirstAlone {
+		return o.Peers[:1]
+	}
+	return o.Peers
 }
 
 // Result describes the cluster after [Create].

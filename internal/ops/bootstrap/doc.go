@@ -18,7 +18,8 @@
 // report the map of the first run. No node is changed unless all have answered and fit together.
 //
 // With a [Former], nodes that share a peer list create the cluster themselves. They never create a second one while any
-// listed node has its data, whether or not that node is reachable.
+// listed node has its data, whether or not that node is reachable. Nodes that replace one Redis server may bring data:
+// [Startup] and [CheckPeers] stop those that could serve it although a peer has other data.
 //
 // Other packages make the connections (transport), prepare and activate a node (node), and change the cluster later
 // (controller).

@@ -22,8 +22,10 @@ const (
 	Join
 	// Activate means that the node has prepared and a peer is active, which proves that all nodes have prepared.
 	Activate
-	// Done means that the node is an active member.
+	// Done means that the node is an active member, or after a [Startup] that it may open its data.
 	Done
+	// Stop means that the operator must decide.
+	Stop
 )
 
 // Former decides how one node becomes a member, given the peer addresses of all nodes.
@@ -55,35 +57,54 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 		return Done, nil
 	}
 	peers := f.options.Peers
-	answers, errs := ask(ctx, peers, slices.Repeat([]wire.Message{&wire.NodeStatusRequest{}}, len(peers)))
-	var silent error
-	for i, peer := range peers {
-		status, ok := answers[i].(*wire.NodeStatus)
-		switch {
-		case errs[i] != nil:
-			silent = errs[i]
-		case !ok:
-			silent = fmt.Errorf("node at %s answered %T instead of its status", peer, answers[i])
-		case status.Addresses.Peer != peer && !status.Active: // a stale DNS record leads to another node
-			silent = fmt.Errorf("node at %s advertises %s", peer, status.Addresses.Peer)
+	answered, silent := survey(ctx, ask, peers)
+	var holder *candidate
+	for _, c := range answered {
+		switch status := c.status; {
 		case status.Active:
 			f.sawCluster = true
-			return joinOrActivate(own, candidate{peer, status})
+			return joinOrActivate(own, c)
+		case status.Files, status.Snapshot != 0:
+			holder = &c
+		case status.Starting != "":
+			silent = fmt.Errorf("node at %s is still starting", c.peer)
+		case status.Addresses.Peer != c.peer: // a stale DNS record leads to another node
+			silent = fmt.Errorf("node at %s advertises %s", c.peer, status.Addresses.Peer)
 		}
 	}
 	switch {
 	case f.sawCluster:
 		return Wait, fmt.Errorf("a cluster exists, but none of %s answers as a member", strings.Join(peers, ","))
+	case holder != nil:
+		return Wait, fmt.Errorf("%s has %s: see its log", holder.peer, describeData(holder.status))
 	case silent != nil:
 		return Wait, fmt.Errorf("every peer must answer before a new cluster is formed: %w", silent)
 	case f.self != 0:
 		return Wait, fmt.Errorf("the first peer, %s, has not formed the cluster yet", peers[0])
 	}
+	options := f.options
+	options.Peers = options.founders()
 	// A prepared node is bound to its map, so none prepares until all have accepted it.
-	if _, err := create(ctx, ask, f.options, stepCheck, stepPrepare, stepActivate); err != nil {
+	if _, err := create(ctx, ask, options, stepCheck, stepPrepare, stepActivate); err != nil {
 		return Wait, err
 	}
 	return Done, nil
+}
+
+// survey returns the peers that have answered a status request, and the error of one that has not.
+func survey(ctx context.Context, ask Ask, peers []string) (answered []candidate, silent error) {
+	answers, errs := ask(ctx, peers, slices.Repeat([]wire.Message{&wire.NodeStatusRequest{}}, len(peers)))
+	for i, peer := range peers {
+		switch status, ok := answers[i].(*wire.NodeStatus); {
+		case errs[i] != nil:
+			silent = errs[i]
+		case !ok:
+			silent = fmt.Errorf("node at %s answered %T instead of its status", peer, answers[i])
+		default:
+			answered = append(answered, candidate{peer, status})
+		}
+	}
+	return answered, silent
 }
 
 // joinOrActivate returns what a node that is not active does once it has found an active cluster member. An empty node
@@ -109,7 +130,9 @@ func CheckMap(m *placement.Map, own Options) error {
 		proposed[i] = m.Nodes[i].Addresses.Peer
 	}
 	switch {
-	case !slices.Equal(proposed, own.Peers):
+	case own.Snapshot != 0:
+		return fmt.Errorf("it has a snapshot of cluster %v", own.Snapshot)
+	case !slices.Equal(proposed, own.founders()):
 		return fmt.Errorf("its peers are %s, not %s: give all nodes the same list",
 			strings.Join(own.Peers, ","), strings.Join(proposed, ","))
 	case checkUser(m, own.User) != nil:

@@ -78,7 +78,7 @@ func (c *Controller) countHeard(m *placement.Map) int {
 }
 
 // updateNodeStates declares nodes dead that this node has not heard for too long and that a majority does not hear
-// either. It declares dead nodes active that are heard again.
+// either. It declares dead nodes active that are heard again, and removes those that have been replaced.
 func (c *Controller) updateNodeStates(d *pendingChanges) {
 	if c.m.Settings.Hold {
 		return
@@ -92,6 +92,8 @@ func (c *Controller) updateNodeStates(d *pendingChanges) {
 			d.add(placement.Change{SetNodeState: &placement.SetNodeState{ID: n.ID, State: placement.NodeDead}})
 		case n.State == placement.NodeDead && c.isLive(n.ID) && slices.Contains(c.liveness.Heard, n.ID):
 			d.add(placement.Change{SetNodeState: &placement.SetNodeState{ID: n.ID, State: placement.NodeActive}})
+		case n.State == placement.NodeDead && hasSuccessor(c.m, n) && !c.m.HasReplicas(n.ID):
+			d.add(placement.Change{RemoveNode: &placement.RemoveNode{ID: n.ID}})
 		}
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/katakv/katakv"
 )
 
 // Format is a kind of data of Redis.
@@ -87,6 +90,8 @@ const (
 	VersionInfo = "katakv-ver"
 	// ValkeyInfo is set in a snapshot of data that came from Valkey.
 	ValkeyInfo = "katakv-valkey"
+	// ClusterInfo has the id of the cluster of a snapshot.
+	ClusterInfo = "katakv-cluster"
 )
 
 func (f *File) hasInfo(name string) bool {
@@ -106,6 +111,16 @@ func (f *File) written() time.Time {
 // FromValkey reports whether the data in the files came from Valkey.
 func (s *Set) FromValkey() bool {
 	return len(s.Files) > 0 && (s.Files[0].hasInfo("valkey-ver") || s.Files[0].hasInfo(ValkeyInfo))
+}
+
+// SnapshotOf returns the cluster of which the files are a snapshot, or zero if Redis has written or appended to them.
+func (s *Set) SnapshotOf() katakv.ClusterID {
+	if len(s.Files) == 0 || s.Size() > s.Files[0].Size {
+		return 0
+	}
+	_, value, _ := bytes.Cut(s.Files[0].head(), []byte(ClusterInfo+"\x10")) // a string of 16 hexadecimal digits
+	id, _ := strconv.ParseUint(string(value[:min(len(value), 16)]), 16, 64) // zero after an error
+	return katakv.ClusterID(id)
 }
 
 // writtenByKataKV reports whether a path is that of a snapshot from any node.

@@ -57,13 +57,17 @@ func (m *NodeStatus) appendTo(dst []byte) []byte {
 	dst = appendAddresses(dst, &m.Addresses)
 	dst = appendBytes(dst, m.Map)
 	dst = appendText(dst, m.Version)
-	return binary.AppendUvarint(dst, uint64(m.FeatureLevel))
+	dst = binary.AppendUvarint(dst, uint64(m.FeatureLevel))
+	if m.Starting == "" && !m.Files && m.Snapshot == 0 {
+		return dst
+	}
+	return binary.AppendUvarint(appendBool(appendText(dst, m.Starting), m.Files), uint64(m.Snapshot))
 }
 
 // decodeNodeStatus decodes a node's answer to a NodeStatusRequest. The fields of the literal are read in the order in
 // which they are written here, which is their order on the wire.
 func decodeNodeStatus(d *decoder) Message {
-	return &NodeStatus{
+	m := &NodeStatus{
 		Cluster:      katakv.ClusterID(d.uvarint()),
 		Node:         katakv.NodeID(d.uvarint()),
 		Empty:        d.bool(),
@@ -74,6 +78,10 @@ func decodeNodeStatus(d *decoder) Message {
 		Version:      d.text(),
 		FeatureLevel: d.featureLevel(),
 	}
+	if d.more() {
+		m.Starting, m.Files, m.Snapshot = d.text(), d.bool(), katakv.ClusterID(d.uvarint())
+	}
+	return m
 }
 
 func appendAddresses(dst []byte, a *placement.Addresses) []byte {

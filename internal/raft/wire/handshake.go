@@ -80,6 +80,12 @@ type NodeStatus struct {
 	Version   string              // of the program
 	// FeatureLevel is the highest that the program supports.
 	FeatureLevel katakv.FeatureLevel
+	// Starting is a random name of the process until it has opened its data. Addresses are empty meanwhile.
+	Starting string
+	// Files is set if an empty node has files of Redis that it is to load, or is loading.
+	Files bool
+	// Snapshot is the cluster of which an empty node has a snapshot that it does not load, or zero.
+	Snapshot katakv.ClusterID
 }
 
 // Class returns ClassControl.

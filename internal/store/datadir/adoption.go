@@ -257,6 +257,7 @@ func isReplaced(name string) bool {
 	name = strings.TrimSuffix(name, temporarySuffix)
 	return isDataFile(name) && !strings.HasPrefix(name, backupPrefix) || strings.HasPrefix(name, runPrefix) ||
 		slices.Contains([]string{
+			conflictName,
 			identityName, failedName, joinName, adoptedName, stoppedName, appliedName, LimitRecordName,
 		}, name)
 }

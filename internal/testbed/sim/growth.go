@@ -21,6 +21,8 @@ const (
 	Join GrowthStep = "join"
 	// Discard destroys a node other than the first, without draining it.
 	Discard GrowthStep = "discard"
+	// Rejoin starts a new node at the address of the last discarded one, which no operator then removes.
+	Rejoin GrowthStep = "rejoin"
 )
 
 // The shares of plans whose cluster grows from one node, and of those that keep one or two nodes.
@@ -62,6 +64,9 @@ func (p *Plan) Grow(rng *rand.Rand) {
 		[]GrowthStep{Join, Join, Discard, Join},
 		[]GrowthStep{Join, Join, Discard, Join, Discard},
 	)
+	if next := slices.Index(o.Growth, Discard) + 1; next > 0 && next < len(o.Growth) && chance(rng, 0.5) {
+		o.Growth[next] = Rejoin
+	}
 }
 
 // grows reports whether the cluster has [Options.Growth].
@@ -78,7 +83,8 @@ type grower struct {
 
 // discardedNode is a node that a [Discard] step has destroyed.
 type discardedNode struct {
-	id katakv.NodeID
+	id        katakv.NodeID
+	addresses placement.Addresses
 	// hadReplicas is set if the node may count toward a quorum until it is removed.
 	hadReplicas bool
 	// removeAt is when the operator declares it dead and removes it, which may be after the run.
@@ -106,6 +112,11 @@ func (g *grower) step() {
 	case g.steps[0] == Join:
 		g.addNode(n)
 		g.steps, g.nextStep = g.steps[1:], 0
+	case g.steps[0] == Rejoin:
+		last := &g.discarded[len(g.discarded)-1]
+		last.removeAt = math.MaxInt64
+		g.addNodeAt(n, last.addresses)
+		g.steps, g.nextStep = g.steps[1:], 0
 	case g.discard(newest):
 		g.steps, g.nextStep = g.steps[1:], 0
 	}
@@ -123,7 +134,7 @@ func (g *grower) discard(m *placement.Map) bool {
 	n.lostBecause = "it was discarded"
 	n.Crash()
 	g.discarded = append(g.discarded, discardedNode{
-		id: n.id, hadReplicas: m.HasReplicas(n.id),
+		id: n.id, addresses: m.Node(n.id).Addresses, hadReplicas: m.HasReplicas(n.id),
 		removeAt: c.Now() + between(g.rng, 0, pick(g.rng, 5*time.Second, 10*RunTime)),
 	})
 	return true

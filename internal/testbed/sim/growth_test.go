@@ -16,6 +16,7 @@ func TestGrowthFromOneNode(t *testing.T) {
 	}{
 		"the second node is discarded": {[]sim.GrowthStep{sim.Join, sim.Discard}, 0},
 		"a third node joins":           {[]sim.GrowthStep{sim.Join, sim.Join}, shards + 1},
+		"a wiped node rejoins":         {[]sim.GrowthStep{sim.Join, sim.Discard, sim.Rejoin, sim.Join}, shards + 1},
 	} {
 		p := quiet(1)
 		o := &p.Options

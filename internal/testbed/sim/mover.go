@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
@@ -118,12 +119,22 @@ func (m *mover) changeReplicaCount(n *Node) {
 }
 
 // addNode adds a node to the map, and starts it with an empty disk once it has an id.
-func (m *mover) addNode(n *Node) {
+func (m *mover) addNode(n *Node) { m.addNodeAt(n, addresses(101+m.joined, 0)) }
+
+func (m *mover) addNodeAt(n *Node, at placement.Addresses) {
 	c := m.cluster
 	m.joined++
 	token := fmt.Sprintf("joined-%d", m.joined)
-	add := &placement.AddNode{Token: token, Addresses: addresses(100+m.joined, 0), FeatureLevel: katakv.MaxFeatureLevel}
-	ask := func(n *Node) { m.change(n, placement.Change{AddNode: add}, func() {}) }
+	add := &placement.AddNode{Token: token, Addresses: at, FeatureLevel: katakv.MaxFeatureLevel}
+	ask := func(n *Node) {
+		if !n.up {
+			return
+		}
+		// The next request makes the next change.
+		if changes, err := controller.PlanJoin(n.savedMap, n.machine.Liveness(n.savedMap), add); err == nil {
+			m.change(n, changes[0], func() {})
+		}
+	}
 	var start func()
 	start = func() {
 		for _, n := range c.nodes {

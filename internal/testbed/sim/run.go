@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
+	"github.com/katakv/katakv/internal/testbed/simformation"
 )
 
 // Time limits of the liveness phase, which begins when the faults end.
@@ -63,6 +64,9 @@ type Result struct {
 // Run executes a plan.
 func Run(p Plan) Result {
 	r := Result{Plan: p}
+	if r.Err = simformation.Run(p.Options.Seed); r.Err != nil {
+		return r
+	}
 	c, err := New(p.Options)
 	if err != nil {
 		r.Err = err

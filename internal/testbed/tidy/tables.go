@@ -249,7 +249,10 @@ var Packages = map[string]Rule{
 	"internal/testbed/searchload": {Pure: true},
 	"internal/testbed/sim":        {OnlyFrom: []string{"cmd/katasim"}},
 	"internal/testbed/simcheck":   {Pure: true},
-	"internal/testbed/tidy":       {TestHelp: true},
+
+	"internal/testbed/simformation": {OnlyFrom: []string{"internal/testbed/sim"}},
+
+	"internal/testbed/tidy": {TestHelp: true},
 
 	"cmd/katakv":        {Goroutines: true},
 	"cmd/katakv/daemon": {Goroutines: true},
