@@ -75,7 +75,7 @@ func (u *User) Check(spec *command.Spec, args [][]byte) Decision {
 		}
 		return u.CheckOperation(&op)
 	}
-	return u.check(spec, args)
+	return u.CheckOperation(&command.Operation{Spec: spec, Args: args})
 }
 
 // CheckOperation is [User.Check] for an operation, which is a parsed command. For a transaction, it checks all commands

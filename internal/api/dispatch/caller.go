@@ -43,6 +43,9 @@ type Caller struct {
 
 	tornReads        router.TornReads
 	interruptedUntil time.Time
+	// rules are the encoded rules of rulesOf, the last user that has run a script.
+	rules   []byte
+	rulesOf *access.User
 }
 
 // Options are what may differ between the batches of a caller. By default calls are forwarded, and reads are strong.
@@ -69,7 +72,7 @@ func (c *Caller) Batch(calls []router.Call, o *Options) router.Batch {
 	for i := 0; i < len(calls) && (restricted || o.NoTouch); i++ {
 		op := &calls[i].Operation
 		if op.NoTouch = o.NoTouch; restricted {
-			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = c.Renames.ScriptRules(o.User) })
+			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = c.scriptRules(o.User) })
 		}
 	}
 	return router.Batch{
@@ -77,6 +80,13 @@ func (c *Caller) Batch(calls []router.Call, o *Options) router.Batch {
 		Receiver: o.Receiver, Session: cmp.Or(o.Session, &c.Session), Client: c.Client, RetryWrites: c.RetryWrites,
 		TornReads: &c.tornReads,
 	}
+}
+
+func (c *Caller) scriptRules(user *access.User) []byte {
+	if c.rulesOf != user {
+		c.rules, c.rulesOf = c.Renames.ScriptRules(user), user
+	}
+	return c.rules
 }
 
 // Run executes and completes a batch, unless its writes would overtake one of the pipeline that has failed.
@@ -100,7 +110,7 @@ func (c *Caller) Refuse(batch router.Batch, err *katakv.Error) {
 	c.Complete(batch.Calls, batch.Order)
 }
 
-// Complete must follow a batch that has got its replies without Run or Refuse. It does not block.
+// Complete must follow writes or scripts that have got their replies without Run or Refuse. It does not block.
 //
 // Package pipeline keeps the order within a batch. But a pipeline may consist of several, so a failed write interrupts
 // the caller: the writes that it has sent before it could know of the failure are refused too.

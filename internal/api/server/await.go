@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -114,12 +115,11 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 		close(w.ended)
 	}()
 	reply := &batch.Calls[0].Reply
-	if r.server.stillPermits(w.user, &w.op) {
-		if r.caller.Run(ctx, batch); !w.revoked.Load() || !poppedNothing(reply) {
-			return
-		}
+	if err := r.recheck(&w.op); err != nil {
+		*reply = command.ErrorReply(err)
+	} else if r.caller.Run(ctx, batch); w.revoked.Load() && poppedNothing(reply) {
+		*reply = command.ErrorReply(cmp.Or(r.recheck(&w.op), errBrieflyRevoked))
 	}
-	*reply = command.ErrorReply(r.revocationError(&w.op))
 }
 
 // revoke ends the wait because the user has lost the permission.

@@ -301,11 +301,6 @@ func (c *conn) writeBatch(w *workspace) (connected bool) {
 	return connected
 }
 
-// isPostponed reports whether a reply means that its command was not executed, and must be sent again.
-func isPostponed(r *command.Reply) bool {
-	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
-}
-
 // runPostponed executes the calls from position i on that were postponed because the replies of the batch took too much
 // memory. It sends the replies before them first, so that a connection holds a bounded amount. It returns false if the
 // connection must end.

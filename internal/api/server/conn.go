@@ -333,6 +333,7 @@ func (c *conn) answer() bool {
 // collectBatch reads the next batch of commands into w.
 func (c *conn) collectBatch(w *workspace, topology *router.Topology) {
 	c.useSettings(topology)
+	c.identity.changed = false
 	w.endReason = c.collect(w, topology)
 	w.topology = topology
 }

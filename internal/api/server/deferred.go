@@ -2,9 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -42,24 +40,17 @@ func (c *conn) deferControl(w *workspace, q queuedCommand, topology *router.Topo
 // earlier write of the batch has failed.
 func (c *conn) answerDeferred(w *workspace, queue []deferred, call int, failed bool) []deferred {
 	for ; len(queue) > 0 && queue[0].before == call; queue = queue[1:] {
-		d, written := &queue[0], w.writer.Len()
+		d := &queue[0]
 		if d.err != nil {
 			w.writer.Error(d.err.Error())
 			c.transaction.fail() // as in Redis, a command that is rejected inside MULTI makes EXEC abort
 			continue
 		}
-		r := request{conn: c, recorded: true, Request: control.Request{
-			Spec: d.spec, Args: d.args, W: w.writer, Topology: w.topology,
-		}}
-		switch op := (command.Operation{Spec: d.spec, Args: d.args}); {
-		case c.hasEffectNow(d.spec) && failed:
-			r.Error(pipeline.ErrSkipped)
-		case c.hasEffectNow(d.spec) && !c.server.stillPermits(c.identity.user, &op):
-			r.Error(c.revocationError(&op))
-		default:
-			handlers[d.spec](&r)
+		r, handler := c.newRequest(w, d.queuedCommand, w.topology), handlers[d.spec]
+		if r.recorded = true; failed && c.hasEffectNow(d.spec) {
+			handler = (*request).skip
 		}
-		r.countControl(d.args, w.writer.Bytes()[min(written, w.writer.Len()):])
+		r.answerWith(handler)
 	}
 	return queue
 }

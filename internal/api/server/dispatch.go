@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -20,10 +19,9 @@ import (
 //	the operations of a handler: KEYS, FLUSHDB, MIGRATE           Forward
 
 // options returns how the connection's settings and the command's prefixes apply to calls.
-func (c *conn) options(mode router.Mode, e envelope, topology *router.Topology) dispatch.Options {
+func (c *conn) options(mode router.Mode, order router.Order, e envelope, topology *router.Topology) dispatch.Options {
 	o := dispatch.Options{
-		Mode: mode, Read: c.consistency(topology), Order: c.order(topology), Journey: e.trace,
-		User:    cmp.Or(c.latestUser(), c.identity.user), // a deleted user keeps its restrictions
+		Mode: mode, Read: c.consistency(topology), Order: order, Journey: e.trace, User: c.identity.user,
 		NoTouch: c.noTouch && topology.Map.FeatureLevel >= feature.NoTouch,
 	}
 	switch {
@@ -39,16 +37,19 @@ func (c *conn) options(mode router.Mode, e envelope, topology *router.Topology) 
 	return o
 }
 
-// nextBatch returns the longest prefix of calls that can run as one batch: those with the same routing mode (forward or
-// redirect) and envelope. A KATA TRANSACTION over several slots is a batch of its own.
-func (c *conn) nextBatch(calls []router.Call, envelopes []envelope, topology *router.Topology) router.Batch {
+// nextBatch returns the longest prefix of a range of calls that can run as one batch: those with the same routing mode
+// (forward or redirect) and envelope, before one whose permission was revoked. A KATA TRANSACTION over several slots is
+// a batch of its own.
+func (c *conn) nextBatch(w *workspace, from, to int) router.Batch {
+	calls, envelopes, topology := w.calls[from:to], w.envelopes[from:to], w.topology
 	e, n := envelopes[0], 1
 	mode, alone := c.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
 	for !alone && n < len(calls) && envelopes[n] == e &&
-		c.mode(&calls[n].Operation, e.options, topology) == mode && !runsApart(&calls[n]) {
+		c.mode(&calls[n].Operation, e.options, topology) == mode && !runsApart(&calls[n]) &&
+		c.identity.stillPermits(&calls[n].Operation) {
 		n++
 	}
-	o := c.options(mode, e, topology)
+	o := c.options(mode, c.batchOrder(w), e, topology)
 	o.Receiver = c.receiver()
 	return c.caller.Batch(calls[:n], &o)
 }
@@ -59,33 +60,30 @@ func runsApart(call *router.Call) bool {
 
 // run executes a range of the calls of w in order, and fills in their replies.
 func (c *conn) run(w *workspace, from, to int) {
-	calls, envelopes := w.calls[from:to], w.envelopes[from:to]
-	admitted := c.replies.awaitCapacity(calls)
-	for len(calls) > 0 {
-		batch := c.nextBatch(calls, envelopes, w.topology)
-		if w.defers { // writes with other commands between them are no bulk write
-			batch.Order = router.OrderStrict
+	admitted := c.replies.awaitCapacity(w.calls[from:to])
+	for from < to {
+		err, end := errUnread, to
+		if admitted {
+			err = c.recheck(&w.calls[from].Operation)
 		}
-		// If the user has lost a permission since the commands were parsed, the batch ends before the first forbidden
-		// call, which the next iteration refuses.
-		switch permitted := c.permittedCalls(batch.Calls); {
-		case !admitted:
-			c.caller.Refuse(batch, errUnread)
-		case len(permitted) == 0:
-			batch.Calls = calls[:1]
-			c.caller.Refuse(batch, c.revocationError(&calls[0].Operation))
-		default:
-			batch.Calls = permitted
+		if err != nil {
+			end = from + 1
+		}
+		batch := c.nextBatch(w, from, end)
+		if err != nil {
+			c.caller.Refuse(batch, err)
+		} else {
 			c.caller.Run(c.server.ctx, batch)
 		}
-		c.estimateFrequencies(batch.Calls)
-		calls, envelopes = calls[len(batch.Calls):], envelopes[len(batch.Calls):]
+		if w.asksFrequency {
+			c.estimateFrequencies(batch.Calls)
+		}
+		from += len(batch.Calls)
 		// A postponed call runs later, from execute. The calls after it must not overtake it.
-		if len(calls) > 0 && slices.ContainsFunc(batch.Calls, func(call router.Call) bool { return call.Postponed() }) {
-			for i := range calls {
-				calls[i].Postpone()
+		if from < to && slices.ContainsFunc(batch.Calls, func(call router.Call) bool { return call.Postponed() }) {
+			for ; from < to; from++ {
+				w.calls[from].Postpone()
 			}
-			return
 		}
 	}
 }
@@ -116,13 +114,13 @@ func (r *request) runAlone(
 	attempt := func() {
 		err := errUnread
 		if r.replies.awaitCapacity(calls) {
-			err = r.recheckAccess(r.transaction.commands) // permissions may have changed while the request waited
+			err = r.recheckRequest()
 		}
 		var o dispatch.Options
 		if atomic == nil {
-			o = r.options(r.mode(&calls[0].Operation, e.options, r.Topology), e, r.Topology)
+			o = r.options(r.mode(&calls[0].Operation, e.options, r.Topology), r.order(r.Topology), e, r.Topology)
 		} else {
-			o = r.options(router.Forward, e, r.Topology)
+			o = r.options(router.Forward, r.order(r.Topology), e, r.Topology)
 			o.Atomic, o.Read = atomic, katakv.Consistency{}
 		}
 		if batch = r.caller.Batch(calls, &o); err != nil {
@@ -134,11 +132,8 @@ func (r *request) runAlone(
 	if attempt(); atomic == nil {
 		r.holdReplies(calls, attempt)
 	} else {
-		whole := router.Call{Reply: batch.AtomicReply()}
-		if len(calls) > 0 {
-			whole.ServedByShard = calls[0].ServedByShard
-		}
-		calls = []router.Call{whole}
+		calls = make([]router.Call, 1)
+		batch.FoldInto(&calls[0])
 		r.replies.hold(&calls[0].Reply)
 	}
 	r.reads.recordServed(&calls[0])

@@ -139,7 +139,7 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 		return failedCall(errStopping)
 	}
 	if len(all.commands)+len(all.watched) == 0 {
-		err := r.recheckAccess(r.transaction.commands)
+		err := r.recheckRequest()
 		return &router.Call{Reply: command.ReplyUnless(err, command.Reply{Kind: command.ReplyArray})}
 	}
 	t, oneDatabase := all.inOneDatabase()

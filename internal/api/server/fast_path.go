@@ -90,11 +90,10 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 			return false
 		}
 	}
-	batch := c.nextBatch(w.calls, w.envelopes, w.topology)
+	batch := c.nextBatch(w, 0, len(w.calls))
 	if len(batch.Calls) < len(w.calls) || !c.server.config.Backend.TryRead(batch) {
 		return false
 	}
-	c.caller.Complete(batch.Calls, batch.Order)
 	c.finishBatch(w)
 	return c.sendNow(w)
 }

@@ -152,7 +152,7 @@ func (m *migration) read(keys [][]byte) (found []dumpedKey, asked int, err error
 		calls = m.keyspace().Forward(reads...)
 	}
 	for i := range calls {
-		if i > 0 && isPostponed(&calls[i].Reply) {
+		if i > 0 && calls[i].Postponed() {
 			return found, i, nil
 		}
 		key, exists, err := decodeDump(keys[i], &calls[i].Reply)

@@ -41,7 +41,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	}
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
-		User: r.identity.user, Client: r.net,
+		User: r.identity.user, Client: r.net, Forward: r.Forward,
 		AwaitCapacity: func() error {
 			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
 				return errUnread

@@ -192,29 +192,38 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		return
 	}
 	c.status.lastCommand.Store(w.control)
-	written := w.writer.Len()
-	r := request{conn: c, Request: control.Request{
-		Spec: w.control, Args: w.controlArgs, W: w.writer, Topology: topology,
-	}}
+	r := c.newRequest(w, queuedCommand{w.control, w.controlArgs}, topology)
 	handler := handlers[w.control]
 	switch {
 	case c.transaction.open:
 		handler = (*request).inTransaction
-	// The command would overtake an earlier write of the pipeline that has failed.
 	case c.skipsControl(w.control):
-		handler = func(r *request) { r.Error(pipeline.ErrSkipped) }
+		handler = (*request).skip
 	case handler == nil:
 		handler = w.unbatched.handle
 	}
-	if !r.rejectedAfterWait() {
-		handler(&r)
-	}
+	r.answerWith(handler)
 	if c.push.Tracking().On() && !keepsCachingChoice(w.control) {
 		c.endCachingChoice() // CLIENT CACHING applies to the next command only
 	}
 	c.status.showTransaction(&c.transaction)
-	// The handler may have flushed the writer, which is then shorter than before.
-	r.countControl(w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
+
+func (c *conn) newRequest(w *workspace, q queuedCommand, topology *router.Topology) *request {
+	return &request{conn: c, Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology}}
+}
+
+// answerWith runs a handler unless the permission was revoked, and counts the request.
+func (r *request) answerWith(handler func(*request)) {
+	args, written := r.Args, r.W.Len()
+	if !r.rejectedAfterWait() {
+		handler(r)
+	}
+	// The handler may have flushed the writer, which is then shorter than before.
+	r.countControl(args, r.W.Bytes()[min(written, r.W.Len()):])
+}
+
+// skip refuses a command that would overtake a failed write of its pipeline.
+func (r *request) skip() { r.Error(pipeline.ErrSkipped) }
 
 func (r *request) help() { commandinfo.Help(&r.Request) }

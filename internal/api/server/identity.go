@@ -21,6 +21,8 @@ type identity struct {
 	user *access.User
 	// restricted says that some commands or keys are forbidden. If not, commands are not checked at all.
 	restricted bool
+	// changed is set if the cluster map has changed the permissions since the present batch was parsed.
+	changed bool
 }
 
 // Limits for clients that have not authenticated: enough to do so, and little memory for each.
@@ -66,6 +68,7 @@ func (c *conn) refreshIdentity(m *placement.Map) bool {
 		user = c.anonymousUser(users)
 	}
 	c.identity.epoch = m.Epoch
+	c.identity.changed = c.identity.changed || user != c.identity.user || user == nil
 	c.switchUser(user)
 	return true
 }

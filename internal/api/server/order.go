@@ -20,6 +20,14 @@ func (c *conn) order(topology *router.Topology) router.Order {
 	return router.OrderExceptBulk
 }
 
+// batchOrder is order for the calls of w. Writes with other commands between them are no bulk write.
+func (c *conn) batchOrder(w *workspace) router.Order {
+	if w.defers {
+		return router.OrderStrict
+	}
+	return c.order(w.topology)
+}
+
 // skipsControl reports whether a command outside a batch is refused because it would overtake a failed write.
 func (c *conn) skipsControl(spec *command.Spec) bool {
 	return c.caller.Interrupted() && c.hasEffectNow(spec)

@@ -81,7 +81,7 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
 	queued := w.multis[0]
 	w.multis = w.multis[1:]
-	r := request{conn: c, Request: control.Request{Spec: execSpec, W: w.writer, Topology: topology}}
+	r := c.newRequest(w, queuedCommand{execSpec, execArgs}, topology)
 	r.OK()
 	c.server.recorder.CountMulti(c.lapStart, len(queued))
 	for _, q := range queued {

@@ -2,8 +2,6 @@ package server
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -15,7 +13,7 @@ import (
 func (s *Server) EnforceUsers() {
 	var revoked []*blockingCall
 	for _, c := range s.connections() {
-		if w := c.blockingCall.Load(); w != nil && !s.stillPermits(w.user, &w.op) {
+		if w := c.blockingCall.Load(); w != nil && s.hasRevoked(w) {
 			w.revoke()
 			revoked = append(revoked, w)
 		}
@@ -28,68 +26,37 @@ func (s *Server) EnforceUsers() {
 	}
 }
 
-// currentUser returns the version of a user in the current cluster map, or nil if the user was deleted.
-func (s *Server) currentUser(was *access.User) *access.User {
-	return s.auth.Users(s.config.Backend.Topology().Map).Current(was)
+// hasRevoked reports whether the current cluster map forbids a blocked command.
+func (s *Server) hasRevoked(w *blockingCall) bool {
+	user := s.auth.Users(s.config.Backend.Topology().Map).Current(w.user)
+	now := identity{user: user, restricted: true, changed: user != w.user}
+	return !now.stillPermits(&w.op)
 }
 
-// stillPermits reports whether an operation that was permitted to a version of a user is permitted now.
-func (s *Server) stillPermits(was *access.User, op *command.Operation) bool {
-	user := s.currentUser(was)
-	return user == was || user != nil && user.CheckOperation(op).Reason == access.Allowed
+// stillPermits reports whether an operation that was permitted when it was parsed is permitted now.
+func (i *identity) stillPermits(op *command.Operation) bool {
+	return !i.changed || i.permits(op.Spec, op.Args)
 }
 
-// revocationError logs and returns the error for an operation whose user lost the permission while it waited. The
-// connection of a deleted user closes after its replies.
-func (c *conn) revocationError(op *command.Operation) *katakv.Error {
-	user := c.server.currentUser(c.identity.user)
-	if user == nil {
+// recheck must precede the execution of a command that may have waited. It brings the connection's user up to date, and
+// returns an error if that forbids the command. The connection of a deleted user closes after its replies.
+func (c *conn) recheck(op *command.Operation) *katakv.Error {
+	topology := c.server.config.Backend.Topology()
+	if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
 		c.closing = true
 		return errGone
 	}
-	v := user.CheckOperation(op)
-	if v.Reason == access.Allowed { // granted again meanwhile
-		return katakv.Errorf(katakv.CodeNoPermission, "the permission was revoked while the command waited: retry")
-	}
-	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.denialContext())
-	return v.Error(user)
-}
-
-// latestUser is currentUser for the connection's user, which is only refreshed between batches.
-func (c *conn) latestUser() *access.User {
-	if c.identity.user == nil || c.identity.current(c.server.config.Backend.Topology()) {
-		return c.identity.user
-	}
-	return c.server.currentUser(c.identity.user)
-}
-
-// permittedCalls returns the leading calls that are still permitted, in case the user's ACL rules have changed since
-// the calls were parsed. Nothing is checked if the user is unchanged.
-func (c *conn) permittedCalls(calls []router.Call) []router.Call {
-	user := c.latestUser()
-	for i := 0; i < len(calls) && user != c.identity.user; i++ {
-		if user == nil || user.CheckOperation(&calls[i].Operation).Reason != access.Allowed {
-			return calls[:i]
-		}
-	}
-	return calls
-}
-
-// recheckAccess checks the permissions for the request and the queued commands again, if the cluster map has changed
-// since they were checked. The user's ACL rules may have changed while the request waited. If the user was deleted, the
-// connection closes.
-func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
-	topology := r.server.config.Backend.Topology()
-	if r.identity.current(topology) {
+	if c.identity.stillPermits(op) {
 		return nil
 	}
-	if !r.refreshIdentity(topology.Map) {
-		r.closing = true
-		return errGone
-	}
-	err = r.checkAccess(r.Spec, r.Args)
-	for i := 0; i < len(queued) && err == nil; i++ {
-		err = r.checkAccess(queued[i].spec, queued[i].args)
+	return c.checkAccess(op.Spec, op.Args)
+}
+
+// recheckRequest is recheck for the request, and for the commands that MULTI has queued.
+func (r *request) recheckRequest() *katakv.Error {
+	err := r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
+	for queued := r.transaction.commands; len(queued) > 0 && err == nil && r.identity.changed; queued = queued[1:] {
+		err = r.recheck(&command.Operation{Spec: queued[0].spec, Args: queued[0].args})
 	}
 	return err
 }
@@ -97,7 +64,7 @@ func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 // rejectedAfterWait writes an error if the permission for a control command was revoked since it was parsed, and
 // reports whether it did. Like any rejected command, it makes an open transaction fail; a rejected EXEC ends it.
 func (r *request) rejectedAfterWait() bool {
-	if !r.Failed(r.recheckAccess(nil)) {
+	if !r.Failed(r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})) {
 		return false
 	}
 	if r.transaction.fail(); r.Spec == execSpec {
@@ -105,3 +72,7 @@ func (r *request) rejectedAfterWait() bool {
 	}
 	return true
 }
+
+// errBrieflyRevoked ends a blocked command whose permission was revoked and granted again.
+var errBrieflyRevoked = katakv.Errorf(katakv.CodeNoPermission,
+	"the permission was revoked while the command waited: retry")

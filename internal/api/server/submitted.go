@@ -36,7 +36,7 @@ func (c *conn) trySubmit(w *workspace) (ok bool) {
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isCrossSlotTxn(&w.calls[0].Operation) {
 		return false
 	}
-	batch := c.nextBatch(w.calls, w.envelopes, w.topology)
+	batch := c.nextBatch(w, 0, len(w.calls))
 	if len(batch.Calls) < len(w.calls) {
 		return false
 	}

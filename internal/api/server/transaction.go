@@ -219,8 +219,8 @@ func (r *request) watch() {
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision) // set before the read, which makes it a strong one
 	}
-	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), envelope{}, r.Topology)
-	o.Order = router.Unordered // EXEC validates the revisions
+	// The reads need no order, because EXEC validates the revisions.
+	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), router.Unordered, envelope{}, r.Topology)
 	r.caller.Run(r.server.ctx, r.caller.Batch(calls, &o))
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.

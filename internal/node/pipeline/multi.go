@@ -52,11 +52,7 @@ func flatten(calls []router.Call) *flattened {
 			continue
 		}
 		t := txn.Of(&calls[i].Operation)
-		f.counts[i] = len(t.Commands)
-		for _, op := range t.Commands {
-			op.DB = t.DB
-			f.calls = append(f.calls, router.Call{Operation: op})
-		}
+		f.calls, f.counts[i] = calls[i].AppendCommands(f.calls, t), len(t.Commands)
 	}
 	return f
 }
@@ -68,7 +64,7 @@ func (f *flattened) fold(calls []router.Call, atomic *router.Atomic) {
 	for i, n := range f.counts {
 		if isMulti(&calls[i]) {
 			own := router.Batch{Calls: rest[:n], Atomic: atomic}
-			calls[i].Reply, calls[i].ServedByShard = own.AtomicReply(), rest[0].ServedByShard
+			own.FoldInto(&calls[i])
 		} else {
 			calls[i] = rest[0]
 		}

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -23,17 +25,28 @@ func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	for _, w := range t.Watched {
 		crossSlot.Atomic.Watched = append(crossSlot.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
 	}
-	crossSlot.Calls = make([]Call, len(t.Commands))
-	for i, op := range t.Commands {
-		op.DB, op.ScriptRules = t.DB, whole.Operation.ScriptRules
-		crossSlot.Calls[i] = Call{Operation: op, Tracked: whole.Tracked, KeepsMessages: whole.KeepsMessages}
-	}
+	crossSlot.Calls = whole.AppendCommands(nil, t)
 	run(crossSlot)
-	whole.Reply = crossSlot.AtomicReply()
-	if len(crossSlot.Calls) > 0 {
-		whole.ServedByShard = crossSlot.Calls[0].ServedByShard
-	}
+	crossSlot.FoldInto(whole)
 	return true
+}
+
+// AppendCommands appends a call for each command of t, the transaction that c contains. They inherit the options of c.
+func (c *Call) AppendCommands(calls []Call, t *txn.Transaction) []Call {
+	calls, whole := slices.Grow(calls, len(t.Commands)), &c.Operation
+	for _, op := range t.Commands {
+		op.DB, op.NoTouch = t.DB, whole.NoTouch
+		op.ScriptRules, op.ReportsReads = whole.ScriptRules, whole.ReportsReads && op.MayHaveScripts()
+		calls = append(calls, Call{Operation: op, Tracked: c.Tracked, KeepsMessages: c.KeepsMessages})
+	}
+	return calls
+}
+
+// FoldInto gives one call the result of an atomic batch, as if a single shard had executed the transaction.
+func (b *Batch) FoldInto(whole *Call) {
+	if whole.Reply = b.AtomicReply(); len(b.Calls) > 0 {
+		whole.ServedByShard = b.Calls[0].ServedByShard
+	}
 }
 
 // Refuse answers all calls with an error.

@@ -118,14 +118,13 @@ func (x execution) deleteDocuments(ix *schema.Index) error {
 }
 
 // unlink deletes the keys from a search result for deleteDocuments, as one batch with an UNLINK for each key, and
-// returns the first error. RetryWrites gives each write a request id, so that the router can retry it after a leader
-// failure.
+// returns the first error.
 func (x execution) unlink(keys []command.Reply) error {
 	spec, calls := command.Named("unlink"), make([]router.Call, len(keys))
 	for i, key := range keys {
 		calls[i].Operation = command.Operation{Spec: spec, DB: x.Database, Args: [][]byte{[]byte(spec.Name), key.Bulk}}
 	}
-	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client, RetryWrites: true})
+	x.Forward(calls)
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil {
 			return katakv.Errorf(err.Code,

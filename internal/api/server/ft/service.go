@@ -20,10 +20,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Node executes commands on keys.
+// Node is the local node.
 type Node interface {
 	Topology() *router.Topology
-	Run(context.Context, router.Batch)
 }
 
 // Settings changes the cluster map. An error is a [*katakv.Error].
@@ -59,6 +58,8 @@ type Call struct {
 	Protocol int   // of RESP, which determines the shape of the reply
 	User     *access.User
 	Client   router.Client // may be nil
+	// Forward executes writes for the client. Only the commands that drop an index with its documents need it.
+	Forward func([]router.Call)
 	// AwaitCapacity, if set, is called before documents are read. It waits while unsent replies take too much memory.
 	AwaitCapacity func() error
 	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
