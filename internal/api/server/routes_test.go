@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // route is one way of a command to the router.
@@ -102,8 +103,19 @@ var concerns = map[string]func(*testing.T, *routeTest){
 			t.Errorf("retries writes: %v", r.http)
 		}
 	},
+	"errors that are no failure": func(t *testing.T, r *routeTest) {
+		if !r.http {
+			r.pipeline += "; TIME; SET other 1"
+		}
+		for _, err := range []*katakv.Error{command.ErrWrongType, command.ErrLostReply, command.ErrLostResult} {
+			r.spy.failure.Store(err)
+			if got := r.send(t); strings.Contains(got, "an earlier write of this pipeline failed") {
+				t.Errorf("got %s", got)
+			}
+		}
+	},
 	"order after a failure": func(t *testing.T, r *routeTest) {
-		if r.spy.down.Store(true); !r.http {
+		if r.spy.failure.Store(katakv.Errorf(katakv.CodeClusterDown, "no leader")); !r.http {
 			r.pipeline += "; TIME; SET other 1"
 		}
 		if got := r.send(t); strings.Contains(got, "an earlier write of this pipeline failed") != r.writes {
@@ -170,8 +182,8 @@ type seenBatch struct {
 // spyBackend records the last batch, as it arrived.
 type spyBackend struct {
 	*fakeBackend
-	last atomic.Pointer[seenBatch]
-	down atomic.Bool
+	last    atomic.Pointer[seenBatch]
+	failure atomic.Pointer[katakv.Error]
 }
 
 func (s *spyBackend) execute(ctx context.Context, entry string, batch router.Batch) {
@@ -185,8 +197,8 @@ func (s *spyBackend) execute(ctx context.Context, entry string, batch router.Bat
 		index, _ := batch.Session.Seen(shard.ID)
 		seen.Session.See(katakv.Served{Shard: shard.ID, Index: index})
 	}
-	if s.last.Store(seen); s.down.Load() {
-		batch.Refuse(katakv.Errorf(katakv.CodeClusterDown, "no leader"))
+	if s.last.Store(seen); s.failure.Load() != nil {
+		batch.Refuse(s.failure.Load())
 		return
 	}
 	s.fakeBackend.Run(ctx, batch)

@@ -288,11 +288,11 @@ func Interrupts(err *katakv.Error) bool {
 
 // Interrupted reports whether one of the calls is a failed write after which the later writes of its pipeline must be
 // skipped; see [Interrupts]. A full disk (CodeReadOnly) counts too: Redis would then refuse all later writes, but here
-// other shards would still accept theirs.
+// other shards would still accept theirs. A write that has only lost its large reply has not failed.
 func Interrupted(calls []router.Call) bool {
 	for i := range calls {
 		call := &calls[i]
-		if call.Reply.Kind == command.ReplyError && call.Operation.Writes() &&
+		if call.Reply.Kind == command.ReplyError && call.Operation.Writes() && !command.IsLostReply(call.Reply.Err) &&
 			(Interrupts(call.Reply.Err) || call.Reply.Err.Code == katakv.CodeReadOnly) {
 			return true
 		}

@@ -155,6 +155,8 @@ func TestRepetitionsAndFailures(t *testing.T) {
 		want, errors string
 	}{
 		{"unknown write", "set A 1; get B; set C 1; get B", failing(0, 0, unknown), "parallel 1, parallel 1", "uss-"},
+		{"lost reply", "lpop A; set B 1", failing(0, 0, new(*command.ErrLostReply)), "parallel 1, parallel 1", "u-"},
+		{"lost result", "eval x 1 A; set B 1", failing(0, 0, command.ErrLostResult), "parallel 1, parallel 1", "u-"},
 		{"full disk", "set A 1; set B 1", failing(0, 0, katakv.Errorf(katakv.CodeReadOnly, "x")), "parallel 1", "rs"},
 		{"failed read", "get A; set B 1", failing(0, 0, down), "parallel 1, parallel 1", "c-"},
 		{"error of Redis", "incr A; set B 1", failing(0, 0, wrongType), "parallel 1, parallel 1", "w-"},

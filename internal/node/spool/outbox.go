@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -12,9 +11,6 @@ import (
 // maxLosses is how often the replies of a batch may get lost, as when a node fails or this node's spool is full. Its
 // further replies are then built in memory.
 const maxLosses = 2
-
-var errLostResult = katakv.Errorf(katakv.CodeUnknown, "the script has taken effect, but its large result was lost "+
-	"because a node failed or a disk is nearly full: read the keys instead of retrying")
 
 // Outbox holds the spooled output of one connection. It implements [router.Receiver].
 type Outbox struct {
@@ -60,7 +56,7 @@ func (o *Outbox) Claim(calls []router.Call) {
 		}
 		if body == nil {
 			if call.Operation.Writes() {
-				*call.Reply.ForClient() = command.ErrorReply(errLostResult)
+				*call.Reply.ForClient() = command.ErrorReply(command.ErrLostResult)
 			} else {
 				call.Postpone()
 			}

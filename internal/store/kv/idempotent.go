@@ -37,9 +37,6 @@ var (
 			"more than is remembered with a request id: nothing was changed; "+
 			"take fewer elements, or write without asking for the old value",
 		katakv.MaxRememberedReplyBytes>>10)}
-	// errLostReply is remembered in place of a reply that is too large to store.
-	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "the write was applied, but its reply " +
-		"was lost and is too large to replay: read the key instead of retrying"}
 )
 
 const (
@@ -122,7 +119,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	// whichever leader it reaches. A reply that is too large is replaced by an error: a retry must still not run.
 	kept := reply
 	if own && !e.requests.hasCapacityFor(&reply) {
-		kept = command.ErrorReply(errLostReply)
+		kept = command.ErrorReply(command.ErrLostReply)
 	}
 	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), &kept))
 	return reply
