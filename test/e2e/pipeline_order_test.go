@@ -177,6 +177,9 @@ func TestPipelinedTransactions(t *testing.T) {
 	commands := parse(`FLUSHALL; SET a 1; MULTI; INCR a; LPUSH b x y; PUBLISH news x; EXEC; GET; MULTI; INCR b; SET a 1 wrong; INCR a; EXEC;
 		MULTI; RPOPLPUSH b c; BLPOP none 0; MGET a none; EXEC; MULTI; INCR a; EXPIRE a 1000; EXEC; EVAL return(redis.call('llen','c')) 1 a;
 		MULTI; INCR a; GET; EXEC; MULTI; INCR a; DISCARD; MULTI; EXEC; MULTI; INCR a; MULTI; EXEC; WATCH a; INCR a; MULTI; INCR a; EXEC;
+		MULTI; EVAL return(redis.call('incr','u')) 1 a; PING; INCR a; EXEC; INCR u; MULTI; PTTL u; GET u; EXEC; UNWATCH;
+		MULTI; EVAL return(redis.call('incr','u')) 0; EXEC; MULTI; EVALSHA none 1 a; EVAL error() 1 b; INCR u; EXEC;
+		MULTI; SORT b BY w* GET u* STORE s; EXEC; MULTI; EVAL x 9; INCR u; EXEC;
 		MULTI; MSETNX a 1 d 2; EXEC; MULTI; COPY a e DB 3; DEL b c; EXEC; MULTI; GET a; GET d; EXEC; MULTI; SELECT 2; INCR a; EXEC; GET a`)
 	for database := range 2 {
 		var singly, pipelined []string

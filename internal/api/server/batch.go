@@ -30,8 +30,8 @@ type workspace struct {
 	envelopes []envelope
 	// multis has the commands of each call that is a transaction, until its reply is written; see addMulti.
 	multis [][]queuedCommand
-	// publishes is set once the batch has a PUBLISH. That is executed when its reply is written, so later scripts keep
-	// their messages until then too.
+	// publishes is set once the batch has a PUBLISH, or a transaction with any control command. Those are executed when
+	// their replies are written, so later scripts keep their messages until then too.
 	publishes bool
 	picked    picked
 	// firstArgs are those of the first call as the client sent them, for the slow log.
@@ -275,21 +275,7 @@ func (c *conn) execute(w *workspace) bool {
 // must end.
 func (c *conn) writeBatch(w *workspace) (connected bool) {
 	queue, failed, connected := w.deferred, false, true
-	// The messages that belong to applied writes are published even if the client has gone.
-	for i := 0; i < len(w.calls) && (connected || w.publishes); i++ {
-		call := &w.calls[i]
-		queue = c.answerDeferred(w, queue, i, failed)
-		// A postponed call has not run yet. It runs now, after the replies before it are sent.
-		if call.Postponed() && (!connected || !c.runPostponed(w, i)) {
-			return false
-		}
-		failed = failed || w.defers && pipeline.Interrupted(w.calls[i:i+1])
-		if c.replies.unwritten -= call.Reply.Bytes(); call.KeepsMessages {
-			c.publishMessages(&call.Reply)
-		}
-		c.absorb(call)
-		c.writeCall(w, w.topology, i)
-		call.Reply = command.Reply{} // it was written: release its memory before the others are
+	sendIfFull := func() {
 		if !connected {
 			w.writer.Reset()
 		} else if w.writer.Len() >= c.replies.small && !c.spill(w) {
@@ -297,7 +283,30 @@ func (c *conn) writeBatch(w *workspace) (connected bool) {
 			c.replies.releaseSent()
 		}
 	}
-	c.answerDeferred(w, queue, len(w.calls), failed)
+	answerBefore := func(call int) {
+		for ; len(queue) > 0 && queue[0].before == call; queue = queue[1:] {
+			c.answerDeferred(w, &queue[0], failed)
+			sendIfFull()
+		}
+	}
+	// The messages that belong to applied writes are published even if the client has gone.
+	for i := 0; i < len(w.calls) && (connected || w.publishes); i++ {
+		call := &w.calls[i]
+		answerBefore(i)
+		// A postponed call has not run yet. It runs now, after the replies before it are sent.
+		if call.Postponed() && (!connected || !c.runPostponed(w, i)) {
+			return false
+		}
+		failed = failed || w.defers && pipeline.Interrupted(w.calls[i:i+1])
+		if c.replies.unwritten -= call.Reply.Bytes(); call.KeepsMessages && call.Multi == router.NoMulti {
+			c.publishMessages(&call.Reply) // writeMulti merges those of a transaction with its PUBLISH commands
+		}
+		c.absorb(call)
+		c.writeCall(w, w.topology, i)
+		call.Reply = command.Reply{} // it was written: release its memory before the others are
+		sendIfFull()
+	}
+	answerBefore(len(w.calls))
 	return connected
 }
 
@@ -364,6 +373,13 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 func (c *conn) endCachingChoice() {
 	if !c.transaction.open {
 		c.push.EndCachingChoice()
+	}
+}
+
+// endCachingChoiceAfter is endCachingChoice for a control command.
+func (c *conn) endCachingChoiceAfter(spec *command.Spec) {
+	if c.push.Tracking().On() && !keepsCachingChoice(spec) {
+		c.endCachingChoice()
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // batchCounter counts batches, and fails their writes from that of the key "lost" on.
@@ -45,6 +46,13 @@ func TestCommandsBetweenWritesShareTheirBatch(t *testing.T) {
 		{"MULTI; INCR a; PUBLISH news 1; EXEC; " + script, "+OK +QUEUED +QUEUED [:1 :1] nil", "12"},
 		{"INCR a; SELECT 1; INCR a; SELECT 99; INCR a; SELECT 0; INCR a", ":1 +OK :1 -ERR DB index is out of range :2 +OK :2", ""},
 		{"INCR a; PING; ECHO x; WAIT 0 0; INCR a", `:1 +PONG "x" :1 :2`, ""},
+		{"INCR a; CLIENT GETNAME; CLIENT SETNAME x; UNWATCH; CLIENT GETNAME; INCR a", `:1 nil +OK +OK "x" :2`, ""},
+		{"INCR a; PUBSUB NUMSUB news; ACL WHOAMI; INCR a", `:1 ["news" :1] "default" :2`, ""},
+		{"INCR a; MULTI; PING; INCR a; EXEC; INCR a", ":1 +OK +QUEUED +QUEUED [+PONG :2] :3", ""},
+		{
+			"MULTI; PUBLISH news 1; " + script + "; PUBLISH news 3; EXEC; MULTI; INCR b; " + script + "; EXEC",
+			"+OK +QUEUED +QUEUED +QUEUED [:1 nil :1] +OK +QUEUED +QUEUED [:1 nil]", "1232",
+		},
 		{
 			"SET a 1; PUBLISH news 1; SET lost 1; PUBLISH news 2; PING; PING",
 			"+OK :1 -UNKNOWN lost -" + pipeline.ErrSkipped.Error() + " +PONG +PONG", "1",
@@ -67,5 +75,66 @@ func TestCommandsBetweenWritesShareTheirBatch(t *testing.T) {
 				t.Fatalf("%s: got %s, want the message %c", tt.pipeline, got, want)
 			}
 		}
+	}
+}
+
+func TestPushClientsShareBatches(t *testing.T) {
+	for _, tt := range []struct{ setup, pipeline, replies, tracked string }{
+		{"SUBSCRIBE other", "INCR a; PUBLISH news 1; PING; INCR a", ":1 :0 +PONG :2", "--"},
+		{"CLIENT TRACKING ON", "MULTI; INCR a; GET a; EXEC; PING; INCR a", `+OK +QUEUED +QUEUED [:1 "1"] +PONG :2`, "tt"},
+		{
+			"CLIENT TRACKING ON OPTIN", "INCR a; CLIENT CACHING YES; MULTI; PTTL a; GET a; EXEC; INCR a",
+			`:1 +OK +OK +QUEUED +QUEUED [:-1 "1"] :2`, "-t-",
+		},
+		{
+			"CLIENT TRACKING ON OPTIN", "INCR a; CLIENT CACHING YES; PING; GET a; CLIENT CACHING YES; CLIENT GETNAME; GET a",
+			`:1 +OK +PONG "1" +OK nil "1"`, "--t",
+		},
+	} {
+		var spy spyBackend
+		n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
+			spy.fakeBackend, config.Backend = b, &spy
+		})
+		c := connect(t, n.address())
+		c.doAll("HELLO 3; " + tt.setup)
+		got, tracked := c.doAll(tt.pipeline), ""
+		for _, call := range spy.last.Load().Calls {
+			tracked += map[bool]string{true: "t", false: "-"}[call.Tracked]
+		}
+		if got != tt.replies || tracked != tt.tracked {
+			t.Errorf("%s: got %s from the calls %s, want %s from %s", tt.pipeline, got, tracked, tt.replies, tt.tracked)
+		}
+	}
+}
+
+// A new command that appears here must not depend on later commands of its pipeline, nor they on it. Otherwise its row
+// needs [command.SpecEndsBatch].
+func TestCommandsThatStayInBatches(t *testing.T) {
+	want := strings.Fields(`acl|cat acl|genpass acl|whoami asking client|caching client|capa client|getname
+		client|getredir client|id client|setname client|trackinginfo cluster|info cluster|keyslot cluster|links
+		cluster|myid cluster|myshardid cluster|nodes cluster|shards cluster|slots command command|count command|docs
+		command|getkeys command|getkeysandflags command|info command|list echo lolwut memory|purge ping publish
+		pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub select spublish unwatch
+		wait waitaof`)
+	var got []string
+	for _, parent := range command.All() {
+		for _, s := range append([]*command.Spec{parent}, parent.Subcommands...) {
+			if s.StaysInBatch() && !s.Container() && s.Name != "help" {
+				got = append(got, s.FullName())
+			}
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// The scripts of transactions that share a cross-shard stage stay within their user's rules.
+func TestJoinedScriptsKeepTheirRules(t *testing.T) {
+	n := startNode(t, router.Forward, nil)
+	c := run(t, n.address(), "ACL SETUSER u on nopass ~a ~b +@all => +OK\nAUTH u x => +OK")
+	got := c.doAll("INCR a; MULTI; INCR b; EVAL redis.call('set','k',1) 1 a; EXEC; INCR b")
+	if !strings.Contains(got, "ACL failure in script") || !strings.HasSuffix(got, ":2") {
+		t.Errorf("got %s, want only the script to fail", got)
 	}
 }

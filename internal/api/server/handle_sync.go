@@ -132,7 +132,7 @@ func (w timedWriter) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// kataHTTP is KATA HTTP: after its reply, the connection carries the HTTP requests of backups and restores. A request
+// kataHTTP is KATA HTTP: after its reply, the connection carries the HTTP requests of katakv commands. A request
 // that arrives in the Redis protocol first cannot come from a web page.
 func (r *request) kataHTTP() {
 	if serve := r.server.config.ServeHTTP; serve == nil {

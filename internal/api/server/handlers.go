@@ -203,9 +203,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		handler = w.unbatched.handle
 	}
 	r.answerWith(handler)
-	if c.push.Tracking().On() && !keepsCachingChoice(w.control) {
-		c.endCachingChoice() // CLIENT CACHING applies to the next command only
-	}
+	c.endCachingChoiceAfter(w.control)
 	c.status.showTransaction(&c.transaction)
 }
 

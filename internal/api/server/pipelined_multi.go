@@ -17,8 +17,8 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 // pipelined transactions do not take a consensus round each. It returns false, and has consumed nothing, if the
 // transaction is incomplete or unusual. The handlers of MULTI and EXEC then execute it.
 func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
-	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Tracking().On() ||
-		c.push.Monitoring() || c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Monitoring() ||
+		c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
 	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
@@ -30,6 +30,9 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	// A transaction that arrives alone gains nothing from batching.
 	if len(w.calls) > 0 || c.parser.Pending() {
 		call, added = pipeline.MultiCall(commands)
+	}
+	if !added && len(queued) == len(commands) && c.betweenWrites(w) {
+		call, added = pipeline.LookupCall(commands)
 	}
 	if !added {
 		c.parser.Rewind(bookmark)
@@ -43,15 +46,16 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	c.pickQueued(&w.picked, len(w.calls), queued...)
 	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.bytes += call.Operation.Bytes()
-	// The only queued command that does not run on shards is PUBLISH.
 	w.publishes = w.publishes || len(queued) > len(commands)
+	call.Tracked, call.KeepsMessages = c.push.TracksReads(), w.publishes
+	c.endCachingChoice()
 	w.calls, w.envelopes, w.multis = append(w.calls, call), append(w.envelopes, envelope{}), append(w.multis, queued)
 	return true
 }
 
 // lookaheadToExec parses ahead from a MULTI to its EXEC, so that the transaction can join a batch. It returns the
-// queued commands, and those of them that run on shards: all but PUBLISH. It returns none if a command is rejected,
-// changes the connection or has not arrived, or if they exceed maxBatchBytes.
+// queued commands, and those of them that run on shards. It returns none if a command is rejected, cannot be deferred
+// or has not arrived, or if they exceed maxBatchBytes.
 func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
 	for size := 0; size < maxBatchBytes; {
 		args := c.parser.Lookahead()
@@ -68,7 +72,7 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 			return queued, commands
 		case spec.AllowedInTransaction() && c.checkOperation(&op, topology) == nil:
 			commands = append(commands, op)
-		case !spec.Flags.Has(command.SpecPublishes):
+		case !spec.StaysInBatch() || spec.Flags&(command.SpecRunsWhenParsed|command.SpecNoMulti) != 0:
 			return nil, nil
 		}
 		queued, size = append(queued, queuedCommand{spec, args}), size+op.Bytes()+argBytes*len(args)

@@ -36,6 +36,9 @@ var routes = map[string]route{
 	"batch":           {pipeline: "GET k; EVAL return 1 k; TIME", counted: "eval", reads: true, writes: true},
 	"pipelined MULTI": {pipeline: "MULTI; GET k; SET k 1; EXEC; TIME", counted: "exec", reads: true, writes: true},
 	"EXEC":            {pipeline: "MULTI; GET k; EVAL return 1 k; EXEC", counted: "exec", reads: true, writes: true},
+	"pipelined script": {
+		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC; TIME", counted: "exec", reads: true, writes: true,
+	},
 	"cross-shard EXEC": {
 		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC", counted: "exec", reads: true, writes: true,
 	},

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/katakv/katakv/internal/node/router"
@@ -10,12 +11,11 @@ import (
 
 // MultiCall packs the commands between MULTI and EXEC into one call, so that the transaction can be executed together
 // with other commands of a pipeline instead of costing its own consensus round. It returns false unless at least one
-// command writes, and all use only the keys that they name. All must be in one database.
+// command writes, and all name keys or are scripts. All must be in one database.
 func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
 	for i := range commands {
 		op := &commands[i]
-		if !op.Spec.AllowedInTransaction() || op.NumKeys() == 0 || op.Spec.Group == command.GroupKata ||
-			MayUseOtherKeys(op) {
+		if !isPackable(op) {
 			return call, false
 		}
 		ok = ok || op.Writes()
@@ -23,11 +23,40 @@ func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
 	if !ok {
 		return call, false
 	}
+	return pack(commands), true
+}
+
+// LookupCall is [MultiCall] for a transaction that reads one value of one key, and perhaps its expiry or type, as
+// client-side caches do. Other reads may exceed a shard's reply limit, and must then be repeated before later writes.
+func LookupCall(commands []command.Operation) (call router.Call, ok bool) {
+	values := 0
+	for i := range commands {
+		op := &commands[i]
+		if !isPackable(op) || !op.Spec.Flags.Has(command.SpecReadOnly|command.SpecFast) || op.Spec.Arity < 0 ||
+			op.NumKeys() != 1 || !bytes.Equal(op.Key(0), commands[0].Key(0)) {
+			return call, false
+		}
+		if op.Spec.Group != command.GroupKeyspace {
+			values++
+		}
+	}
+	if values != 1 {
+		return call, false
+	}
+	return pack(commands), true
+}
+
+func isPackable(op *command.Operation) bool {
+	return op.Spec.AllowedInTransaction() && op.Spec.Group != command.GroupKata &&
+		(op.NumKeys() > 0 || op.Spec.Flags.Has(command.SpecScript))
+}
+
+func pack(commands []command.Operation) router.Call {
 	op, oneSlot := (&txn.Transaction{DB: commands[0].DB, Commands: commands}).Operation()
 	if oneSlot {
-		return router.Call{Operation: op, Multi: router.MultiInOneSlot}, true
+		return router.Call{Operation: op, Multi: router.MultiInOneSlot}
 	}
-	return router.Call{Operation: op, Multi: router.MultiInSeveralSlots}, true
+	return router.Call{Operation: op, Multi: router.MultiInSeveralSlots}
 }
 
 func isMulti(call *router.Call) bool { return call.Multi != router.NoMulti }

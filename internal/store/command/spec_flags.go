@@ -71,9 +71,12 @@ const (
 	SpecWhileSubscribed
 	// SpecNotQueued marks a command that is handled at once between MULTI and EXEC.
 	SpecNotQueued
-	// SpecDeferrable marks a command of the server that may run after later writes of its pipeline, since its reply
-	// does not depend on them.
-	SpecDeferrable
+	// SpecEndsBatch marks a command of the server that later commands of its pipeline must wait for: its reply would
+	// show that they have run, or it changes how they are executed or answered. See [Spec.StaysInBatch].
+	SpecEndsBatch
+	// SpecRunsWhenParsed marks a command that only uses settings of the connection which apply to other commands as
+	// those are parsed. It may run before earlier commands of its pipeline, and does not block.
+	SpecRunsWhenParsed
 	// SpecStateful marks a command that the Go client refuses, because it changes or reports the state of one
 	// connection.
 	SpecStateful
@@ -83,6 +86,14 @@ const (
 
 // Has reports whether all flags in want are set.
 func (f SpecFlags) Has(want SpecFlags) bool { return f&want == want }
+
+// StaysInBatch reports whether the server may answer the command without separating the writes around it. That holds
+// for those that need no shard, unless they administer the server, authenticate, subscribe, control a transaction, are
+// KATA extensions, or have [SpecEndsBatch].
+func (s *Spec) StaysInBatch() bool {
+	const excluded = SpecAdmin | SpecNoAuth | SpecSubscribes | SpecNotQueued | SpecEndsBatch
+	return s.Flags&(SpecStale|excluded) == SpecStale && !s.RunsOnShards() && s.Group != GroupKata
+}
 
 // Group is the chapter of Redis's documentation that a command belongs to.
 type Group string

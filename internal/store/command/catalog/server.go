@@ -23,7 +23,7 @@ func serverSpecs() []*command.Spec {
 			Tips:    "nondeterministic_output_order",
 			Summary: "Describes every command", Subcommands: commandSpecs(),
 		},
-		command.ServerSpec("info", -1, anyState, "[section [section ...]]", "1.0.0", "O(1)",
+		command.ServerSpec("info", -1, anyState|command.SpecEndsBatch, "[section [section ...]]", "1.0.0", "O(1)",
 			"Describes the node in sections of name:value lines").
 			With(command.Spec{
 				ACL:  "@dangerous @slow",
@@ -34,7 +34,7 @@ func serverSpecs() []*command.Spec {
 		command.ServerSpec("role", 1, command.SpecAdmin|connectionFlags, "", "2.8.12", "O(1)",
 			"Returns master and the replicas of the node, or slave and the primary on a standby").
 			With(command.Spec{Info: "-admin noscript"}),
-		command.ServerSpec("time", 1, connectionFlags, "", "2.6.0", "O(1)",
+		command.ServerSpec("time", 1, connectionFlags|command.SpecEndsBatch, "", "2.6.0", "O(1)",
 			"Returns the node's clock as seconds and microseconds").
 			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("lolwut", -1, connectionFlags, "[VERSION version]", "5.0.0", "O(1)",

@@ -11,7 +11,8 @@ var _ = serverCommands.Add(channelSpecs()...)
 // Cluster, every node accepts those for shard channels too, because messages go to all nodes.
 func channelSpecs() []*command.Spec {
 	const flags = anyState
-	const publishes = command.SpecFast | command.SpecReplicatesNothing | command.SpecPublishes | command.SpecDeferrable
+	const publishes = command.SpecFast | command.SpecReplicatesNothing | command.SpecPublishes
+	const unsubscribes = command.SpecWhileSubscribed | command.SpecEndsBatch
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.PubSub,
@@ -42,13 +43,13 @@ func channelSpecs() []*command.Spec {
 			}),
 		row("unsubscribe", -1, "[channel [channel ...]]", "2.0.0", "O(N) for N channels",
 			"Ends subscriptions to channels, or to all").
-			With(command.Spec{Flags: command.SpecWhileSubscribed, Info: "noscript"}),
+			With(command.Spec{Flags: unsubscribes, Info: "noscript"}),
 		row("punsubscribe", -1, "[pattern [pattern ...]]", "2.0.0", "O(N) for N patterns",
 			"Ends subscriptions to patterns, or to all").
-			With(command.Spec{Flags: command.SpecPatterns | command.SpecWhileSubscribed, Info: "noscript"}),
+			With(command.Spec{Flags: command.SpecPatterns | unsubscribes, Info: "noscript"}),
 		row("sunsubscribe", -1, "[shardchannel [shardchannel ...]]", "7.0.0", "O(N) for N channels",
 			"Ends subscriptions to shard channels, or to all").
-			With(command.Spec{Flags: command.SpecShardChannels | command.SpecWhileSubscribed, Info: "noscript"}),
+			With(command.Spec{Flags: command.SpecShardChannels | unsubscribes, Info: "noscript"}),
 		{
 			Name: "pubsub", Arity: -2, Group: command.GroupPubSub, Syntax: "subcommand [argument ...]", Since: "2.8.0",
 			Complexity: "depends on the subcommand",

@@ -14,7 +14,8 @@ func clientSpecs() []*command.Spec {
 			With(command.Spec{
 				ACL: "@slow @connection", Tips: "request_policy:all_nodes response_policy:all_succeeded", Info: "-fast",
 			}),
-		command.ServerSpec("setinfo", 4, connectionFlags|command.SpecStateful, "LIB-NAME libname | LIB-VER libver",
+		command.ServerSpec("setinfo", 4, connectionFlags|command.SpecStateful|command.SpecEndsBatch,
+			"LIB-NAME libname | LIB-VER libver",
 			"7.2.0", "O(1)", "Sets the name or version of the client library").
 			With(command.Spec{
 				ACL: "@slow @connection", Tips: "request_policy:all_nodes response_policy:all_succeeded", Info: "-fast",
@@ -25,7 +26,8 @@ func clientSpecs() []*command.Spec {
 			Name: "import-source", Arity: 3,
 			Refusal: "there is no import mode that suspends expiry; use `katakv import`",
 		},
-		command.ServerSpec("info", 2, anyState|command.SpecStateful, "", "6.2.0", "O(1)", "Describes the connection").
+		command.ServerSpec("info", 2, anyState|command.SpecStateful|command.SpecEndsBatch,
+			"", "6.2.0", "O(1)", "Describes the connection").
 			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("list", -2, observing,
 			"[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
@@ -48,21 +50,22 @@ func clientControlSpecs() []*command.Spec {
 		command.ServerSpec("unpause", 2, observing, "", "6.2.0", "O(N) for N clients that wait", "Ends CLIENT PAUSE"),
 		command.ServerSpec("unblock", -3, observing, "client-id [TIMEOUT | ERROR]", "5.0.0", "O(1)",
 			"Unblocks a blocked client with a timeout or an error"),
-		command.ServerSpec("reply", 3, anyState, "<ON | OFF | SKIP>", "3.2.0", "O(1)",
+		command.ServerSpec("reply", 3, anyState|command.SpecEndsBatch, "<ON | OFF | SKIP>", "3.2.0", "O(1)",
 			"Chooses whether commands are answered: all, none, or all but the next"),
 		command.ServerSpec("no-evict", 3, observing, "<ON | OFF>", "7.0.0", "O(1)",
 			"Has no effect; no connection is ever closed to save memory"),
-		command.ServerSpec("no-touch", 3, anyState, "<ON | OFF>", "7.2.0", "O(1)",
+		command.ServerSpec("no-touch", 3, anyState|command.SpecEndsBatch, "<ON | OFF>", "7.2.0", "O(1)",
 			"Sets whether commands but TOUCH leave a key's idle time and frequency as they are, by which "+
 				"databases with a limit evict"),
 		command.ServerSpec("getredir", 2, anyState, "", "6.0.0", "O(1)",
 			"Returns which client gets the messages of CLIENT TRACKING: 0 means this one, -1 that it is off"),
-		command.ServerSpec("trackinginfo", 2, anyState, "", "6.2.0", "O(1)", "Returns the options of CLIENT TRACKING"),
-		command.ServerSpec("tracking", -3, anyState,
+		command.ServerSpec("trackinginfo", 2, anyState|command.SpecRunsWhenParsed,
+			"", "6.2.0", "O(1)", "Returns the options of CLIENT TRACKING"),
+		command.ServerSpec("tracking", -3, anyState|command.SpecEndsBatch,
 			"<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] "+
 				"[NOLOOP]", "6.0.0", "O(1)",
 			"Controls invalidation messages for client-side caching"),
-		command.ServerSpec("caching", 3, anyState, "<YES | NO>", "6.0.0", "O(1)",
+		command.ServerSpec("caching", 3, anyState|command.SpecRunsWhenParsed, "<YES | NO>", "6.0.0", "O(1)",
 			"Says whether the keys of the next command are tracked, with OPTIN or OPTOUT"),
 	}
 }

@@ -8,10 +8,11 @@ import (
 // The commands that describe the cluster to its clients.
 var _ = clusterCommands.Add(
 	command.ContainerSpec("cluster", anyState, "3.0.0", "Groups the commands for the cluster", clusterSubcommands()...),
-	command.ServerSpec("readonly", 1, connectionFlags|command.SpecStateful, "", "3.0.0", "O(1)",
+	command.ServerSpec("readonly", 1, connectionFlags|command.SpecStateful|command.SpecEndsBatch, "", "3.0.0", "O(1)",
 		"Lets the connection read slots that the node only follows, as fresh as at the leader unless "+
 			"KATA CONSISTENCY says otherwise").With(command.Spec{ACL: "@fast @connection"}),
-	command.ServerSpec("readwrite", 1, connectionFlags|command.SpecStateful, "", "3.0.0", "O(1)", "Undoes READONLY").
+	command.ServerSpec("readwrite", 1, connectionFlags|command.SpecStateful|command.SpecEndsBatch,
+		"", "3.0.0", "O(1)", "Undoes READONLY").
 		With(command.Spec{ACL: "@fast @connection"}),
 	command.ServerSpec("asking", 1, connectionFlags|command.SpecStateful, "", "3.0.0", "O(1)",
 		"Has no effect; no node ever answers ASK").With(command.Spec{ACL: "@fast @connection"}))
@@ -45,12 +46,15 @@ func clusterSubcommands() []*command.Spec {
 		command.ServerSpec("count-failure-reports", 3, command.SpecStale|command.SpecAdmin, "node-id", "3.0.0", "O(1)",
 			"Returns 1 if this node hears nothing of a node, else 0").
 			With(command.Spec{Tips: "nondeterministic_output"}),
-		command.ServerSpec("getkeysinslot", 4, command.SpecStale, "slot count", "3.0.0", "O(N) for N keys returned",
+		command.ServerSpec("getkeysinslot", 4, command.SpecStale|command.SpecEndsBatch,
+			"slot count", "3.0.0", "O(N) for N keys returned",
 			"Returns keys of a slot, wherever it is led").With(command.Spec{Tips: "nondeterministic_output"}),
 		{
-			Name: "slot-stats", Arity: -4, Flags: command.SpecStale, FeatureLevel: feature.KeyCounts,
-			Syntax: "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>", Since: "8.2.0",
-			Complexity: "O(N) for N keys in the slots", Tips: "nondeterministic_output request_policy:all_shards",
+			Name: "slot-stats", Arity: -4, Flags: command.SpecStale | command.SpecEndsBatch,
+			FeatureLevel: feature.KeyCounts,
+			Syntax:       "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>",
+			Since:        "8.2.0",
+			Complexity:   "O(N) for N keys in the slots", Tips: "nondeterministic_output request_policy:all_shards",
 			Summary: "Counts the keys of each slot that this node leads",
 		},
 		{

@@ -11,10 +11,10 @@ const connectionFlags = anyState | command.SpecFast
 // The commands that concern one connection.
 var _ = connectionCommands.Add(
 	command.ServerSpec("ping", -1,
-		connectionFlags|command.SpecReplicatesNothing|command.SpecWhileSubscribed|command.SpecDeferrable,
+		connectionFlags|command.SpecReplicatesNothing|command.SpecWhileSubscribed,
 		"[message]", "1.0.0", "O(1)", "Returns PONG or the message").
 		With(command.Spec{Tips: "request_policy:all_shards response_policy:all_succeeded"}),
-	command.ServerSpec("echo", 2, connectionFlags|command.SpecDeferrable, "message", "1.0.0", "O(1)",
+	command.ServerSpec("echo", 2, connectionFlags, "message", "1.0.0", "O(1)",
 		"Returns the message"),
 	command.ServerSpec("hello", -1, connectionFlags|command.SpecNoAuth|command.SpecStateful,
 		"[protover [AUTH username password] [SETNAME clientname]]", "6.0.0", "O(1)",
@@ -22,7 +22,7 @@ var _ = connectionCommands.Add(
 	command.ServerSpec("auth", -2, connectionFlags|command.SpecNoAuth|command.SpecStateful, "[username] password",
 		"1.0.0", "O(1)", "Authenticates the connection; without a username, as the default user").
 		With(command.Spec{Info: "noscript allow_busy"}),
-	command.ServerSpec("select", 2, connectionFlags|command.SpecDeferrable|command.SpecStateful, "index", "1.0.0",
+	command.ServerSpec("select", 2, connectionFlags|command.SpecRunsWhenParsed|command.SpecStateful, "index", "1.0.0",
 		"O(1)", "Chooses the database, 0 to 15; the cluster port has 0 only"),
 	command.ServerSpec("quit", -1,
 		connectionFlags|command.SpecNoAuth|command.SpecWhileSubscribed|command.SpecNotQueued|command.SpecStateful, "",

@@ -97,9 +97,11 @@ func latencySpecs() []*command.Spec {
 // memorySpecs are the subcommands of MEMORY.
 func memorySpecs() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("stats", 2, anyState, "", "4.0.0", "O(1)", "Returns what the node's process uses").
+		command.ServerSpec("stats", 2, anyState|command.SpecEndsBatch,
+			"", "4.0.0", "O(1)", "Returns what the node's process uses").
 			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
-		command.ServerSpec("doctor", 2, anyState, "", "4.0.0", "O(1)", "Describes the node's memory usage").
+		command.ServerSpec("doctor", 2, anyState|command.SpecEndsBatch,
+			"", "4.0.0", "O(1)", "Describes the node's memory usage").
 			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
 		command.ServerSpec("purge", 2, anyState, "", "4.0.0", "O(N) for N bytes in use",
 			"Gives unused memory back to the system").

@@ -31,7 +31,7 @@ func savingSpecs() []*command.Spec {
 			Name: "bgrewriteaof", Arity: 1, Flags: command.SpecAdmin, Info: "noscript no_async_loading", Refusal: saved,
 		},
 		{
-			Name: "waitaof", Arity: 4, Flags: command.SpecStale | command.SpecDeferrable, Group: command.GroupKeyspace,
+			Name: "waitaof", Arity: 4, Flags: command.SpecStale, Group: command.GroupKeyspace,
 			Syntax: "numlocal numreplicas timeout", Since: "7.2.0", Complexity: "O(1)",
 			Tips: "request_policy:all_shards response_policy:agg_min", Info: "blocking",
 			Summary: "Waits until all acknowledged writes are synced, and returns the number of local and other " +

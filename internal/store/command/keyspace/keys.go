@@ -14,7 +14,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns what kind of value a key holds, or none",
 })
 
-var _ = Commands.Add(command.ServerSpec("wait", 3, command.SpecStale|command.SpecDeferrable,
+var _ = Commands.Add(command.ServerSpec("wait", 3, command.SpecStale,
 	"numreplicas timeout", "3.0.0", "O(1)",
 	"Returns at once how many other replicas hold every write acknowledged so far").
 	With(command.Spec{
