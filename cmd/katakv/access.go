@@ -32,6 +32,8 @@ type access struct {
 	tls            *tls.Config // nil without TLS
 	files          tlsconfig.Files
 	user, password string
+	// localServer is the address of the container's redis-server, if the command is for that server.
+	localServer string
 }
 
 type accessKey struct{}
@@ -51,8 +53,13 @@ func addAccess(cmd *cobra.Command) {
 		if err != nil {
 			return &usageError{err}
 		}
+		if err := a.useLocalServer(cmd); err != nil {
+			return err
+		}
 		ctx := context.WithValue(cmd.Context(), accessKey{}, a)
-		options := adminapi.ClientOptions{TLS: a.tls, User: a.user, Password: a.password}
+		options := adminapi.ClientOptions{
+			TLS: a.tls, User: a.user, Password: a.password, RedisPassword: os.Getenv(redisCLIVariable),
+		}
 		cmd.SetContext(adminapi.WithClientOptions(ctx, options))
 		return run(cmd, args)
 	}

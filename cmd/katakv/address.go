@@ -29,7 +29,7 @@ const redisImageAddress = "127.0.0.1:6379"
 const localDialTimeout = time.Second
 
 // addressDefault is the end of the help of --addr.
-const addressDefault = " (default: the local 'katakv serve', else 'katakv up')"
+const addressDefault = " (default: the local server, else 'katakv up')"
 
 // addAddresses adds --addr for a list of nodes. Before the command runs, the addresses are resolved to one of the
 // accepted ports, preferably the first. Call it before [addAccess], whose flags the resolver needs.
@@ -49,7 +49,9 @@ func addAddresses(cmd *cobra.Command, into *[]string, accept ...discovery.Port) 
 func resolveAddresses(
 	ctx context.Context, stderr io.Writer, resolver discovery.Resolver, given []string,
 ) (addresses []string, answered bool) {
-	if len(given) == 0 {
+	if local := accessOf(ctx).localServer; len(given) == 0 && local != "" {
+		given = []string{local}
+	} else if len(given) == 0 {
 		given = []string{defaultAddress(ctx, resolver.Accept[0], serveAddresses, upAddresses())}
 	}
 	for _, address := range given {
@@ -58,8 +60,9 @@ func resolveAddresses(
 	resolver.TLS, answered = accessOf(ctx).tls, true
 	for i, result := range resolver.ResolveAll(ctx, addresses) {
 		addresses[i], answered = result.Address, answered && result.Answered
-		if result.Tunneled {
-			adminapi.UseRedisPort(ctx, result.Address)
+		// The local server does not announce its ports while it loads Redis's files.
+		if result.Tunneled || resolver.Tunnel && !result.Announced && result.Address == accessOf(ctx).localServer {
+			addresses[i] = adminapi.UseRedisPort(ctx, result.Address)
 		}
 		if result.Problem != nil {
 			_, _ = fmt.Fprintf(stderr, "katakv: %v\n", result.Problem)
@@ -195,15 +198,17 @@ func (a *nodeAddress) resolve(ctx context.Context) {
 func (a *nodeAddress) choose(ctx context.Context, given []string) string {
 	resolver := a.resolver
 	resolver.TLS = accessOf(ctx).tls
-	var open string
+	var tunneled, open string
 	for _, address := range given {
 		result := resolver.ResolveAll(ctx, []string{withoutScheme(address)})[0]
-		if result.Announced && result.Problem == nil {
+		if result.Tunneled {
+			tunneled = cmp.Or(tunneled, address)
+		} else if result.Announced && result.Problem == nil {
 			return address
 		}
 		if result.Answered && open == "" {
 			open = address
 		}
 	}
-	return cmp.Or(open, given[0])
+	return cmp.Or(tunneled, open, given[0])
 }

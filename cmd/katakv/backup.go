@@ -30,8 +30,8 @@ func newBackupCommand() *cobra.Command {
 		Use:   "backup DIR",
 		Short: "Back up a running cluster to a directory",
 		Long: `Write a consistent snapshot of the cluster to DIR, which must be new or empty. Clients keep working,
-except that writes pause for a few round trips. This machine must reach the HTTP ports of the nodes.
-For a single node, its Redis port is enough.
+except that writes pause for a few round trips. This machine must reach the HTTP ports of the nodes,
+or else the plain port of one.
 
 The backup includes functions and loaded scripts. If you may run ACL LIST, it also includes users
 and their password hashes.
@@ -75,7 +75,6 @@ to start over.`,
 		},
 	}
 	node.add(cmd)
-	node.addr.resolver.Tunnel = true
 	cmd.Flags().StringVar(&rate, "rate", defaultBackupRate,
 		"maximum bytes per second from each node, capped by its copy-rate")
 	addJSONFlag(cmd, &asJSON)

@@ -35,7 +35,7 @@ rolled back, the export stops and Redis keeps its keys.
 the last changes are copied and verified. 'katakv set read-only=false' makes it writable again.
 
 With FILE, write a consistent snapshot of all keys and functions in RDB format. This machine must
-reach the HTTP ports of the nodes, or the Redis port of a single node. Loading the file needs Redis
+reach the HTTP ports of the nodes, or else the plain port of one. Loading the file needs Redis
 5.0, or 7.0 with functions or trimmed streams, or 7.4 with hash field TTLs.
 
 URLs are as for 'katakv import'. A database number selects that database on both sides. Pass the

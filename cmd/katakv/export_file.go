@@ -64,7 +64,7 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 		"a snapshot needs nodes of this release, and their HTTP ports. " + exporter.UnreachableAdvice)
 	for i, found := range resolver.ResolveAll(ctx, plainAddrs) {
 		if found.Tunneled {
-			adminapi.UseRedisPort(ctx, found.Address)
+			found.Address = adminapi.UseRedisPort(ctx, found.Address)
 		} else if found.Address == plainAddrs[i] { // the resolver has found no HTTP port
 			continue
 		}

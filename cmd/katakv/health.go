@@ -18,7 +18,7 @@ func newHealthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check the liveness or readiness of a node",
-		Long: `Exit with code 0 if the node responds on its HTTP port. The only output is a warning if the node
+		Long: `Exit with code 0 if the node responds. The only output is a warning if the node
 listens for remote clients but refuses them, because it has no password.
 
 With --ready, the node must also belong to a cluster and its replicas must have caught up. Readiness
@@ -38,7 +38,7 @@ cluster, use 'katakv status'.`,
 				path = "/readyz"
 			}
 			if !cmd.Flags().Changed("addr") {
-				node.addr.given = cmp.Or(configuredHTTPAddress(), serveAddresses.HTTP)
+				node.addr.given = cmp.Or(configuredHTTPAddress(), accessOf(ctx).localServer, serveAddresses.HTTP)
 			}
 			var answer struct{ Warning string }
 			err := adminapi.Fetch(ctx, node.address(), path, &answer)
@@ -52,7 +52,7 @@ cluster, use 'katakv status'.`,
 	// The check is about one node: no other may answer in its place.
 	node.addr.resolver.SameNode = true
 	cmd.Flags().Lookup("addr").Usage = "any client port of the node (default: $KATAKV_HTTP_LISTEN, else " +
-		serveAddresses.HTTP + ")"
+		"the container's redis-server, else " + serveAddresses.HTTP + ")"
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = healthTimeout.String()
 	node.timeout = healthTimeout

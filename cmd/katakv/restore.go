@@ -66,7 +66,6 @@ With --database and --into, restore one database into an empty database of a liv
 		},
 	}
 	f.node.add(cmd)
-	f.node.addr.resolver.Tunnel = true
 	flags := cmd.Flags()
 	flags.IntVar(&f.database, "database", -1, "restore only this database; -1 for all")
 	flags.IntVar(&f.into, "into", -1, "empty target database; -1 for the same number")

@@ -39,7 +39,7 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 	addGroup(root, "cluster", "Manage a cluster:", append(newChangeCommands(),
 		newClusterCommand(), newCertCommand(), newStatusCommand(), newTopCommand(), newAuditCommand(),
 		newPlanCommand(), newApplyCommand(), newBackupCommand(), newRestoreCommand(), newArchiveCommand(),
-		newRecoverCommand())...)
+		newRecoverCommand(), newShrinkCommand())...)
 	addGroup(root, "standby", "Fail over to a standby cluster:",
 		newPromoteCommand(), newSwitchoverCommand(), newDemoteCommand())
 	root.AddCommand(newBenchCommand(), newChaosCommand(), newHealthCommand(), newManCommand(),

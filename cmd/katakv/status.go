@@ -21,6 +21,7 @@ type httpFlags struct {
 
 func (f *httpFlags) add(cmd *cobra.Command) {
 	f.addr.add(cmd, discovery.HTTP)
+	f.addr.resolver.Tunnel = true
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 20*time.Second, "request timeout")
 	addAccess(cmd)
 }
@@ -30,7 +31,7 @@ func (f *httpFlags) describeWaitTimeout(cmd *cobra.Command) {
 	cmd.Flags().Lookup("timeout").Usage = "request timeout; if given with --wait, limits the whole wait"
 }
 
-// address returns the address of the node's HTTP port.
+// address returns the address of the node's HTTP port, or of the Redis port that carries the requests.
 func (f *httpFlags) address() string { return f.addr.get() }
 
 // view fetches the state of the cluster as the node knows it.

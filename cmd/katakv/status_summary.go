@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,7 +130,7 @@ func describeSync(s adminapi.SyncView) string {
 
 // describeGrowth returns a warning for a cluster that was created with one node and has gained another, but still has
 // fewer than its target replication factor, PendingReplicas. Replication starts only with that many nodes, so the user
-// may wrongly believe that the data is redundant. Otherwise it returns "".
+// may wrongly believe that the data is redundant. During 'katakv shrink' it says so instead. Otherwise it returns "".
 func describeGrowth(view *adminapi.ClusterView) string {
 	if view.PendingReplicas == 0 || len(view.Nodes) == 1 {
 		return ""
@@ -139,6 +140,13 @@ func describeGrowth(view *adminapi.ClusterView) string {
 		if view.Nodes[i].Replicas > 0 {
 			holders = append(holders, view.Nodes[i].ID)
 		}
+	}
+	staying := slices.DeleteFunc(slices.Clone(view.Nodes),
+		func(n adminapi.NodeRow) bool { return n.State != placement.NodeActive.String() })
+	draining := func(n adminapi.NodeRow) bool { return n.State == placement.NodeDraining.String() }
+	if len(staying) == 1 && slices.ContainsFunc(view.Nodes, draining) {
+		return fmt.Sprintf("The cluster is returning to one node. To finish, run 'katakv shrink' on %v.\n",
+			staying[0].ID)
 	}
 	text := fmt.Sprintf("Replication starts when %d nodes are running. Until then, ", view.PendingReplicas)
 	if len(holders) == 1 {

@@ -57,5 +57,6 @@ interrupted, run it again.`,
 		"URL by which the old primary reaches the new one (default: its plain ports)")
 	flags.DurationVar(&s.MaxPause, "max-pause", 15*time.Second,
 		"maximum time to block writes while the standby catches up")
+	f.node.addr.resolver.Tunnel = false // the Redis port changes no roles
 	return cmd
 }

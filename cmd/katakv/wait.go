@@ -60,6 +60,9 @@ func waitSettled(cmd *cobra.Command,
 			} else if answered.Sub(ready) > waitNotice {
 				p.sayOnce("Waiting: " + reason + ".")
 			}
+		case adminapi.Starting(err):
+			answered, reason = time.Now(), err.Error()
+			p.sayOnce("Waiting: " + reason + ".")
 		case refused || !limited && time.Since(answered) > settleTimeout:
 			return nil, err
 		// A timeout must not replace the last reason, which the final error reports.

@@ -27,8 +27,9 @@ func TestBackupAndGrowth(t *testing.T) {
 	s.start(directives)
 	s.want("AUTH secret => OK\nSET k v => OK")
 	s.env = []string{"KATAKV_PASSWORD=secret"}
-	if output, code := s.run("", harness.Executable, "status", "--addr", s.address()); code == 0 || !strings.Contains(output, "KATAKV_HTTP_LISTEN") {
-		t.Errorf("status without an HTTP port ended with %d and %q", code, output)
+	s.katakv("status", "--addr", s.address())
+	if output, code := s.run("", harness.Executable, "promote", "--addr", s.address()); code == 0 || !strings.Contains(output, "KATAKV_HTTP_LISTEN") {
+		t.Errorf("promote without an HTTP port ended with %d and %q", code, output)
 	}
 
 	s.env = append(s.env, "KATAKV_HTTP_LISTEN="+web)

@@ -95,6 +95,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	defer redis.writePIDFile()()
+	redis.offerContact(running, ports)
 	if err = redis.prepareData(ctx, ports); ctx.Err() != nil {
 		return nil
 	} else if err == nil {
@@ -155,6 +156,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
+		Peers: n.Activity, RedisServer: cfg.Redis != nil,
 	})
 
 	configure := func() error { return mode.configure(ctx, n, plainServer, clusterServer) }
@@ -221,16 +223,14 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 }
 
 // startAll starts the servers of the client ports. The cluster and HTTP ports may be closed under `katakv
-// redis-server`, and their servers are then not started.
+// redis-server`. The HTTP server starts anyway, because it tracks problems for the requests through other ports.
 func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) {
 	if cfg.Listen.Cluster != "" {
 		cluster.Start()
 	}
 	plain.Start()
 	sentinel.Start()
-	if cfg.Listen.HTTP != "" {
-		http.Start()
-	}
+	http.Start()
 }
 
 // primaryAccess reads the password and the CA certificates with which a standby cluster connects to its primary. Both

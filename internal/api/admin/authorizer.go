@@ -176,8 +176,7 @@ func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 // whose password could be set.
 func (a *authorizer) checkRemote(r *http.Request, user *access.User) error {
 	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	tunneled := r.Context().Value(tunnelKey{}) != nil
-	if !a.protected || tunneled || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
+	if !a.protected || entranceOf(r).admitted || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
 		!a.auth.DeniesRemote(user, r.RemoteAddr) {
 		return nil
 	}
@@ -238,9 +237,14 @@ type signingTransport struct{ http.Transport }
 
 // RoundTrip implements http.RoundTripper.
 func (t *signingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	return t.Transport.RoundTrip(signed(request))
+}
+
+// signed returns a copy of a request, with the token of peerContext. A RoundTripper must not change the original.
+func signed(request *http.Request) *http.Request {
+	request = request.Clone(request.Context())
 	if token, _ := request.Context().Value(peerTokenKey{}).(string); token != "" {
-		request = request.Clone(request.Context()) // a RoundTripper must not change the caller's
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	return t.Transport.RoundTrip(request)
+	return request
 }

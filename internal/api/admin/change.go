@@ -68,6 +68,9 @@ func (h *handler) change(carryOut func(context.Context, placement.Change) error)
 		if err != nil {
 			return nil, katakv.Errorf(katakv.CodeInvalid, "%v", err)
 		}
+		if !entranceOf(r).permits(change) {
+			return nil, katakv.Errorf(katakv.CodeNoPermission, needsHTTPPort)
+		}
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
 		if err := carryOut(ctx, change); err != nil {

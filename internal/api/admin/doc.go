@@ -20,6 +20,9 @@
 //
 // GET /console/ is the web console. It uses only the routes above.
 //
+// Some routes are also served through the Redis port (tunnel.go), and to other nodes through the peer port (relay.go).
+// Those requests need the same permissions.
+//
 // Errors are an httpapi.Problem, with the status of its code:
 //
 //	{"code":"loading","message":"...","outcome":"not-applied"}

@@ -143,7 +143,8 @@ func allowPost(serve http.HandlerFunc) http.HandlerFunc {
 type handler struct {
 	backend      Backend
 	authorizer   *authorizer
-	exposed      bool // Config.Exposed
+	exposed      bool    // Config.Exposed
+	relay        *Server // nil without Config.Peers
 	requests     *requestMetrics
 	observer     *observer
 	recorder     recorder

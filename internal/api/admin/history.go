@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -103,7 +102,7 @@ func (h *handler) pointsOf(
 	}
 	var own History
 	path := historyPath + "?last=" + last.String()
-	if err := adminapi.FetchBy(ctx, peerClient, n.Addresses.HTTP, path, &own); err != nil {
+	if err := h.peerOf(t.Map, n.ID).fetch(ctx, path, &own); err != nil {
 		return nil, err
 	}
 	if len(own.Series) != 1 || own.Series[0].Node != id {

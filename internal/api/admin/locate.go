@@ -67,7 +67,7 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	for i := range t.Map.Shards {
 		if s := &t.Map.Shards[i]; s.Slots != nil && s.Slots.Contains(place.Slot) {
 			place.Shard, place.Leader = s.ID, t.Leaders[i]
-			place.Replicas = queryReplicas(ctx, t.Map, s, uint8(database), key)
+			place.Replicas = h.queryReplicas(ctx, t.Map, s, uint8(database), key)
 		}
 	}
 	return place, nil
@@ -76,7 +76,9 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 // queryReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are
 // eventually consistent, so that each replica answers from its own state instead of the leader's. A replica that fails
 // or times out gets a Problem in its row.
-func queryReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
+func (h *handler) queryReplicas(
+	ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string,
+) []PlaceRow {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	rows := make([]PlaceRow, len(s.Replicas))
@@ -91,7 +93,7 @@ func queryReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, da
 	for i, replica := range s.Replicas {
 		rows[i].Replica = replica
 		group.Go(func() {
-			if err := rows[i].fetch(ctx, m.Node(replica.Node).Addresses.HTTP, key, query); err != nil {
+			if err := rows[i].fetch(ctx, h.peerOf(m, replica.Node), key, query); err != nil {
 				rows[i].Problem = err.Error()
 			}
 		})
@@ -101,10 +103,10 @@ func queryReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, da
 }
 
 // fetch fills the row with a key's revision and the log index on one replica, by a HEAD request to the key-value API of
-// its node at address. A missing key (404) is a valid result. A response from another node is an error: the read was
+// its node. A missing key (404) is a valid result. A response from another node is an error: the read was
 // then forwarded, and says nothing about this replica.
-func (row *PlaceRow) fetch(ctx context.Context, address, key, query string) error {
-	target := "http://" + address + httpapi.Path + "/" + url.PathEscape(key) + query
+func (row *PlaceRow) fetch(ctx context.Context, node peer, key, query string) error {
+	target := "http://" + node.address + httpapi.Path + "/" + url.PathEscape(key) + query
 	if key == "" {
 		target += "&key="
 	}
@@ -112,7 +114,7 @@ func (row *PlaceRow) fetch(ctx context.Context, address, key, query string) erro
 	if err != nil {
 		return err
 	}
-	response, err := peerClient.Do(request)
+	response, err := node.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err // the caller knows the address
 	} else if err != nil {

@@ -55,6 +55,7 @@ type NodeLoad struct {
 
 // sampler asks all nodes for their load, at most once in watchInterval.
 type sampler struct {
+	peerOf func(*placement.Map, katakv.NodeID) peer
 	// state holds the latest sample, and is a lock that a waiter can abandon. The goroutine that receives the sample
 	// may replace it, and must send one back.
 	state chan *sample
@@ -67,8 +68,8 @@ type sample struct {
 	rows  []NodeLoad
 }
 
-func newSampler() *sampler {
-	s := &sampler{state: make(chan *sample, 1)}
+func newSampler(peerOf func(*placement.Map, katakv.NodeID) peer) *sampler {
+	s := &sampler{peerOf: peerOf, state: make(chan *sample, 1)}
 	s.state <- &sample{at: -2 * maxRateInterval}
 	return s
 }
@@ -84,23 +85,23 @@ func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error
 	}
 	// Watchers call once per interval, but with jitter. Without the margin, an early call would repeat the old sample.
 	if clock.Monotonic()-last.at >= watchInterval*9/10 {
-		last = last.pollNodes(ctx, m)
+		last = s.pollNodes(ctx, m, last)
 	}
 	s.state <- last
 	return last.rows, nil
 }
 
-// pollNodes fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It
+// pollNodes fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since last. It
 // continues if the client that triggered it disconnects, because other watchers may be waiting for the result. A node
 // that fails, or whose address another node now has, gets a Problem in its row.
-func (s *sample) pollNodes(ctx context.Context, m *placement.Map) *sample {
+func (s *sampler) pollNodes(ctx context.Context, m *placement.Map, last *sample) *sample {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
 	defer cancel()
 	loads, problems := make([]Load, len(m.Nodes)), make([]error, len(m.Nodes))
 	var group sync.WaitGroup
 	for i, n := range m.Nodes {
 		group.Go(func() {
-			problems[i] = adminapi.FetchBy(ctx, peerClient, n.Addresses.HTTP, "/v1/load", &loads[i])
+			problems[i] = s.peerOf(m, n.ID).fetch(ctx, "/v1/load", &loads[i])
 			if problems[i] == nil && loads[i].Node != n.ID {
 				problems[i] = fmt.Errorf("%v answers at its address", loads[i].Node)
 			}
@@ -118,7 +119,7 @@ func (s *sample) pollNodes(ctx context.Context, m *placement.Map) *sample {
 		}
 		next.loads[n.ID] = &loads[i]
 	}
-	next.compare(s)
+	next.compare(last)
 	return next
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -71,6 +72,11 @@ type Config struct {
 	MaxConnections int
 	// Refusals gets the refusals at limits; it may be nil.
 	Refusals *refusals.Recorder
+	// Peers carries requests between nodes; nil: they use the HTTP ports. It must not be receiving messages yet.
+	Peers *activity.Hub
+	// RedisServer says that the node runs as redis-server. Its Redis port then accepts changes of the cluster, and has
+	// a protected mode of its own.
+	RedisServer bool
 }
 
 // Server serves one HTTP listener.
@@ -111,7 +117,7 @@ func New(config Config) *Server {
 			bounded.answering.Store(false)
 		}
 	}
-	return &Server{
+	s := &Server{
 		handler:  h,
 		config:   config,
 		unused:   unused,
@@ -120,6 +126,11 @@ func New(config Config) *Server {
 			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
 		http: server,
 	}
+	if config.Peers != nil {
+		h.relay = s
+		activity.Handle(config.Peers, activity.QueryAdmin, s.serveRelayed)
+	}
+	return s
 }
 
 func newHTTPServer(logger *slog.Logger, handler http.Handler) *http.Server {

@@ -34,7 +34,9 @@ type watch struct {
 }
 
 func newWatch(h *handler, stopping <-chan struct{}) *watch {
-	return &watch{handler: h, sampler: newSampler(), permits: make(chan struct{}, maxWatchers), stopping: stopping}
+	return &watch{
+		handler: h, sampler: newSampler(h.peerOf), permits: make(chan struct{}, maxWatchers), stopping: stopping,
+	}
 }
 
 // serve serves /v1/watch: it streams the cluster's status and the load of all nodes as server-sent events, once per

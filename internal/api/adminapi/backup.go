@@ -2,18 +2,23 @@ package adminapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -55,6 +60,23 @@ type BackupClient struct {
 	SharedRate bool
 }
 
+// relayMark follows the address of a node that relays a snapshot, and precedes the number of the node that has it.
+const relayMark = ", for n"
+
+// BackupAddress returns the HTTP address at which a backup or restore reaches a node, or "" if it must go through the
+// node that it has asked first. tunneled says that it could not reach the HTTP port of even that node.
+func BackupAddress(node placement.Addresses, level katakv.FeatureLevel, tunneled bool) string {
+	if level >= feature.SnapshotRelay && (tunneled || isLoopback(node.HTTP) && !isLoopback(node.Peer)) {
+		return ""
+	}
+	return node.HTTP
+}
+
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // empty for a closed port
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
 // Look returns what a backup or restore must know about the cluster: its settings, the shards that each node leads, and
 // the addresses of the nodes that accept requests. It fails if a data shard has no known leader. It implements
 // backup.Source and backup.Target.
@@ -72,12 +94,13 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 	if len(view.Nodes) == 1 { // a single node advertises a loopback address
 		view.Nodes[0].Addresses.HTTP = c.Address
 	}
-	addresses := make(map[katakv.NodeID]string)
+	addresses, tunneled := make(map[katakv.NodeID]string), redisPortOf(ctx, c.Address) != ""
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
-		addresses[n.ID] = n.Addresses.HTTP
-		if !n.Silent && n.State == "active" {
-			out.Addresses = append(out.Addresses, n.Addresses.HTTP)
+		address := cmp.Or(BackupAddress(n.Addresses, view.FeatureLevel, tunneled), c.Address)
+		addresses[n.ID] = address
+		if !n.Silent && n.State == "active" && !slices.Contains(out.Addresses, address) {
+			out.Addresses = append(out.Addresses, address)
 		}
 	}
 	for i := range view.Shards {
@@ -112,6 +135,11 @@ func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error
 	if err := exchange(ctx, fetchClient, http.MethodPost, c.Address+"/v1/snapshot", http.NoBody, snapshot); err != nil {
 		return nil, fmt.Errorf("node at %s: %w", c.Address, markFinal(err))
 	}
+	for i := range snapshot.Shards {
+		if p := &snapshot.Shards[i]; p.Address == "" {
+			p.Address = c.Address + relayMark + strconv.FormatUint(uint64(p.Node), 10)
+		}
+	}
 	return snapshot, nil
 }
 
@@ -125,7 +153,12 @@ func (c BackupClient) OpenSnapshot(
 		// At least 1, because zero would select the node's default limit.
 		rate = max(rate/int64(nodes), 1)
 	}
-	return openShards(ctx, fmt.Sprintf("%s/v1/snapshot/shards?id=%d&", address, id), shards, rate)
+	address, node, relayed := strings.Cut(address, relayMark)
+	url := fmt.Sprintf("%s/v1/snapshot/shards?id=%d&", address, id)
+	if relayed {
+		url += "node=" + node + "&"
+	}
+	return openShards(ctx, url, shards, rate)
 }
 
 // openShards requests the backup stream of the shards from a node, and returns the response body. url must end in "?"

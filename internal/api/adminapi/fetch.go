@@ -17,6 +17,9 @@ import (
 // maxAnswerBytes bounds the size of answers. The largest possible cluster needs less.
 const maxAnswerBytes = 64 << 20
 
+// ErrNoAnswer is for the client of [FetchBy]: a node has not answered over its peer port.
+var ErrNoAnswer = errors.New("it does not answer")
+
 // fetchClient keeps no connections open, because requests are rare.
 var fetchClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
@@ -75,6 +78,9 @@ func FetchBy(ctx context.Context, client *http.Client, address, path string, int
 // call is exchange over a new connection. Its error names the URL.
 func call(ctx context.Context, method, url string, body io.Reader, into any) error {
 	if err := exchange(ctx, fetchClient, method, url, body, into); err != nil {
+		if port := redisPortOf(ctx, url); port != "" {
+			return fmt.Errorf("ask node at %s: %w", port, err)
+		}
 		return fmt.Errorf("ask node at http://%s: %w", url, err)
 	}
 	return nil
@@ -136,13 +142,13 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 		if errors.As(err, &wrapped) {
 			err = wrapped.Unwrap()
 		}
-		// After a timeout, a cancellation or a refused tunnel, the hint about a wrong port would mislead.
-		if refused, _ := Refused(err); refused || ctx.Err() != nil {
+		// After a timeout, a cancellation, or through another port, the hint about a wrong port would mislead.
+		if ctx.Err() != nil || redisPortOf(ctx, url) != "" || errors.Is(err, ErrNoAnswer) {
 			return nil, err
 		}
 		return nil, fmt.Errorf(
 			"%w: is this the HTTP port of a running node, such as 127.0.0.1:7401 of 'katakv up'? "+
-				"'katakv redis-server' opens one only if KATAKV_HTTP_LISTEN is set", err)
+				"For 'katakv redis-server', pass its Redis port or Unix socket as --addr", err)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"net"
 	"net/http"
 	"sync"
 
@@ -15,6 +16,8 @@ import (
 type ClientOptions struct {
 	TLS            *tls.Config
 	User, Password string
+	// RedisPassword replaces an empty Password on Redis ports.
+	RedisPassword string
 }
 
 type clientOptionsKey struct{}
@@ -25,19 +28,20 @@ type sharedClients struct {
 	ClientOptions
 	mu      sync.Mutex
 	clients map[clientKey]*http.Client
-	// tunneled has the addresses of [UseRedisPort].
-	tunneled map[string]bool
+	// tunneled has the addresses of [UseRedisPort], by the hosts that stand for them.
+	tunneled map[string]string
 }
 
 type clientKey struct {
-	base     *http.Client
-	tunneled bool
+	base *http.Client
+	// redisPort is empty for HTTP ports.
+	redisPort string
 }
 
 // WithClientOptions returns a context for [Fetch], [Change] and [BeginAudit], which then use these options.
 func WithClientOptions(ctx context.Context, access ClientOptions) context.Context {
 	return context.WithValue(ctx, clientOptionsKey{}, &sharedClients{
-		ClientOptions: access, clients: make(map[clientKey]*http.Client), tunneled: make(map[string]bool),
+		ClientOptions: access, clients: make(map[clientKey]*http.Client), tunneled: make(map[string]string),
 	})
 }
 
@@ -49,22 +53,28 @@ func applyClientOptions(request *http.Request, client *http.Client) *http.Client
 	if !ok {
 		return client
 	}
-	if access.User != "" || access.Password != "" {
-		request.SetBasicAuth(cmp.Or(access.User, katakv.DefaultUser), access.Password)
-	}
 	access.mu.Lock()
 	defer access.mu.Unlock()
-	key := clientKey{client, access.tunneled[request.URL.Host]}
-	if access.TLS == nil && !key.tunneled {
+	key, options := clientKey{client, access.tunneled[request.URL.Host]}, access.ClientOptions
+	tunneled := key.redisPort != ""
+	if tunneled {
+		options.Password = cmp.Or(options.Password, options.RedisPassword)
+	}
+	if options.User != "" || options.Password != "" {
+		request.SetBasicAuth(cmp.Or(options.User, katakv.DefaultUser), options.Password)
+	}
+	if access.TLS == nil && !tunneled {
 		return client
 	}
-	if !key.tunneled { // a tunnel is inside the TLS of the Redis port
+	if !tunneled { // a tunnel is inside the TLS of the Redis port
 		request.URL.Scheme = "https"
 	}
 	if access.clients[key] == nil {
 		transport := client.Transport.(*http.Transport).Clone()
-		if transport.TLSClientConfig = access.TLS; key.tunneled {
-			transport.DialContext = access.dialTunnel
+		if transport.TLSClientConfig = access.TLS; tunneled {
+			transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return options.dialTunnel(ctx, key.redisPort)
+			}
 		}
 		access.clients[key] = &http.Client{Transport: transport}
 	}

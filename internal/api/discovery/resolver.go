@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -126,14 +127,14 @@ func (r Resolver) same(a, b Announcement) bool {
 // the given host, then the announced addresses themselves. The given host comes first, because it is known to be
 // reachable and to match the node's certificate.
 func candidates(given string, announced []string) []string {
-	givenHost, _, _ := net.SplitHostPort(given) // valid: it was dialled
+	givenHost, _, _ := net.SplitHostPort(given) // empty for a Unix socket
 	var near, far []string
 	for _, address := range announced {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
 			continue
 		}
-		near = append(near, net.JoinHostPort(givenHost, port))
+		near = append(near, net.JoinHostPort(cmp.Or(givenHost, "127.0.0.1"), port))
 		if host != "" && host != givenHost {
 			far = append(far, address)
 		}
@@ -153,11 +154,7 @@ type answer struct {
 func (r Resolver) probe(ctx context.Context, address string) answer {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	dial := new(net.Dialer).DialContext
-	if r.TLS != nil {
-		dial = (&tls.Dialer{Config: r.TLS}).DialContext
-	}
-	conn, err := dial(ctx, "tcp", address)
+	conn, err := Dial(ctx, address, r.TLS)
 	if err != nil {
 		failed, ok := errors.AsType[*net.OpError](err)
 		return answer{connected: !ok || failed.Op != "dial"} // otherwise the TLS handshake failed

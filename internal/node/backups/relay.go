@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"sync"
@@ -10,8 +11,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/pace"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/ops/backup"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -25,6 +29,8 @@ const (
 	pageTimeout = 15 * time.Second
 	// relayLife is how long a relay waits for its reader, which asks for nothing while it writes a large collection.
 	relayLife = 2 * time.Minute
+	// minRelayRate, in bytes per second, is the lowest at which a reader asks for the next page in time.
+	minRelayRate = 2 * pageBytes / int(relayLife/time.Second)
 )
 
 // pageQuery and page are the bodies of an [activity.QuerySnapshot].
@@ -35,6 +41,8 @@ type pageQuery struct {
 	// Shards are set in the first query, and Close in one that asks for nothing more.
 	Shards []katakv.ShardID
 	Close  bool
+	// WithoutFunctions is that of [backup.SnapshotRequest].
+	WithoutFunctions string
 }
 
 type page struct {
@@ -83,7 +91,9 @@ func (s *Service) findRelay(ctx context.Context, q *pageQuery) *relay {
 	if r != nil {
 		r.expiry.Reset(relayLife)
 	} else if q.Shards != nil {
-		request := backup.SnapshotRequest{ID: q.Snapshot, Shards: q.Shards, BytesPerSecond: math.MaxInt32}
+		request := backup.SnapshotRequest{
+			ID: q.Snapshot, Shards: q.Shards, BytesPerSecond: math.MaxInt32, WithoutFunctions: q.WithoutFunctions,
+		}
 		r = &relay{in: s.pipe(ctx, request), expiry: clock.AfterFunc(relayLife, func() { s.relays.end(q.Snapshot) })}
 		if s.relays.open == nil {
 			s.relays.open = make(map[internode.SnapshotID]*relay)
@@ -103,6 +113,38 @@ func (all *relays) end(id internode.SnapshotID) {
 	}
 }
 
+// sendRelayed is [Service.SendSnapshot] for shards that another node has pinned. That node limits the number of
+// streams.
+func (s *Service) sendRelayed(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error {
+	switch m := s.cfg.Host.Topology().Map; {
+	case m == nil || m.Node(request.Node) == nil:
+		return katakv.Errorf(katakv.CodeTryAgain, "%v is not in the cluster: take another snapshot", request.Node)
+	case m.FeatureLevel < feature.SnapshotRelay:
+		return command.FeatureLevelError("a snapshot without HTTP ports", feature.SnapshotRelay, m.FeatureLevel)
+	}
+	in := &relayReader{
+		ctx: ctx, service: s, node: request.Node, id: request.ID, shards: request.Shards,
+		withoutFunctions: request.WithoutFunctions,
+	}
+	defer in.Close()
+	limiter := pace.Limiter{BytesPerSecond: max(request.BytesPerSecond, minRelayRate)}
+	for buffer := make([]byte, pageBytes); ; {
+		n, err := in.Read(buffer)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = clock.Sleep(ctx, limiter.Delay(clock.Monotonic(), n))
+		}
+		if err != nil {
+			return katakv.Errorf(katakv.CodeTryAgain, "read the snapshot of %v: %v", request.Node, err)
+		}
+		if _, err := w.Write(buffer[:n]); err != nil {
+			return fmt.Errorf("send a backup: %w", err)
+		}
+	}
+}
+
 // relayReader reads the stream of another node's relay.
 type relayReader struct {
 	ctx     context.Context
@@ -111,12 +153,16 @@ type relayReader struct {
 	id      internode.SnapshotID
 	shards  []katakv.ShardID // nil after the first query
 	page    page             // its unread rest
+
+	withoutFunctions string
 }
 
 // Read implements [io.Reader].
 func (r *relayReader) Read(into []byte) (int, error) {
 	if len(r.page.Data) == 0 && !r.page.Last {
-		q := pageQuery{Kind: activity.QuerySnapshot, Snapshot: r.id, Shards: r.shards}
+		q := pageQuery{
+			Kind: activity.QuerySnapshot, Snapshot: r.id, Shards: r.shards, WithoutFunctions: r.withoutFunctions,
+		}
 		next := activity.Ask[page](r.ctx, r.service.cfg.Peers, r.node, q, pageTimeout)
 		if next == nil {
 			return 0, errors.New("it does not answer")

@@ -104,6 +104,9 @@ func (s *Service) askLeaders(ops []command.Operation) []cuts.Answer {
 // [backup.SendSnapshot]. It releases the snapshot, which can therefore be read only once. Rate limits and errors are as
 // for [Service.Backup].
 func (s *Service) SendSnapshot(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error {
+	if request.Node != 0 && request.Node != s.cfg.Host.Topology().Self {
+		return s.sendRelayed(ctx, request, w)
+	}
 	return s.stream(ctx, request.BytesPerSecond, w, func(_ context.Context, emit func([]byte) error) error {
 		pinned := s.pins.take(request.ID)
 		defer pinned.close()

@@ -259,6 +259,7 @@ var Packages = map[string]Rule{
 	"cmd/katakv/gate":   {Goroutines: true},
 
 	"cmd/katakv/rediscli": {Goroutines: true},
+	"cmd/katakv/contact":  {Goroutines: true},
 
 	"cmd/katasim": {Goroutines: true},
 
@@ -299,7 +300,7 @@ var osOwners = []string{
 	"internal/testbed/manual", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexing",
 	"internal/ops/redisfiles",
-	"cmd/katakv/privileges",
+	"cmd/katakv/privileges", "cmd/katakv/contact",
 	"cmd/katakv/redisconf",
 }
 
@@ -309,7 +310,7 @@ var osOwners = []string{
 var kernelOwners = []string{
 	"internal/testbed/sim", "internal/base/clock", "internal/base/socket", "internal/api/admin",
 	"internal/raft/transport", "internal/api/server", "internal/api/server/monitoring", "internal/store/disk",
-	"cmd/katakv/rediscli", "cmd/katakv/gate",
+	"cmd/katakv/rediscli", "cmd/katakv/gate", "cmd/katakv/contact",
 }
 
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
@@ -366,7 +367,7 @@ var Owners = []Owner{
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
-		"cmd/katakv/rediscli", "cmd/katakv/gate",
+		"cmd/katakv/rediscli", "cmd/katakv/gate", "cmd/katakv/contact",
 		"internal/api/loading", "cmd/katakv/config", "internal/api/adminapi",
 	}},
 	{"net/http", []string{
