@@ -145,6 +145,24 @@ func TestChartSelectsShards(t *testing.T) {
 	}
 }
 
+func TestChartClusterSecret(t *testing.T) {
+	for values, want := range map[string]string{
+		"clusterSecret=null": "", // the values of an earlier release
+		"clusterSecret.existingSecret=a,clusterSecret.mode=null":   "require",
+		"clusterSecret.existingSecret=a,clusterSecret.mode=prefer": "prefer",
+	} {
+		var mode string
+		for _, v := range render(t, "--set="+values).nodes.Spec.Template.Spec.Containers[0].Env {
+			if v.Name == "KATAKV_CLUSTER_SECRET_MODE" {
+				mode = v.Value
+			}
+		}
+		if mode != want {
+			t.Errorf("%s: got mode %q, want %q", values, mode, want)
+		}
+	}
+}
+
 func TestChartRefusals(t *testing.T) {
 	for values, want := range map[string]string{
 		"nodeSettings.dead-after=1m":            "dead-after",

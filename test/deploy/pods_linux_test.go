@@ -269,6 +269,18 @@ func TestPodsWithOptions(t *testing.T) {
 	})
 }
 
+func TestPodsWithClusterSecret(t *testing.T) {
+	t.Parallel()
+	k := newKubelet(t, render(t, "--set=replicas=2,shards=1,clusterSecret.existingSecret=peers"))
+	k.secrets["peers"] = &core.Secret{Data: map[string][]byte{"secret": []byte(strings.Repeat("5a", 32))}}
+	k.start(0, 1)
+	k.awaitReady(0, 1)
+	if fetch("http://"+k.address(0, "peer"), nil) == nil {
+		t.Error("the peer port answered without the secret")
+	}
+	k.awaitLog(0, "it has no cluster secret")
+}
+
 func TestPodsWithClientCertificates(t *testing.T) {
 	t.Parallel()
 	k := newKubelet(t, render(t, "--set=replicas=2,tls.enabled=true,nodeSettings.tls-auth-clients=true",

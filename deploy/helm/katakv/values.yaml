@@ -28,6 +28,13 @@ tls:
   # `prefer` also accepts plaintext, while a running cluster migrates to TLS.
   mode: require
 
+# Authenticates and encrypts the peer port, and leaves the client ports as they are.
+clusterSecret:
+  # A Secret whose key `secret` has the output of `openssl rand -hex 32`. Empty: no cluster secret.
+  existingSecret: ""
+  # `prefer` also accepts nodes without a secret, while a running cluster adopts it.
+  mode: require
+
 zones:
   # Spread pods over zones. From Kubernetes 1.35, also spread the replicas of each shard.
   enabled: true
@@ -80,7 +87,7 @@ serviceMonitor:
   tlsSecret: ""
 
 networkPolicy:
-  # Without TLS, only this policy protects the peer port.
+  # Without TLS or clusterSecret, only this policy protects the peer port.
   enabled: true
   # NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
   extraClients: []

@@ -20,6 +20,10 @@
 {{- if or (not .Values.tls.enabled) (eq .Values.tls.mode "prefer") -}}
   {{- $_ := set $settings "insecure-listen" "true" -}}
 {{- end -}}
+{{- if include "katakv.clusterSecret" . -}}
+  {{- $_ := merge $settings (dict "cluster-secret-file" "/secrets/cluster-secret/secret"
+    "cluster-secret-mode" (.Values.clusterSecret.mode | default "require")) -}}
+{{- end -}}
 {{- if .Values.sentinel.enabled -}}
   {{- $_ := merge $settings (dict "sentinel-listen" "0.0.0.0:7500" "advertise-sentinel" (printf "%s:7500" $host)
     "sentinel-master-name" .Values.sentinel.masterName "sentinel-auth" (toString .Values.sentinel.auth)) -}}

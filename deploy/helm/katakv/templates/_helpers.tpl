@@ -25,6 +25,11 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "katakv.name" .)) }}
 {{- end }}
 
+{{/* The Secret with the cluster secret, or empty. After `helm upgrade --reuse-values` the group may be missing. */}}
+{{- define "katakv.clusterSecret" -}}
+{{ get (.Values.clusterSecret | default dict) "existingSecret" }}
+{{- end }}
+
 {{/* A value as text. Helm reads numbers as floats, and would print large ones with an exponent. */}}
 {{- define "katakv.text" -}}
 {{ if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}

@@ -14,6 +14,9 @@
 {{- if .Values.tls.enabled }}
   {{- $_ := set $secrets "tls" (include "katakv.tlsSecret" .) }}
 {{- end }}
+{{- with include "katakv.clusterSecret" . }}
+  {{- $_ := set $secrets "cluster-secret" . }}
+{{- end }}
 {{- with .Values.archive.encryptionSecret }}
   {{- $_ := set $secrets "archive" . }}
 {{- end }}
