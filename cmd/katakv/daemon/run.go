@@ -137,7 +137,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, shared)
-	plainServer := redis(ports.plainClients(), router.Forward, discovery.Plain, plainBackend{shared})
+	plainServer := redis(ports.plainClients(), router.Forward, discovery.Plain, ports.plainBackend(shared))
 	n.Changes.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
 	n.Steering.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)

@@ -12,7 +12,7 @@ const (
 	// ServingInterval is the time between two steps of [Serving].
 	ServingInterval = 100 * time.Millisecond
 	// quorumGrace is how long a node keeps its clients without a quorum. The failure detector has already waited 0.9 s,
-	// or longer on an overloaded machine. The sum is below the 1.5 s after which a write gets an error.
+	// or longer on an overloaded machine.
 	quorumGrace = 300 * time.Millisecond
 	// electionGrace is longer than an election takes on a busy machine.
 	electionGrace = 10 * time.Second
@@ -60,9 +60,8 @@ func (s *Serving) Step(v *View) Refusal {
 	if v.Map == nil {
 		return NoCluster
 	}
-	leaderless := func(shard *placement.Shard) bool { return slices.Contains(v.Leaderless, shard.ID) }
 	s.withoutQuorum = extend(s.withoutQuorum, ServingInterval, v.isolatedBy(v.lacksQuorum))
-	s.withoutLeader = extend(s.withoutLeader, ServingInterval, v.isolatedBy(leaderless))
+	s.withoutLeader = extend(s.withoutLeader, ServingInterval, v.isolatedBy(v.lacksLeader))
 	s.connected = s.withoutQuorum+s.withoutLeader == 0 ||
 		s.connected && s.withoutQuorum <= quorumGrace && s.withoutLeader <= electionGrace
 	switch self := find(v.Reports, v.Self); {
@@ -84,6 +83,11 @@ func extend(held, step time.Duration, holds bool) time.Duration {
 		return 0
 	}
 	return held + step
+}
+
+// Isolated reports whether the node lacks a majority or a leader right now.
+func (v *View) Isolated() bool {
+	return v.Map == nil || v.isolatedBy(v.lacksQuorum) || v.isolatedBy(v.lacksLeader)
 }
 
 // isolatedBy reports whether clients are better off elsewhere: all data shards are unusable, or some are and this node
@@ -110,6 +114,10 @@ func (v *View) inMinority() bool {
 		}
 	}
 	return 2*heard <= members
+}
+
+func (v *View) lacksLeader(shard *placement.Shard) bool {
+	return slices.Contains(v.Leaderless, shard.ID)
 }
 
 // lacksQuorum reports whether this node hears at most half of a shard's voters.
