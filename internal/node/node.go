@@ -178,14 +178,17 @@ func (n *Node) Replicas() []core.Status {
 }
 
 // KeyWrites returns how often this process has applied a write or deletion of a key, including the log that it replayed
-// at its start. complete is false if the cluster's data may change without raising the count.
+// at its start. complete is false if the node is not running.
 func (n *Node) KeyWrites() (writes uint64, complete bool) {
 	counts := askCores(n, (*core.Core).KeyWrites)
 	for _, count := range counts {
 		writes += count
 	}
-	return writes, counts != nil && len(n.Topology().Map.Nodes) == 1
+	return writes, counts != nil
 }
+
+// ReceivedSnapshots returns how many Raft snapshots this process has received. [Node.KeyWrites] misses their writes.
+func (n *Node) ReceivedSnapshots() uint64 { return n.receiver.Received() }
 
 // askCores returns what read returns for each core. Only a core's loop may read its replicas, so askCores queues an
 // event for each core and waits for the answer. It returns nil while the node waits for a cluster or is stopping.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -69,9 +70,10 @@ func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
 				"you no longer need it", "file", path, "keptAs", kept)
 		},
 	}}
+	r.host.written = new(atomic.Int64)
 	r.host.Discard(nil)
 	// The writes that the node replays from its log are no changes, so they must be counted before the saver starts.
-	current, saved := r.found.current, clock.Wall()
+	current, saved := r.found.current && len(n.Topology().Map.Nodes) == 1, clock.Wall()
 	if current {
 		_, err := n.Backups.HasKeys(ctx)
 		current = err == nil
@@ -90,7 +92,13 @@ func (r *redisServer) endServing(n *node.Node, failed bool) string {
 		return ""
 	}
 	how, clients := r.shutdown.read()
-	current, err := saver.Stop(how)
+	var current bool
+	var err error
+	if len(n.Topology().Map.Nodes) > 1 {
+		err = r.saveAsMember(n, how)
+	} else {
+		current, err = saver.Stop(how)
+	}
 	for _, client := range clients {
 		if err != nil { // the script that has asked must not copy the files
 			_ = client.SetWriteDeadline(clock.Wall().Add(farewellTimeout))
@@ -98,8 +106,9 @@ func (r *redisServer) endServing(n *node.Node, failed bool) string {
 				strings.Join(strings.Fields(err.Error()), " "))
 		}
 	}
-	// A standby goes on receiving writes, and would stop being one by a restore.
-	current = current && n.Topology().Map.Settings.Follow == ""
+	// A standby goes on receiving writes, and would stop being one by a restore. A node with peers is restored only
+	// on request.
+	current = current && !r.cfg.Listed() && n.Topology().Map.Settings.Follow == ""
 	note, _ := json.Marshal(stopNote{Saved: current, Record: r.host.Record}) // strings, numbers and times always encode
 	return string(note)
 }

@@ -9,11 +9,13 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/backups"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -27,6 +29,8 @@ type rdbWriter struct {
 	node   *node.Node
 	cfg    *Config
 	valkey bool
+	// written, unless nil, counts the bytes of all snapshots.
+	written *atomic.Int64
 }
 
 // write writes a consistent snapshot to file. Unless insist is set, it makes no write fail.
@@ -43,6 +47,9 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 	var pace saving.Pace
 	sharesDisk := w.sharesDisk(file)
 	options.BeforeWrite = func(bytes int) error {
+		if w.written != nil {
+			w.written.Add(int64(bytes))
+		}
 		if pause := pace.Pause(clock.Monotonic(), w.node.Operations()); pause > 0 {
 			if err := clock.Sleep(ctx, pause); err != nil {
 				return err
@@ -82,13 +89,34 @@ type snapshotHost struct {
 	*redisfiles.Publisher
 	logger    *slog.Logger
 	indexNote sync.Once
+
+	remote backups.RemoteChanges
+	// savedReceived is [node.Node.ReceivedSnapshots] at the beginning of the last complete snapshot.
+	savedReceived atomic.Uint64
+	// leavesCluster is set when a node stops while others may go on accepting writes.
+	leavesCluster atomic.Bool
 }
 
 // KeyWrites implements [saving.Host].
-func (h *snapshotHost) KeyWrites() (writes uint64, complete bool) { return h.node.KeyWrites() }
+func (h *snapshotHost) KeyWrites() (writes uint64, complete bool) {
+	writes, complete = h.node.KeyWrites()
+	complete = complete && !h.leavesCluster.Load() && h.node.ReceivedSnapshots() == h.savedReceived.Load()
+	return writes + h.remote.Count(), complete
+}
+
+// Recount implements [saving.Host].
+func (h *snapshotHost) Recount(ctx context.Context, exact bool) {
+	if h.leavesCluster.Load() {
+		return
+	}
+	if h.node.Backups.PollChanges(ctx, &h.remote); exact {
+		h.node.Backups.AwaitApplied(ctx)
+	}
+}
 
 // Snapshot implements [saving.Host].
 func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys, bytes int64, err error) {
+	received := h.node.ReceivedSnapshots()
 	file, err := h.Create()
 	if errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		err = fmt.Errorf("%w: make %s writable for user %d", err, h.Settings.Dir, os.Geteuid())
@@ -97,7 +125,7 @@ func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys
 		return 0, 0, err
 	}
 	defer h.Discard(file)
-	exported, err := h.write(ctx, file, insist)
+	exported, err := h.writeUnlessStalled(ctx, file, insist)
 	if err == nil { // or a start with less data than this snapshot could replace it
 		err = h.node.RecordApplied()
 	}
@@ -112,5 +140,8 @@ func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys
 	for _, sentence := range exported.LeftOut {
 		h.logger.Warn("LEFT OUT of the snapshot: " + sentence)
 	}
-	return exported.Keys, exported.Bytes, h.Publish(ctx, file, withAOF)
+	if err = h.Publish(ctx, file, withAOF); err == nil {
+		h.savedReceived.Store(received)
+	}
+	return exported.Keys, exported.Bytes, err
 }

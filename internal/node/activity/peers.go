@@ -47,6 +47,8 @@ const (
 	QueryKillScripts
 	// QueryAdmin is a request of the admin API, from [feature.AdminRelay] on. Package admin defines its bodies.
 	QueryAdmin
+	// QueryStopPhase asks for the progress of a final snapshot, from [feature.SnapshotRelay] on. See package backups.
+	QueryStopPhase
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

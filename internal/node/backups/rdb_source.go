@@ -49,7 +49,13 @@ func (s rdbSource) Look(context.Context) (*backup.Cluster, error) {
 
 // TakeSnapshot implements [backup.SnapshotSource].
 func (s rdbSource) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
-	id, pinned, err := s.service.takeCut(ctx, s.attempts, cuts.TakeSnapshot)
+	var id internode.SnapshotID
+	var pinned []cuts.Pinned
+	var err error
+	take := func() { id, pinned, err = s.service.takeCut(ctx, s.attempts, cuts.TakeSnapshot) }
+	if err := s.service.abandonable(ctx, take); err != nil {
+		return nil, err
+	}
 	snapshot := &backup.Snapshot{ID: id}
 	for _, p := range pinned {
 		address := p.Node.String()

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -69,12 +70,14 @@ type Service struct {
 	streams chan struct{} // has a token for each backup that is being sent
 	pins    pins
 	relays  relays
+	phase   atomic.Uint32 // see StopTogether
 }
 
 // New returns a service that has started nothing.
 func New(ctx context.Context, cfg Config) *Service {
 	s := &Service{ctx: ctx, cfg: cfg, streams: make(chan struct{}, maxBackups)}
 	activity.Handle(cfg.Peers, activity.QuerySnapshot, s.relay)
+	activity.Handle(cfg.Peers, activity.QueryStopPhase, s.tellPhase)
 	return s
 }
 
@@ -129,6 +132,21 @@ func (s *Service) stream(
 		return fmt.Errorf("send a backup: %w", broken)
 	}
 	return failure
+}
+
+// abandonable calls do, but returns as soon as ctx ends: requests to leaders wait for their own timeouts. After an
+// error, do may still be running.
+func (s *Service) abandonable(ctx context.Context, do func()) error {
+	done := make(chan struct{})
+	if !s.cfg.Group.Start(func() { defer close(done); do() }) {
+		return errNodeStops
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // pacedEmit returns the function with which a backup emits its frames. That function waits for the rate limit, the

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -38,6 +39,7 @@ type Receiver struct {
 		sync.Mutex
 		streams map[incomingKey]*incoming
 	}
+	received atomic.Uint64
 }
 
 // incoming is one stream from one peer. Its channel has capacity for the sender's whole window, so that adding a chunk
@@ -134,6 +136,9 @@ func (r *Receiver) answer(key incomingKey, ack *wire.SnapshotAck) {
 	r.host.Send(key.from, ack) // if it is lost, the sender's timeout ends the stream
 }
 
+// Received returns how many complete snapshots have arrived.
+func (r *Receiver) Received() uint64 { return r.received.Load() }
+
 // stage is the goroutine of one incoming snapshot. It writes the records to staging files beside the engine's, and
 // hands the complete snapshot to the shard's core. Then it reports success or failure to the sender.
 func (r *Receiver) stage(in *incoming) {
@@ -145,6 +150,7 @@ func (r *Receiver) stage(in *incoming) {
 		r.answer(in.key, &wire.SnapshotAck{Done: true, Error: err.Error()})
 		return
 	}
+	r.received.Add(1)
 	if r.machine.Received(in.key.from, &staged) {
 		r.answer(in.key, &wire.SnapshotAck{Done: true})
 	}

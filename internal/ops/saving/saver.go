@@ -29,6 +29,8 @@ var (
 type Host interface {
 	// KeyWrites returns a count that grows with each change of the data, unless complete is false.
 	KeyWrites() (writes uint64, complete bool)
+	// Recount adds the writes of other nodes to that count. With exact, it waits briefly for the latest ones.
+	Recount(ctx context.Context, exact bool)
 	// Snapshot writes the RDB file, and with withAOF also the AOF. Unless insist is set, it must make no write fail.
 	Snapshot(ctx context.Context, withAOF, insist bool) (keys, bytes int64, err error)
 	// InPlace reports whether those files still hold the last snapshot.
@@ -93,6 +95,7 @@ func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current bool)
 			case <-ctx.Done():
 			case <-s.wake:
 			case <-ticker.Next():
+				host.Recount(ctx, false)
 				s.queueIfDue()
 			}
 			s.runQueued(ctx)
@@ -199,6 +202,7 @@ func (s *Saver) runQueued(ctx context.Context) {
 // run takes the snapshot of the running job, and records and logs the result.
 func (s *Saver) run(ctx context.Context, j *job) error {
 	withAOF := j.rewrite || s.Schedule().AppendOnly
+	s.host.Recount(ctx, true)
 	writes, _ := s.host.KeyWrites() // before the snapshot, so that no write is taken for saved that is not
 	keys, bytes, err := s.host.Snapshot(ctx, withAOF, !j.automatic())
 	ended := clock.Monotonic()

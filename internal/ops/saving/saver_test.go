@@ -20,6 +20,8 @@ type fakeHost struct {
 
 func (h *fakeHost) KeyWrites() (uint64, bool) { return h.writes.Load(), true }
 
+func (h *fakeHost) Recount(context.Context, bool) {}
+
 func (h *fakeHost) InPlace(bool) bool { return true }
 
 func (h *fakeHost) Snapshot(ctx context.Context, _, _ bool) (keys, bytes int64, err error) {
