@@ -28,8 +28,8 @@ func newRedisServerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     redisServerName + " [FILE] [--directive value ...]",
 		Aliases: []string{valkeyServerName},
-		Short:   "Run a single node from a Redis configuration",
-		Long: `Run a single node with the configuration file and options of redis-server or valkey-server. A link to
+		Short:   "Run a node from a Redis configuration",
+		Long: `Run a node with the configuration file and options of redis-server or valkey-server. A link to
 katakv with one of these names does the same. As a first or last argument, - reads directives from standard input.
 
 The data is in the subdirectory katakv of Redis's dir. The first start loads dump.rdb or the append-only files that
@@ -37,10 +37,15 @@ Redis would have loaded. SAVE, BGSAVE, the save points and a shutdown write snap
 keep working and Redis can return. Directives that do not apply, such as hz, are logged and ignored. Unsupported ones,
 such as replicaof, stop the start.
 
-Each start replaces all users with those of the configuration. The KATAKV_* variables of 'katakv serve' also apply, and
-override directives. The HTTP port, which 'katakv status' needs, is open only if KATAKV_HTTP_LISTEN is set.`,
+For failover, run three nodes with the same KATAKV_PEERS and KATAKV_CLUSTER_SECRET. A single node replaces all users
+with those of the configuration at each start. A member of a cluster applies only the users and cluster-wide directives
+that have changed since its own last start.
+
+The KATAKV_* variables of 'katakv serve' also apply, and override directives. The HTTP port, for the console and
+metrics, is open only if KATAKV_HTTP_LISTEN is set.`,
 		Example: `  katakv redis-server /etc/redis/redis.conf
   katakv redis-server --port 6380 --requirepass secret --maxmemory 256mb --maxmemory-policy allkeys-lru
+  KATAKV_PEERS=redis-1,redis-2,redis-3 KATAKV_CLUSTER_SECRET_FILE=secret.txt katakv redis-server redis.conf
   KATAKV_HTTP_LISTEN=127.0.0.1:7400 katakv redis-server --dir /var/lib/redis`,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,
@@ -104,6 +109,7 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 // loadRedisSettings combines Redis's directives with the KATAKV_* variables.
 func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
 	env := redisconf.Environment{IgnoreDirectives: os.Getenv(config.EnvName(ignoreDirectivesVariable))}
+	env.HasPeers = os.Getenv(config.EnvName("peers")) != ""
 	if config.IsRedisImage(os.LookupEnv) {
 		env.StackArguments = os.Getenv(redisconf.StackVariable)
 	}

@@ -8,10 +8,12 @@ import (
 	"log/slog"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/reconfig"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // mode has the steps of a start in which `katakv serve` and `katakv redis-server` differ.
@@ -20,9 +22,12 @@ type mode interface {
 	adjustPort(port *server.Config)
 	// renames returns the renamed commands, or nil.
 	renames() *access.Renames
-	// configure sets the users and parameters of a single node, before its ports start. It may be called again after
-	// an error.
-	configure(ctx context.Context, n *node.Node, ports ...*server.Server) error
+	// configure applies the whole configuration to a cluster of one node. It may be called again after an error.
+	configure(ctx context.Context, n *node.Node) error
+	// shared returns the part of the configuration that belongs to the cluster with the map m.
+	shared(m *placement.Map) *reconfig.Configuration
+	// configurePort sets the node's own parameters on a Redis port.
+	configurePort(port *server.Server) error
 	// announce reports that the ports have started.
 	announce(w io.Writer, n *node.Node, ports *openPorts)
 	// rdbWriter returns the writer of snapshots.
@@ -49,13 +54,28 @@ func (native) beginServing(context.Context, *node.Node) {}
 
 func (native) endServing(*node.Node, bool) string { return "" }
 
+func (native) configurePort(*server.Server) error { return nil }
+
+func (s native) shared(*placement.Map) *reconfig.Configuration {
+	c := &reconfig.Configuration{PasswordOnly: true}
+	if s.cfg.Password != "" {
+		user, _ := access.Default().With(s.passwordRules()) // these rules cannot fail
+		c.Users = []*access.User{user}
+	}
+	return c
+}
+
+func (s native) passwordRules() [][]byte {
+	return [][]byte{[]byte("resetpass"), []byte(">" + s.cfg.Password)}
+}
+
 // configure applies the password of `katakv serve --single` at startup: it replaces the default user's passwords in the
 // cluster map. Without a configured password, the stored ones stay.
-func (s native) configure(ctx context.Context, n *node.Node, _ ...*server.Server) error {
+func (s native) configure(ctx context.Context, n *node.Node) error {
 	if s.cfg.Password == "" {
 		return nil
 	}
-	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte(">" + s.cfg.Password)})
+	plan := auth.SetUser(katakv.DefaultUser, s.passwordRules())
 	// With resettingNode, it is only a warning if other nodes do not confirm the committed change.
 	if err := auth.New(s.logger).Change(ctx, resettingNode{n, s.logger}, plan, "by", "--single"); err != nil {
 		return fmt.Errorf("set the password: %w", err)

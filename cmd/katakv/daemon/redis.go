@@ -19,12 +19,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/reconfig"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/loading"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -68,7 +68,8 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	}
 	r.directives.ProtectedMode.Store(redis.ProtectedMode)
 	if redis.Accounts.File != "" {
-		r.directives.ACLFile = &redis.Accounts
+		file := &recordedACLFile{Accounts: &redis.Accounts, cfg: cfg}
+		r.directives.ACLFile, r.directives.ACLLoaded = file, file.loaded
 	}
 	if len(redis.Ignored) > 0 {
 		logger.Info("these directives do not apply to KataKV, and are ignored",
@@ -184,78 +185,76 @@ func (r *redisServer) warnOfUnreadableFiles() {
 	}
 }
 
-// configure applies Redis's configuration to the cluster at each start, before the ports serve: users, size limits and
-// CONFIG parameters. The configuration is the source of truth, so it replaces what an earlier configuration or a client
-// has stored.
-func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*server.Server) error {
+// configure applies Redis's configuration to a cluster of one node at each start: users, size limits and CONFIG
+// parameters. The configuration is the source of truth, so it replaces what an earlier configuration or a client has
+// stored.
+func (r *redisServer) configure(ctx context.Context, n *node.Node) error {
 	err := r.configureUsers(ctx, n)
 	if err != nil {
 		return fmt.Errorf("set the users: %w", err)
-	}
-	// The cluster's max-value-bytes can only be raised. The ports enforce a lower proto-max-bulk-len themselves.
-	if limit := r.cfg.Redis.MaxBulkBytes; limit > n.Topology().Map.Settings.MaxValueBytes {
-		change := placement.Change{SetMaxValueBytes: &placement.SetMaxValueBytes{MaxValueBytes: limit}}
-		if err := n.Changes.Change(ctx, change); err != nil {
-			return fmt.Errorf("set proto-max-bulk-len: %w", err)
-		}
-	}
-	values := map[string]string{}
-	for _, parameter := range r.cfg.Redis.Parameters {
-		values[parameter.Name] = parameter.Value
 	}
 	if d := n.Topology().Map.Settings.SearchDefaultDialect; d > 1 && !r.cfg.Redis.Given("search-default-dialect") {
 		r.logger.Warn(fmt.Sprintf("the default search dialect returns to 1: if queries depend on it, as after a "+
 			"restore, add 'search-default-dialect %v' to the configuration", d))
 	}
-	if awaitUpgrade(ctx, n) < feature.LongScripts { // releases below that level started with this directive
-		delete(values, "busy-reply-threshold")
-	}
+	awaitUpgrade(ctx, n)
 	if err := applyMaxMemory(ctx, n, r.cfg.Data, r.cfg.Redis.MaxMemory, r.logger); err != nil {
 		return err
 	}
-	for _, port := range ports {
-		if err := port.Configure(values); err != nil {
-			return fmt.Errorf("apply the configuration: %w", err)
-		}
+	var steps []placement.Change
+	for _, directive := range r.cfg.Redis.ClusterDirectives(n.Topology().Map) {
+		steps = append(steps, directive.Change)
+	}
+	if err := n.Changes.Change(ctx, placement.Combine(steps...)); err != nil {
+		return fmt.Errorf("apply the configuration: %w", err)
 	}
 	return nil
+}
+
+func (r *redisServer) shared(m *placement.Map) *reconfig.Configuration {
+	directives := append(r.cfg.Redis.ClusterDirectives(m), r.cfg.Redis.MemoryDirectives()...)
+	return &reconfig.Configuration{Users: r.users, Directives: directives}
+}
+
+func (r *redisServer) configurePort(port *server.Server) error {
+	return port.Configure(r.cfg.Redis.LocalParameters())
 }
 
 // upgradeTimeout is how long a start waits for the feature level of an earlier release's data to rise.
 const upgradeTimeout = 10 * time.Second
 
-// awaitUpgrade waits until the feature level has risen as far as it can, since directives may need the new level. It
-// returns the level.
-func awaitUpgrade(ctx context.Context, n *node.Node) katakv.FeatureLevel {
+// awaitUpgrade waits until the feature level has risen as far as it can, since directives may need the new level.
+func awaitUpgrade(ctx context.Context, n *node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
 	clock.Poll(ctx, leaderPollInterval, func() bool {
 		m := n.Topology().Map
 		return m.FeatureLevel >= min(katakv.MaxFeatureLevel, cmp.Or(m.Settings.MaxFeatureLevel, katakv.MaxFeatureLevel))
 	})
-	return n.Topology().Map.FeatureLevel
 }
 
 // configureUsers replaces the cluster's users by those of Redis's configuration. A standby is the exception: it has the
 // primary's data, and must keep the primary's users.
 func (r *redisServer) configureUsers(ctx context.Context, n *node.Node) error {
-	authenticator := auth.New(r.logger)
-	if m := n.Topology().Map; m.Settings.Follow != "" {
+	if n.Topology().Map.Settings.Follow != "" {
 		r.logger.Warn("this standby keeps the users that it has, and ignores those of the configuration: " +
 			"they apply from the first start after its promotion")
-		r.users = authenticator.Users(m).All()
 		return nil
 	}
 	// With resettingNode, it is only a warning if other nodes do not confirm the committed change.
-	return authenticator.Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
+	return auth.New(r.logger).Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
 }
 
 // announce prints the startup message, with the words "Ready to accept connections" that tools for Redis wait for. It
 // logs a warning if other machines can connect without a password or certificate.
-func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
+func (r *redisServer) announce(w io.Writer, n *node.Node, ports *openPorts) {
+	t, role := n.Topology(), "single node"
+	if len(t.Map.Nodes) > 1 || r.cfg.Listed() {
+		role = fmt.Sprintf("node %v of cluster %v", t.Self, t.Map.Cluster)
+	}
 	clients := "Clients must authenticate."
 	switch {
-	case r.needsPassword():
+	case !auth.New(r.logger).Users(t.Map).Default().NeedsNoPassword():
 	case r.cfg.Redis.ProtectedMode:
 		clients = "No password is set, so protected mode refuses remote clients."
 	default:
@@ -265,8 +264,8 @@ func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 				"set requirepass unless the network is private")
 		}
 	}
-	_, _ = fmt.Fprintf(w, "katakv: single node with data in %s\nkatakv: Ready to accept connections on %s. %s\n",
-		r.dataPath, ports.describePlain(), clients)
+	_, _ = fmt.Fprintf(w, "katakv: %s with data in %s\nkatakv: Ready to accept connections on %s. %s\n",
+		role, r.dataPath, ports.describePlain(), clients)
 }
 
 // isExposed reports whether other machines can use a listener without a certificate.

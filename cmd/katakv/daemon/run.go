@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -159,8 +160,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Peers: n.Activity, RedisServer: cfg.Redis != nil,
 	})
 
-	configure := func() error { return mode.configure(ctx, n, plainServer, clusterServer) }
-	if err = startNode(ctx, n, cfg, configure, logger); err != nil || ctx.Err() != nil {
+	if err = startNode(ctx, n, cfg, mode, logger, plainServer, clusterServer); err != nil || ctx.Err() != nil {
 		ports.closeClientPorts()
 		return stopNode(n, err, n.Stop)
 	}
@@ -201,22 +201,24 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 	}
 }
 
-// startNode starts the node, and waits until it has the current users and settings. configure is for a single
-// node; see prepareSingle.
-func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
+// startNode starts the node, and waits until it and its Redis ports have the current users and settings.
+func startNode(
+	ctx context.Context, n *node.Node, cfg *Config, mode mode, logger *slog.Logger, ports ...*server.Server,
+) error {
 	if !disk.SyncsDirectories(cfg.Data) {
 		logger.Warn("this file system cannot sync directories, so a power failure may lose data: use a local disk",
 			"data", cfg.Data)
 	}
 	cfg.startup.Close()
-	n.Start()
-	if cfg.Listed() {
-		n.Steering.LogTolerance(n.Doze)
+	if !cfg.Single {
+		n.Start()
+		n.Changes.CatchUp(ctx)
+	} else if err := (&singleStart{node: n, cfg: cfg, mode: mode, logger: logger}).run(ctx); err != nil {
+		return err
 	}
-	n.Changes.CatchUp(ctx)
-	if cfg.Single {
-		if err := prepareSingle(ctx, n, cfg, configure, logger); err != nil {
-			return err
+	for _, port := range ports {
+		if err := mode.configurePort(port); err != nil {
+			return fmt.Errorf("apply the configuration: %w", err)
 		}
 	}
 	return recordStart(n, cfg.Data, logger)
@@ -248,7 +250,7 @@ func primaryAccess(cfg *Config) (access link.Access, err error) {
 }
 
 // openNode translates the settings into a node.Config, and opens the node on its data directory. It does not start the
-// node. A node that forms a cluster alone gets no Formation, because prepareSingle creates that cluster before the
+// node. A node that forms a cluster alone gets no Formation, because singleStart creates that cluster before the
 // ports start.
 func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
 	follow, err := primaryAccess(cfg)
@@ -258,7 +260,7 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 	memory := cfg.Memory()
 	formation := cfg.NewCluster
 	if cfg.FormsAlone() {
-		formation = nil // see prepareSingle
+		formation = nil // see singleStart
 	}
 	return node.Open(node.Config{
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: ports.dial, Advertised: ports.advertised,

@@ -6,58 +6,121 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 )
 
-// leaderPollInterval is how often a starting single node checks whether it leads its shards.
-const leaderPollInterval = 10 * time.Millisecond
+const (
+	// leaderPollInterval is how often a starting single node checks whether it leads its shards.
+	leaderPollInterval = 10 * time.Millisecond
+	// A start that takes longer than slowStart, more than an election, may be waiting for the operator. It logs why,
+	// and from then on checks only every slowPollInterval.
+	slowStart, slowPollInterval = 3 * time.Second, 200 * time.Millisecond
+)
 
-// prepareSingle readies a node that replaces one Redis server. It creates a cluster of one node if necessary, waits
-// until all shards have a leader, and calls configure, which sets the users. The client ports start afterwards, so a
-// reply to PING means that commands work, and a replaced password is never accepted. It skips configure if the node has
-// yet to join a cluster, or if `katakv serve` runs it in a cluster of several nodes.
-func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
-	if n.Topology().Map == nil && cfg.FormsAlone() {
-		if err := n.Joiner.FormAlone(*cfg.NewCluster); err != nil {
+var (
+	errNoMember = katakv.Errorf(katakv.CodeTryAgain, "it is not a member of a cluster yet")
+	errNoLeader = katakv.Errorf(katakv.CodeTryAgain, "there is no leader, which needs a majority of the nodes")
+)
+
+// singleStart starts a node that replaces one Redis server, alone or as one of several.
+type singleStart struct {
+	node   *node.Node
+	cfg    *Config
+	mode   mode
+	logger *slog.Logger
+}
+
+// run starts the node, creates a cluster of one node if necessary, waits until all shards have a leader, and applies
+// the configuration. The client ports start afterwards, so a reply to PING means that commands work, and a replaced
+// password is never accepted. It returns nil if ctx ends.
+func (s *singleStart) run(ctx context.Context) error {
+	n, admitJoins := s.node, func() {}
+	if m := n.Topology().Map; m == nil { // a record would be from another membership
+		if err := os.RemoveAll(string(s.cfg.record())); err != nil {
+			return err
+		}
+	} else if len(m.Nodes) == 1 { // other nodes would serve with the previous configuration
+		admitJoins = n.Changes.HoldJoins()
+	}
+	n.Start()
+	if s.cfg.Listed() {
+		n.Steering.LogTolerance(n.Doze)
+	}
+	n.Changes.CatchUp(ctx)
+	if n.Topology().Map == nil && s.cfg.FormsAlone() {
+		if err := n.Joiner.FormAlone(*s.cfg.NewCluster); err != nil {
 			return fmt.Errorf("create the cluster: %w", err)
 		}
 	}
-	m := n.Topology().Map
-	if m == nil {
-		return nil
+	if err := s.retry(ctx, s.configure); err != nil || ctx.Err() != nil {
+		return err
 	}
-	if len(m.Nodes) > 1 && cfg.Redis == nil { // a restart with outdated settings must not undo a password change
-		if cfg.Password != "" && !auth.New(logger).Users(m).Default().AcceptsHash(access.Hash([]byte(cfg.Password))) {
-			logger.Warn("the configured password is ignored, because the cluster has several nodes: " +
-				"change it with CONFIG SET requirepass")
+	admitJoins()
+	return s.retry(ctx, s.checkReplicas)
+}
+
+// configure makes one attempt to apply the configuration.
+func (s *singleStart) configure(ctx context.Context) error {
+	last, err := s.cfg.record().read()
+	if err != nil {
+		return err
+	}
+	t := s.node.Topology()
+	alone := t.Map != nil && len(t.Map.Nodes) == 1
+	switch {
+	case s.cfg.Redis == nil && !alone && !s.hasNewPassword(t.Map, last):
+		if t.Map != nil {
+			s.warnOfIgnoredPassword(t.Map)
 		}
-		return nil
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case err := <-n.Failed():
+	case t.Map == nil:
+		return errNoMember
+	case slices.Contains(t.Leaders, 0):
+		return errNoLeader
+	// Without a peer list, an earlier release has applied the whole configuration at each start, and left no record.
+	case alone, last == nil && s.cfg.FormsAlone():
+		if err := s.mode.configure(ctx, s.node); err != nil || ctx.Err() != nil {
 			return err
-		case <-clock.After(leaderPollInterval):
 		}
-		if slices.Contains(n.Topology().Leaders, 0) {
-			continue
-		}
-		err := configure()
+	default:
+		return s.configureMember(ctx, last)
+	}
+	err = s.cfg.record().replace(s.mode.shared(s.node.Topology().Map))
+	if err != nil && !s.cfg.Listed() { // such a node also starts on a full disk
+		s.logger.Warn(err.Error())
+		return nil
+	}
+	return err
+}
+
+// retry repeats a step until it succeeds or fails for good, the node fails, or ctx ends.
+func (s *singleStart) retry(ctx context.Context, step func(context.Context) error) error {
+	began, pause, logged := clock.Monotonic(), leaderPollInterval, ""
+	for {
+		err := step(ctx)
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}
 		// Other errors are temporary, such as a timeout while the node replays a long log.
-		if coded, ok := errors.AsType[*katakv.Error](err); !ok || coded.Code == katakv.CodeInvalid {
+		coded, ok := errors.AsType[*katakv.Error](err)
+		if !ok || coded.Code == katakv.CodeInvalid {
 			return err
+		}
+		if clock.Monotonic()-began > slowStart && coded.Message != logged && !s.cfg.StandsAlone() {
+			pause, logged = slowPollInterval, coded.Message
+			s.logger.Warn("this node does not serve clients yet", "reason", logged)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-s.node.Failed():
+			return err
+		case <-clock.After(pause):
 		}
 	}
 }

@@ -51,6 +51,7 @@ type Config struct {
 	Databases    int
 	MaxMemory    placement.DatabaseLimit // maxmemory and its policy
 	MaxBulkBytes int
+	MinReplicas  int // min-replicas-to-write
 	// Parameters are applied as by CONFIG SET, in order. Later values override earlier ones.
 	Parameters []Parameter
 
@@ -74,6 +75,7 @@ type Config struct {
 	tolerated []string
 	// subjects has the result of subjectOf for each directive that was given.
 	subjects []string
+	hasPeers bool // see [Environment]
 }
 
 // BindAddress is one argument of the bind directive.
@@ -134,6 +136,7 @@ func Load(args []string, stdin io.Reader, env Environment) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.hasPeers = env.HasPeers
 	c.tolerated = strings.Fields(strings.ToLower(strings.ReplaceAll(env.IgnoreDirectives, ",", " ")))
 	if err := c.readArguments(args, stdin); err != nil {
 		return nil, err

@@ -10,6 +10,8 @@ const StackVariable = "REDIS_ARGS"
 
 // Environment has the variables that affect a configuration.
 type Environment struct {
+	// HasPeers is set if the server has a peer list.
+	HasPeers bool
 	// IgnoreDirectives names unknown directives that do not stop the start, separated by commas or spaces.
 	IgnoreDirectives string
 	// StackArguments is the value of StackVariable.

@@ -89,6 +89,10 @@ var table = []directive{
 	{names: "maxmemory", value: live(single(setMaxMemory))},
 	{names: "maxmemory-policy", value: live(single(setEviction)), note: "Except `allkeys-lrm` and `volatile-lrm`."},
 	{names: "proto-max-bulk-len", value: live(single(setMaxBulk)), note: "At most, and by default, `64mb`."},
+	{
+		names: "min-replicas-to-write min-slaves-to-write", value: minReplicas(),
+		note: "`0`, or `1` [in a cluster](#in-a-cluster).",
+	},
 	{names: "busy-reply-threshold lua-time-limit", value: live(setBusyThreshold)},
 	{names: "script-timeout", value: live(parameter), note: "[Only KataKV has it](#katakvs-own-settings)."},
 	{names: "search-default-dialect", value: live(parameter)},
@@ -223,17 +227,16 @@ var table = []directive{
 
 	{
 		class: unsupported, names: "replicaof slaveof", harmless: isOneOf("no one"),
-		note: "copy from a running Redis with `katakv import`; for replicas, grow to three nodes with `katakv serve`",
-	},
-	{
-		class: unsupported, names: "min-replicas-to-write min-slaves-to-write", harmless: isOneOf("0"),
-		note: "a single node has no replicas; with three nodes of `katakv serve`, every write reaches a majority",
+		note: "copy from a running Redis with `katakv import`; for failover, run three nodes with `KATAKV_PEERS`",
 	},
 	{
 		class: unsupported, names: "cluster-enabled", harmless: isOneOf("no"),
 		note: "run `katakv serve`, whose cluster port serves Redis Cluster clients",
 	},
-	{class: unsupported, names: "sentinel", note: "run `katakv serve` with `--sentinel-listen`"},
+	{
+		class: unsupported, names: "sentinel",
+		note: "three nodes with `KATAKV_PEERS` fail over by themselves; `KATAKV_SENTINEL_LISTEN` opens a Sentinel port",
+	},
 	{
 		class: unsupported, names: "loadmodule", harmless: isBuiltInModule,
 		note: "only the JSON and search modules are built in; remove the line if no application uses this module",

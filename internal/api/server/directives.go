@@ -34,6 +34,8 @@ type Directives struct {
 	AllChannels bool
 	// ACLFile is nil if there is none.
 	ACLFile ACLFile
+	// ACLLoaded, unless nil, is called once ACL LOAD has committed the users.
+	ACLLoaded func(users []*access.User) error
 	// Saver writes snapshots into Redis's files.
 	Saver *saving.Saver
 	// Shutdown asks the node to stop, and returns at once. It takes over the connection of the client that has asked.
@@ -190,6 +192,9 @@ func (r *request) aclLoad() {
 	users, err := s.config.Directives.ACLFile.Users()
 	if err == nil {
 		err = s.auth.Replace(s.ctx, s.config.Backend, users, r.changedBy()...)
+	}
+	if loaded := s.config.Directives.ACLLoaded; err == nil && loaded != nil {
+		err = loaded(users)
 	}
 	if err != nil {
 		r.Error(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -25,18 +26,18 @@ func (r *request) publish() {
 }
 
 // wait is WAIT. It returns at once: acknowledged writes are on the disks of a majority, which includes at least
-// Replicas / 2 replicas besides the leader.
+// half of the voters, rounded down, besides the leader.
 func (r *request) wait() {
 	if _, ok := syntax.ParseInt(r.Args[1]); !ok {
 		r.Fail(control.NotInteger)
 	} else if _, ok := parseTimeout(&r.Request, r.Args[2]); ok {
-		r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
+		r.W.Int(int64(monitoring.SyncedFollowers(r.Topology.Map)))
 	}
 }
 
 // waitAOF answers WAITAOF numlocal numreplicas timeout. It waits only on a single node that defers syncs. Elsewhere,
-// acknowledged writes are already on the disks of a majority. One of those disks counts as the local one, and the other
-// Replicas / 2 as replicas.
+// acknowledged writes are already on the disks of a majority. One of those disks counts as the local one, and the rest
+// as replicas.
 func (r *request) waitAOF() {
 	local, ok1 := syntax.ParseInt(r.Args[1])
 	replicas, ok2 := syntax.ParseInt(r.Args[2])
@@ -52,7 +53,7 @@ func (r *request) waitAOF() {
 			disks := r.server.awaitSync(millis)
 			r.W.ArrayHeader(2)
 			r.W.Int(disks)
-			r.W.Int(int64(r.Topology.Map.Settings.Replicas / 2))
+			r.W.Int(int64(monitoring.SyncedFollowers(r.Topology.Map)))
 		}
 	}
 }

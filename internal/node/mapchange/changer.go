@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -28,10 +29,26 @@ type Changer struct {
 	cfg Config
 
 	enforcement
+	// joinsAdmitted, unless nil, is closed once nodes may join. It is set before the node starts.
+	joinsAdmitted chan struct{}
 }
 
 // New returns the changer of a node.
 func New(ctx context.Context, cfg Config) *Changer { return &Changer{ctx: ctx, cfg: cfg} }
+
+// HoldJoins makes requests to join through this node wait until admit is called. Call it before the node starts.
+func (x *Changer) HoldJoins() (admit func()) {
+	x.joinsAdmitted = make(chan struct{})
+	return func() { close(x.joinsAdmitted) }
+}
+
+// awaitAdmission waits briefly for the end of [Changer.HoldJoins]. A refused node asks again.
+func (x *Changer) awaitAdmission() error {
+	if x.joinsAdmitted == nil || !clock.SleepUnless(x.joinsAdmitted, BriefWait) {
+		return nil
+	}
+	return katakv.Errorf(katakv.CodeTryAgain, "the first node is still applying its configuration")
+}
 
 // Change checks a change against the current cluster map, commits it, and waits until it is in force. For an error that
 // is a *katakv.Error, the code says whether the change may still take effect.
@@ -46,6 +63,11 @@ func (x *Changer) Change(ctx context.Context, c placement.Change) error {
 // Commit checks an operator's change against the current cluster map and commits it. Unlike Change, it does not wait
 // until the nodes enforce it. It logs the change, unless every node does so when it adopts the new map.
 func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error) {
+	if c.AddNode != nil {
+		if err := x.awaitAdmission(); err != nil {
+			return Result{}, err
+		}
+	}
 	result, err := Commit(ctx, x.cfg.Node, func(*placement.Map) (placement.Change, error) {
 		return c, x.cfg.Admit(ctx, &c)
 	})

@@ -31,6 +31,9 @@ const (
 // LimitRecordName is the file in which `katakv redis-server` records how it has applied maxmemory to the data.
 const LimitRecordName = "MAXMEMORY"
 
+// ConfigRecordName is the file in which a node that replaces Redis records the configuration of its last start.
+const ConfigRecordName = "CONFIGURED"
+
 // AdoptionState is what a data directory says about adoptions, which load Redis's RDB or AOF files into a new node.
 type AdoptionState struct {
 	// HasData is set if the directory belongs to a cluster, or does so once a committed adoption is finished.
@@ -259,6 +262,7 @@ func isReplaced(name string) bool {
 		slices.Contains([]string{
 			conflictName,
 			identityName, failedName, joinName, adoptedName, stoppedName, appliedName, LimitRecordName,
+			ConfigRecordName,
 		}, name)
 }
 

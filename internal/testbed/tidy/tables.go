@@ -258,6 +258,7 @@ var Packages = map[string]Rule{
 	"cmd/katakv/daemon": {Goroutines: true},
 	"cmd/katakv/gate":   {Goroutines: true},
 
+	"cmd/katakv/reconfig": {Pure: true},
 	"cmd/katakv/rediscli": {Goroutines: true},
 	"cmd/katakv/contact":  {Goroutines: true},
 

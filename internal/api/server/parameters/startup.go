@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // Configure sets parameters from a configuration file, as one CONFIG SET would. The names are in lower case. An error
@@ -26,11 +27,22 @@ func (t *Table) Configure(values map[string]string) error {
 
 // Check returns why Configure would refuse a value. It needs no node, so a wrong value is reported before data is
 // loaded.
-func Check(name, value string) error {
+func Check(name, value string) error { return detachedTable().stage(new(change), name, value) }
+
+// ClusterChange returns the change of the cluster's settings that a value stands for. It returns false if the parameter
+// is no such setting, or if [Check] refuses the value.
+func ClusterChange(name, value string) (placement.Change, bool) {
+	var c change
+	err := detachedTable().stage(&c, name, value)
+	return placement.Combine(c.settings...), err == nil && c.settings != nil
+}
+
+// detachedTable returns a table that belongs to no port, and can only stage values.
+func detachedTable() *Table {
 	return New(Config{
 		Recorder: monitoring.NewRecorder(clock.Wall, nil), LogLevel: new(slog.LevelVar), IdleTimeout: noTimeout{},
 		SharedMaxMemory: true, MaxConnections: new(atomic.Int64),
-	}).stage(new(change), name, value)
+	})
 }
 
 // stage validates a parameter's value from a configuration file and adds it to a change, which has no effect until it
