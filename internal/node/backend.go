@@ -244,8 +244,6 @@ func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
 	n.machine.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
-	// With one core, one log and one reply loop, the log writer runs the pass that follows its sync itself.
-	m.loops[0].inline = newInlineRunner(m.loops, m.writers, n.replyLoops.loops)
 	for _, w := range m.writers {
 		n.group.Start(func() {
 			if err := w.run(n.group.Stopped()); err != nil {

@@ -20,7 +20,7 @@ const (
 // sync. It has no timer, and a write on an idle node is never deferred. Writes wait only
 //
 //   - while the core's previous log batch is being synced, because their entry could not be written before anyway;
-//   - while replies are being delivered, because those clients are about to send their next commands.
+//   - while all reply loops are delivering, because those clients are about to send their next commands.
 //
 // Both end with a call of due. If the log stalls, the next tick releases the group.
 type commitGroup struct {

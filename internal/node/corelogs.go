@@ -93,17 +93,15 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)
 		}
-		// After each sync the writer tells the core which of its batches are durable. On a small node it also runs the
-		// core's next pass itself; see [inlineRunner].
 		var w *logWriter
 		w = newLogWriter(log, func(core int, seq uint64) {
 			l := m.loops[core]
-			if durable := (machine.Event{Durable: l.logs.synced(w, seq)}); l.inline != nil {
-				l.inline.synced(durable)
-			} else {
-				l.Put(durable)
-			}
+			l.Put(machine.Event{Durable: l.logs.synced(w, seq)})
 		})
+		w.soleDurable = func(core int, seq uint64) {
+			r := inlineRunner{core: m.loops[core], log: w, replies: n.replyLoops.latest()}
+			r.synced(machine.Event{Durable: r.core.logs.synced(w, seq)})
+		}
 		w.gate = n.Doze
 		m.writers = append(m.writers, w)
 		replicas = append(replicas, recovered.Replicas...)

@@ -17,6 +17,7 @@
 //	goroutine        owner     receives                      ends
 //	core loop i      coreLoop  its inbox                     Stop, or a failure of the node
 //	log writer i     logWriter its queue                     Stop, or a failed write
+//	log relief       logWriter the same, during inline work  an empty queue, or the end of that work
 //	clock, pulse     Node      tickers                       Stop
 //	latency monitor  Node      a timer                       Stop
 //	sync timer       syncTimer unsynced writes (everysec)    Stop, or a failed sync

@@ -121,6 +121,13 @@ func (b *inbox) release(now time.Duration) bool {
 	return due
 }
 
+// hasDeferredWrites reports whether writes wait in the [commitGroup].
+func (b *inbox) hasDeferredWrites() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.mu.group.requests) > 0
+}
+
 func (b *inbox) releaseLocked() {
 	if len(b.mu.events) == 0 {
 		b.mu.since = b.mu.group.since

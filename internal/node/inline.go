@@ -21,19 +21,22 @@ type inlineRunner struct {
 	replies *replyLoop
 }
 
-// newInlineRunner returns the runner with which the log writer continues after a sync, or nil unless the node has one
-// of each: a log writer that served several cores, or many connections, would keep the others waiting.
-func newInlineRunner(cores []*coreLoop, logs []*logWriter, replies []*replyLoop) *inlineRunner {
-	if len(cores) != 1 || len(logs) != 1 || len(replies) != 1 {
-		return nil
-	}
-	return &inlineRunner{core: cores[0], log: logs[0], replies: replies[0]}
-}
-
-// synced runs on the log writer's goroutine. It applies and answers the entries, and then evaluates the writes that
-// were deferred meanwhile.
+// synced runs on the log writer's goroutine, after a sync that no other core had a part in. It applies and answers the
+// entries, and then evaluates the writes that were deferred meanwhile.
 func (r inlineRunner) synced(durable machine.Event) {
-	if r.core.add(durable) && r.apply() && r.core.release(clock.BootByNow()) && !r.tryPass(heldAlarms{}) {
+	if !r.core.add(durable) {
+		return
+	}
+	r.log.leave(r.core.index)
+	defer r.log.resume()
+	deferred := r.core.hasDeferredWrites()
+	// Deferred writes that do not wait for the delivery are about to need the log.
+	if !r.apply(func() bool { return (!deferred || r.core.delivering()) && r.deliver() }) {
+		return
+	}
+	released := r.core.release(clock.BootByNow())
+	r.core.node.releaseDeferredWrites() // those of other cores
+	if released && !r.tryPass(heldAlarms{}) {
 		r.core.Wake()
 	}
 }
@@ -59,18 +62,18 @@ func (r inlineRunner) write(start func()) {
 		})
 	})
 	if durable {
-		r.apply()
+		r.apply(r.deliver)
 	}
 	r.core.node.releaseDeferredWrites()
 }
 
 // apply runs the pass that follows a sync, and delivers its replies. It returns false if it has woken the core instead.
-func (r inlineRunner) apply() bool {
+func (r inlineRunner) apply(deliver func() bool) bool {
 	if !r.tryPass(heldAlarms{r.replies.wake}) {
 		r.core.Wake()
 		return false
 	}
-	r.replies.wake.serve(r.deliver)
+	r.replies.wake.serve(deliver)
 	return true
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -43,13 +44,15 @@ type logWriter struct {
 	log  *raftlog.Log
 	// durable is called after each sync for every core that had a batch in it, with the number of its last one.
 	durable func(core int, seq uint64)
+	// soleDurable replaces durable if run has synced the batches of only one core. It may call leave.
+	soleDurable func(core int, seq uint64)
 
-	// owner is held while the log is used, by run or by tryWrite. It guards the next fields.
+	// owner is held while the log is used, by run, relieve or tryWrite. It guards the next fields.
 	owner     sync.Mutex
-	spare     map[int]uint64 // an empty map for mu.last
+	spare     map[int]uint64 // alternates with mu.last: the cores of the current write, or empty
 	idle      *time.Timer    // nil unless run is running
 	sinceTidy int
-	failure   error // of tryWrite, for run to return
+	failure   error // of relieve or tryWrite, for run to return
 
 	wake  *alarm
 	stats atomic.Pointer[raftlog.Stats]
@@ -70,11 +73,15 @@ type logWriter struct {
 		releases []release
 		probe    bool            // write even if no batch waits
 		recent   slowness.Writes // since the last takeWrites
+		// away is set from leave to resume, while run works for the core awayFor.
+		away      bool
+		awayFor   int
+		relieving bool // relieve is running
 	}
 }
 
 func newLogWriter(log *raftlog.Log, durable func(core int, seq uint64)) *logWriter {
-	w := &logWriter{log: log, durable: durable, wake: newAlarm()}
+	w := &logWriter{log: log, durable: durable, soleDurable: durable, wake: newAlarm()}
 	w.mu.last, w.spare = make(map[int]uint64), make(map[int]uint64)
 	w.timer.unsynced = make(chan time.Duration, 1)
 	w.publish()
@@ -86,6 +93,10 @@ func (w *logWriter) put(core int, b *raftlog.Batch, seq uint64) {
 	w.mu.Lock()
 	w.mu.batches = append(w.mu.batches, b)
 	w.mu.last[core] = seq
+	if w.mu.away && w.mu.awayFor != core && !w.mu.relieving {
+		w.mu.relieving = true
+		go w.relieve()
+	}
 	w.mu.Unlock()
 	w.wake.ring()
 }
@@ -134,7 +145,7 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 		if w.failure != nil {
 			return w.failure
 		}
-		if err := w.write(w.durable); err != nil || stopped {
+		if err := w.writeAndContinue(); err != nil || stopped {
 			return err
 		}
 		if w.countWrite() || tidy {
@@ -157,6 +168,57 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 		pause, _ := w.gate.Delay(tidyInterval)
 		w.idle.Reset(pause)
 	}
+}
+
+// writeAndContinue is write for run. Several cores are woken, to apply their entries in parallel.
+func (w *logWriter) writeAndContinue() error {
+	var soleCore int
+	var soleSeq uint64
+	err := w.write(func(core int, seq uint64) {
+		if len(w.spare) == 1 {
+			soleCore, soleSeq = core, seq
+		} else {
+			w.durable(core, seq)
+		}
+	})
+	if soleSeq != 0 {
+		w.soleDurable(soleCore, soleSeq)
+	}
+	return cmp.Or(err, w.failure)
+}
+
+// leave frees the log until resume, while run works for a core. A pass can take seconds, so a later batch of another
+// core starts relieve. The caller must resume at once if a batch is waiting already.
+func (w *logWriter) leave(core int) {
+	w.mu.Lock()
+	w.mu.away, w.mu.awayFor = true, core
+	w.mu.Unlock()
+	w.owner.Unlock()
+}
+
+func (w *logWriter) resume() {
+	w.mu.Lock()
+	w.mu.away = false
+	w.mu.Unlock()
+	w.owner.Lock()
+}
+
+// relieve writes the queued batches while run is away.
+func (w *logWriter) relieve() {
+	w.owner.Lock()
+	defer w.owner.Unlock()
+	for w.keepsRelieving() {
+		w.failure = w.write(w.durable)
+		w.sinceTidy++
+	}
+}
+
+// keepsRelieving reports whether relieve has work. If not, put may start it again.
+func (w *logWriter) keepsRelieving() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.relieving = w.mu.away && len(w.mu.batches) > 0 && w.failure == nil
+	return w.mu.relieving
 }
 
 // await releases owner until run has work. It then yields the CPU a few times, so that more batches share the sync.

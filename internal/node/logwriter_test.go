@@ -100,3 +100,41 @@ func TestHungTidyIsAStall(t *testing.T) {
 		t.Errorf("after the sync: error %v, stalled %v", err, w.stalled(exceeded))
 	}
 }
+
+// TestInlinePassDelaysNoOtherCore: cores that share a sync are woken, and a sole core's long pass leaves the log free.
+func TestInlinePassDelaysNoOtherCore(t *testing.T) {
+	log, _, err := raftlog.Open("log", raftlog.Options{FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	woken, inline := make(chan uint64, 2), make(chan uint64)
+	stop, ended := make(chan struct{}), make(chan error)
+	w := newLogWriter(log, func(_ int, seq uint64) { woken <- seq })
+	w.soleDurable = func(core int, seq uint64) {
+		w.leave(core)
+		defer w.resume()
+		inline <- seq
+		<-stop
+	}
+	expect := func(from <-chan uint64, want uint64) {
+		t.Helper()
+		if got := <-from; got != want {
+			t.Fatalf("batch %d is durable, want %d", got, want)
+		}
+	}
+	w.put(0, &raftlog.Batch{}, 1)
+	w.put(1, &raftlog.Batch{}, 1)
+	go func() { ended <- w.run(stop) }()
+	expect(woken, 1)
+	expect(woken, 1)
+	w.put(0, &raftlog.Batch{}, 2)
+	expect(inline, 2)
+	for seq := uint64(2); seq < 100; seq++ {
+		w.put(1, &raftlog.Batch{}, seq)
+		expect(woken, seq)
+	}
+	close(stop)
+	if err := errors.Join(<-ended, w.close()); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -29,8 +29,6 @@ type coreLoop struct {
 	node  *Node
 	index int
 	logs  coreLogs
-	// inline is nil unless the log writer continues with this core's work after a sync.
-	inline *inlineRunner
 
 	// owner is held during a pass, by run or by an [inlineRunner].
 	owner sync.Mutex

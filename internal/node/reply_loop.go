@@ -2,8 +2,10 @@ package node
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/socket"
@@ -24,18 +26,17 @@ const (
 type replyLoops struct {
 	loops []*replyLoop
 	count atomic.Uint32
+	// input yields to the connections; nil: deliveries do not wait for them. polling is held meanwhile.
+	input   *socket.Yielder
+	polling sync.Mutex
 }
 
 // start starts the goroutines that write the replies of submitted writes to clients, until stop is called. Each calls
-// delivered after a round of replies. A sole loop also gets a yielder, with which it lets connections read their
-// clients' next commands, so that those join the same commit group.
+// delivered after a round of replies.
 func (l *replyLoops) start(delivered func()) {
-	count := max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1)
-	for range count {
-		loop := &replyLoop{wake: newAlarm()}
-		if count == 1 { // only then do writes wait for a delivery
-			loop.input, _ = socket.NewYielder() // without it, commit groups are merely smaller
-		}
+	l.input, _ = socket.NewYielder() // without it, commit groups are merely smaller
+	for range max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1) {
+		loop := &replyLoop{wake: newAlarm(), all: l}
 		l.loops = append(l.loops, loop)
 		go loop.run(delivered)
 	}
@@ -44,9 +45,27 @@ func (l *replyLoops) start(delivered func()) {
 // next returns the loop for a new submission.
 func (l *replyLoops) next() *replyLoop { return l.loops[int(l.count.Add(1)/replyRun)%len(l.loops)] }
 
-// delivering reports whether writes should wait in a [commitGroup] because replies are being sent. That applies only to
-// a node with a single reply loop. With more CPUs, the cores work during the delivery.
-func (l *replyLoops) delivering() bool { return len(l.loops) == 1 && l.loops[0].busy.Load() }
+// latest returns the loop of the last submission.
+func (l *replyLoops) latest() *replyLoop { return l.loops[int(l.count.Load()/replyRun)%len(l.loops)] }
+
+// delivering reports whether writes should wait in a [commitGroup] because every loop is sending replies. While one is
+// idle, the node has CPUs on which the cores can work during the delivery.
+func (l *replyLoops) delivering() bool {
+	return !slices.ContainsFunc(l.loops, func(loop *replyLoop) bool { return !loop.busy.Load() })
+}
+
+// awaitInput ends a delivery for which writes wait. The clients that were answered first may have sent their next
+// commands by now. They are read before the commit group is released, or they would need a sync of their own. A poll
+// serves all connections, so only one loop polls at a time. On a saturated node it can take milliseconds.
+func (l *replyLoops) awaitInput(began time.Duration) {
+	if l.input == nil || !l.polling.TryLock() {
+		return
+	}
+	defer l.polling.Unlock()
+	for i := 0; i < inputPolls && l.delivering() && clock.Monotonic()-began < maxGroupDelay; i++ {
+		l.input.Yield()
+	}
+}
 
 // stop ends the loops once they have delivered what is queued.
 func (l *replyLoops) stop() {
@@ -55,9 +74,9 @@ func (l *replyLoops) stop() {
 		loop.mu.stopped = true
 		loop.mu.Unlock()
 		notify(loop.wake.woken)
-		if loop.input != nil {
-			loop.input.Close()
-		}
+	}
+	if l.input != nil {
+		l.input.Close()
 	}
 }
 
@@ -65,8 +84,7 @@ func (l *replyLoops) stop() {
 type replyLoop struct {
 	wake *alarm
 	busy atomic.Bool // submissions are queued, or being delivered; changed under mu
-	// input yields to the connections after a delivery; nil: the loop does not wait for them.
-	input *socket.Yielder
+	all  *replyLoops
 
 	mu struct {
 		sync.Mutex
@@ -116,10 +134,8 @@ func (l *replyLoop) deliver() {
 	for _, s := range answered {
 		s.finish(now)
 	}
-	// The clients that were answered first may have sent their next commands by now. They are read before the commit
-	// group is released, or they would need a sync of their own. On a saturated node a poll can take milliseconds.
-	for i := 0; i < inputPolls && l.input != nil && len(answered) > 1 && clock.Monotonic()-now < maxGroupDelay; i++ {
-		l.input.Yield()
+	if len(answered) > 1 {
+		l.all.awaitInput(now)
 	}
 	l.mu.Lock()
 	// busy has stayed set until here, so the next writes of the clients just answered have joined one commit group. The

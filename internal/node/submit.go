@@ -24,6 +24,8 @@ type submission struct {
 	// stage is the first stage of the sequence, which has all calls.
 	stage    router.Batch
 	scripted bool
+	// counted is set if [loneWrites] counts it.
+	counted bool
 	// share is its part of [Config.InflightBytes].
 	share inflightShare
 	begun time.Duration
@@ -63,7 +65,8 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (
 	s.node, s.loop, s.ctx, s.done, s.scripted, s.share = n, n.replyLoops.next(), ctx, done, scripted, share
 	s.stage.Caller, s.stage.Received = s, clock.BootByNow()
 	t := n.Topology()
-	if n.loneWrites.begin(batch.Client, clock.Monotonic) && len(t.Map.Nodes) == 1 && len(m.writers) == 1 {
+	s.counted = len(t.Map.Nodes) == 1 && len(m.writers) == 1
+	if s.counted && n.loneWrites.begin(batch.Client, clock.Monotonic) {
 		shard, _ := t.ShardAt(batch.Calls[0].Operation.Slot())
 		r := inlineRunner{core: m.loops[machine.CoreOf(shard.ID, len(m.loops))], log: m.writers[0], replies: s.loop}
 		return func() { r.write(s.start) }, true
@@ -88,7 +91,9 @@ func (s *submission) answered() { s.loop.put(s) }
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
 	s.node.inflight.release(s.share)
-	s.node.loneWrites.end(now)
+	if s.counted {
+		s.node.loneWrites.end(now)
+	}
 	if router.AnySpooled(s.stage.Calls) {
 		go func() {
 			defer func() { s.proceed(clock.Monotonic()) }()

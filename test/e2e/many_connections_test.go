@@ -197,7 +197,7 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 	}
 	want, wantOfPairs := converseAll(t, require.LatestRedis(t), nil, packets)
 	serveArgs, secure := optionalTLS(t)
-	// With two CPUs the log writer delivers replies itself. With sixteen there are several cores and reply loops.
+	// With sixteen CPUs there are several cores and reply loops.
 	for _, size := range []struct{ nodes, shards, cpus int }{{1, 1, 2}, {1, 4, 2}, {3, 1, 1}, {1, 1, 16}, {3, 12, 16}} {
 		c := harness.Start(t, localcluster.Options{
 			Nodes: size.nodes, Shards: size.shards, ServeArgs: serveArgs,
