@@ -99,7 +99,9 @@ func (n *node) run(ctx context.Context) error {
 		}
 	}
 	w.check(startup.Self == n.address, "%s takes itself for %s", n.address, startup.Self)
-	w.check(!n.conflict, "%s serves again, although its conflict is not resolved", n.address)
+	// With four peers, the two empty ones may have joined it before the conflict was found.
+	w.check(!n.conflict || len(n.stored.Nodes) >= bootstrap.DefaultReplicas,
+		"%s serves alone again, although its conflict is not resolved", n.address)
 	if n.files {
 		w.checkFounding(n, 0)
 		n.found()

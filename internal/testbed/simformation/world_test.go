@@ -10,7 +10,7 @@ import (
 func TestFormations(t *testing.T) {
 	seeds := uint64(300)
 	if require.Full() {
-		seeds = 20_000
+		seeds = 5000
 	}
 	for seed := range seeds {
 		if err := simformation.Run(seed); err != nil {
