@@ -360,8 +360,8 @@ var Owners = []Owner{
 		"internal/store/search/segment", "internal/store/search/schema", "internal/store/kv",
 	}},
 
-	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
-	// on. keycopy follows a Redis as its replicas do.
+	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node and
+	// membership pass one on. keycopy follows a Redis as its replicas do.
 	{"net", []string{
 		"internal/base/socket", "internal/base/tlsconfig", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
@@ -369,7 +369,7 @@ var Owners = []Owner{
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 		"cmd/katakv/rediscli", "cmd/katakv/gate", "cmd/katakv/contact",
-		"internal/api/loading", "cmd/katakv/config", "internal/api/adminapi",
+		"internal/api/loading", "cmd/katakv/config", "internal/api/adminapi", "internal/node/membership",
 	}},
 	{"net/http", []string{
 		"examples/cdc", "cmd/katakv/kubernetes",
