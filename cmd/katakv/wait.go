@@ -62,7 +62,7 @@ func waitSettled(cmd *cobra.Command,
 			}
 		case adminapi.Starting(err):
 			answered, reason = time.Now(), err.Error()
-			p.sayOnce("Waiting: " + reason + ".")
+			p.sayOnce("Waiting: the node is starting.")
 		case refused || !limited && time.Since(answered) > settleTimeout:
 			return nil, err
 		// A timeout must not replace the last reason, which the final error reports.

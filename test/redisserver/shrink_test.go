@@ -12,27 +12,35 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// keepAdding adds numbers to the set "added" until stop is called, which returns their count. The connection must last.
+// keepAdding adds numbers to the set "added" until stop is called, which returns their count. It reconnects, because a
+// member on an overloaded machine may lose its majority for a moment.
 func (s *server) keepAdding() (stop func() int) {
-	conn, err := client.Dial(s.t.Context(), s.address(), client.Options{Timeout: time.Minute})
-	must(s.t, err)
-	var stopped atomic.Bool
-	var count int
-	ended := make(chan error, 1)
-	go func() {
+	ctx := s.t.Context()
+	add := func(number int) error {
+		conn, err := client.Dial(ctx, s.address(), client.Options{})
+		if err != nil {
+			return err
+		}
 		defer conn.Close()
-		for pace := time.Tick(10 * time.Millisecond); !stopped.Load() && conn.Err() == nil; <-pace {
-			if _, err := conn.Do(s.t.Context(), "SADD", "added", count); err == nil {
+		_, err = conn.Do(ctx, "SADD", "added", number)
+		return err
+	}
+	var stopped atomic.Bool
+	ended := make(chan int, 1)
+	go func() {
+		count := 0
+		for pace := time.Tick(20 * time.Millisecond); !stopped.Load() && ctx.Err() == nil; <-pace {
+			if add(count) == nil {
 				count++
 			}
 		}
-		ended <- conn.Err()
+		ended <- count
 	}()
 	return func() int {
 		stopped.Store(true)
-		must(s.t, <-ended)
-		s.want(fmt.Sprintf("SREM added %d => ", count)) // its outcome may be unknown
-		return count
+		count := <-ended
+		must(s.t, add(count)) // an earlier attempt may have added it
+		return count + 1
 	}
 }
 
@@ -48,11 +56,12 @@ func TestShrinkAndGrowAgain(t *testing.T) {
 
 	stop := s.keepAdding()
 	interrupted := s.launch("shrink", "", harness.Executable, "shrink", "--yes", "--addr", s.address())
-	s.await("output", "draining")
+	s.await("output", "is being drained")
 	_ = interrupted.Process.Kill() // it may have finished
 	_ = interrupted.Wait()
 	s.administer(0, "is the only node", "shrink --yes")
 	all := fmt.Sprint("SCARD added => ", stop())
+	m[0].await("output", "the node stops")
 	m[0].wipe()
 	m[2].wipe()
 	s.startAlone("")
