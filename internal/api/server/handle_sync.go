@@ -138,7 +138,11 @@ func (r *request) kataHTTP() {
 	if serve := r.server.config.ServeHTTP; serve == nil {
 		r.Fail("this port carries no HTTP")
 	} else if r.mayCopyAll() {
-		r.OK()
-		serve(r.takeSocket())
+		socket := r.takeSocket()
+		// The reply bypasses deliver, which could read the first request into the backlog.
+		if r.net.WriteWithin(r.server.config.WriteTimeout, []byte("+OK\r\n")) == nil {
+			serve(socket)
+		}
+		r.lap() // the life of the connection is not the latency of a command
 	}
 }
