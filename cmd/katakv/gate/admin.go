@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxArgs and maxArgBytes suffice for AUTH and KATA HTTP.
+	// maxArgs and maxArgBytes suffice for AUTH, SHUTDOWN and KATA HTTP.
 	maxArgs, maxArgBytes = 8, 16 << 10
 	// explainTimeout is how long a client of a starting node may take to send its first request.
 	explainTimeout = 5 * time.Second
@@ -26,10 +26,10 @@ const (
 type request uint8
 
 const (
-	noRequest     request = iota
-	authRequest           // AUTH
-	probeRequest          // the HTTP request of package discovery
-	tunnelRequest         // KATA HTTP
+	noRequest      request = iota
+	commandRequest         // AUTH or SHUTDOWN
+	probeRequest           // the HTTP request of package discovery
+	tunnelRequest          // KATA HTTP
 )
 
 // adminConn is a connection whose input ends at the first request that an admin command would not send. That is no
@@ -84,8 +84,8 @@ func classify(args [][]byte, err error) request {
 	switch foreign, isForeign := errors.AsType[*resp.ForeignError](err); {
 	case isForeign && foreign.Protocol == "HTTP":
 		return probeRequest
-	case has(0, "auth"):
-		return authRequest
+	case has(0, "auth"), has(0, "shutdown"): // to the client of SHUTDOWN, a closed connection means success
+		return commandRequest
 	case has(0, "kata") && has(1, "http"):
 		return tunnelRequest
 	}

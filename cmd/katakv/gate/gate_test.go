@@ -116,6 +116,7 @@ func TestGate(t *testing.T) {
 				}
 				want(t, local, tunnel, tunnel)
 				want(t, local, probe, probe)
+				want(t, local, "SHUTDOWN\r\n", "SHUTDOWN\r\n")
 				must(t, g.Open())
 				want(t, public, ping, ping)
 				want(t, local, ping, ping)
