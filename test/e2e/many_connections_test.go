@@ -206,7 +206,6 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 				return nil
 			},
 		})
-		harness.Change(t, c, "set", "leader-placement=even") // a new leader would invalidate all tracked keys
 		all, ofPairs := converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets)
 		for i, got := range ofPairs {
 			if !slices.Equal(got, wantOfPairs[i]) {
