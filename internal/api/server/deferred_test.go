@@ -60,6 +60,7 @@ func TestCommandsBetweenWritesShareTheirBatch(t *testing.T) {
 	} {
 		var backend batchCounter
 		n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
+			withFollowers(config, b)
 			backend.fakeBackend, config.Backend = b, &backend
 		})
 		subscriber := connect(t, n.address())

@@ -36,7 +36,7 @@ func runSteps(t *testing.T, c *testClient, steps []step) {
 }
 
 func TestDataCommands(t *testing.T) {
-	n := startNode(t, router.Forward, nil)
+	n := startNode(t, router.Forward, withFollowers)
 	runSteps(t, connect(t, n.address()), []step{
 		{"GET a", "nil"},
 		{"SET a 1", "+OK"},

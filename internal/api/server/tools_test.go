@@ -175,7 +175,8 @@ func TestMaxMemory(t *testing.T) {
 
 func TestDeferredSyncs(t *testing.T) {
 	synced := make(chan error, 1)
-	n := startNode(t, router.Forward, func(c *server.Config, _ *fakeBackend) {
+	n := startNode(t, router.Forward, func(c *server.Config, b *fakeBackend) {
+		withFollowers(c, b)
 		c.SyncMode = func() string { return "everysec" }
 		c.AwaitSync = func(ctx context.Context) error {
 			select {
@@ -195,7 +196,7 @@ func TestDeferredSyncs(t *testing.T) {
 }
 
 func TestCommandsOfTools(t *testing.T) {
-	n := startNode(t, router.Forward, nil)
+	n := startNode(t, router.Forward, withFollowers)
 	runSteps(t, connect(t, n.address()), []step{
 		{"CLIENT TRACKING OFF", "+OK"},
 		{"CLIENT TRACKINGINFO", `["flags" ["off"] "redirect" :-1 "prefixes" []]`},

@@ -6,8 +6,8 @@ import "github.com/katakv/katakv/internal/placement"
 // its shards have fewer voters than its replication factor.
 func SyncedFollowers(m *placement.Map) int {
 	voters := m.Settings.Replicas
-	for i := range m.Shards {
-		voters = min(voters, len(m.Shards[i].Voters()))
+	for _, id := range m.DataShards() {
+		voters = min(voters, len(m.Shard(id).Voters()))
 	}
 	return voters / 2
 }
