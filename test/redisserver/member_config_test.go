@@ -83,6 +83,10 @@ func TestSingleNodesWithPeersChangeThePassword(t *testing.T) {
 			s.await("output", "listens: ")
 		}
 	}
+	start("", m...)
+	for _, s := range m {
+		s.await("output", "part of a cluster now")
+	}
 	start("old", m...)
 	start("new", m[0])
 	start("old", m[1])

@@ -43,7 +43,11 @@ func (f configRecord) write(record *reconfig.Record) error {
 	if old, err := os.ReadFile(string(f)); err == nil && bytes.Equal(old, data) {
 		return nil
 	}
-	if err := disk.Replace(string(f), data, 0o600); err != nil {
+	err := disk.Replace(string(f), data, 0o600)
+	if err == nil {
+		err = disk.SyncDir(filepath.Dir(string(f)))
+	}
+	if err != nil {
 		return fmt.Errorf("record the configuration: %w", err)
 	}
 	return nil

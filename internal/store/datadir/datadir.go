@@ -295,6 +295,7 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		switch name := e.Name(); {
 		case name == lockName, name == fsckName, name == identityName, name == identityName+temporarySuffix:
 		case name == joinName, name == joinName+temporarySuffix:
+		case name == ConfigRecordName, name == ConfigRecordName+temporarySuffix:
 		case name == adoptedName, name == adoptedName+temporarySuffix, name == loadingName:
 		case name == refusedName, name == appliedName, strings.HasPrefix(name, runPrefix),
 			strings.HasPrefix(name, replacedPrefix):

@@ -9,6 +9,7 @@
 //	FAILED          why the node no longer trusts its disk, or that the directory is an old copy. If the file
 //	                exists, even empty, the node does not start
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
+//	CONFIGURED      the configuration of the last start, on a node that replaces Redis
 //	ADOPTED         which files of Redis the data was loaded from, and which snapshots were written
 //	adoption-*/     what an adoption of those files is building (see adoption.go)
 //	RUN-*, STOPPED  by which a single node notices a copy that was unpacked over it (see stop.go)
