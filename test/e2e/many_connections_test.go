@@ -206,10 +206,6 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 				return nil
 			},
 		})
-		if size.nodes > 1 { // a change of leader would invalidate all tracked keys
-			harness.Change(t, c, "set", "leader-placement=even")
-			harness.Settled(t, c.Nodes[0])
-		}
 		all, ofPairs := converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets)
 		for i, got := range ofPairs {
 			if !slices.Equal(got, wantOfPairs[i]) {
