@@ -154,7 +154,8 @@ func writeApplied(w io.Writer, p *recovery.Plan, done *survivor.Done) error {
 	_, err := fmt.Fprintf(w, `Node %v now belongs to the recovered cluster %v.
 %s
 
-Next: when the plan is applied on every survivor, start them as usual. Then add new nodes:
+Next: when the plan is applied on every survivor, start them as usual. Empty nodes with a peer list
+then join by themselves. Otherwise add new nodes:
 
   katakv serve --data NEWDIR --join %s
 `, done.Node, p.Map.Cluster, kept, p.Map.Node(done.Node).Addresses.Peer)

@@ -89,5 +89,6 @@ func (n *Node) warnOfOutage(err error) {
 		return
 	}
 	n.cfg.Logger.Warn("the cluster has no quorum: start the unreachable nodes. If their addresses have changed, "+
-		"restart this node with --join HOST:PORT, the new peer address of one of them", "nodes", missing)
+		"update the peer list, or restart this node with --join HOST:PORT, the new peer address of one of them",
+		"nodes", missing)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/katakv/katakv/internal/placement"
@@ -82,6 +83,9 @@ func TestDifferentDataStops(t *testing.T) {
 	m[0].startAlone("")
 	m[0].want("SET k right => OK")
 	m[0].start("")
+	if status, _ := m[0].run("", harness.Executable, "status", "--addr", m[0].address()); !strings.Contains(status, "have not joined") {
+		t.Errorf("the status does not name the missing peers:\n%s", status)
+	}
 	m[1].fillWithRedis("wrong")
 	harness.Eventually(t, func() error { // as under a restart policy
 		m[1].begin("")

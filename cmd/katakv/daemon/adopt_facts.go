@@ -91,7 +91,7 @@ func (d *redisData) gather(ctx context.Context, cfg *Config, logger *slog.Logger
 		f.saved, f.record = note.Saved, note.Record
 	}
 	id, m, _ := datadir.Peek(data) // the node reports errors
-	f.clustered, f.generation = m != nil && len(m.Nodes) > 1, fmt.Sprint(id.Cluster)
+	f.clustered, f.generation = m != nil && len(m.Others(id.Node)) > 0, fmt.Sprint(id.Cluster)
 	if f.unidentified = id.Cluster == 0; f.unidentified {
 		f.generation = datadir.Refusal(data)
 	}

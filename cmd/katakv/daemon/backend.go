@@ -92,6 +92,14 @@ type backend struct {
 // Readiness implements admin.Backend.
 func (b *backend) Readiness() error { return b.Steering.Readiness(b.config.ShutdownQuorumWait > 0) }
 
+// ExpectedPeers implements admin.Backend.
+func (b *backend) ExpectedPeers() []string {
+	if !b.config.Listed() {
+		return nil
+	}
+	return b.config.JoinPeers()
+}
+
 // SyncView implements admin.Backend.
 func (b *backend) SyncView() adminapi.SyncView {
 	s := b.SyncStatus()

@@ -106,9 +106,8 @@ func (r *redisServer) endServing(n *node.Node, failed bool) string {
 				strings.Join(strings.Fields(err.Error()), " "))
 		}
 	}
-	// A standby goes on receiving writes, and would stop being one by a restore. A node with peers is restored only
-	// on request.
-	current = current && !r.cfg.Listed() && n.Topology().Map.Settings.Follow == ""
+	// A standby goes on receiving writes, and would stop being one by a restore.
+	current = current && n.Topology().Map.Settings.Follow == ""
 	note, _ := json.Marshal(stopNote{Saved: current, Record: r.host.Record}) // strings, numbers and times always encode
 	return string(note)
 }

@@ -53,6 +53,8 @@ func (b *fakeBackend) Health() machine.Health {
 	return machine.Health{Map: b.clusterMap, Down: b.down, Leaderless: b.down, Suspects: b.silent, Lagging: b.lagging, Locked: b.locked}
 }
 
+func (*fakeBackend) ExpectedPeers() []string { return nil }
+
 func (*fakeBackend) SyncView() adminapi.SyncView { return adminapi.SyncView{Mode: "always"} }
 
 func (b *fakeBackend) Readiness() error {

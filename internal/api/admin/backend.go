@@ -28,6 +28,9 @@ type Backend interface {
 	// Readiness returns why the node is not ready, or nil.
 	Readiness() error
 
+	// ExpectedPeers returns the peer list of a node that replaces one Redis server, or nil.
+	ExpectedPeers() []string
+
 	// SyncView returns when the node syncs its writes.
 	SyncView() adminapi.SyncView
 

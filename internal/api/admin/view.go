@@ -28,6 +28,19 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	return view
 }
 
+// missingPeers returns the listed nodes that a cluster waits for before it replicates its data.
+func missingPeers(m *placement.Map, listed []string) (missing []string) {
+	if len(m.Nodes) >= m.Growth.Replicas {
+		return nil
+	}
+	for _, peer := range listed {
+		if !slices.ContainsFunc(m.Nodes, func(n placement.Node) bool { return n.Addresses.Peer == peer }) {
+			missing = append(missing, peer)
+		}
+	}
+	return missing
+}
+
 // newView builds the cluster's status for the admin API, with one row for each node and shard. It combines the cluster
 // map with what this node knows of health, load, clocks and the archive. The caller adds problems and planned moves.
 func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
@@ -37,6 +50,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
 		PendingReplicas: m.Growth.Replicas, ArchiveVerified: survey.Verified, Sync: backend.SyncView(),
+		MissingPeers:  missingPeers(m, backend.ExpectedPeers()),
 		FollowedUntil: survey.FollowedUntil, FollowProblem: survey.FollowProblem, FollowLeftOut: survey.FollowLeftOut,
 		Nodes: make([]adminapi.NodeRow, len(m.Nodes)), Shards: make([]adminapi.ShardRow, len(m.Shards)),
 	}

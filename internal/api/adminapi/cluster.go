@@ -42,6 +42,8 @@ type ClusterView struct {
 	// PendingReplicas is the replication factor that a cluster created with one node gets once it has that many nodes.
 	// Until then its replicas are not rebalanced.
 	PendingReplicas int `json:"pendingReplicas,omitempty"`
+	// MissingPeers are the entries of the answering node's peer list that such a cluster is waiting for.
+	MissingPeers []string `json:"missingPeers,omitempty"`
 	// Moving counts the shards with a move or a split under way. Planned counts the moves that are still to begin.
 	Moving  int `json:"moving"`
 	Planned int `json:"planned"`

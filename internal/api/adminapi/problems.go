@@ -11,7 +11,7 @@ import (
 // releases, whose views have no list of problems.
 func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 	facts := &problems.Facts{
-		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote,
+		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote, MissingPeers: v.MissingPeers,
 		Standby: problems.Standby{ReplicatedUntil: v.FollowedUntil, Error: v.FollowProblem, Excluded: v.FollowLeftOut},
 		Nodes:   make([]problems.Node, len(v.Nodes)), Shards: make([]problems.Shard, len(v.Shards)),
 	}

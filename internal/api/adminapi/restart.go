@@ -9,8 +9,8 @@ import (
 )
 
 // RestartBlockers returns why a rolling restart must not stop the next node yet, or "" if it may. The reasons are
-// shards that accept no writes, unreachable nodes, replicas that lack the latest writes or their search indexes, and
-// shards that have no voter to spare because of dead nodes.
+// shards that accept no writes, unreachable or missing nodes, replicas that lack the latest writes or their search
+// indexes, and shards that have no voter to spare because of dead nodes.
 func (v *ClusterView) RestartBlockers() string {
 	var silent, lagging, reindexing, reasons []string
 	dead := map[katakv.NodeID]bool{}
@@ -31,6 +31,9 @@ func (v *ClusterView) RestartBlockers() string {
 	}
 	if len(silent) > 0 {
 		reasons = append(reasons, "there is no answer from "+strings.Join(silent, ", "))
+	}
+	if len(v.MissingPeers) > 0 {
+		reasons = append(reasons, "replication waits for "+strings.Join(v.MissingPeers, ", ")+" to join")
 	}
 	if len(lagging) > 0 {
 		reasons = append(reasons, "replicas on "+strings.Join(lagging, ", ")+" lack the latest writes")

@@ -16,6 +16,8 @@ type Facts struct {
 	Standby  Standby
 	// FeatureLevelNote says why the feature level is lower than some node supports.
 	FeatureLevelNote string
+	// MissingPeers are the listed nodes that must join before the data is replicated.
+	MissingPeers []string
 }
 
 // Node is the condition of one node. Zero values mean healthy, or unknown.

@@ -48,6 +48,7 @@ func TestFind(t *testing.T) {
 			f.Nodes[1].Draining = true
 			f.Shards[1].Replicas = append(f.Shards[1].Replicas, placement.Replica{Node: 1, Learner: true})
 		}, "", ""},
+		{"listed node missing", 1, 1, func(f *facts) { f.MissingPeers = []string{"b:7100"} }, "under-replicated", "b:7100 has not joined"},
 		{"no spare node", 3, 3, lose, down, "make 3 shards unavailable. Restart the node. If the data is lost, run 'katakv dead n3'"},
 		{"last quorum", 3, 3, lose, down, "quorum permanently, and with it recent writes. Restart or replace n3"},
 		{"spare nodes", 6, 3, lose, down, "make 2 shards unavailable. Restart the node. After 5m0s"},

@@ -54,6 +54,19 @@ func replicasDiverged(c *cluster) *Problem {
 	}
 }
 
+// notReplicatedYet reports a cluster that waits for nodes of its peer list, or returns nil.
+func notReplicatedYet(c *cluster) *Problem {
+	if len(c.MissingPeers) == 0 {
+		return nil
+	}
+	return &Problem{
+		Summary: "The data has only one copy",
+		Cause:   join(c.MissingPeers, ", ") + english.Plural(len(c.MissingPeers), " has", " have") + " not joined",
+		Risk:    "There is no failover, and losing one disk can lose all data.",
+		Action:  "Start the listed nodes and see their logs, or correct KATAKV_PEERS.",
+	}
+}
+
 // underReplicated reports the shards that have fewer intact voters than the replication factor, or returns nil. A voter
 // is intact if its node is up and no audit has quarantined it. The risk describes the worst shard.
 func underReplicated(c *cluster) *Problem {
@@ -75,7 +88,7 @@ func underReplicated(c *cluster) *Problem {
 		return true
 	})
 	if len(shards) == 0 {
-		return nil
+		return notReplicatedYet(c)
 	}
 	p := &Problem{
 		Summary: english.Count(len(shards), "shard") + english.Plural(len(shards), " is", " are") + " under-replicated",

@@ -208,7 +208,7 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 		// mark cannot be written, this start fails all the same.
 		_ = a.cfg.Dir.MarkOldCopy(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
 		return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at %s: "+
-			"delete the copy; to add a node, start it with an empty directory and --join %s",
+			"delete the copy; to add a node, start it with an empty directory and --join %s, or with a peer list",
 			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)
 	}
 	return nil
