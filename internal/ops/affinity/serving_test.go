@@ -47,8 +47,10 @@ func TestServing(t *testing.T) {
 	healthy, alone, election := phase{viewOf(three, ""), 1, ""}, viewOf(three, "23"), viewOf(three, "3", electing)
 	for name, phases := range map[string][]phase{
 		"start": {
-			{new(affinity.View), long, affinity.NoCluster}, {alone, long, affinity.NoQuorum},
-			{election, 5, affinity.NoLeader}, healthy,
+			{new(affinity.View), long, affinity.NoCluster},
+			{alone, long, affinity.NoQuorum},
+			{election, 5, affinity.NoLeader},
+			healthy,
 		},
 		"failover":         {healthy, {election, 50, ""}, {viewOf(three, "3"), long, ""}},
 		"brief suspicions": {healthy, {alone, 3, ""}, healthy, {alone, 3, ""}},
