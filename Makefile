@@ -22,7 +22,7 @@ PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 # BASE_IMAGE replaces the base of the image katakv-redis, which is Alpine.
 BASE_IMAGE ?=
 
-.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -187,6 +187,10 @@ bench-search: build peer-servers
 ## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel 8.8; two minutes
 bench-sentinel: peer-servers
 	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
+
+## bench-failover: outage and lost writes in containers, compared with Redis Sentinel 8.8; needs root and .ci/install; ten minutes
+bench-failover:
+	KATAKV_FIGURES=1 KATAKV_INTEGRATION=1 CGO_ENABLED=0 $(GO) test -count=1 -v -timeout=0 -run TestFailoverBenchmark ./test/containers
 
 ## bench-multi-key: contended commands on several shards, and single-key commands, compared with the katakv binary BASELINE; three minutes
 bench-multi-key:

@@ -4,6 +4,8 @@
 // Valkey servers, stands in for the official ones. Podman keeps its storage in a temporary directory, and each container
 // gets a network namespace that the test has made.
 //
+// The failover tests run Docker Compose against podman's API, with the shipped Compose files and the manual's commands.
+//
 // # Concurrency
 //
 // Tests run in parallel. They share the images, which the first test builds.

@@ -25,6 +25,7 @@ const (
 	katakvImage   = "localhost/katakv"
 	redisImage    = "localhost/katakv-redis"
 	officialImage = "localhost/official"
+	haproxyImage  = "localhost/haproxy:lts"
 )
 
 const (
@@ -53,7 +54,7 @@ func TestMain(m *testing.M) {
 func needImages(t *testing.T) {
 	t.Helper()
 	require.Root(t)
-	for _, tool := range []string{"podman", "runc", "setpriv", "ldd", "redis-cli"} {
+	for _, tool := range []string{"podman", "runc", "setpriv", "ldd", "redis-cli", "haproxy"} {
 		require.Tool(t, tool)
 	}
 	require.Available(t, checkStatic(require.Tool(t, "busybox"), "install busybox-static"))
@@ -94,11 +95,9 @@ var buildImages = sync.OnceValue(func() (err error) {
 	if err := copyPrograms(official, realServer("redis"), realServer("valkey"), setpriv); err != nil {
 		return err
 	}
-	build := func(tag, file, context string, flags ...string) []string {
-		return podmanCommand(slices.Concat([]string{
-			"build", "--format", "docker", "--network", "none", "--pull=never", "--layers=false",
-			"--cgroup-parent", cgroupParent(), "--build-arg", "TARGETARCH=" + runtime.GOARCH, "--tag", tag, "--file", file,
-		}, limits, flags, []string{context})...)
+	haproxy, _ := exec.LookPath("haproxy")
+	if err := copyPrograms(engineDir+"/haproxy", haproxy); err != nil {
+		return err
 	}
 	for _, command := range [][]string{
 		{repository + "/deploy/stage-image", harness.Executable, staged, runtime.GOARCH},
@@ -106,6 +105,7 @@ var buildImages = sync.OnceValue(func() (err error) {
 		{"install", "testdata/official-entrypoint.sh", official},
 		build("localhost/base", "testdata/Dockerfile.base", base),
 		build(officialImage, "testdata/Dockerfile.official", official),
+		build(haproxyImage, "testdata/Dockerfile.haproxy", engineDir+"/haproxy"),
 		build(katakvImage, repository+"/deploy/container/Dockerfile", staged),
 		build(redisImage, repository+"/deploy/container/Dockerfile.redis", staged, "--build-arg", "BASE_IMAGE=localhost/base"),
 	} {
@@ -115,6 +115,14 @@ var buildImages = sync.OnceValue(func() (err error) {
 	}
 	return nil
 })
+
+// build returns the command that builds an image.
+func build(tag, file, context string, flags ...string) []string {
+	return podmanCommand(slices.Concat([]string{
+		"build", "--format", "docker", "--network", "none", "--pull=never", "--layers=false",
+		"--cgroup-parent", cgroupParent(), "--build-arg", "TARGETARCH=" + runtime.GOARCH, "--tag", tag, "--file", file,
+	}, limits, flags, []string{context})...)
+}
 
 // copyPrograms copies programs, their libraries and the dynamic loader into a root directory.
 func copyPrograms(root string, programs ...string) error {
