@@ -188,7 +188,7 @@ bench-search: build peer-servers
 bench-sentinel: peer-servers
 	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
 
-## bench-failover: outage and lost writes in containers, compared with Redis Sentinel 8.8; needs root and .ci/install; ten minutes
+## bench-failover: outage and lost writes in containers, compared with Redis Sentinel 8.8; needs root and .ci/install; fifteen minutes
 bench-failover:
 	KATAKV_FIGURES=1 KATAKV_INTEGRATION=1 CGO_ENABLED=0 $(GO) test -count=1 -v -timeout=0 -run TestFailoverBenchmark ./test/containers
 

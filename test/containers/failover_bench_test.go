@@ -90,7 +90,9 @@ func startKataKV(d *deployment, client program, variables ...string) contender {
 	d.grow(variables...)
 	a := startApplication(d.client, hurried(client))
 	victim := d.serving()
-	harness.Eventually(d.t, func() error { // the leader follows the writer
+	harness.Eventually(d.t, func() error {
+		// The leader follows busy clients. On a slow machine, the writer alone is not busy enough.
+		a.ask(d.ip(victim), "-r 2000 GET key")
 		view := victim.status()
 		if leader := view.Shards[len(view.Shards)-1].Leader; leader != view.Self {
 			return fmt.Errorf("got the leader %v, want %v", leader, view.Self)
