@@ -70,7 +70,7 @@ func (c contender) measure(f fault) (outage time.Duration, lost int) {
 	p := c.application.processes[0]
 	p.takeOutage()
 	repair := f.inject(c.deployment, c.victim)
-	time.Sleep(faultDuration)
+	time.Sleep(faultDuration) // real time: the fault lasts equally long for every contender
 	server := c.settle(repair)
 	c.application.awaitProgress()
 	return p.takeOutage(), len(c.application.lost(p, server))
