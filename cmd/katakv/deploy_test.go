@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -63,7 +64,13 @@ func TestUnitAllowsTheDocumentedArchive(t *testing.T) {
 
 // TestContainerVariables looks for variables in the files for containers that nothing reads.
 func TestContainerVariables(t *testing.T) {
-	files, err := filepath.Glob("../../deploy/container/*")
+	var files []string
+	err := filepath.WalkDir("../../deploy/container", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && filepath.Base(filepath.Dir(path)) != "application" { // that runs only HAProxy
+			files = append(files, path)
+		}
+		return err
+	})
 	if err != nil || len(files) == 0 {
 		t.Fatal("there are no files for containers", err)
 	}
@@ -77,7 +84,7 @@ func TestContainerVariables(t *testing.T) {
 			t.Errorf("%s sets nothing", file)
 		}
 		for _, name := range names {
-			if config.Strays([]string{name + "=x"}, passwordFileVariable, config.ImageVariable) != nil {
+			if config.Strays([]string{name + "=x"}, passwordFileVariable, config.ImageVariable, config.SecretVariable) != nil {
 				t.Errorf("%s: %s is no setting", file, name)
 			}
 		}
