@@ -98,8 +98,8 @@ func (c *Config) checkRedis(given func(name string) bool) error {
 	}
 	if m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
 		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: set "+
-			"KATAKV_PEERS and KATAKV_CLUSTER_SECRET. To return to one node, then run 'katakv shrink'",
-			c.Data, len(m.Nodes))
+			"KATAKV_PEERS and KATAKV_CLUSTER_SECRET again, or run 'katakv serve --single --data %[1]s' if the node "+
+			"has run that way. To return to one node, then run 'katakv shrink'", c.Data, len(m.Nodes))
 	}
 	if len(c.PlainEndpoints()) == 0 {
 		return errors.New("the configuration opens no listener: set port, tls-port or unixsocket")
