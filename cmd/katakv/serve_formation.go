@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	users "github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
@@ -84,7 +85,6 @@ func setInitialPassword(options *bootstrap.Options, password string) error {
 	if err != nil {
 		return err
 	}
-	options.User, options.TokenKey = user.Record(), make([]byte, placement.TokenKeyBytes)
-	_, _ = rand.Read(options.TokenKey) // never fails
+	options.User, options.TokenKey = user.Record(), auth.NewTokenKey()
 	return nil
 }

@@ -29,9 +29,7 @@ func (s *singleStart) configureMember(ctx context.Context, last *reconfig.Record
 		if decision, err = s.mode.shared(m).Decide(m, self, last, rand.Text()); err != nil {
 			return change, err
 		}
-		tokenKey := make([]byte, placement.TokenKeyBytes)
-		_, _ = rand.Read(tokenKey) // never fails
-		return decision.Change(tokenKey), nil
+		return decision.Change(auth.NewTokenKey()), nil
 	})
 	if errors.Is(err, reconfig.ErrOpenCluster) {
 		return katakv.Errorf(katakv.CodeTryAgain, "%v", err)

@@ -91,8 +91,7 @@ func (a *Authenticator) commit(ctx context.Context, cluster Cluster, by []any, p
 func checkedChange(
 	m *placement.Map, users []placement.UserChange, settings []placement.Change,
 ) (placement.Change, error) {
-	step := &placement.ChangeUsers{TokenKey: make([]byte, placement.TokenKeyBytes)}
-	_, _ = rand.Read(step.TokenKey) // never fails; the map adopts this signing key only if it has none yet
+	step := &placement.ChangeUsers{TokenKey: NewTokenKey()}
 	// Changes of different users do not conflict, unless a plan depends on users that it leaves unchanged: on their
 	// absence, or on another administrator remaining. Such a change is tied to the map's epoch, so that it fails after
 	// any concurrent change.
@@ -133,4 +132,11 @@ func manageable(m *placement.Map) bool {
 
 func administers(u *placement.User) bool {
 	return u != nil && !u.Off && (u.AnyPassword || len(u.Passwords) > 0) && access.Compile(u).MayRun("acl|setuser")
+}
+
+// NewTokenKey returns a random key for signing tokens. A cluster map adopts it only if it has none yet.
+func NewTokenKey() []byte {
+	key := make([]byte, placement.TokenKeyBytes)
+	_, _ = rand.Read(key) // never fails
+	return key
 }

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 
 	"github.com/katakv/katakv"
@@ -14,8 +13,7 @@ import (
 // Unlike [Authenticator.Change], it does not require that one of them can manage users, because the file can be edited.
 func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*access.User, by ...any) error {
 	return a.commit(ctx, cluster, by, func(m *placement.Map) (placement.Change, error) {
-		step := &placement.ChangeUsers{Users: replacements(m, users), TokenKey: make([]byte, placement.TokenKeyBytes)}
-		_, _ = rand.Read(step.TokenKey) // never fails; the map adopts this signing key only if it has none yet
+		step := &placement.ChangeUsers{Users: replacements(m, users), TokenKey: NewTokenKey()}
 		for _, user := range users {
 			if err := user.CheckFeatureLevel(m.FeatureLevel); err != nil {
 				return placement.Change{}, err
