@@ -32,8 +32,8 @@ type cluster struct {
 	nodes  []node
 }
 
-// startCluster builds KataKV and starts three nodes, which are stopped with the test.
-func startCluster(t *testing.T, shards int) *cluster {
+// newCluster builds KataKV, and returns a cluster without nodes.
+func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := &cluster{binary: os.Getenv("KATAKV_BIN")}
 	if c.binary == "" {
@@ -44,6 +44,13 @@ func startCluster(t *testing.T, shards int) *cluster {
 			t.Fatalf("build katakv: %v\n%s", err, out)
 		}
 	}
+	return c
+}
+
+// startCluster starts three nodes, which are stopped with the test.
+func startCluster(t *testing.T, shards int) *cluster {
+	t.Helper()
+	c := newCluster(t)
 	up := exec.Command(c.binary, "up", "--json", "--data", filepath.Join(t.TempDir(), "data"), "--shards", strconv.Itoa(shards))
 	up.Stderr = t.Output()
 	stdout, err := up.StdoutPipe()
