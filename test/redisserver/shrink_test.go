@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -79,4 +80,38 @@ func TestShrinkAndGrowAgain(t *testing.T) {
 	must(t, s.process.Wait())
 	s.startProgram("output", require.Tool(t, "redis-server"), "redis.conf")
 	s.want(all + "\nGET last => write")
+}
+
+// TestSnapshotsAfterShrink checks what the nodes of a shrunk cluster say about their snapshots at the next start.
+func TestSnapshotsAfterShrink(t *testing.T) {
+	const offerToLoad = "toLoadThemInstead"
+	m := newMembers(t)
+	m.start("")
+	kept, removed := m[0], m[1:]
+	kept.settledView()
+	for _, s := range removed {
+		harness.Eventually(t, func() error {
+			if reply, _ := s.run("", require.Tool(t, "redis-cli"), "-p", s.port, "SAVE"); s.read("dump.rdb") == "" {
+				return fmt.Errorf("SAVE: %s", reply)
+			}
+			return nil
+		})
+	}
+	kept.administer(0, "is the only node", "shrink --yes")
+
+	// The last map of a removed node can have only one node, but that is another one.
+	for _, s := range removed {
+		s.await("output", "was removed from cluster")
+		s.begin("")
+		s.await("output", "was removed from cluster")
+		if strings.Contains(s.read("output"), offerToLoad) {
+			t.Error("a removed node offers to load its outdated snapshot")
+		}
+	}
+
+	members{kept}.terminate()
+	kept.startAlone("")
+	if strings.Contains(kept.read("output"), offerToLoad) {
+		t.Error("the remaining node reports its final snapshot as outdated")
+	}
 }
