@@ -119,7 +119,7 @@ func (s *SetNodeState) String() string { return fmt.Sprintf("make node %v %v", s
 // apply returns the map with a node marked as active, draining or dead.
 func (s *SetNodeState) apply(m *Map) (*Map, error) {
 	// The controller may have removed a replaced node before the operator declares it dead.
-	if s.State == NodeDead && s.ID != 0 && s.ID < m.NextNode && m.Node(s.ID) == nil {
+	if s.State == NodeDead && m.Removed(s.ID) {
 		return nil, ErrNoChange
 	}
 	next, err := m.withNode(s.ID, func(n *Node) { n.State = s.State })
@@ -142,12 +142,11 @@ type RemoveNode struct {
 // String says what the step does.
 func (r *RemoveNode) String() string { return fmt.Sprintf("remove node %v", r.ID) }
 
-// apply returns the map without a node, which must have no replicas. Ids are never reused, so a missing node with an id
-// below NextNode was removed before, and the request is a retry.
+// apply returns the map without a node, which must have no replicas. A request for a removed node is a retry.
 func (r *RemoveNode) apply(m *Map) (*Map, error) {
 	n := m.Node(r.ID)
 	switch {
-	case n == nil && r.ID < m.NextNode && r.ID != 0:
+	case m.Removed(r.ID):
 		return nil, ErrNoChange
 	case n == nil:
 		return nil, errNoNode

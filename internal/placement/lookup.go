@@ -18,6 +18,9 @@ func (m *Map) Others(self katakv.NodeID) []katakv.NodeID {
 	return others
 }
 
+// Removed reports whether a node was in the cluster and no longer is. Ids start at 1, and are never reused.
+func (m *Map) Removed(id katakv.NodeID) bool { return id != 0 && id < m.NextNode && m.Node(id) == nil }
+
 // Node returns the node with the id, or nil. The caller must not change it.
 func (m *Map) Node(id katakv.NodeID) *Node {
 	i, ok := slices.BinarySearchFunc(m.Nodes, id, func(n Node, id katakv.NodeID) int { return cmp.Compare(n.ID, id) })

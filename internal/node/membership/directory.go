@@ -55,10 +55,10 @@ func (d *Directory) Resolve(id katakv.NodeID) (string, bool) {
 	return node.Addresses.Peer, true
 }
 
-// Removed reports whether a node was in the cluster and no longer is.
+// Removed reports whether a node was in the cluster and no longer is. Id 0, which no member has, counts as removed.
 func (d *Directory) Removed(id katakv.NodeID) bool {
 	m := d.cfg.Host.Topology().Map
-	return m != nil && id < m.NextNode && m.Node(id) == nil
+	return m != nil && (id == 0 || m.Removed(id))
 }
 
 // MapVersion returns the feature level and the epoch of this node's map; transport calls it.
