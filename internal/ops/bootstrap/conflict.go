@@ -28,8 +28,9 @@ func CheckPeers(ctx context.Context, ask Ask, peers []string, own func() *wire.N
 
 // ServesAlone reports whether a member can serve without any other node, so that no quorum protects its clients from
 // outdated or foreign data.
-func ServesAlone(s *wire.NodeStatus) bool {
-	m := mapOf(s)
+func ServesAlone(s *wire.NodeStatus) bool { return servesAlone(s, mapOf(s)) }
+
+func servesAlone(s *wire.NodeStatus, m *placement.Map) bool {
 	if !s.Active || m == nil || len(m.Nodes) >= DefaultReplicas {
 		return false
 	}
@@ -49,14 +50,16 @@ func mapOf(s *wire.NodeStatus) *placement.Map {
 // findConflict returns a [ConflictError] if this node must stop. The members of a replicated cluster never do, so a
 // stray volume cannot take them down.
 func findConflict(own *wire.NodeStatus, others []candidate) error {
-	alone := ServesAlone(own)
+	ownMap := mapOf(own)
+	alone := servesAlone(own, ownMap)
 	if !alone && !own.Files && own.Snapshot == 0 {
 		return nil
 	}
 	for _, c := range others {
-		switch other := c.status; {
+		other, otherMap := c.status, mapOf(c.status)
+		switch {
 		case other.Empty && !other.Files && other.Snapshot == 0:
-		case own.Files, other.Files, !continues(own, other) && (alone || !continues(other, own)):
+		case own.Files, other.Files, !continues(own, ownMap, other) && (alone || !continues(other, otherMap, own)):
 			return &ConflictError{fmt.Sprintf("two nodes hold different data: this one has %s, and %s has %s. Nothing "+
 				"was changed. Keep the volume with the right data, give the other node an empty one, and start both "+
 				"again", describeData(own), c.peer, describeData(other))}
@@ -64,7 +67,7 @@ func findConflict(own *wire.NodeStatus, others []candidate) error {
 		case other.Node == own.Node:
 			return &ConflictError{fmt.Sprintf("this node and %s have copies of one volume. Keep the one with the "+
 				"latest writes, give the other node an empty volume, and start both again", c.peer)}
-		case isLater(mapOf(other), mapOf(own)):
+		case isLater(otherMap, ownMap):
 			return &ConflictError{fmt.Sprintf("this node's volume is an old copy: %s has a later state of cluster %v. "+
 				"Put the current volume back, or start this node with an empty one", c.peer, own.Cluster)}
 		}
@@ -72,9 +75,9 @@ func findConflict(own *wire.NodeStatus, others []candidate) error {
 	return nil
 }
 
-// continues reports whether a has data of b's cluster, or of the one that was recovered from it.
-func continues(a, b *wire.NodeStatus) bool {
-	cluster, m := max(b.Cluster, b.Snapshot), mapOf(a)
+// continues reports whether a, whose map is m, has data of b's cluster, or of the one that was recovered from it.
+func continues(a *wire.NodeStatus, m *placement.Map, b *wire.NodeStatus) bool {
+	cluster := max(b.Cluster, b.Snapshot)
 	return max(a.Cluster, a.Snapshot) == cluster || m != nil && m.Continues == cluster
 }
 
