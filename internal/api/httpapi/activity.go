@@ -8,10 +8,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // ActivityPath is the path of the cluster's hot keys, big keys, busiest clients and slow commands.
@@ -42,32 +43,33 @@ func (x *exchange) serveActivity() *Problem {
 	return nil
 }
 
-// recordActivity reports an executed operation to the activity hub (hot keys, slow commands, MONITOR) as the equivalent
-// Redis commands. The commands of a transaction are sampled one by one, and share its duration equally.
-func (x *exchange) recordActivity(op command.Operation, reply *command.Reply, started time.Time) {
-	hub, now := x.api.config.Activity, clock.Wall()
-	client := activity.Client{Address: x.r.RemoteAddr, Name: "(http)", User: x.user.Name(), Node: x.topology.Self}
-	took, dice := now.Sub(started), activity.Dice(now.UnixNano())
-	if took >= slowAfter {
-		hub.RecordSlow(now, client, &op, []string{x.r.Method, activity.ShortName(x.r.URL.Path)}, took)
+// metered runs an operation, and reports it to the activity hub (hot keys, slow commands, MONITOR) as the equivalent
+// Redis commands. run fills in the reply of its only call.
+func (x *exchange) metered(op command.Operation, run func([]router.Call)) *router.Call {
+	op.DB = x.database
+	calls := []router.Call{{Operation: op}}
+	meter := dispatch.NewMeter(x.api.config.Activity, meteredExchange{x}, clock.Wall)
+	var tally dispatch.Tally
+	meter.PickCall(&tally, &op, op.Args, 0)
+	run(calls)
+	meter.Finish(&tally, calls)
+	return &calls[0]
+}
+
+// meteredExchange is a request as a [dispatch.Port].
+type meteredExchange struct{ *exchange }
+
+func (x meteredExchange) Client() activity.Client {
+	return activity.Client{Address: x.r.RemoteAddr, Name: "(http)", User: x.user.Name(), Node: x.topology.Self}
+}
+
+// Redact changes nothing: no command with a password runs over HTTP.
+func (meteredExchange) Redact(args [][]byte) [][]byte { return args }
+
+// Count only recognizes slow requests. The metrics of the HTTP port count requests, not commands.
+func (x meteredExchange) Count(_ *dispatch.Tally, _ []router.Call, _ time.Time, took time.Duration) []string {
+	if took < slowAfter {
+		return nil
 	}
-	ops := []command.Operation{op}
-	if t := txn.Of(&op); t != nil {
-		ops = t.Commands
-	}
-	for i, each := range ops {
-		// Pick samples at random, and a sample stands for weight commands. MONITOR and HOTKEYS want every command.
-		weight, wanted := hub.Pick(now, &dice)
-		if !wanted || each.Spec.Group == "" { // pages of listings have no equivalent
-			continue
-		}
-		own := reply
-		if each.DB = op.DB; len(ops) > 1 && i < len(reply.Array) {
-			own = &reply.Array[i]
-		}
-		hub.Record(now, client, activity.Command{
-			Args: each.Args, Operation: each, Weight: weight, ReplyBytes: activity.ReplyBytes(own),
-			Duration: took / time.Duration(len(ops)),
-		})
-	}
+	return []string{x.r.Method, activity.ShortName(x.r.URL.Path)}
 }

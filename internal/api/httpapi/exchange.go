@@ -98,17 +98,14 @@ func (x *exchange) checkAccess(op command.Operation) *katakv.Error {
 // execute runs one operation in the request's database and session, and records it in the activity statistics. Errors
 // are replies too. The caller must have checked the user's permissions.
 func (x *exchange) execute(op command.Operation) *router.Call {
-	op.DB = x.database
-	calls := []router.Call{{Operation: op}}
 	select {
 	case <-x.api.stopped:
-		calls[0].Reply = command.ErrorReply(errStopping)
+		return &router.Call{Operation: op, Reply: command.ErrorReply(errStopping)}
 	default:
-		started := clock.Wall()
-		x.run(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
-		x.recordActivity(op, &calls[0].Reply, started)
 	}
-	return &calls[0]
+	return x.metered(op, func(calls []router.Call) {
+		x.run(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
+	})
 }
 
 func (x *exchange) run(calls []router.Call, options dispatch.Options) {

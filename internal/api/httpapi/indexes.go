@@ -8,8 +8,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/ft"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
@@ -46,9 +46,9 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
 	call.Database, call.User, call.AwaitCapacity = x.database, x.user, x.awaitCapacity
-	started := clock.Wall()
-	reply := x.api.config.Search.Execute(x.r.Context(), call)
-	x.recordActivity(command.Operation{Spec: call.Spec, Args: call.Args, DB: x.database}, &reply, started)
+	reply := x.metered(command.Operation{Spec: call.Spec, Args: call.Args}, func(calls []router.Call) {
+		calls[0].Reply = x.api.config.Search.Execute(x.r.Context(), call)
+	}).Reply
 	switch size, limit := reply.Bytes(), x.api.config.MaxMemoryBytes; {
 	case call.NoIndex:
 		return nil, NewProblem(http.StatusNotFound, codeNotFound,

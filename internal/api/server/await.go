@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
@@ -32,11 +33,13 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	}
 	r.W.Reset()
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
-	// offered to hot keys and MONITOR here, and recorded keeps that from happening again afterwards.
-	r.caller.RetryWrites, r.recorded = true, true
-	r.recordAlone(&op, r.Args, 0, 0) // now, since the wait may never end
+	// offered to hot keys and MONITOR here, and sampled keeps that from happening again afterwards.
+	r.caller.RetryWrites, r.sampled = true, true
+	var t dispatch.Tally
+	r.meter.Pick(&t, &op, r.Args, dispatch.ReplyAt{Call: dispatch.NoCall})
+	r.meter.Report(&t)
 	if op.Wait != nil {
-		defer r.lap() // as in Redis, waiting does not make a command slow
+		defer r.meter.Restart() // as in Redis, waiting does not make a command slow
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	withError := false

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
@@ -33,9 +33,8 @@ type workspace struct {
 	// publishes is set once the batch has a PUBLISH, or a transaction with any control command. Those are executed when
 	// their replies are written, so later scripts keep their messages until then too.
 	publishes bool
-	picked    picked
-	// firstArgs are those of the first call as the client sent them, for the slow log.
-	firstArgs [][]byte
+	tally     dispatch.Tally
+	lone      loneCall
 	// asksFrequency is set if one of the calls is OBJECT FREQ, which may wait for other nodes.
 	asksFrequency bool
 	deferred      []deferred
@@ -78,9 +77,9 @@ func (w *workspace) clear() {
 	clear(w.envelopes)
 	clear(w.deferred)
 	w.calls, w.envelopes, w.deferred, w.bytes = w.calls[:0], w.envelopes[:0], w.deferred[:0], 0
-	w.control, w.controlArgs, w.unbatched, w.multis, w.firstArgs = nil, nil, nil, nil, nil
+	w.control, w.controlArgs, w.unbatched, w.multis = nil, nil, nil, nil
 	w.topology, w.endReason, w.executed, w.asksFrequency = nil, nil, false, false
-	w.picked.clear()
+	w.tally.Clear()
 }
 
 func (w *workspace) full() bool {
@@ -157,17 +156,15 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	}
 	if err != nil {
 		c.rejectCommand(w, args, err)
-		c.pickQueued(&w.picked, noCall, queuedCommand{spec, args}) // hot keys and MONITOR sample a rejected command too
+		// Hot keys and MONITOR sample a rejected command too.
+		c.pickQueued(&w.tally, dispatch.NoCall, queuedCommand{spec, args})
 		return true
 	}
 	if mayBlock(&op) || c.copiesElsewhere(&op, topology) {
 		w.unbatched = &unbatched{op, e}
 		return false
 	}
-	if len(w.calls) == 0 {
-		w.firstArgs = op.Args
-	}
-	c.pickCall(w, spec, &op, args) // samples it for hot keys and MONITOR
+	c.meter.PickCall(&w.tally, &op, args, len(w.calls)) // samples it for hot keys and MONITOR
 	// OBJECT FREQ may need an estimate from other nodes after the batch has run.
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
 	w.bytes += op.Bytes()
@@ -258,7 +255,7 @@ func (c *conn) execute(w *workspace) bool {
 		c.run(w, 0, len(w.calls))
 		c.finishBatch(w)
 	} else if !w.executed {
-		c.recordPicked(&w.picked, nil, c.lapStart, 0) // rejected commands, for hot keys and MONITOR
+		c.meter.Report(&w.tally) // rejected commands, for hot keys and MONITOR
 	}
 	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
 	// batch.
@@ -362,10 +359,7 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	} else {
 		c.writeAnswer(w.writer, topology, call, w.envelopes[i])
 	}
-	if err := w.writer.TakeRefusal(); err != nil {
-		c.recordRefusal(monitoring.ClientSpec(&w.calls[i]), err)
-	}
-	c.server.recorder.LogSizes(&c.status, clientArgs(&w.calls[i]), c.outbox.Len()+w.writer.Len()-before)
+	c.recordEncoded(w.writer, &w.calls[i], clientArgs(&w.calls[i]), c.outbox.Len()+w.writer.Len()-before)
 }
 
 // endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a

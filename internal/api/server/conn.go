@@ -16,7 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/socket"
-	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
@@ -66,11 +65,8 @@ type conn struct {
 	early bool
 	// pendingBatch is a batch that the fast path has read but could not answer completely; nil: none.
 	pendingBatch *workspace
-	// lapStart is when the last bytes arrived, or when the commands before were answered. The duration of the next
-	// command counts from then.
-	lapStart time.Time
-	// dice chooses the commands that are sampled. address caches the client's, for those.
-	dice    activity.Dice
+	meter        dispatch.Meter
+	// address caches the client's, for the meter.
 	address string
 
 	blockingCall atomic.Pointer[blockingCall] // nil: none waits
@@ -104,7 +100,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 		Backend: c.push, Client: c.net, Renames: s.renames, Now: s.config.Now, OnDenial: c.logScriptDenial,
 	}
 	c.parser = resp.NewParser(c.parserLimits())
-	c.dice = activity.Dice(c.status.opened.UnixNano()) // seeds the sampling of commands for hot keys
+	c.meter = dispatch.NewMeter(s.config.Activity, meteredConn{c}, s.config.Now)
 	c.backlog.budget = s.backlogs
 	c.status.mu.info.protocol, c.status.mu.info.user = resp.Protocol2, katakv.DefaultUser
 	c.status.lastActive.Store(c.status.opened.UnixNano())

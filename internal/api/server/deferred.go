@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
@@ -29,7 +30,7 @@ func (c *conn) deferControl(w *workspace, q queuedCommand, topology *router.Topo
 		c.caller.Interrupted() || c.server.pauses.active() {
 		return false
 	}
-	c.pickQueued(&w.picked, noCall, q) // now, so that MONITOR shows it in order
+	c.pickQueued(&w.tally, dispatch.NoCall, q) // now, so that MONITOR shows it in order
 	d := deferred{before: len(w.calls), queuedCommand: q}
 	if q.spec.Flags.Has(command.SpecRunsWhenParsed) {
 		r := c.newRequest(w, q, topology)
@@ -57,10 +58,10 @@ func (c *conn) answerDeferred(w *workspace, d *deferred, failed bool) {
 		return
 	}
 	r := c.newRequest(w, d.queuedCommand, w.topology)
-	switch r.recorded = true; {
+	switch r.sampled = true; {
 	case d.reply != nil:
 		r.W.Raw(d.reply)
-		r.countControl(d.args, d.reply)
+		r.finish(d.args, d.reply)
 	case failed && c.hasEffectNow(d.spec):
 		r.answerWith((*request).skip)
 	default:

@@ -98,15 +98,12 @@ func (c *conn) finishBatch(w *workspace) {
 	w.executed, w.topology = true, c.server.config.Backend.Topology()
 	last := &w.calls[len(w.calls)-1]
 	c.reads.recordServed(last)
-	now, took := c.lap()
-	c.server.recorder.CountBatch(w.calls, now, took)
 	c.status.lastCommand.Store(monitoring.ClientSpec(last))
-	c.logIfSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
-	c.recordPicked(&w.picked, w.calls, now, took)
+	c.meter.Finish(&w.tally, w.calls)
 }
 
 // runAlone executes the request as one call, or with atomic as a cross-shard transaction of several, and returns the
-// result. run is [dispatch.Caller.Run], or wraps it. [request.countControl] keeps the statistics.
+// result. run is [dispatch.Caller.Run], or wraps it. [request.finish] keeps the statistics.
 func (r *request) runAlone(
 	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, router.Batch),
 ) *router.Call {

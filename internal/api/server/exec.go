@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -125,7 +126,11 @@ func (r *request) executeTransaction(options execOptions) {
 		control.WriteError(r.W, topology, call.Reply.Err)
 		return
 	}
-	r.recordTransaction(commands, call) // for hot keys and MONITOR
+	if call.Reply.Kind == command.ReplyArray { // for hot keys and MONITOR
+		var t dispatch.Tally
+		r.pickQueued(&t, 0, commands...)
+		r.meter.Report(&t, *call)
+	}
 	options.wrap(r.W, topology, call, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 }
 

@@ -143,6 +143,6 @@ func (r *request) kataHTTP() {
 		if r.net.WriteWithin(r.server.config.WriteTimeout, []byte("+OK\r\n")) == nil {
 			serve(socket)
 		}
-		r.lap() // the life of the connection is not the latency of a command
+		r.meter.Restart() // the life of the connection is not the latency of a command
 	}
 }

@@ -21,8 +21,9 @@ type request struct {
 	*conn
 	control.Request
 	flushed int // bytes that the handler has sent and removed from W
-	// recorded is set by a handler that has passed the command to the activity hub itself.
-	recorded bool
+	// sampled is set by a handler that has passed the command to the activity hub itself.
+	sampled bool
+	lone    *loneCall
 	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
 	searched []*command.Reply
 }
@@ -208,7 +209,9 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 }
 
 func (c *conn) newRequest(w *workspace, q queuedCommand, topology *router.Topology) *request {
-	return &request{conn: c, Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology}}
+	return &request{
+		conn: c, lone: &w.lone, Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology},
+	}
 }
 
 // answerWith runs a handler unless the permission was revoked, and counts the request.
@@ -218,7 +221,7 @@ func (r *request) answerWith(handler func(*request)) {
 		handler(r)
 	}
 	// The handler may have flushed the writer, which is then shorter than before.
-	r.countControl(args, r.W.Bytes()[min(written, r.W.Len()):])
+	r.finish(args, r.W.Bytes()[min(written, r.W.Len()):])
 }
 
 // skip refuses a command that would overtake a failed write of its pipeline.

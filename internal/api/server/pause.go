@@ -67,7 +67,7 @@ func (c *conn) awaitPause(writes bool) bool {
 		}
 		c.status.block(false)
 		// The pause does not count toward the command's duration.
-		c.lapStart = c.server.config.Now()
+		c.meter.Restart()
 		if c.server.ctx.Err() != nil || c.net.Gone() {
 			return false
 		}

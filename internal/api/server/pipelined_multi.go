@@ -39,12 +39,16 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		return false
 	}
 	if len(w.calls) == 0 {
-		w.firstArgs = execArgs // for the slow log
+		w.tally.Args = execArgs // for the slow log
+	}
+	w.tally.Queued = append(w.tally.Queued, multiSpec)
+	for _, q := range queued {
+		w.tally.Queued = append(w.tally.Queued, q.spec)
 	}
 	// Hot keys and MONITOR sample the commands as the client sent them.
-	c.pickQueued(&w.picked, len(w.calls), queuedCommand{multiSpec, multiArgs})
-	c.pickQueued(&w.picked, len(w.calls), queued...)
-	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})
+	c.pickQueued(&w.tally, len(w.calls), queuedCommand{multiSpec, multiArgs})
+	c.pickQueued(&w.tally, len(w.calls), queued...)
+	c.pickQueued(&w.tally, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.bytes += call.Operation.Bytes()
 	w.publishes = w.publishes || len(queued) > len(commands)
 	call.Tracked, call.KeepsMessages = c.push.TracksReads(), w.publishes
@@ -87,10 +91,8 @@ func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.T
 	w.multis = w.multis[1:]
 	r := c.newRequest(w, queuedCommand{execSpec, execArgs}, topology)
 	r.OK()
-	c.server.recorder.CountMulti(c.lapStart, len(queued))
-	for _, q := range queued {
+	for range queued {
 		r.W.SimpleString("QUEUED")
-		c.server.recorder.CountQueued(q.spec)
 	}
 	if reply.Kind == command.ReplyError {
 		control.WriteError(r.W, topology, reply.Err)

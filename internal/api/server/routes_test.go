@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/session"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -93,6 +94,34 @@ var concerns = map[string]func(*testing.T, *routeTest){
 			t.Errorf("got %s, want one %s", got, r.counted)
 		}
 	},
+	"keyspace misses": func(t *testing.T, r *routeTest) {
+		r.client.do("SET", "k", "1")
+		r.send(t)
+		if got := r.client.do("INFO", "stats"); !strings.Contains(got, "keyspace_misses:0") {
+			t.Errorf("got %s, want no miss", got)
+		}
+	},
+	"slow log": func(t *testing.T, r *routeTest) {
+		r.client.do("CONFIG", "SET", "slowlog-log-slower-than", "0")
+		r.send(t)
+		first, _, _ := strings.Cut(r.pipeline, " ")
+		got := strings.ToLower(r.client.do("SLOWLOG", "GET"))
+		if !r.http && !strings.Contains(got, `"`+r.counted+`"`) && !strings.Contains(got, `"`+strings.ToLower(first)+`" "k"`) {
+			t.Errorf("got %s, want %s", got, r.counted)
+		}
+	},
+	"samples": func(t *testing.T, r *routeTest) {
+		monitor := run(t, r.address, "MONITOR => +OK")
+		r.send(t)
+		r.client.do("ECHO", "end")
+		var lines string
+		for !strings.Contains(lines, `"end"`) {
+			lines += strings.ToLower(monitor.next())
+		}
+		if want := cmp.Or(r.counted, "eval"); strings.Count(lines, `"`+want+`"`) != 1 {
+			t.Errorf("got %s, want one %s", lines, want)
+		}
+	},
 	"access statistics": func(t *testing.T, r *routeTest) {
 		r.client.do("CLIENT", "NO-TOUCH", "ON")
 		r.send(t)
@@ -134,7 +163,10 @@ func TestRoutes(t *testing.T) {
 				r := &routeTest{route: route}
 				n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
 					r.spy.fakeBackend, config.Backend = b, &r.spy
+					r.hub = activity.New(activity.Config{Shards: b})
+					config.Activity = r.hub
 				})
+				r.address = n.address()
 				r.client = run(t, n.address(), "ACL SETUSER u on nopass ~k ~other +@all => +OK\nAUTH u x => +OK")
 				check(t, r)
 			})
@@ -144,8 +176,10 @@ func TestRoutes(t *testing.T) {
 
 type routeTest struct {
 	route
-	spy    spyBackend
-	client *testClient
+	spy     spyBackend
+	client  *testClient
+	hub     *activity.Hub
+	address string
 }
 
 // send takes the route, and returns the replies.
@@ -157,7 +191,7 @@ func (r *routeTest) send(t *testing.T) string {
 		body := strings.NewReader(`{"do":[` + r.pipeline + "]}")
 		request, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/kv", body), httptest.NewRecorder()
 		request.Header.Set("Kata-Session", token)
-		httpapi.New(httpapi.Config{Backend: &r.spy}).ServeHTTP(w, request)
+		httpapi.New(httpapi.Config{Backend: &r.spy, Activity: r.hub}).ServeHTTP(w, request)
 		return w.Body.String()
 	}
 	return r.client.doAll(r.pipeline)

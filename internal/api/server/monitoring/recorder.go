@@ -1,12 +1,10 @@
 package monitoring
 
 import (
-	"bytes"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // Recorder collects the statistics and logs of one port. CONFIG SET changes its exported fields.
@@ -81,29 +79,4 @@ func (m *Recorder) CountSent(bytes int) {
 		stats.sent.Add(int64(bytes))
 		stats.writes.Add(1)
 	}
-}
-
-// CountMulti counts the MULTI of a pipelined transaction that ran as one call of a batch, and adds the transaction's
-// queued commands to the command rate.
-func (m *Recorder) CountMulti(now time.Time, queued int) {
-	m.stats.Load().rate.add(now, 1+queued) // CountBatch has counted EXEC
-	m.CountQueued(multiSpec)
-}
-
-// CountQueued counts a call of one command of a transaction that CountMulti has counted.
-func (m *Recorder) CountQueued(spec *command.Spec) { m.stats.Load().commands[spec].calls.Add(1) }
-
-// CountControl updates the statistics of INFO for a control command, which is one that the port has answered itself,
-// without a shard. reply is already encoded in RESP, where an error begins with '-'. An error is counted under its
-// first word.
-func (m *Recorder) CountControl(spec *command.Spec, reply []byte, now time.Time, took time.Duration) {
-	stats, failed := m.stats.Load(), 0
-	stats.rate.add(now, 1)
-	if len(reply) > 0 && reply[0] == '-' {
-		failed = 1
-		word, _, _ := bytes.Cut(bytes.TrimSpace(reply[1:]), []byte{' '})
-		stats.countError(string(word))
-	}
-	stats.commands[spec].countExecuted(1, failed, took, took, m.TrackLatency.Load())
-	m.recordSpike(took)
 }

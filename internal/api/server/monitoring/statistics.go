@@ -112,12 +112,16 @@ func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
 	}
 }
 
-// CountBatch updates the statistics of INFO for a batch of calls that the shards have answered: calls, errors and
-// latency for each command, and keyspace hits and misses. Calls are not timed singly, so the batch's duration took is
-// divided evenly among them. A call that was redirected with MOVED counts as rejected, not as executed.
-func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Duration) {
+// Count updates the statistics of INFO for a batch of answered calls: calls, errors and latency for each command, and
+// keyspace hits and misses. Calls are not timed singly, so the batch's duration took is divided evenly among them. A
+// call that was redirected with MOVED counts as rejected, not as executed. queued are commands whose time belongs to
+// the call of their EXEC.
+func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.Time, took time.Duration) {
 	stats, tracked := m.stats.Load(), m.TrackLatency.Load()
-	stats.rate.add(now, len(calls))
+	stats.rate.add(now, len(calls)+len(queued))
+	for _, spec := range queued {
+		stats.commands[spec].calls.Add(1)
+	}
 	hits, misses := 0, 0
 	for i := 0; i < len(calls); {
 		// A run of calls of one command updates the shared counters once.
@@ -155,7 +159,6 @@ func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Dura
 }
 
 var (
-	multiSpec, _       = command.Lookup([]byte("multi"))
 	execSpec, _        = command.Lookup([]byte("exec"))
 	transactionSpec, _ = commandinfo.Lookup([]byte("kata|transaction"))
 )
