@@ -16,10 +16,10 @@ import (
 // TestThreadsHaveSlack looks whether all threads of a node, those of the runtime among them, may be woken late.
 func TestThreadsHaveSlack(t *testing.T) {
 	require.Root(t) // only the superuser sees it
-	for cpus, want := range map[string]string{"2": "1000000", "3": "200000"} {
+	for _, cpus := range []string{"2", "16"} {
 		t.Run(cpus+" CPUs", func(t *testing.T) {
 			t.Setenv("GOMAXPROCS", cpus)
-			checkSlack(t, want)
+			checkSlack(t, "1000000")
 		})
 	}
 }

@@ -16,12 +16,9 @@ const (
 	defaultSlack = 50_000
 	// nodeSlack is the timer slack of a node. A thread of Go's runtime (sysmon) takes scheduler slots (Ps) back from
 	// threads that wait for the disk. While a node writes it wakes every 20 microseconds plus the slack; with the
-	// default slack that takes a tenth of the CPU time of a write.
-	nodeSlack = 200_000
-	// smallNodeSlack applies up to smallNodeCPUs. There sysmon, which every log write wakes, would still add 5 to 10 %
-	// to the CPU time. The price is that a blocked system call keeps its processor for up to twice the slack.
-	smallNodeSlack, smallNodeCPUs = 1_000_000, 2
-
+	// default slack that takes a tenth of the CPU time of a write. The price is that a blocked system call keeps its
+	// slot for up to twice the slack, while idle slots take over its goroutines.
+	nodeSlack = 1_000_000
 	// hugePagesStepBytes is the size of one allocation of growOnHugePages. It is the unit in which Go's heap grows.
 	hugePagesStepBytes = 4 << 20
 )
@@ -41,12 +38,8 @@ func RelaxTimers() {
 	if err != nil || slack != defaultSlack {
 		return
 	}
-	wanted := uintptr(nodeSlack)
-	if runtime.GOMAXPROCS(0) <= smallNodeCPUs {
-		wanted = smallNodeSlack
-	}
 	path, err := os.Executable()
-	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, wanted, 0, 0, 0) != nil {
+	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, nodeSlack, 0, 0, 0) != nil {
 		return
 	}
 	_ = syscall.Exec(path, os.Args, os.Environ())
