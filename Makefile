@@ -146,10 +146,10 @@ bench-commands:
 bench-typical:
 	$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) $(ARGS)
 
-## bench-slow-disk: SET on the same servers while strace delays each sync by 2 ms, then by 8 ms; a minute
+## bench-slow-disk: SET and pipelines on the same servers while strace delays each sync by 2 ms, then by 8 ms; three minutes
 bench-slow-disk:
 	for delay in 2ms 8ms; do echo "$$delay per sync"; \
-		$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) -rows 'SET$$' -sync-delay $$delay $(ARGS) || exit; done
+		$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) -rows 'SET$$|pairs' -sync-delay $$delay $(ARGS) || exit; done
 
 ## bench-small: CPU time, bytes written and memory of the same servers under a small application; half an hour, or less with ARGS='-scale 0.2'
 bench-small:

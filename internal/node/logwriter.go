@@ -38,7 +38,7 @@ type release struct {
 }
 
 // logWriter makes the batches of all cores durable in one log. It writes and syncs all waiting batches together, while
-// the next ones form. With [SyncEverySecond], a batch counts as durable once it is written, and timer syncs it later.
+// the next ones form. While syncs are deferred, a batch counts as durable once it is written; timer syncs it later.
 type logWriter struct {
 	gate *doze.Gate
 	log  *raftlog.Log

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,8 +49,12 @@ var typicalRows = []commandRow{
 var typicalClientRows = []clientRow{
 	{"full SCAN", func(t *testing.T, to target) sample { return repeatSerially(t, to, 4, scanAllKeys) }},
 	{"pipeline of 100 SET and PUBLISH pairs", func(t *testing.T, to target) sample {
-		return repeatSerially(t, to, 100, setAndPublish)
+		return repeatSerially(t, to, 100, setsAround("PUBLISH", "results", "ready"))
 	}},
+	{"pipeline of 100 SET and TIME pairs", func(t *testing.T, to target) sample {
+		return repeatSerially(t, to, 20, setsAround("TIME"))
+	}},
+	{"serial GET beside the pairs with TIME", readBesidePipelines},
 }
 
 // typicalStrings is the number of short strings that loadTypicalData writes.
@@ -111,15 +116,37 @@ func scanAllKeys(t *testing.T, client *redis.Client) {
 	}
 }
 
-func setAndPublish(t *testing.T, client *redis.Client) {
-	p := client.Pipeline()
-	for i := range 100 {
-		p.Set(t.Context(), fmt.Sprint("result:", i), shortValue, 0)
-		p.Publish(t.Context(), "results", i)
+// setsAround returns a pipeline of 100 SETs, each of which is followed by a command.
+func setsAround(command ...any) func(*testing.T, *redis.Client) {
+	return func(t *testing.T, client *redis.Client) {
+		p := client.Pipeline()
+		for i := range 100 {
+			p.Set(t.Context(), fmt.Sprint("result:", i), shortValue, 0)
+			p.Do(t.Context(), command...)
+		}
+		if _, err := p.Exec(t.Context()); err != nil {
+			t.Error(err)
+		}
 	}
-	if _, err := p.Exec(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+}
+
+// readBesidePipelines measures how much a client that always shares syncs delays a reader.
+func readBesidePipelines(t *testing.T, to target) sample {
+	var done atomic.Bool
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer done.Store(true)
+	writer := benchClient(t, to)
+	writing.Go(func() {
+		for !done.Load() && !t.Failed() {
+			setsAround("TIME")(t, writer)
+		}
+	})
+	return repeatSerially(t, to, 10_000, func(t *testing.T, client *redis.Client) {
+		if err := client.Get(t.Context(), "string:000000000000").Err(); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // compareSmallApplication runs the small application on all servers at once, and prints what it costs them. The

@@ -1,6 +1,16 @@
 package redisserver
 
-import "testing"
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/test/harness"
+)
 
 func TestSyncEverySecond(t *testing.T) {
 	s := newServer(t, "KATAKV_SYNC=everysec")
@@ -13,4 +23,88 @@ func TestSyncEverySecond(t *testing.T) {
 	s.start("appendfsync everysec") // after kill -9
 	s.want(`CONFIG GET appendfsync => "always"
 		GET unsynced => "2"`)
+}
+
+// betweenWrites has commands that end a batch, and a part of their raw replies.
+var betweenWrites = map[string]string{
+	"DBSIZE": ":", "KEYS n": "*1\r\n", "SCAN 0": "*2\r\n", "RANDOMKEY": "$", "TIME": "*2\r\n",
+	"INFO clients": "connected_clients", "CLIENT INFO": "addr=", "CONFIG GET maxmemory": "maxmemory",
+	"HELLO 2": "version", "RESET": "+RESET", "SCRIPT LOAD return": "$40\r\n", "FT.SEARCH ix *": "*1\r\n:0\r\n",
+
+	"TIME; WAITAOF 1 0 0":                                 "*2\r\n:1\r\n:0\r\n",
+	"WATCH n; MULTI; SET a 1; EXEC":                       "*1\r\n+OK\r\n",
+	"MULTI; GET n; HGETALL h; EXEC":                       "*0\r\n",
+	"RPUSH q job; BLPOP q 0":                              "job",
+	"RPUSH q job; BLPOP empty q 0":                        "job",
+	"RPUSH q job; BRPOPLPUSH q taken 0":                   "job",
+	"XADD s * f v; XREAD COUNT 1 BLOCK 0 STREAMS s t 0 0": "$1\r\nf\r\n",
+	"COPY n n DB 2 REPLACE":                               ":1\r\n",
+	"SELECT 3; SET a 1; FLUSHDB; SELECT 0":                "+OK\r\n+OK\r\n+OK\r\n+OK\r\n",
+	"CLIENT REPLY SKIP; GET; ECHO answered":               "answered",
+	"SUBSCRIBE c; UNSUBSCRIBE":                            "unsubscribe",
+	"KATA JOURNEY GET n":                                  "steps",
+}
+
+func TestPipelinesShareASync(t *testing.T) {
+	s := newServer(t)
+	s.start("")
+	s.want("FT.CREATE ix PREFIX 1 doc SCHEMA n NUMERIC => OK")
+	const rounds = 20
+	for between, want := range betweenWrites {
+		most := 2 // the pipeline's sync, and that of logSyncs
+		if strings.Contains(between, "FLUSHDB") {
+			most += rounds / 4 // every few range deletions, the engine writes its memtable and syncs the log first
+		}
+		// The node also syncs for other reasons, so the best attempt counts.
+		harness.Eventually(t, func() error {
+			before := s.logSyncs()
+			got := s.exchange("DEL n;" + strings.Repeat("INCR n;"+between+";", rounds) + "INCR n")
+			if strings.Contains(got, "\n-") || strings.Count(got, want) < rounds ||
+				!strings.HasSuffix(got, fmt.Sprintf(":%d\r\n+OK\r\n", rounds+1)) {
+				t.Fatalf("%s: got %q", between, got)
+			}
+			if syncs := s.logSyncs() - before; syncs > most {
+				return fmt.Errorf("%s: got %d syncs, want at most %d", between, syncs, most)
+			}
+			return nil
+		})
+	}
+}
+
+// TestRepliesPrecedeAWait checks that a shared sync ends when a blocking command has to wait.
+func TestRepliesPrecedeAWait(t *testing.T) {
+	s := newServer(t)
+	s.start("")
+	conn := harness.Dial(t, s.address())
+	must(t, errors.Join(conn.Send("SET", "a", 1), conn.Send("BLPOP", "q", 0), conn.Flush(t.Context())))
+	_, err := conn.Receive(t.Context())
+	must(t, err)
+	s.want("RPUSH q job => 1")
+	if got, err := conn.Receive(t.Context()); err != nil || got.String() != "array of 2" {
+		t.Errorf("got %v, %v, want the job", got, err)
+	}
+}
+
+// exchange sends commands that semicolons separate, and QUIT, in one write. It returns all raw replies.
+func (s *server) exchange(commands string) string {
+	conn, err := net.Dial("tcp", s.address())
+	must(s.t, err)
+	defer conn.Close()
+	var request []byte
+	for line := range strings.SplitSeq(commands+";QUIT", ";") {
+		request = resp.AppendCommandStrings(request, strings.Fields(line)...)
+	}
+	_, err = conn.Write(request)
+	must(s.t, err)
+	replies, err := io.ReadAll(conn)
+	must(s.t, err)
+	return string(replies)
+}
+
+// logSyncs returns how often the log was synced. It writes first, which brings that figure up to date.
+func (s *server) logSyncs() (syncs int) {
+	_, text, _ := strings.Cut(s.exchange("INCR counted; INFO everything"), "log0_syncs:")
+	_, err := fmt.Sscan(text, &syncs)
+	must(s.t, err)
+	return syncs
 }

@@ -20,7 +20,11 @@ import (
 // runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
-	if !r.awaitPause(true) || r.deliver(r.outgoing(r.W.Bytes())) != nil {
+	resumed := r.awaitPause(true)
+	if resumed && r.sharesSync && r.tryWithoutWaiting(op, e) {
+		return
+	}
+	if !resumed || r.deliver(r.outgoing(r.W.Bytes())) != nil {
 		r.closing = true
 		return
 	}
@@ -58,6 +62,22 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		return
 	}
 	r.respond(call, e)
+}
+
+// tryWithoutWaiting answers a blocking command whose elements are there, so that the replies before it need not be sent
+// yet. An attempt in vain must leave no trace, which rules out request ids and traces.
+func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered bool) {
+	if op.Idempotent != nil || e.trace != nil {
+		return false
+	}
+	waits := op.Wait != nil
+	op.Wait, r.caller.RetryWrites = nil, true
+	call := r.runAlone([]router.Call{{Operation: op, Tracked: r.push.TracksReads()}}, nil, e, r.caller.Run)
+	if waits && call.Reply.NoElements() {
+		return false
+	}
+	r.respond(call, e)
+	return true
 }
 
 // poppedNothing reports whether a blocking command has ended without an effect, and could succeed at another node.

@@ -71,6 +71,15 @@ func (b *backlog) drop() {
 // with the server.
 func (c *conn) deliver(replies []byte) error {
 	c.writing.Store(false)
+	if c.withheld != nil {
+		replies, c.withheld = append(c.withheld, replies...), nil
+	}
+	if len(replies) > 0 || c.sharesSync {
+		if err := c.awaitDurable(); err != nil {
+			c.net.abort() // a later reply must not take the place of these
+			return err
+		}
+	}
 	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {
 		return c.push.Reply(replies)

@@ -39,6 +39,9 @@ type conn struct {
 	replies    replyShare
 	// outbox has the output that precedes what is in the workspace's writer.
 	outbox spool.Outbox
+	// sharesSync is set from beginSharedSync to awaitDurable. withheld then has output that precedes all other.
+	sharesSync bool
+	withheld   []byte
 	// hasReadDeadline is set while the socket has a read deadline.
 	hasReadDeadline bool
 	db              databaseChoice
@@ -301,7 +304,7 @@ func (c *conn) answer() bool {
 			c.collectBatch(w, topology)
 		}
 		topology, err := w.topology, w.endReason
-		if !c.execute(w) {
+		if c.shareSyncAround(w); !c.execute(w) {
 			return false
 		}
 		w.topology = nil
@@ -364,6 +367,9 @@ func (c *conn) close() {
 	c.inputShare = 0
 	c.backlog.drop()
 	c.outbox.Release()
+	if c.sharesSync {
+		_ = c.awaitDurable() // nothing is sent any more
+	}
 }
 
 // staleInput is how long commands may wait for earlier ones of their connection before the server checks whether the

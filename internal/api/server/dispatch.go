@@ -73,6 +73,7 @@ func (c *conn) run(w *workspace, from, to int) {
 		if err != nil {
 			c.caller.Refuse(batch, err)
 		} else {
+			c.shareSyncBetween(batch.Calls, w.calls[from+len(batch.Calls):to])
 			c.caller.Run(c.server.ctx, batch)
 		}
 		if w.asksFrequency {

@@ -54,6 +54,15 @@ func (c *conn) outgoing(written []byte) []byte {
 	return written
 }
 
+// deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
+func (c *conn) deliverSoon(replies []byte) {
+	if c.sharesSync && len(c.withheld)+len(replies) < c.replies.small {
+		c.withheld = append(c.withheld, replies...)
+		return
+	}
+	_ = c.deliver(replies) // if it fails, so does the next read or write
+}
+
 // clientReply is CLIENT REPLY ON | OFF | SKIP. Only ON is answered.
 func (r *request) clientReply() {
 	choice := strings.ToLower(string(r.Args[2]))
@@ -62,7 +71,7 @@ func (r *request) clientReply() {
 		return
 	}
 	// Replies written so far still follow the old mode.
-	_ = r.deliver(r.outgoing(r.W.Bytes())) // if it fails, so does the next read or write
+	r.deliverSoon(r.outgoing(r.W.Bytes()))
 	r.W.Reset()
 	switch choice {
 	case "on":
@@ -133,6 +142,6 @@ func (r *request) sendConfirmations(from int) {
 		written := slices.Concat(r.outgoing(r.W.Bytes()[:from]), r.W.Bytes()[from:])
 		r.replyMode.skip = false
 		r.W.Reset()
-		_ = r.deliver(written) // if it fails, so does the next read or write
+		r.deliverSoon(written)
 	}
 }

@@ -41,6 +41,10 @@ func (l *Log) DeferSyncs(on bool) error {
 	return l.Sync()
 }
 
+func (l *Log) defers() bool {
+	return l.backlog.allowed.Load() && (l.opts.DefersNow == nil || l.opts.DefersNow())
+}
+
 // UnsyncedBytes returns the size of the batches that a power failure could lose. It may be called from any goroutine.
 func (l *Log) UnsyncedBytes() int64 {
 	synced := l.backlog.synced.Load()
@@ -92,8 +96,8 @@ func (l *Log) writeDeferred(oldest uint64) error {
 	b.written.Add(int64(len(l.buf)))
 	failed := b.mu.err != nil
 	b.mu.Unlock()
-	// allowed is read again, because the sync of a concurrent DeferSyncs(false) may have missed this batch.
-	if l.bufNeedsSync || failed || !b.allowed.Load() {
+	// defers is asked again, because the sync of a concurrent DeferSyncs(false) may have missed this batch.
+	if l.bufNeedsSync || failed || !l.defers() {
 		return l.Sync()
 	}
 	return nil

@@ -77,6 +77,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Unsynced makes no write durable. The caller syncs the files after Close, and discards them after a crash.
 	Unsynced bool
+	// DefersNow, unless nil, limits [Log.DeferSyncs] to the writes for which it returns true.
+	DefersNow func() bool
 	// Applied has, for some replicas, the index up to which the caller has applied the entries. [Open] returns those
 	// entries without their data: released entries stay on the disk for a while, and may be most of the log.
 	Applied map[ReplicaKey]katakv.Index
@@ -291,7 +293,7 @@ func (l *Log) write() error {
 			len(l.buf), a.end, a.id, a.size)
 	}
 	// A direct write syncs only itself, so it must not follow unsynced batches.
-	if unsynced > 0 || l.backlog.allowed.Load() {
+	if unsynced > 0 || l.defers() {
 		if err := l.writeDeferred(oldest); err != nil {
 			return err
 		}
