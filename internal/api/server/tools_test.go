@@ -289,7 +289,9 @@ func TestClientPause(t *testing.T) {
 		}
 		return nil
 	})
-	runSteps(t, operator, []step{{"GET a", "nil"}, {"CLIENT PAUSE 600000 ALL", "+OK"}, {"CLIENT UNPAUSE", "+OK"}})
+	runSteps(t, operator, []step{{"GET a", "nil"}, {"CLIENT PAUSE 600000 ALL", "+OK"}})
+	run(t, n.address(), "QUIT => +OK")
+	runSteps(t, operator, []step{{"CLIENT UNPAUSE", "+OK"}})
 	if got := writer.next(); got != "+OK" {
 		t.Errorf("got %s", got)
 	}
