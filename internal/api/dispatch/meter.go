@@ -61,8 +61,10 @@ type ReplyAt struct{ Call, Element int }
 const (
 	// NoCall marks a command that is sampled whatever its outcome, such as one with invalid options.
 	NoCall = -1
-	// WholeReply and NoReply stand for all of the call's reply, and for none of it.
-	WholeReply, NoReply = -1, -2
+	// WholeReply stands for all of the call's reply.
+	WholeReply = -1
+	// NoReply marks a command of a transaction that has no element in it.
+	NoReply = -2
 )
 
 // Clear empties t and drops its references, but keeps its memory.
