@@ -81,6 +81,7 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
 	if n.SyncGate != nil {
 		options.DefersNow = n.SyncGate.Defers
+		options.WatchSync = func() func(int64) { return n.watchSharedSync(m.writers[0]) }
 	}
 	if n.cfg.tuneLog != nil {
 		n.cfg.tuneLog(&options)

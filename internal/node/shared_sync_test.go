@@ -107,6 +107,7 @@ func TestSharedSyncBarriers(t *testing.T) {
 	sending := func(commands string) func(*served) {
 		return func(s *served) {
 			conn := s.dial()
+			s.pipeline(conn, "GET seen") // a connection's first command never takes the fast path
 			s.unsyncedWrite()
 			s.pipeline(conn, commands)
 		}

@@ -180,6 +180,19 @@ func (d deferringLog) Sync(ctx context.Context) error {
 	}
 }
 
+// watchSharedSync measures a sync for which clients wait at the gate, and warns if it hangs.
+func (n *Node) watchSharedSync(w *logWriter) (ended func(bytes int64)) {
+	began := clock.Monotonic()
+	warning := clock.AfterFunc(n.cfg.RequestTimeout, func() {
+		n.cfg.Logger.Warn("a disk sync hangs, and all replies wait for it: check the disk",
+			"waited", n.cfg.RequestTimeout)
+	})
+	return func(bytes int64) {
+		warning.Stop()
+		w.recordSynced(clock.Monotonic()-began, bytes)
+	}
+}
+
 // syncMeter finds out whether syncs dominate the latency of writes.
 type syncMeter struct {
 	writes slowness.Writes

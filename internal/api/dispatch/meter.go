@@ -49,6 +49,8 @@ type Tally struct {
 	Queued []*command.Spec
 	// EncodedBytes is the size of a reply that the port has encoded itself, and that its call therefore lacks.
 	EncodedBytes int
+	// OnlyTime says that the only call was counted already, and its reply has since waited for a shared sync.
+	OnlyTime bool
 
 	samples []activity.Command
 	replies []ReplyAt // by sample
@@ -70,7 +72,7 @@ const (
 // Clear empties t and drops its references, but keeps its memory.
 func (t *Tally) Clear() {
 	clear(t.samples)
-	t.Args, t.Queued, t.EncodedBytes, t.samples, t.replies = nil, t.Queued[:0], 0, t.samples[:0], t.replies[:0]
+	*t = Tally{Queued: t.Queued[:0], samples: t.samples[:0], replies: t.replies[:0]}
 }
 
 // Restart begins the duration of the next commands, after input has arrived or a wait has ended. It returns the time.

@@ -21,7 +21,7 @@ import (
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
 	resumed := r.awaitPause(true)
-	if resumed && r.sharesSync && r.tryWithoutWaiting(op, e) {
+	if resumed && r.sharedWrite != nil && r.tryWithoutWaiting(op, e) {
 		return
 	}
 	if !resumed || r.deliver(r.outgoing(r.W.Bytes())) != nil {

@@ -74,7 +74,7 @@ func (c *conn) deliver(replies []byte) error {
 	if c.withheld != nil {
 		replies, c.withheld = append(c.withheld, replies...), nil
 	}
-	if len(replies) > 0 || c.sharesSync {
+	if len(replies) > 0 || c.sharedWrite != nil {
 		if err := c.awaitDurable(); err != nil {
 			c.net.abort() // a later reply must not take the place of these
 			return err

@@ -39,9 +39,10 @@ type conn struct {
 	replies    replyShare
 	// outbox has the output that precedes what is in the workspace's writer.
 	outbox spool.Outbox
-	// sharesSync is set from beginSharedSync to awaitDurable. withheld then has output that precedes all other.
-	sharesSync bool
-	withheld   []byte
+	// sharedWrite is the first write of a shared sync, whose time the statistics give to it; nil: there is none.
+	sharedWrite *router.Call
+	// withheld has output that waits for the shared sync, and precedes all other.
+	withheld []byte
 	// hasReadDeadline is set while the socket has a read deadline.
 	hasReadDeadline bool
 	db              databaseChoice
@@ -367,7 +368,7 @@ func (c *conn) close() {
 	c.inputShare = 0
 	c.backlog.drop()
 	c.outbox.Release()
-	if c.sharesSync {
+	if c.sharedWrite != nil {
 		_ = c.awaitDurable() // nothing is sent any more
 	}
 }

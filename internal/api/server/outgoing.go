@@ -56,7 +56,7 @@ func (c *conn) outgoing(written []byte) []byte {
 
 // deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
 func (c *conn) deliverSoon(replies []byte) {
-	if c.sharesSync && len(c.withheld)+len(replies) < c.replies.small {
+	if c.sharedWrite != nil && len(c.withheld)+len(replies) < c.replies.small {
 		c.withheld = append(c.withheld, replies...)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -23,24 +24,29 @@ func (c *conn) shareSyncAround(w *workspace) {
 		itself = c.endsTransaction(w.control, w.controlArgs) &&
 			slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return mayWrite(q.spec) })
 	}
-	if before && itself || (before || itself) && c.writeMayFollow() {
-		c.beginSharedSync()
+	switch {
+	case before && (itself || c.writeMayFollow()):
+		c.beginSharedSync(w.calls)
+	case itself && c.writeMayFollow():
+		c.beginSharedSync([]router.Call{{Operation: c.withoutPrefixes(w.control, w.controlArgs)}})
 	}
 }
 
 // shareSyncBetween begins a shared sync if calls that must run one after the other both write.
 func (c *conn) shareSyncBetween(first, rest []router.Call) {
 	if c.mayBeginSharedSync() && router.AnyWrites(first) && router.AnyWrites(rest) {
-		c.beginSharedSync()
+		c.beginSharedSync(first)
 	}
 }
 
 func (c *conn) mayBeginSharedSync() bool {
-	return !c.sharesSync && c.server.config.SyncGate.Available()
+	return c.sharedWrite == nil && c.server.config.SyncGate.Available()
 }
 
-func (c *conn) beginSharedSync() {
-	c.sharesSync = true
+// beginSharedSync begins a shared sync with the first write among calls, or with a control command.
+func (c *conn) beginSharedSync(calls []router.Call) {
+	first := max(0, slices.IndexFunc(calls, func(call router.Call) bool { return call.Operation.Writes() }))
+	c.sharedWrite = &router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}
 	c.server.config.SyncGate.Begin()
 }
 
@@ -62,9 +68,12 @@ func (c *conn) writeMayFollow() bool {
 
 // awaitDurable must precede all output. It ends the connection's shared sync, or else waits for those of others.
 func (c *conn) awaitDurable() *katakv.Error {
-	if c.sharesSync {
-		c.sharesSync = false
-		return c.server.config.SyncGate.End(c.server.ctx)
+	write := c.sharedWrite
+	if write == nil {
+		return c.server.config.SyncGate.Await(c.server.ctx)
 	}
-	return c.server.config.SyncGate.Await(c.server.ctx)
+	c.sharedWrite = nil
+	err := c.server.config.SyncGate.End(c.server.ctx)
+	c.meter.Finish(&dispatch.Tally{Args: clientArgs(write), OnlyTime: true}, []router.Call{*write})
+	return err
 }

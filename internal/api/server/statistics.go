@@ -31,7 +31,11 @@ func (meteredConn) Redact(args [][]byte) [][]byte { return monitoring.RedactArgs
 
 // Count updates INFO and the slow log.
 func (c meteredConn) Count(t *dispatch.Tally, calls []router.Call, now time.Time, took time.Duration) []string {
-	c.server.recorder.Count(calls, t.Queued, now, took)
+	if t.OnlyTime {
+		c.server.recorder.AddTime(monitoring.ClientSpec(&calls[0]), took)
+	} else {
+		c.server.recorder.Count(calls, t.Queued, now, took)
+	}
 	return c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), t.Args, len(calls)-1)
 }
 

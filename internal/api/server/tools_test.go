@@ -407,3 +407,9 @@ func TestKeySpecificationsAreRedis(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsInsideExecAreCounted(t *testing.T) {
+	c := connect(t, startNode(t, router.Forward, nil).address())
+	c.doAll("SET a x; MULTI; INCR a; EXEC; WATCH a; MULTI; INCR a; EXEC")
+	infoHas(t, c, "errorstats", "errorstat_ERR:count=2")
+}

@@ -8,13 +8,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-const (
-	// After another client has waited for a sync, sharing pauses for pauseFactor times as long. A reader waits twice
-	// before a pause takes effect, so pipelines can block it for about a fifth of the time.
-	pauseFactor = 8
-	// maxWait keeps clients from piling up behind a disk that hangs. A working one syncs far sooner.
-	maxWait = 30 * time.Second
-)
+// After another client has waited for a sync, sharing pauses for pauseFactor times as long. A reader waits twice before
+// a pause takes effect, so pipelines can block it for about a fifth of the time.
+const pauseFactor = 8
 
 var errNotSynced = katakv.Errorf(katakv.CodeUnknown,
 	"the disk has not synced the latest writes, which may or may not last: see the node's log")
@@ -77,9 +73,8 @@ func (g *Gate) Await(ctx context.Context) *katakv.Error {
 	}
 }
 
+// sync has no timeout: the writes are applied, so a dropped reply could lose a job that a worker has popped.
 func (g *Gate) sync(ctx context.Context) *katakv.Error {
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
-	defer cancel()
 	if g.log.Sync(ctx) != nil {
 		return errNotSynced
 	}

@@ -72,6 +72,10 @@ func (l *Log) Sync() error {
 	if err != nil {
 		return err
 	}
+	if l.opts.WatchSync != nil {
+		ended := l.opts.WatchSync()
+		defer ended(written - b.synced.Load())
+	}
 	if err := file.SyncData(); err != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()

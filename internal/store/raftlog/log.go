@@ -79,6 +79,8 @@ type Options struct {
 	Unsynced bool
 	// DefersNow, unless nil, limits [Log.DeferSyncs] to the writes for which it returns true.
 	DefersNow func() bool
+	// WatchSync, unless nil, is called before each deferred sync, and its result afterwards. Neither may block.
+	WatchSync func() (ended func(bytes int64))
 	// Applied has, for some replicas, the index up to which the caller has applied the entries. [Open] returns those
 	// entries without their data: released entries stay on the disk for a while, and may be most of the log.
 	Applied map[ReplicaKey]katakv.Index

@@ -158,6 +158,19 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 	m.recordSpike(took)
 }
 
+// AddTime adds to the duration of a command that Count has counted.
+func (m *Recorder) AddTime(spec *command.Spec, took time.Duration) {
+	m.stats.Load().commands[spec].time.Add(int64(took))
+	m.recordSpike(took)
+}
+
+// CountFailed counts the error of a command inside EXEC, which Count has counted as queued.
+func (m *Recorder) CountFailed(spec *command.Spec, err *katakv.Error) {
+	stats := m.stats.Load()
+	stats.countError(err.Prefix())
+	stats.commands[spec].failed.Add(1)
+}
+
 var (
 	execSpec, _        = command.Lookup([]byte("exec"))
 	transactionSpec, _ = commandinfo.Lookup([]byte("kata|transaction"))
