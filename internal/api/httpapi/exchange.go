@@ -108,8 +108,8 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 	})
 }
 
-// perform has run fill in the reply to an operation. It reports the operation to the activity hub as the equivalent
-// Redis commands, and returns when the reply may be sent.
+// perform executes an operation by calling run, which fills in the reply. It keeps the statistics, and returns when the
+// reply may be sent.
 func (x *exchange) perform(op command.Operation, run func([]router.Call)) *router.Call {
 	op.DB = x.database
 	calls := []router.Call{{Operation: op}}

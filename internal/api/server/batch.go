@@ -34,7 +34,7 @@ type workspace struct {
 	// their replies are written, so later scripts keep their messages until then too.
 	publishes bool
 	tally     dispatch.Tally
-	lone      loneCall
+	metered   meteredRequest
 	// asksFrequency is set if one of the calls is OBJECT FREQ, which may wait for other nodes.
 	asksFrequency bool
 	deferred      []deferred

@@ -23,7 +23,7 @@ type request struct {
 	flushed int // bytes that the handler has sent and removed from W
 	// sampled is set by a handler that has passed the command to the activity hub itself.
 	sampled bool
-	lone    *loneCall
+	metered *meteredRequest
 	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
 	searched []*command.Reply
 }
@@ -211,7 +211,8 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 
 func (c *conn) newRequest(w *workspace, q queuedCommand, topology *router.Topology) *request {
 	return &request{
-		conn: c, lone: &w.lone, Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology},
+		conn: c, metered: &w.metered,
+		Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology},
 	}
 }
 

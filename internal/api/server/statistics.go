@@ -98,8 +98,8 @@ func (c *conn) recordInput() {
 	c.status.lastActive.Store(c.meter.Restart().UnixNano())
 }
 
-// loneCall is a request as the meter sees it: a batch of one call. It is reused, so that counting allocates nothing.
-type loneCall struct {
+// meteredRequest is a request as the meter sees it: a batch of one call. It is reused, to save allocations.
+type meteredRequest struct {
 	tally dispatch.Tally
 	calls [1]router.Call
 }
@@ -107,7 +107,7 @@ type loneCall struct {
 // finish is [conn.finishBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
 // already. A command that MULTI has queued is sampled only at EXEC.
 func (r *request) finish(args [][]byte, reply []byte) {
-	t, call := &r.lone.tally, &r.lone.calls[0]
+	t, call := &r.metered.tally, &r.metered.calls[0]
 	call.Operation, call.Reply = r.withoutPrefixes(r.Spec, args), outcomeOf(reply)
 	t.Args, t.EncodedBytes = args, r.flushed+len(reply)
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.sampled {
@@ -116,7 +116,7 @@ func (r *request) finish(args [][]byte, reply []byte) {
 		}
 		r.meter.Pick(t, &call.Operation, args, dispatch.ReplyAt{Element: dispatch.WholeReply})
 	}
-	r.meter.Finish(t, r.lone.calls[:])
+	r.meter.Finish(t, r.metered.calls[:])
 	r.recordEncoded(r.W, call, args, t.EncodedBytes)
 	t.Clear()
 	*call = router.Call{}
