@@ -185,10 +185,9 @@ func register[C any](commands control.Handlers[C], of func(*request) C) {
 // handleControl answers the command that has ended a batch: a control command, which the server answers itself, any
 // command inside MULTI, or a data command that must run alone, such as BLPOP.
 func (c *conn) handleControl(w *workspace, topology *router.Topology) {
-	// CLIENT UNPAUSE must not wait for the pause that it ends, nor QUIT, which is the health check of load balancers.
 	// EXEC and data commands check for a write pause later.
 	writes := handlers[w.control] != nil && c.hasEffectNow(w.control)
-	if name := w.control.FullName(); name != "client|unpause" && name != "quit" && !c.awaitPause(writes) {
+	if !w.control.Flags.Has(command.SpecWhilePaused) && !c.awaitPause(writes) {
 		w.writer.Error(errClosedWhileWaiting.Error())
 		c.closing = true
 		return

@@ -82,6 +82,9 @@ const (
 	SpecStateful
 	// SpecOpaque marks a container that is a single command in Redis's table, and so has its own flags in COMMAND INFO.
 	SpecOpaque
+	// SpecWhilePaused marks a command that CLIENT PAUSE does not hold back: it ends the pause, or is the health check
+	// of load balancers.
+	SpecWhilePaused
 )
 
 // Has reports whether all flags in want are set.

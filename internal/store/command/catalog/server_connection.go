@@ -25,7 +25,8 @@ var _ = connectionCommands.Add(
 	command.ServerSpec("select", 2, connectionFlags|command.SpecRunsWhenParsed|command.SpecStateful, "index", "1.0.0",
 		"O(1)", "Chooses the database, 0 to 15; the cluster port has 0 only"),
 	command.ServerSpec("quit", -1,
-		connectionFlags|command.SpecNoAuth|command.SpecWhileSubscribed|command.SpecNotQueued|command.SpecStateful, "",
+		connectionFlags|command.SpecNoAuth|command.SpecWhileSubscribed|command.SpecNotQueued|command.SpecStateful|
+			command.SpecWhilePaused, "",
 		"1.0.0", "O(1)", "Closes the connection after the replies before it").
 		With(command.Spec{Info: "noscript allow_busy"}),
 	command.ServerSpec("reset", 1,
