@@ -100,8 +100,7 @@ func (r *request) shutdown() {
 // takeSocket sends the replies so far, and ends the Redis protocol on the connection. The caller may then use its
 // socket.
 func (r *request) takeSocket() net.Conn {
-	r.flushed += r.W.Len()
-	r.flush(&workspace{writer: r.W})
+	r.sendWritten()
 	r.closing = true
 	r.push.Close(lingerTimeout)
 	_ = r.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write

@@ -117,6 +117,11 @@ func (r *request) SendPartial() bool {
 	if r.replyMode.skip || r.push.Active() {
 		return true // only a whole reply can be skipped, and a pushed message must not land inside one
 	}
+	return r.sendWritten()
+}
+
+// sendWritten sends all replies so far. It returns false if the connection must end.
+func (r *request) sendWritten() bool {
 	r.flushed += r.W.Len()
 	sent := r.flush(&workspace{writer: r.W})
 	r.closing = r.closing || !sent
