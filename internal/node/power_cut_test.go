@@ -298,26 +298,29 @@ func (l *lone) checkLog(r *remains) {
 	}
 }
 
+// readNumber returns the number that a command reads, or 0 if there is none.
+func (l *lone) readNumber(line string) int64 {
+	var reply command.Reply
+	l.eventually(func() error { reply = l.do(line); return replyError(reply) })
+	n, _ := strconv.ParseInt(string(reply.Bulk), 10, 64)
+	return n
+}
+
 // checkKeys checks that the keys and the index show a prefix of the writes, and returns the last of those.
 func (l *lone) checkKeys() (last int64) {
-	var reply command.Reply
-	read := func(line string) int64 {
-		l.eventually(func() error { reply = l.do(line); return replyError(reply) })
-		n, _ := strconv.ParseInt(string(reply.Bulk), 10, 64)
-		return n
-	}
 	var values [documents]int64
 	for i := range values {
-		values[i] = read(fmt.Sprintf("hget doc%d n", i))
+		values[i] = l.readNumber(fmt.Sprintf("hget doc%d n", i))
 		last = max(last, values[i])
 	}
-	if twin := read("get twin"); twin != last-last%3 || slices.Min(values[:]) != last-documents+1 {
+	if twin := l.readNumber("get twin"); twin != last-last%3 || slices.Min(values[:]) != last-documents+1 {
 		l.t.Fatalf("no prefix of the writes: the documents have %v, and the twin %d", values, twin)
 	}
 	if !l.indexed {
 		return last
 	}
 	for i, n := range values {
+		var reply command.Reply
 		query := fmt.Sprintf("ft.search ix @n:[%d,%d] NOCONTENT", n, n)
 		l.eventually(func() error { reply = l.ft(query); return replyError(reply) })
 		if len(reply.Array) != 2 || string(reply.Array[1].Bulk) != fmt.Sprint("doc", i) {

@@ -31,7 +31,6 @@ import (
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -155,18 +154,11 @@ func TestSharedSyncBarriers(t *testing.T) {
 			s := newServed(t, 1)
 			observe(s)
 			s.cut(crashfs.KeepSynced, nil)
-			if s.restart(); s.counter("seen") != 1 {
+			if s.restart(); s.readNumber("get seen") != 1 {
 				t.Error("a client has learned of a write that was lost")
 			}
 		})
 	}
-}
-
-func (s *served) counter(key string) int64 {
-	var reply command.Reply
-	s.eventually(func() error { reply = s.do("get " + key); return replyError(reply) })
-	n, _ := strconv.ParseInt(string(reply.Bulk), 10, 64)
-	return n
 }
 
 // TestSharedSyncPowerCuts cuts the power at a random disk operation, while pipelines raise a counter that another client
@@ -182,8 +174,8 @@ func TestSharedSyncPowerCuts(t *testing.T) {
 			s := newServed(t, seed)
 			for range cuts {
 				seen := s.countUntilCut()
-				if s.restart(); s.counter("n") < seen {
-					t.Fatalf("the counter is %d, but a client has seen %d", s.counter("n"), seen)
+				if s.restart(); s.readNumber("get n") < seen {
+					t.Fatalf("the counter is %d, but a client has seen %d", s.readNumber("get n"), seen)
 				}
 			}
 		})
