@@ -251,7 +251,9 @@ func (n *Node) startBackend(m *backend) {
 			}
 		})
 	}
-	n.group.Start(func() { m.writers[0].timer.run(n.group.Stopped(), n.Sync) })
+	if n.cfg.Sync == SyncEverySecond {
+		n.group.Start(func() { m.writers[0].timer.run(n.group.Stopped(), n.Sync) })
+	}
 	for _, l := range m.loops {
 		n.group.Start(func() {
 			err := l.run(n.group.Stopped())

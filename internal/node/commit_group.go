@@ -33,10 +33,11 @@ type commitGroup struct {
 }
 
 // deferrable reports whether all requests may wait in a [commitGroup], and returns their size if so. Only writes may.
-// Steps of cross-shard transactions may not, because those transactions hold locks meanwhile.
+// Steps of cross-shard transactions may not, because those transactions hold locks meanwhile. Nor may
+// provisional writes, whose pipeline has more for the same sync.
 func deferrable(requests []*replica.Request) (bytes int, ok bool) {
 	for _, r := range requests {
-		if !r.Writes() || r.EndsTransactions() {
+		if !r.Writes() || r.EndsTransactions() || r.Provisional {
 			return 0, false
 		}
 		bytes += r.Bytes()

@@ -18,7 +18,6 @@ import (
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/node/standby"
@@ -46,7 +45,6 @@ type components struct {
 	Standby       *standby.Standby
 	Steering      *steering.Director
 	Supervisor    *supervisor.Supervisor
-	SyncGate      *sharedsync.Gate // nil with SyncEverySecond
 
 	admission   *membership.Admission
 	auditor     *auditor

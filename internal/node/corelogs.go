@@ -79,10 +79,6 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
 	// check that the log continues the state.
 	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
-	if n.SyncGate != nil {
-		options.DefersNow = n.SyncGate.Defers
-		options.WatchSync = func() func(int64) { return n.watchSharedSync(m.writers[0]) }
-	}
 	if n.cfg.tuneLog != nil {
 		n.cfg.tuneLog(&options)
 	}

@@ -119,6 +119,9 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 		n.recordRefusedScripts(stage.Calls)
 		return
 	}
+	if stage.Provisional != nil && !executor.MayBeProvisional(&stage) && !n.endProvisional(ctx, &stage) {
+		return
+	}
 	// The executor asks the batch's Client whether the caller has gone. Without a connection, ctx decides.
 	if stage.Client == nil {
 		stage.Client = &waiter{ctx: ctx}

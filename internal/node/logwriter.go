@@ -38,7 +38,7 @@ type release struct {
 }
 
 // logWriter makes the batches of all cores durable in one log. It writes and syncs all waiting batches together, while
-// the next ones form. While syncs are deferred, a batch counts as durable once it is written; timer syncs it later.
+// the next ones form. With [SyncEverySecond], a batch counts as durable once it is written, and timer syncs it later.
 type logWriter struct {
 	gate *doze.Gate
 	log  *raftlog.Log
@@ -310,17 +310,12 @@ func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 	w.began.Store(0)
 	took := clock.Monotonic() - began
 	w.writes.record(1, took)
-	if bytes := w.log.WrittenBytes() - before; bytes > 0 && w.log.UnsyncedBytes() == 0 {
-		w.recordSynced(took, bytes)
+	if bytes := w.log.WrittenBytes() - before; bytes > 0 {
+		w.mu.Lock()
+		w.mu.recent.Add(took, bytes)
+		w.mu.Unlock()
 	}
 	return err
-}
-
-// recordSynced records for takeWrites how long the disk took to make some bytes durable.
-func (w *logWriter) recordSynced(took time.Duration, bytes int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.mu.recent.Add(took, bytes)
 }
 
 // stalled reports whether the log's disk seems hung: the current write has taken longer than limit, plus an allowance

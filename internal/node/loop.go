@@ -35,6 +35,7 @@ type coreLoop struct {
 	core  *core.Core
 	spare []machine.Event
 	next  heldAlarms
+	held  heldLog
 	// stopped is set once no pass may run any more, and failure if the node must stop because of that.
 	stopped bool
 	failure error
@@ -145,12 +146,22 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.accessStats.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
 	l.next.hold()
+	if l.held.decide(l.spare, &fx); fx.Log == nil {
+		l.writeHeld()
+	}
 }
 
-// Write gives a batch to the log writer.
+// Write gives a batch to the log writer, unless the pass holds it back.
 func (l *coreLoop) Write(batch *raftlog.Batch, seq uint64) {
-	l.recordWritten(seq)
-	l.logs.put(l.index, batch, seq)
+	l.held.add(batch, seq)
+	l.writeHeld()
+}
+
+func (l *coreLoop) writeHeld() {
+	if batch, seq := l.held.release(); batch != nil {
+		l.recordWritten(seq)
+		l.logs.put(l.index, batch, seq)
+	}
 }
 
 // Stalled reports whether the log writer's disk makes no progress.

@@ -8,12 +8,10 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -103,9 +101,6 @@ func Open(cfg Config) (*Node, error) {
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
 	n.syncs.waiters = make(chan struct{}, maxSyncWaiters)
-	if cfg.Sync == SyncAlways {
-		n.SyncGate = sharedsync.New(deferringLog{n}, clock.Monotonic)
-	}
 	n.measureDisk()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())

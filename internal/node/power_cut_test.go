@@ -43,7 +43,7 @@ import (
 // documents is how many indexed hashes a lone node has.
 const documents = 8
 
-// lone is a whole node with three shards, whose log and engine are on a simulated disk. Its other
+// lone is a whole node whose log and engine are on a simulated disk. Its other
 // files are real. The node syncs those before it relies on them, so a power cut keeps them as they are.
 //
 // Write i stores i in document i%documents. Every third write is a transaction that also stores i in the key "twin".
@@ -73,11 +73,11 @@ type remains struct {
 	exported    map[katakv.ShardID]katakv.Index
 }
 
-func newLone(t *testing.T, seed uint64) *lone {
+func newLone(t *testing.T, seed uint64, shards int) *lone {
 	l := &lone{t: t, dir: t.TempDir(), rng: rand.New(rand.NewPCG(seed, 0))}
 	l.start(node.SyncAlways)
 	t.Cleanup(func() { l.Stop() })
-	l.must(l.Joiner.FormAlone(bootstrap.Options{Cluster: 7, Shards: 3}))
+	l.must(l.Joiner.FormAlone(bootstrap.Options{Cluster: 7, Shards: shards}))
 	l.Stop()
 	disk := crashfs.New()
 	_, err := vfs.Clone(vfs.Default, disk, l.dir, l.dir) // the real log and engine stay, unused
@@ -342,7 +342,7 @@ func TestPowerCuts(t *testing.T) {
 	for _, seed := range require.Seeds(t, seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			l := newLone(t, seed)
+			l := newLone(t, seed, 3)
 			l.createIndex()
 			for done := 0; done < cuts; {
 				keep, next := crashfs.KeepSome, node.SyncEverySecond
@@ -400,7 +400,7 @@ func TestSyncBarriers(t *testing.T) {
 	check := func(name string, action func(*lone)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLone(t, 1)
+			l := newLone(t, 1, 3)
 			l.writeMany(3)
 			action(l)
 			l.cut(crashfs.KeepSynced, nil)

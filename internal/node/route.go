@@ -64,6 +64,9 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		return
 	}
 	begun := clock.Monotonic()
+	if batch.Provisional.Pending() && n.hasUncachedScripts(&batch) && !n.endProvisional(ctx, &batch) {
+		return
+	}
 	scripted, reading, err := n.scripts.Prepare(ctx, batch.Calls)
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
@@ -170,10 +173,10 @@ func (n *Node) TryRead(batch router.Batch) bool {
 
 var errOverloaded = katakv.Exhaustedf("the node is overloaded: try again later")
 
-// execute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
-func (n *Node) execute(ctx context.Context, batch router.Batch) {
+// readOrRoute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
+func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 	w := waiters.Get().(*waiter)
-	w.batch = batch
+	w.batch = *batch
 	if !n.read(&w.batch, w, clock.Wall()) {
 		n.awaitReplies(ctx, w)
 	}

@@ -1,16 +1,13 @@
 package node_test
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"net/http"
-	"net/http/httptest"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,9 +17,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
@@ -45,7 +39,7 @@ type redisBackend struct {
 func (redisBackend) Info() []monitoring.InfoSection { return nil }
 func (redisBackend) Peers() []clusterinfo.Peer      { return nil }
 
-// served is a lone node with sync=always, and a Redis port.
+// served is a lone node with sync=always, one shard, and a Redis port.
 type served struct {
 	*lone
 	port    *server.Server
@@ -53,7 +47,7 @@ type served struct {
 }
 
 func newServed(t *testing.T, seed uint64) *served {
-	s := &served{lone: newLone(t, seed)}
+	s := &served{lone: newLone(t, seed, 1)}
 	s.cut(crashfs.KeepAll, nil)
 	s.restart()
 	t.Cleanup(func() { s.port.Stop() })
@@ -70,7 +64,7 @@ func (s *served) restart() {
 	s.must(err)
 	s.address, s.port = listener.Addr().String(), server.New(server.Config{
 		Listener: listener, Mode: router.Forward, Backend: redisBackend{s.Node, s.Changes, s.PubSub, s.Invalidations},
-		Logger: slog.New(slog.DiscardHandler), SyncGate: s.SyncGate,
+		Logger: slog.New(slog.DiscardHandler), Confirm: s.Confirm,
 	})
 	s.port.Start()
 }
@@ -82,83 +76,93 @@ func (s *served) dial() *client.Conn {
 	return conn
 }
 
-// pipeline sends commands that semicolons separate, and returns the last reply.
-func (s *served) pipeline(conn *client.Conn, commands string) (last client.Value) {
+// send sends commands that semicolons separate.
+func (s *served) send(conn *client.Conn, commands string) {
 	for line := range strings.SplitSeq(commands, ";") {
 		s.must(conn.SendBytes(bytes.Fields([]byte(line))...))
 	}
-	err := conn.Flush(s.t.Context())
-	for err == nil && conn.Pending() > 0 {
+	s.must(conn.Flush(s.t.Context()))
+}
+
+// pipeline is send, and returns the last reply.
+func (s *served) pipeline(conn *client.Conn, commands string) (last client.Value) {
+	for s.send(conn, commands); conn.Pending() > 0; {
+		var err error
 		last, err = conn.Receive(s.t.Context())
+		s.must(err)
 	}
-	s.must(err)
 	return last
 }
 
-// unsyncedWrite sets the key "seen" as a pipeline would that is still running.
-func (s *served) unsyncedWrite() {
-	s.SyncGate.Begin()
-	s.must(replyError(s.do("set seen 1")))
-}
-
-// TestSharedSyncBarriers loses everything unsynced as soon as a client has learned of the key "seen".
+// TestSharedSyncBarriers loses everything unsynced as soon as a pipeline has its replies.
 func TestSharedSyncBarriers(t *testing.T) {
-	sending := func(commands string) func(*served) {
-		return func(s *served) {
-			conn := s.dial()
-			s.pipeline(conn, "GET seen") // a connection's first command never takes the fast path
-			s.unsyncedWrite()
-			s.pipeline(conn, commands)
-		}
-	}
-	for name, observe := range map[string]func(*served){
-		"own replies":     func(s *served) { s.pipeline(s.dial(), "SET other 1; DBSIZE; SET seen 1") },
-		"fast read":       sending("GET seen"),
-		"submitted write": sending("SET seen 1"),
-		"handler":         sending("KEYS seen"),
-		"message": func(s *served) {
-			conn, err := net.Dial("tcp", s.address)
-			s.must(err)
-			defer conn.Close()
-			_, err = io.WriteString(conn, "SUBSCRIBE news\r\n")
-			s.must(err)
-			for lines := bufio.NewScanner(conn); lines.Scan() && lines.Text() != "seen"; {
-				if lines.Text() == ":1" {
-					s.unsyncedWrite()
-					s.PubSub.Publish(channels.ChannelKind(false), []byte("news"), []byte("seen"))
-				}
-			}
-		},
-		"HTTP": func(s *served) {
-			s.unsyncedWrite()
-			ctx := auth.WithUser(s.t.Context(), access.Default())
-			httpapi.New(httpapi.Config{Backend: s.Node, SyncGate: s.SyncGate}).ServeHTTP(httptest.NewRecorder(),
-				httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/kv/seen", nil))
-		},
-		"MIGRATE": func(s *served) {
-			target, err := net.Listen("tcp", "127.0.0.1:0")
-			s.must(err)
-			defer target.Close()
-			conn := s.dial()
-			s.unsyncedWrite()
-			host, port, _ := net.SplitHostPort(target.Addr().String())
-			s.must(errors.Join(conn.Send("MIGRATE", host, port, "seen", 0, 60_000, "COPY"), conn.Flush(s.t.Context())))
-			source, err := target.Accept()
-			s.must(err)
-			s.cut(crashfs.KeepSynced, nil)
-			s.must(source.Close())
-		},
+	for _, pipeline := range []string{
+		"SET other 1; DBSIZE; SET seen 1",
+		"WATCH a; MULTI; SET a 1; SET seen 1; EXEC; SCRIPT HELP",
+		"SET other 1; TIME; MULTI; SET a 1; SET seen 1; EXEC",
+		"SELECT 1; SET seen 1; MOVE seen 0",
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(pipeline, func(t *testing.T) {
 			t.Parallel()
 			s := newServed(t, 1)
-			observe(s)
+			s.pipeline(s.dial(), pipeline)
 			s.cut(crashfs.KeepSynced, nil)
 			if s.restart(); s.readNumber("get seen") != 1 {
 				t.Error("a client has learned of a write that was lost")
 			}
 		})
 	}
+}
+
+// sharedSyncSteps are parts of pipelines. Each # stands for one of a few numbers.
+var sharedSyncSteps = []string{
+	"SET k# #", "INCR k#", "DEL k# k#", "MSET k# 1 k# 2", "GET k#", "MGET k# k#", "RENAME k# k#", "UNKNOWN",
+	"DBSIZE", "KEYS k*", "SCAN 0 MATCH k* COUNT 10000", "SELECT #", "MOVE k# #", "COPY k# k# DB # REPLACE", "RESET",
+	"WATCH k#; INCR k#; MULTI; INCR k#; INCR k#; EXEC", "MULTI; GET k#; LLEN l#; EXEC", "MULTI; DBSIZE; EXEC",
+	"MULTI; SELECT #; INCR k#; EXEC", "RPUSH l0 #; BLPOP l# l0 0", "RPUSH l0 #; BRPOPLPUSH l0 l# 0", "PUBLISH c m",
+	"EVAL return(redis.call('incr',KEYS[1])) 1 k#", "EVAL_RO return(redis.call('get',KEYS[1])) 1 k#",
+	"SCRIPT LOAD return", "SCRIPT FLUSH", "EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0",
+	"SADD large x#; SINTERCARD 1 large", "SETRANGE long 70000 #; GET long", "SELECT 2; FLUSHDB",
+}
+
+// TestSharedSyncChangesNoReply compares random pipelines with the same commands sent singly. Database 0 has too many
+// keys and elements for a core to read.
+func TestSharedSyncChangesNoReply(t *testing.T) {
+	t.Parallel()
+	for _, seed := range require.Seeds(t, 1) {
+		s := newServed(t, seed)
+		pipelined, single := s.dial(), newServed(t, seed).dial()
+		for _, conn := range []*client.Conn{pipelined, single} {
+			_, err := conn.Do(t.Context(), "EVAL",
+				"for i = 1, 5000 do redis.call('set', i, i) redis.call('sadd', 'large', i) end return 1", 0)
+			s.must(err)
+		}
+		for range 50 {
+			lines := s.randomPipeline()
+			s.send(pipelined, lines)
+			for line := range strings.SplitSeq(lines, ";") {
+				s.send(single, line)
+				got, gotErr := pipelined.Receive(t.Context())
+				want, wantErr := single.Receive(t.Context())
+				if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
+					t.Fatalf("seed %d: %s of %q: got %v, %v, want %v, %v", seed, line, lines, got, gotErr, want, wantErr)
+				}
+			}
+		}
+	}
+}
+
+func (s *served) randomPipeline() string {
+	steps := make([]string, 20)
+	for i := range steps {
+		steps[i] = sharedSyncSteps[s.rng.IntN(len(sharedSyncSteps))]
+	}
+	return strings.Map(func(r rune) rune {
+		if r == '#' {
+			return '0' + s.rng.Int32N(3)
+		}
+		return r
+	}, strings.Join(steps, ";"))
 }
 
 // TestSharedSyncPowerCuts cuts the power at a random disk operation, while pipelines raise a counter that another client
@@ -176,6 +180,9 @@ func TestSharedSyncPowerCuts(t *testing.T) {
 				seen := s.countUntilCut()
 				if s.restart(); s.readNumber("get n") < seen {
 					t.Fatalf("the counter is %d, but a client has seen %d", s.readNumber("get n"), seen)
+				}
+				if a, b := s.readNumber("get a"), s.readNumber("get b"); a != b {
+					t.Fatalf("half of a transaction: got %d and %d", a, b)
 				}
 			}
 		})
@@ -204,7 +211,8 @@ func (s *served) countUntilCut() (seen int64) {
 		}
 	})
 	for !failed.Load() {
-		acknowledged.Store(s.pipeline(writer, "INCR n; DBSIZE; MSET a 1 b 2 c 3; TIME; INCR n; SCAN 0; INCR n").Int)
+		acknowledged.Store(s.pipeline(writer, "INCR n; DBSIZE; WATCH a; MULTI; INCR a; INCR b; EXEC; "+
+			"COPY n n DB 2 REPLACE; INCR n; SCAN 0; INCR n").Int)
 	}
 	reading.Wait()
 	s.must(errors.Join(writer.Close(), reader.Close()))

@@ -29,7 +29,7 @@ const (
 	syncInterval = time.Second
 	// maxSyncLag is the age at which further writes wait for that sync. It bounds what a slow disk can lose.
 	maxSyncLag = 2 * syncInterval
-	// maxSyncWaiters bounds the goroutines of deferringLog, which outlive their clients' timeouts on a stalled disk.
+	// maxSyncWaiters bounds the goroutines of AwaitSync, which outlive their clients' timeouts on a stalled disk.
 	maxSyncWaiters = 1024
 
 	// A write takes some 0.1 ms besides its sync, so a sync of slowSync dominates it. The mean is taken over at least
@@ -55,7 +55,7 @@ type syncState struct {
 	obstacle atomic.Pointer[syncObstacle]
 	slowSync atomic.Int64  // see SyncStatus
 	failed   atomic.Bool   // Sync has reported an error
-	waiters  chan struct{} // has a token for each goroutine of deferringLog
+	waiters  chan struct{} // has a token for each goroutine of AwaitSync
 }
 
 // syncObstacle is why a node must sync every write. The zero value means that it need not.
@@ -65,7 +65,7 @@ type syncObstacle struct {
 	lasting bool
 }
 
-// findSyncObstacle returns what rules out deferred syncs. Losing the end of the log equals an earlier crash only if
+// findSyncObstacle returns what rules out SyncEverySecond. Losing the end of the log equals an earlier crash only if
 // there is one log, and nothing else holds the lost writes.
 func findSyncObstacle(m *placement.Map, standsAlone, oneLog bool) syncObstacle {
 	switch s := &m.Settings; {
@@ -91,12 +91,12 @@ func (n *Node) chooseSyncMode(m *placement.Map) error {
 	if before != nil && (before.lasting || *before == obstacle) {
 		return nil
 	}
-	if log != nil { // with SyncAlways, only while the gate asks for it
-		if err := log.DeferSyncs(obstacle.reason == ""); err != nil {
-			return err
-		}
-	}
 	if n.cfg.Sync == SyncEverySecond {
+		if log != nil {
+			if err := log.DeferSyncs(obstacle.reason == ""); err != nil {
+				return err
+			}
+		}
 		if obstacle.reason == "" {
 			n.cfg.Logger.Info("syncing once a second: a power failure can lose the latest writes", "sync", n.cfg.Sync)
 		} else {
@@ -120,9 +120,9 @@ func (n *Node) SyncStatus() SyncStatus {
 	return status
 }
 
-// Sync is the barrier of deferred syncs: it returns when all writes that this node has applied or acknowledged are
+// Sync is the barrier of SyncEverySecond: it returns when all writes that this node has applied or acknowledged are
 // durable. Whatever stores or exports state calls it after capturing that state, and before the copy takes effect.
-// An error stops the node.
+// With SyncAlways it returns at once. An error stops the node.
 func (n *Node) Sync() error {
 	log := n.syncs.log.Load()
 	if log == nil {
@@ -135,33 +135,11 @@ func (n *Node) Sync() error {
 	return err
 }
 
-// AwaitSync returns when all acknowledged writes are durable, or ctx ends.
+// AwaitSync is Sync for a client, who may give up before the disk has finished.
 func (n *Node) AwaitSync(ctx context.Context) error {
-	if n.cfg.Sync == SyncAlways {
+	if log := n.syncs.log.Load(); log == nil || log.UnsyncedBytes() == 0 {
 		return nil
 	}
-	return deferringLog{n}.Sync(ctx)
-}
-
-// deferringLog implements [sharedsync.Log].
-type deferringLog struct{ node *Node }
-
-func (d deferringLog) MayDefer() bool {
-	obstacle := d.node.syncs.obstacle.Load()
-	return obstacle != nil && obstacle.reason == ""
-}
-
-func (d deferringLog) Synced() bool {
-	log := d.node.syncs.log.Load()
-	return log == nil || log.UnsyncedBytes() == 0
-}
-
-// Sync is [Node.Sync] for a client, who may give up before the disk has finished.
-func (d deferringLog) Sync(ctx context.Context) error {
-	if d.Synced() {
-		return nil
-	}
-	n := d.node
 	select {
 	case n.syncs.waiters <- struct{}{}:
 	case <-ctx.Done():
@@ -177,19 +155,6 @@ func (d deferringLog) Sync(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// watchSharedSync measures a sync for which clients wait at the gate, and warns if it hangs.
-func (n *Node) watchSharedSync(w *logWriter) (ended func(bytes int64)) {
-	began := clock.Monotonic()
-	warning := clock.AfterFunc(n.cfg.RequestTimeout, func() {
-		n.cfg.Logger.Warn("a disk sync hangs, and all replies wait for it: check the disk",
-			"waited", n.cfg.RequestTimeout)
-	})
-	return func(bytes int64) {
-		warning.Stop()
-		w.recordSynced(clock.Monotonic()-began, bytes)
 	}
 }
 

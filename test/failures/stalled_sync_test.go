@@ -1,11 +1,14 @@
 package failures
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/faultfs"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -56,4 +59,42 @@ func TestStalledSyncDelaysNoRead(t *testing.T) {
 	disk.Clear()
 	writers.Wait()
 	harness.WantGet(t, n.Plain, "written", "20")
+}
+
+// TestStalledSharedSync stalls the sync that a pipeline's writes share. The pipeline must time out, and other clients
+// must neither wait for it nor learn of its writes.
+func TestStalledSharedSync(t *testing.T) {
+	t.Parallel()
+	require.Root(t)
+	require.Available(t, faultfs.Available())
+	dir := t.TempDir()
+	disk := faultyDisk(t, filepath.Join(dir, "node-1", "data"))
+	n := harness.Start(t, localcluster.Options{Dir: dir, Nodes: 1, Shards: 1}).Nodes[0]
+	writer, reader := harness.Dial(t, n.Plain), harness.Dial(t, n.Plain)
+	harness.Do(t, reader, "SET", "n", 1)
+
+	disk.Set(faultfs.Faults{StallSyncs: true})
+	defer disk.Clear()
+	for _, args := range [][]any{{"INCR", "n"}, {"DBSIZE"}, {"SET", "new", 1}, {"SCAN", 0}, {"INCR", "n"}} {
+		if err := writer.Send(args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := writer.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for writer.Pending() > 0 {
+		if got, err := writer.Receive(ctx); !errors.Is(err, &katakv.Error{Code: katakv.CodeUnknown}) || ctx.Err() != nil {
+			t.Fatalf("got %v, %v, want UNKNOWN while the disk hangs", got, err)
+		}
+		if value, keys := harness.Do(t, reader, "GET", "n").Text(), harness.Do(t, reader, "DBSIZE").Int; value != "1" || keys != 1 {
+			t.Fatalf("got the value %s and %d keys before the sync", value, keys)
+		}
+	}
+	disk.Clear()
+	if got := harness.Do(t, writer, "INCR", "n").Int; got != 4 {
+		t.Errorf("got %d after the stall, want 4", got)
+	}
 }

@@ -29,7 +29,7 @@ func TestSyncEverySecond(t *testing.T) {
 var betweenWrites = map[string]string{
 	"DBSIZE": ":", "KEYS n": "*1\r\n", "SCAN 0": "*2\r\n", "RANDOMKEY": "$", "TIME": "*2\r\n",
 	"INFO clients": "connected_clients", "CLIENT INFO": "addr=", "CONFIG GET maxmemory": "maxmemory",
-	"HELLO 2": "version", "RESET": "+RESET", "SCRIPT LOAD return": "$40\r\n", "FT.SEARCH ix *": "*1\r\n:0\r\n",
+	"HELLO 2": "version", "RESET": "+RESET", "SCRIPT LOAD return": "$40\r\n",
 
 	"TIME; WAITAOF 1 0 0":                                 "*2\r\n:1\r\n:0\r\n",
 	"WATCH n; MULTI; SET a 1; EXEC":                       "*1\r\n+OK\r\n",
@@ -42,19 +42,17 @@ var betweenWrites = map[string]string{
 	"SELECT 3; SET a 1; FLUSHDB; SELECT 0":                "+OK\r\n+OK\r\n+OK\r\n+OK\r\n",
 	"CLIENT REPLY SKIP; GET; ECHO answered":               "answered",
 	"SUBSCRIBE c; UNSUBSCRIBE":                            "unsubscribe",
+	"SET m 1; MOVE m 4; SELECT 4; GETDEL m; SELECT 0":     "$1\r\n1\r\n",
+	"PUBLISH c m; TIME":                                   ":0\r\n",
 	"KATA JOURNEY GET n":                                  "steps",
 }
 
 func TestPipelinesShareASync(t *testing.T) {
 	s := newServer(t)
 	s.start("")
-	s.want("FT.CREATE ix PREFIX 1 doc SCHEMA n NUMERIC => OK")
 	const rounds = 20
+	const most = 2 // the pipeline's sync, and that of logSyncs
 	for between, want := range betweenWrites {
-		most := 2 // the pipeline's sync, and that of logSyncs
-		if strings.Contains(between, "FLUSHDB") {
-			most += rounds / 4 // every few range deletions, the engine writes its memtable and syncs the log first
-		}
 		// The node also syncs for other reasons, so the best attempt counts.
 		harness.Eventually(t, func() error {
 			before := s.logSyncs()
@@ -68,6 +66,21 @@ func TestPipelinesShareASync(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+// TestSharedSyncEndsForAppliedState has the commands that cannot read unsynced writes, and must wait for them.
+func TestSharedSyncEndsForAppliedState(t *testing.T) {
+	s := newServer(t)
+	s.start("")
+	for read, want := range map[string]string{
+		"FT.SEARCH ix @n:[2,2] NOCONTENT": "*2\r\n:1\r\n", "MULTI; FT.SEARCH ix @n:[2,2] NOCONTENT; EXEC": "*2\r\n:1\r\n",
+		"INFO keyspace": "db0:keys=2,", "MULTI; INFO keyspace; EXEC": "db0:keys=2,",
+	} {
+		s.want("FLUSHALL => OK\nFT.CREATE ix PREFIX 1 doc SCHEMA n NUMERIC => OK")
+		if got := s.exchange("HSET doc1 n 1; TIME; HSET doc2 n 2;" + read + "; DEL doc2"); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", read, got, want)
+		}
 	}
 }
 

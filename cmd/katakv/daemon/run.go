@@ -132,7 +132,9 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			SyncGate: n.SyncGate,
+		}
+		if cfg.Sync == node.SyncAlways {
+			port.Confirm = n.Confirm
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -152,7 +154,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
-		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, SyncGate: n.SyncGate,
+		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),

@@ -121,9 +121,12 @@ func (c *Caller) Complete(calls []router.Call, order router.Order) {
 		}
 	}
 	if order.AcrossShards() && pipeline.Interrupted(calls) {
-		c.interruptedUntil = c.Now().Add(maxInterruption)
+		c.Interrupt()
 	}
 }
+
+// Interrupt refuses the writes that follow a failed one.
+func (c *Caller) Interrupt() { c.interruptedUntil = c.Now().Add(maxInterruption) }
 
 // Interrupted reports whether writes are refused because an earlier one has failed.
 func (c *Caller) Interrupted() bool {

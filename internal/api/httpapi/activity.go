@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 // ActivityPath is the path of the cluster's hot keys, big keys, busiest clients and slow commands.
@@ -40,6 +41,19 @@ func (x *exchange) serveActivity() *Problem {
 	_ = http.NewResponseController(x.w).SetWriteDeadline(clock.Wall().Add(x.api.config.Stall))
 	_ = json.NewEncoder(x.w).Encode(summary) // an error means that the client has gone
 	return nil
+}
+
+// metered runs an operation, and reports it to the activity hub (hot keys, slow commands, MONITOR) as the equivalent
+// Redis commands. run fills in the reply of its only call.
+func (x *exchange) metered(op command.Operation, run func([]router.Call)) *router.Call {
+	op.DB = x.database
+	calls := []router.Call{{Operation: op}}
+	meter := dispatch.NewMeter(x.api.config.Activity, meteredExchange{x}, clock.Wall)
+	var tally dispatch.Tally
+	meter.PickCall(&tally, &op, op.Args, 0)
+	run(calls)
+	meter.Finish(&tally, calls)
+	return &calls[0]
 }
 
 // meteredExchange is a request as a [dispatch.Port].

@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -79,8 +78,6 @@ type Config struct {
 	DrainedCut func(context.Context) (cuts.Cut, error)
 	// Search executes the FT.* commands. Without it, the search routes are refused.
 	Search Searcher
-	// SyncGate is the node's; it may be nil.
-	SyncGate *sharedsync.Gate
 }
 
 // withDefaults replaces zero values by defaults. It panics without a backend, or if the memory budget cannot hold one

@@ -103,25 +103,9 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 		return &router.Call{Operation: op, Reply: command.ErrorReply(errStopping)}
 	default:
 	}
-	return x.perform(op, func(calls []router.Call) {
+	return x.metered(op, func(calls []router.Call) {
 		x.run(calls, dispatch.Options{Read: x.consistency, User: x.user, Journey: x.journey})
 	})
-}
-
-// perform executes an operation by calling run, which fills in the reply. It keeps the statistics, and returns when the
-// reply may be sent.
-func (x *exchange) perform(op command.Operation, run func([]router.Call)) *router.Call {
-	op.DB = x.database
-	calls := []router.Call{{Operation: op}}
-	meter := dispatch.NewMeter(x.api.config.Activity, meteredExchange{x}, clock.Wall)
-	var tally dispatch.Tally
-	meter.PickCall(&tally, &op, op.Args, 0)
-	run(calls)
-	meter.Finish(&tally, calls)
-	if err := x.api.config.SyncGate.Await(x.r.Context()); err != nil {
-		return &router.Call{Operation: op, Reply: command.ErrorReply(err)}
-	}
-	return &calls[0]
 }
 
 func (x *exchange) run(calls []router.Call, options dispatch.Options) {

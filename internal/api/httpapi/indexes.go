@@ -46,7 +46,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
 	call.Database, call.User, call.AwaitCapacity = x.database, x.user, x.awaitCapacity
-	reply := x.perform(command.Operation{Spec: call.Spec, Args: call.Args}, func(calls []router.Call) {
+	reply := x.metered(command.Operation{Spec: call.Spec, Args: call.Args}, func(calls []router.Call) {
 		calls[0].Reply = x.api.config.Search.Execute(x.r.Context(), call)
 	}).Reply
 	switch size, limit := reply.Bytes(), x.api.config.MaxMemoryBytes; {

@@ -21,7 +21,7 @@ import (
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
 	resumed := r.awaitPause(true)
-	if resumed && r.sharedWrite != nil && r.tryWithoutWaiting(op, e) {
+	if resumed && r.shared != nil && r.tryWithoutWaiting(op, e) {
 		return
 	}
 	if !resumed || r.deliver(r.outgoing(r.W.Bytes())) != nil {
@@ -72,7 +72,7 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 	}
 	waits := op.Wait != nil
 	op.Wait, r.caller.RetryWrites = nil, true
-	call := r.runAlone([]router.Call{{Operation: op, Tracked: r.push.TracksReads()}}, nil, e, r.caller.Run)
+	call := r.runAlone([]router.Call{{Operation: op, Tracked: r.push.TracksReads()}}, nil, e, r.runBatch)
 	if waits && call.Reply.NoElements() {
 		return false
 	}

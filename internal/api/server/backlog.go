@@ -70,15 +70,10 @@ func (b *backlog) drop() {
 // commands into the backlog meanwhile. Otherwise a client that sends its whole pipeline before reading would deadlock
 // with the server.
 func (c *conn) deliver(replies []byte) error {
+	c.endSharedSync(nil)
 	c.writing.Store(false)
 	if c.withheld != nil {
 		replies, c.withheld = append(c.withheld, replies...), nil
-	}
-	if len(replies) > 0 || c.sharedWrite != nil {
-		if err := c.awaitDurable(); err != nil {
-			c.net.abort() // a later reply must not take the place of these
-			return err
-		}
 	}
 	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {

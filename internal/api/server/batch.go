@@ -272,18 +272,20 @@ func (c *conn) execute(w *workspace) bool {
 // must end.
 func (c *conn) writeBatch(w *workspace) (connected bool) {
 	queue, failed, connected := w.deferred, false, true
-	sendIfFull := func() {
+	sendIfFull := func(nextCall int) {
 		if !connected {
 			w.writer.Reset()
-		} else if w.writer.Len() >= c.replies.small && !c.spill(w) {
-			connected = c.flush(w)
-			c.replies.releaseSent()
+		} else if len(c.withheld)+w.writer.Len() >= c.replies.small {
+			if failed = !c.endSharedSync(w.calls[nextCall:]) || failed; !c.spill(w) {
+				connected = c.flush(w)
+				c.replies.releaseSent()
+			}
 		}
 	}
 	answerBefore := func(call int) {
 		for ; len(queue) > 0 && queue[0].before == call; queue = queue[1:] {
 			c.answerDeferred(w, &queue[0], failed)
-			sendIfFull()
+			sendIfFull(call)
 		}
 	}
 	// The messages that belong to applied writes are published even if the client has gone.
@@ -301,7 +303,7 @@ func (c *conn) writeBatch(w *workspace) (connected bool) {
 		c.absorb(call)
 		c.writeCall(w, w.topology, i)
 		call.Reply = command.Reply{} // it was written: release its memory before the others are
-		sendIfFull()
+		sendIfFull(i + 1)
 	}
 	answerBefore(len(w.calls))
 	return connected
@@ -353,13 +355,16 @@ func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 
 // writeCall writes the reply to the i-th call of the batch.
 func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
-	before := c.outbox.Len() + w.writer.Len()
+	before, result := c.outbox.Len()+w.writer.Len(), w.writer.Len()
 	if call := &w.calls[i]; call.Multi != router.NoMulti {
-		c.writeMulti(w, &call.Reply, topology)
+		result = c.writeMulti(w, &call.Reply, topology)
 	} else {
 		c.writeAnswer(w.writer, topology, call, w.envelopes[i])
 	}
 	c.recordEncoded(w.writer, &w.calls[i], clientArgs(&w.calls[i]), c.outbox.Len()+w.writer.Len()-before)
+	if c.shared.effects() > 0 {
+		c.withhold(w.writer, result)
+	}
 }
 
 // endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a

@@ -21,7 +21,6 @@ import (
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -124,8 +123,8 @@ type Config struct {
 	// write is synced before it is acknowledged.
 	AwaitSync func(context.Context) error
 	SyncMode  func() string
-	// SyncGate is the node's; it may be nil.
-	SyncGate *sharedsync.Gate
+	// Confirm is [router.Provisional.Confirm]. If it is nil, only the writes of one batch share a sync.
+	Confirm func(context.Context, *router.Provisional) *katakv.Error
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

@@ -39,8 +39,8 @@ type conn struct {
 	replies    replyShare
 	// outbox has the output that precedes what is in the workspace's writer.
 	outbox spool.Outbox
-	// sharedWrite is the first write of a shared sync, whose time the statistics give to it; nil: there is none.
-	sharedWrite *router.Call
+	// shared is nil unless the connection accepts provisional replies.
+	shared *sharedSync
 	// withheld has output that waits for the shared sync, and precedes all other.
 	withheld []byte
 	// hasReadDeadline is set while the socket has a read deadline.
@@ -314,6 +314,7 @@ func (c *conn) answer() bool {
 			c.handleControl(w, topology)
 			c.replies.unwritten = 0
 		case errors.Is(err, resp.ErrIncomplete):
+			c.endSharedSync(nil) // first, since it may interrupt the pipeline
 			c.endInterruption()
 			return c.flush(w)
 		case err != nil:
@@ -323,7 +324,7 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		if w.writer.Len() >= c.replies.small && !c.flush(w) {
+		if len(c.withheld)+w.writer.Len() >= c.replies.small && !c.flush(w) {
 			return false
 		}
 		c.replies.release()
@@ -361,6 +362,7 @@ func (c *conn) close() {
 	if !c.handedOver {
 		_ = c.net.Close()
 	}
+	c.endSharedSync(nil) // for its messages
 	c.writing.Store(false)
 	c.transaction.end()
 	c.push.Close(lingerTimeout)
@@ -368,9 +370,6 @@ func (c *conn) close() {
 	c.inputShare = 0
 	c.backlog.drop()
 	c.outbox.Release()
-	if c.sharedWrite != nil {
-		_ = c.awaitDurable() // nothing is sent any more
-	}
 }
 
 // staleInput is how long commands may wait for earlier ones of their connection before the server checks whether the

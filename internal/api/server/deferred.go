@@ -4,7 +4,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -71,7 +70,5 @@ func (c *conn) answerDeferred(w *workspace, d *deferred, failed bool) {
 
 // publishMessages sends the messages that scripts have left in a reply; see [router.Call.KeepsMessages].
 func (c *conn) publishMessages(reply *command.Reply) {
-	reply.TakePublished(func(channel, data []byte, sharded bool) {
-		c.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
-	})
+	reply.TakePublished(c.publishMessage)
 }

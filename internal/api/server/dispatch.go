@@ -60,6 +60,7 @@ func runsApart(call *router.Call) bool {
 
 // run executes a range of the calls of w in order, and fills in their replies.
 func (c *conn) run(w *workspace, from, to int) {
+	defer c.limitSharedSync(w.calls[from:])
 	admitted := c.replies.awaitCapacity(w.calls[from:to])
 	for from < to {
 		err, end := errUnread, to
@@ -73,8 +74,9 @@ func (c *conn) run(w *workspace, from, to int) {
 		if err != nil {
 			c.caller.Refuse(batch, err)
 		} else {
-			c.shareSyncBetween(batch.Calls, w.calls[from+len(batch.Calls):to])
-			c.caller.Run(c.server.ctx, batch)
+			c.shareSyncBetween(batch.Calls, w.calls[from+len(batch.Calls):to], w.topology)
+			w.publishes = w.publishes || c.shared != nil
+			c.runBatch(c.server.ctx, batch)
 		}
 		if w.asksFrequency {
 			c.estimateFrequencies(batch.Calls)
@@ -104,7 +106,7 @@ func (c *conn) finishBatch(w *workspace) {
 }
 
 // runAlone executes the request as one call, or with atomic as a cross-shard transaction of several, and returns the
-// result. run is [dispatch.Caller.Run], or wraps it. [request.finish] keeps the statistics.
+// result. run executes the batch. [request.finish] keeps the statistics.
 func (r *request) runAlone(
 	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, router.Batch),
 ) *router.Call {
@@ -134,6 +136,7 @@ func (r *request) runAlone(
 		batch.FoldInto(&calls[0])
 		r.replies.hold(&calls[0].Reply)
 	}
+	r.limitSharedSync(calls)
 	r.reads.recordServed(&calls[0])
 	return &calls[0]
 }
@@ -145,7 +148,7 @@ func (r *request) runAtomically(calls []router.Call, atomic *router.Atomic, e en
 		r.closing = true
 		return failedCall(errStopping)
 	}
-	return r.runAlone(calls, atomic, e, r.caller.Run)
+	return r.runAlone(calls, atomic, e, r.runBatch)
 }
 
 func failedCall(err *katakv.Error) *router.Call { return &router.Call{Reply: command.ErrorReply(err)} }
@@ -153,7 +156,8 @@ func failedCall(err *katakv.Error) *router.Call { return &router.Call{Reply: com
 // Forward executes operations whose replies a handler uses itself. They run in parallel, and are never redirected. It
 // implements [fanout.Conn].
 func (r *request) Forward(calls []router.Call) {
-	r.caller.Run(r.server.ctx, r.caller.Batch(calls, &dispatch.Options{}))
+	r.runBatch(r.server.ctx, r.caller.Batch(calls, &dispatch.Options{}))
+	r.limitSharedSync(calls)
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards

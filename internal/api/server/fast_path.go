@@ -101,8 +101,7 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 // sendNow sends the replies of an executed batch without blocking, as far as they are small and fit into the socket's
 // buffer. It returns false if calls or unsent bytes are left in w.
 func (c *conn) sendNow(w *workspace) bool {
-	if replyMemory(w.calls) > c.replies.small || c.outbox.InUse() || !c.server.config.SyncGate.Open() ||
-		!c.writeSmall(w) {
+	if replyMemory(w.calls) > c.replies.small || c.outbox.InUse() || !c.writeSmall(w) {
 		return false
 	}
 	sent := c.net.WriteNow(w.writer.Bytes())

@@ -185,9 +185,6 @@ func (m *migration) send(keys []dumpedKey) (changed []dumpedKey, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	if err := m.server.config.SyncGate.Await(m.server.ctx); err != nil {
-		return nil, err
-	}
 	if m.other == nil {
 		if m.other, err = m.connect(); err != nil {
 			return nil, m.recordError(err)

@@ -185,6 +185,9 @@ func register[C any](commands control.Handlers[C], of func(*request) C) {
 // handleControl answers the command that has ended a batch: a control command, which the server answers itself, any
 // command inside MULTI, or a data command that must run alone, such as BLPOP.
 func (c *conn) handleControl(w *workspace, topology *router.Topology) {
+	if c.shared != nil && c.needsConfirmation(w, topology) {
+		c.endSharedSync(nil)
+	}
 	// EXEC and data commands check for a write pause later.
 	writes := handlers[w.control] != nil && c.hasEffectNow(w.control)
 	if !w.control.Flags.Has(command.SpecWhilePaused) && !c.awaitPause(writes) {
@@ -217,12 +220,15 @@ func (c *conn) newRequest(w *workspace, q queuedCommand, topology *router.Topolo
 
 // answerWith runs a handler unless the permission was revoked, and counts the request.
 func (r *request) answerWith(handler func(*request)) {
-	args, written := r.Args, r.W.Len()
+	args, written, effects := r.Args, r.W.Len(), r.shared.effects()
 	if !r.rejectedAfterWait() {
 		handler(r)
 	}
 	// The handler may have flushed the writer, which is then shorter than before.
 	r.finish(args, r.W.Bytes()[min(written, r.W.Len()):])
+	if r.shared.effects() > effects {
+		r.withhold(r.W, written)
+	}
 }
 
 // skip refuses a command that would overtake a failed write of its pipeline.

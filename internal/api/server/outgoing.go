@@ -56,7 +56,7 @@ func (c *conn) outgoing(written []byte) []byte {
 
 // deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
 func (c *conn) deliverSoon(replies []byte) {
-	if c.sharedWrite != nil && len(c.withheld)+len(replies) < c.replies.small {
+	if c.shared != nil && len(c.withheld)+len(replies) < c.replies.small {
 		c.withheld = append(c.withheld, replies...)
 		return
 	}
@@ -114,8 +114,8 @@ func headerNumber(line []byte) int {
 // SendPartial sends the part of a long reply that the handler has written so far, to bound its memory. It returns false
 // if the connection must end.
 func (r *request) SendPartial() bool {
-	if r.replyMode.skip || r.push.Active() {
-		return true // only a whole reply can be skipped, and a pushed message must not land inside one
+	if r.replyMode.skip || r.shared != nil || r.push.Active() {
+		return true // only a whole reply can be skipped or withheld, and a pushed message must not land inside one
 	}
 	return r.sendWritten()
 }

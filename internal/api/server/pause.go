@@ -48,7 +48,8 @@ func (p *pauses) active() bool {
 // the server stops.
 func (c *conn) awaitPause(writes bool) bool {
 	for {
-		c.writing.Store(writes) // before the check: either CLIENT PAUSE waits for the write, or it sees the pause
+		// Before the check: either CLIENT PAUSE waits for the write, or it sees the pause.
+		c.writing.Store(writes || c.shared != nil)
 		p := c.server.pauses.current.Load()
 		if p == nil || !p.all && !writes {
 			return true
@@ -58,6 +59,7 @@ func (c *conn) awaitPause(writes bool) bool {
 			c.server.pauses.current.CompareAndSwap(p, nil) // opens the fast path again
 			return true
 		}
+		c.endSharedSync(nil)
 		c.writing.Store(false)
 		c.status.block(true)
 		select {

@@ -85,8 +85,8 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 }
 
 // writeMulti writes the replies for the next transaction that addMulti has packed into one call, as if its commands had
-// arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC.
-func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
+// arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC. It returns where that begins.
+func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) (result int) {
 	queued := w.multis[0]
 	w.multis = w.multis[1:]
 	r := c.newRequest(w, queuedCommand{execSpec, execArgs}, topology)
@@ -94,11 +94,12 @@ func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.T
 	for range queued {
 		r.W.SimpleString("QUEUED")
 	}
-	if reply.Kind == command.ReplyError {
+	if result = r.W.Len(); reply.Kind == command.ReplyError {
 		control.WriteError(r.W, topology, reply.Err)
-		return
+	} else {
+		r.writeExecuted(queued, reply, topology, nil)
 	}
-	r.writeExecuted(queued, reply, topology, nil)
+	return result
 }
 
 var multiArgs, execArgs = [][]byte{[]byte("MULTI")}, [][]byte{[]byte("EXEC")}

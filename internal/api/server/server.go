@@ -104,7 +104,7 @@ func New(config Config) *Server {
 	s.pubsub = &pubsub.Port{
 		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Refusals: config.Refusals,
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
-		CountSent: s.recorder.CountSent, Find: s.findClient, SyncGate: config.SyncGate,
+		CountSent: s.recorder.CountSent, Find: s.findClient,
 		QueuedReplyBytes: queuedFlushes * smallReplyBytes(s.unread),
 	}
 	return s

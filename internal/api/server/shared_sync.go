@@ -1,22 +1,53 @@
 package server
 
 import (
+	"context"
 	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// The writes of one batch share a sync anyway. On a lone node, those of consecutive batches and control commands do so
-// too, from the first of them until the connection sends replies; see package sharedsync. That can delay other clients,
-// so it begins only if it saves a sync.
+// The writes of one batch share a sync anyway. On a lone node with one shard, those of consecutive batches and control
+// commands do so too: the connection continues with provisional replies, and withholds them until it has confirmed that
+// the writes are durable. See [router.Provisional].
+
+// sharedSync is the state of a connection from the first such write until the confirmation.
+type sharedSync struct {
+	router.Provisional
+	// first is the write to which the statistics give the time of the sync.
+	first router.Call
+	// replies are the parts of [conn.withheld] that become errors if the confirmation fails.
+	replies []span
+	// messages are published if it succeeds.
+	messages     []message
+	messageBytes int
+}
+
+type span struct{ start, end int }
+
+type message struct {
+	channel, data []byte
+	sharded       bool
+}
+
+// effects counts the results that need the confirmation. s may be nil.
+func (s *sharedSync) effects() int {
+	if s == nil {
+		return 0
+	}
+	return s.Answers + len(s.messages)
+}
 
 // shareSyncAround begins a shared sync if the control command that has ended a batch separates two writes, or is one of
 // them.
 func (c *conn) shareSyncAround(w *workspace) {
-	if w.control == nil || !c.mayBeginSharedSync() {
+	if w.control == nil || !c.mayBeginSharedSync(w.topology) || c.needsConfirmation(w, w.topology) {
 		return
 	}
 	before, itself := router.AnyWrites(w.calls), mayWrite(w.control)
@@ -33,21 +64,21 @@ func (c *conn) shareSyncAround(w *workspace) {
 }
 
 // shareSyncBetween begins a shared sync if calls that must run one after the other both write.
-func (c *conn) shareSyncBetween(first, rest []router.Call) {
-	if c.mayBeginSharedSync() && router.AnyWrites(first) && router.AnyWrites(rest) {
+func (c *conn) shareSyncBetween(first, rest []router.Call, topology *router.Topology) {
+	if len(rest) > 0 && c.mayBeginSharedSync(topology) && router.AnyWrites(first) && router.AnyWrites(rest) {
 		c.beginSharedSync(first)
 	}
 }
 
-func (c *conn) mayBeginSharedSync() bool {
-	return c.sharedWrite == nil && c.server.config.SyncGate.Available()
+func (c *conn) mayBeginSharedSync(t *router.Topology) bool {
+	return c.shared == nil && c.server.config.Confirm != nil && !c.outbox.InUse() &&
+		t.Map != nil && len(t.Map.Nodes) == 1 && !t.Sharded() && !t.Map.Settings.Closed()
 }
 
 // beginSharedSync begins a shared sync with the first write among calls, or with a control command.
 func (c *conn) beginSharedSync(calls []router.Call) {
 	first := max(0, slices.IndexFunc(calls, func(call router.Call) bool { return call.Operation.Writes() }))
-	c.sharedWrite = &router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}
-	c.server.config.SyncGate.Begin()
+	c.shared = &sharedSync{first: router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}}
 }
 
 // mayWrite reports whether a command may add to the log, also by storing a script or as the prefix of another command.
@@ -66,14 +97,87 @@ func (c *conn) writeMayFollow() bool {
 	return c.parser.Pending() // an inline command
 }
 
-// awaitDurable must precede all output. It ends the connection's shared sync, or else waits for those of others.
-func (c *conn) awaitDurable() *katakv.Error {
-	write := c.sharedWrite
-	if write == nil {
-		return c.server.config.SyncGate.Await(c.server.ctx)
+// needsConfirmation reports whether the control command of w cannot be part of a shared sync.
+func (c *conn) needsConfirmation(w *workspace, topology *router.Topology) bool {
+	switch spec := w.control; {
+	case c.endsTransaction(spec, w.controlArgs): // an error in place of its reply would hide what SELECT has done
+		return slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool {
+			return !q.runsOnShards() && (!q.spec.StaysInBatch() || q.spec.Flags.Has(command.SpecRunsWhenParsed))
+		})
+	case spec.Flags.Has(command.SpecWhileSubscribed) && !spec.StaysInBatch():
+		// Earlier messages and keyspace events belong to the subscriptions before this command.
+		return c.shared != nil && len(c.shared.messages) > 0 || topology.Map.Settings.KeyspaceEvents != 0
+	case spec.FullName() == "info":
+		return monitoring.CountsKeys(w.controlArgs)
+	default:
+		return spec.NeedsDurableWrites()
 	}
-	c.sharedWrite = nil
-	err := c.server.config.SyncGate.End(c.server.ctx)
-	c.meter.Finish(&dispatch.Tally{Args: clientArgs(write), OnlyTime: true}, []router.Call{*write})
-	return err
+}
+
+// runBatch is [dispatch.Caller.Run] as a part of the connection's shared sync, if it has one.
+func (c *conn) runBatch(ctx context.Context, batch router.Batch) {
+	if c.shared != nil {
+		batch.Provisional, batch.Read = &c.shared.Provisional, katakv.Consistency{}
+		for i := range batch.Calls {
+			batch.Calls[i].KeepsMessages = true
+		}
+	}
+	c.caller.Run(ctx, batch)
+}
+
+// limitSharedSync ends a shared sync that has failed, or cannot withhold the replies of calls in a small buffer.
+func (c *conn) limitSharedSync(calls []router.Call) {
+	if s := c.shared; s != nil && (s.Err != nil || router.AnySpooled(calls) || c.replies.excess ||
+		len(c.withheld)+s.messageBytes+replyMemory(calls) >= c.replies.small ||
+		slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })) {
+		c.endSharedSync(calls)
+	}
+}
+
+// withhold moves the replies in w to [conn.withheld]. The last one is provisional, and begins at position from.
+func (c *conn) withhold(w *resp.Writer, from int) {
+	if replies := c.outgoing(w.Bytes()); len(replies) > 0 {
+		c.withheld = append(c.withheld, replies...)
+		c.shared.replies = append(c.shared.replies, span{len(c.withheld) - (w.Len() - from), len(c.withheld)})
+	}
+	w.Reset()
+}
+
+// publishMessage sends a message once the writes before it are durable.
+func (c *conn) publishMessage(channel, data []byte, sharded bool) {
+	if s := c.shared; s != nil {
+		s.messages = append(s.messages, message{channel, data, sharded})
+		s.messageBytes += len(channel) + len(data)
+		return
+	}
+	c.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
+}
+
+// endSharedSync waits for the shared sync, if there is one. It must precede all output. If it fails, the provisional
+// replies become errors, also those of the calls that are not encoded yet, and the pipeline's later writes are refused.
+func (c *conn) endSharedSync(unencoded []router.Call) (ok bool) {
+	s := c.shared
+	if s == nil {
+		return true
+	}
+	c.shared = nil
+	err := c.server.config.Confirm(c.server.ctx, &s.Provisional)
+	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
+	if err == nil {
+		for _, m := range s.messages {
+			c.publishMessage(m.channel, m.data, m.sharded)
+		}
+		return true
+	}
+	c.caller.Interrupt()
+	c.caller.Refuse(router.Batch{Calls: unencoded}, err)
+	c.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), err)
+	w, kept := resp.NewWriter(nil, c.protocol), 0
+	for _, reply := range s.replies {
+		w.Raw(c.withheld[kept:reply.start])
+		w.Error(err.Error())
+		kept = reply.end
+	}
+	c.withheld = append(w.Bytes(), c.withheld[kept:]...)
+	return false
 }

@@ -7,31 +7,70 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 )
 
-// slowLog is a Raft log whose syncs take a second each. No other time passes.
-type slowLog struct{ syncs atomic.Int64 }
+// slowLog is a backend that answers provisionally, and whose shared syncs take a second each. No other time passes.
+type slowLog struct {
+	*fakeBackend
+	syncs, published atomic.Int64
+	hangs            atomic.Bool
+}
 
-func (*slowLog) MayDefer() bool { return true }
-func (*slowLog) Synced() bool   { return true }
+func (l *slowLog) Run(ctx context.Context, batch router.Batch) {
+	if l.fakeBackend.Run(ctx, batch); batch.Provisional != nil {
+		batch.Provisional.Answers++
+	}
+}
 
-func (l *slowLog) Sync(context.Context) error {
-	l.syncs.Add(1)
+func (l *slowLog) Publish(channels.Kind, []byte, []byte) int {
+	l.published.Add(1)
+	return 0
+}
+
+func (l *slowLog) confirm(context.Context, *router.Provisional) *katakv.Error {
+	if l.syncs.Add(1); l.hangs.Load() {
+		return katakv.Errorf(katakv.CodeUnknown, "sync")
+	}
 	return nil
 }
 
 func connectWithSlowLog(t *testing.T) (*testClient, *slowLog) {
 	t.Helper()
 	log := new(slowLog)
-	n := startNode(t, router.Forward, func(c *server.Config, _ *fakeBackend) {
-		c.SyncGate = sharedsync.New(log, clock.Monotonic)
+	n := startNode(t, router.Forward, func(c *server.Config, backend *fakeBackend) {
+		log.fakeBackend, c.Backend, c.Confirm = backend, log, log.confirm
+		backend.setTopology(router.NewTopology(1, fakeMap([]string{c.Listener.Addr().String()}, 1), noLeader))
 		c.Now = func() time.Time { return time.Unix(log.syncs.Load(), 0) }
 	})
 	return connect(t, n.address()), log
+}
+
+func TestFailedSharedSyncRevealsNothing(t *testing.T) {
+	c, log := connectWithSlowLog(t)
+	c.doAll("SETRANGE long 100000 x")
+	log.hangs.Store(true)
+	short := strings.NewReplacer("-UNKNOWN sync", "unknown", "-"+pipeline.ErrSkipped.Error(), "skipped")
+	for commands, want := range map[string]string{
+		"INCR a; READWRITE; SELECT 0; DBSIZE; PUBLISH c m; INCR a":    "unknown +OK +OK unknown unknown unknown",
+		"INCR a; READWRITE; MULTI; INCR a; PUBLISH c m; EXEC; PING":   "unknown +OK +OK +QUEUED +QUEUED unknown +PONG",
+		"INCR a; WATCH a; MULTI; INCR a; EXEC":                        "unknown unknown +OK +QUEUED unknown",
+		"INCR a; READWRITE; EVAL redis.call('publish','c','m') 0":     "unknown +OK unknown",
+		"INCR a; READWRITE; GET long; READWRITE; INCR a; PUBLISH c m": "unknown +OK unknown +OK skipped skipped",
+		"INCR a; READWRITE; MIGRATE 127.0.0.1 1 a 0 1":                "unknown +OK skipped",
+	} {
+		if got := short.Replace(c.doAll(commands)); got != want || log.published.Load() > 0 {
+			t.Errorf("%s: got %.200s and %d messages, want %s", commands, got, log.published.Load(), want)
+		}
+	}
+	log.hangs.Store(false)
+	if c.doAll("INCR a; READWRITE; PUBLISH c m; EVAL redis.call('publish','c','m') 0"); log.published.Load() != 2 {
+		t.Errorf("got %d messages after a sync, want 2", log.published.Load())
+	}
 }
 
 func TestSyncIsSharedOnlyIfThatSavesOne(t *testing.T) {

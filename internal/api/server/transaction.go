@@ -221,7 +221,7 @@ func (r *request) watch() {
 	}
 	// The reads need no order, because EXEC validates the revisions.
 	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), router.Unordered, envelope{}, r.Topology)
-	r.caller.Run(r.server.ctx, r.caller.Batch(calls, &o))
+	r.runBatch(r.server.ctx, r.caller.Batch(calls, &o))
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {

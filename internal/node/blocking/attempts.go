@@ -159,7 +159,8 @@ func (s *streamRead) learnLastIDs(ctx context.Context) bool {
 	// A new entry wakes all XREAD clients of a stream, and they return together. So untraced strong reads of the same
 	// streams share one query.
 	var answers []command.Reply
-	if call.Operation.Writes() || s.batch.Read.Level != katakv.LevelStrong || s.batch.Journey != nil {
+	if call.Operation.Writes() || s.batch.Read.Level != katakv.LevelStrong || s.batch.Journey != nil ||
+		s.batch.Provisional != nil {
 		answers, _ = s.execute.each(ctx, s.batch, questions)
 	} else {
 		answers = s.lastIDs.do(&call.Operation, func() []command.Reply {

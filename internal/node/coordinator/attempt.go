@@ -30,6 +30,8 @@ type attempt struct {
 	// appliedEarly is set if the other participants apply their writes without waiting for the primary's decision.
 	// followed is [Transaction.Followed].
 	appliedEarly, followed bool
+	// provisional is [Transaction.Provisional].
+	provisional bool
 	// steps are those that the shards have to take in this phase; see finish.go. They are sent again at retryAt.
 	phase   phase
 	steps   []slotStep
@@ -101,7 +103,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 	c.number++
 	c.stats.Unfinished++
 	a := &attempt{
-		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)),
+		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)), provisional: t.Provisional,
 		transaction: t, locking: locking, began: c.boot, participants: make([]participant, len(t.shares)),
 	}
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}

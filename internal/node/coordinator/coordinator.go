@@ -26,6 +26,8 @@ type Transaction struct {
 	Reserved bool
 	// Alone keeps the transaction from being merged or grouped with others; see merge.go and group.go.
 	Alone bool
+	// Provisional is set if the caller confirms by itself that the prepares are durable. It implies Alone.
+	Provisional bool
 	// Division, unless nil, is that of Commands and Watched. It requires Alone.
 	Division *Division
 	// Caller is opaque data of the code that has started the transaction.
@@ -74,6 +76,13 @@ type Request struct {
 	MayWait bool
 
 	attempt *attempt
+}
+
+// Provisional reports whether the answers may come before the operations are durable. That is so for the prepares of a
+// [Transaction.Provisional], and for the steps that apply it, which a takeover would repeat. An abort must be durable,
+// or a takeover could commit what the client was told has failed.
+func (r *Request) Provisional() bool {
+	return r.attempt.provisional && (r.attempt.phase == preparing || r.attempt.phase == applying)
 }
 
 // Awaited returns the transaction whose client waits for the replies, or nil.

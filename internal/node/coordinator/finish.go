@@ -91,7 +91,7 @@ func (c *Coordinator) commitEarly(a *attempt) {
 	}
 	c.stats.Committed += a.size
 	// If another transaction on these keys is expected, the steps wait briefly to share log entries with its prepares.
-	a.followed = a.transaction.Followed
+	a.followed = a.transaction.Followed && !a.provisional // those share a sync anyway
 	c.committed(a)
 	a.phase, a.steps = applying, []slotStep{{a.id, a.participants[0].slot, txn.StepCommit}}
 	c.sendToOthers(a, step)

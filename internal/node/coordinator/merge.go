@@ -19,7 +19,7 @@ const maxMergedBytes = 1 << 20
 // zero if it must commit alone. To share an attempt it must use only the keys that it names, which excludes scripts,
 // and it must have no request id or reservations.
 func (t *Transaction) sharedBytes() (n int) {
-	if t.Alone || t.Reserved || t.Idempotent != nil ||
+	if t.Alone || t.Provisional || t.Reserved || t.Idempotent != nil ||
 		slices.ContainsFunc(t.Watched, func(w txn.WatchedIn) bool { return w.AllKeys }) {
 		return 0
 	}

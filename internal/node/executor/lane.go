@@ -103,8 +103,9 @@ func (l *Lane) begin() {
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single
 	}
-	// The workspace caches the keys of earlier groups, so it is replaced only if the settings have changed.
-	if l.workspace == nil || limits != l.limits {
+	// The workspace caches the keys of earlier groups, so it is replaced only if the settings have changed, or if
+	// the member's own pipeline may just have changed its keys.
+	if l.workspace == nil || limits != l.limits || l.members[0].batch.Provisional.Pending() {
 		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
 	l.reserve(func() {
@@ -204,7 +205,7 @@ func (l *Lane) sendCalls(calls []router.Call, atomic *router.Atomic, then func()
 	l.out = &router.Batch{Mode: router.Forward, Calls: calls, Atomic: atomic, Client: clients(l.members)}
 	l.out.Urgent = l.reservation.Priority == txn.LongReservation
 	if len(l.members) == 1 {
-		l.out.Journey = l.members[0].batch.Journey
+		l.out.Journey, l.out.Provisional = l.members[0].batch.Journey, l.members[0].batch.Provisional
 	}
 }
 

@@ -17,6 +17,12 @@ import (
 var errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
 	"with commands like RENAME whose keys are in several slots; nothing was changed: send the flush separately")
 
+// MayBeProvisional reports whether a batch may be submitted with [router.Batch.Provisional]. It then cannot use the
+// local replica, which suits MOVE and COPY with their two keys, but would make a script run again for each key.
+func MayBeProvisional(batch *router.Batch) bool {
+	return len(batch.Calls) == 1 && keyspace.IsTransfer(&batch.Calls[0].Operation)
+}
+
 // Needed reports whether a batch must run in the executor instead of going to the router. That is the case for a
 // transaction with a command that cannot be divided among shards, such as RENAME across slots, or that may use
 // undeclared keys, such as a script.
@@ -101,7 +107,7 @@ type member struct {
 // prepares the special cases: SWAPDB, a request id, and a transaction packed into one command. A traced request and
 // SWAPDB are never grouped with others.
 func newMember(batch router.Batch, done func(), topology *router.Topology, now time.Duration) *member {
-	m := &member{batch: batch, done: done, arrived: now, alone: batch.Journey != nil}
+	m := &member{batch: batch, done: done, arrived: now, alone: batch.Journey != nil || batch.Provisional != nil}
 	m.Encoding = batch.Atomic.Encoding
 	m.Watched, m.Commands = batch.Atomic.Watched, make([]command.Operation, len(batch.Calls))
 	for i := range batch.Calls {

@@ -88,7 +88,8 @@ func (l *Lane) run() {
 // must be read from its leader. Stale data is safe, because the commit validates every read. After several conflicts
 // there is no such function, since the local replicas may lag far behind, unless their shards are reserved.
 func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
-	if snapshot == nil || l.conflicts > maxLocalConflicts && l.reservation.applied == nil {
+	if snapshot == nil || l.conflicts > maxLocalConflicts && l.reservation.applied == nil ||
+		l.members[0].batch.Provisional.Pending() {
 		return nil
 	}
 	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*layout.Meta)

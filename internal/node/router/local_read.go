@@ -60,7 +60,8 @@ const leasesSearched = 16
 func (r *LocalRead) Begin(
 	b *Batch, t *Topology, leases ReadLeases, now time.Duration, grants map[katakv.NodeID]replica.Grant,
 ) bool {
-	if t.Map == nil || b.Meta || b.Atomic != nil || b.Journey != nil || b.Read != (katakv.Consistency{}) {
+	if t.Map == nil || b.Meta || b.Atomic != nil || b.Journey != nil || b.Read != (katakv.Consistency{}) ||
+		b.Provisional.Pending() {
 		return false
 	}
 	r.batch, r.source, r.epoch, r.leases, r.held = b, leases, t.Map.Epoch, r.leases[:0], r.held[:0]

@@ -61,11 +61,15 @@ type Batch struct {
 	Urgent bool
 	// Receiver takes spooled replies; nil: all replies are built in memory. The router does not use it.
 	Receiver Receiver
+	// Provisional, unless nil, allows provisional replies. Read must be strong then, and no call may block.
+	Provisional *Provisional
 	// Caller is for the submitter; the router does not use it.
 	Caller any
 
 	// request is set if the router has made the batch, for a transaction over several slots.
 	request *coordinator.Request
+	// after is [replica.Request.After].
+	after katakv.Index
 	// lateAt is when the unanswered prepares of a group of transactions are abandoned; zero: never.
 	lateAt time.Duration
 
@@ -323,6 +327,9 @@ func (r *Router) submit(g *group) {
 	g.state, g.tried = submitted, r.cluster.self
 	r.admission.loads.begin(g, r.cluster.self)
 	r.trace.beginLeg(g, journey.Queued)
+	if g.batch != nil {
+		g.batch.markProvisional(&g.request)
+	}
 	r.out.Submit = append(r.out.Submit, &g.request)
 }
 
@@ -431,6 +438,9 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 		default:
 			g.served = katakv.Served{
 				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,
+			}
+			if c.Provisional {
+				g.batch.Provisional.record(g.served)
 			}
 			// This must be decided first, because answerCalls clears g.batch.
 			onlySubmitted := g.wasOnlySubmitted()

@@ -73,7 +73,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
 		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
-		Alone: b.Atomic.Alone || b.Journey != nil, Division: b.Atomic.Division,
+		Alone: b.Atomic.Alone || b.Journey != nil, Provisional: b.Provisional != nil, Division: b.Atomic.Division,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
@@ -160,6 +160,9 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 	if t := request.Awaited(); t != nil && len(t.Members) == 0 {
 		b.Journey = t.Caller.(*Batch).Journey
 	}
+	if request.Provisional() {
+		b.Provisional = new(Provisional) // not the client's, who may get an answer before this batch does
+	}
 	careful := r.now < r.carefulUntil
 	if t := request.Transaction; t != nil {
 		clients := t.Clients()
@@ -225,6 +228,9 @@ func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Ba
 		for i := 0; i < len(served) && b.Session != nil; i++ {
 			b.Session.See(served[i])
 			b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
+		}
+		if prepares.Provisional.Pending() {
+			b.Provisional.record(prepares.Provisional.last)
 		}
 		for i := range b.Calls {
 			b.Calls[i].ServedByShard = slices.Clip(served)

@@ -24,7 +24,8 @@
 //
 // # Guarantees
 //
-//   - The operations of a completion without an error were applied, and their entry is durable on a majority.
+//   - The operations of a completion without an error were applied, and their entry is durable on a majority,
+//     unless it is a [Completion.Provisional].
 //   - CodeNotLeader and CodeTryAgain mean that the operations were not and will not be applied.
 //   - CodeUnknown means that the log could not decide whether they were applied.
 //   - The stamps of entries, which move the shard's clock, advance at half to twice the speed of the leader's monotonic

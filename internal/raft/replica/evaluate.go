@@ -29,14 +29,15 @@ const (
 // writePath evaluates queued writes and proposes their effects as log entries. It also keeps the requests that wait for
 // locked keys, and those of blocked clients (BLPOP and the like).
 type writePath struct {
-	cfg    *Config
-	raft   *raftNode
-	target *Members
-	clocks *clocks
-	lease  *Lease
-	split  *splitter
-	pause  *WritePause
-	reads  *reads // takes the requests that turn out to change nothing
+	cfg     *Config
+	raft    *raftNode
+	target  *Members
+	clocks  *clocks
+	lease   *Lease
+	members *membership
+	split   *splitter
+	pause   *WritePause
+	reads   *reads // takes the requests that turn out to change nothing
 
 	// evaluator evaluates writes while this replica leads, and evaluable is set while it may be used.
 	evaluator *kv.Evaluator
@@ -157,7 +158,7 @@ func (w *writePath) propose() error {
 			return fmt.Errorf("%v: evaluate the commands of entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
 			// The replies may reflect earlier proposals that are not committed yet, so they wait for those.
-			w.answerWithoutEntry(requests, index-1)
+			w.answerWithoutEntry(w.withoutProvisional(requests, index-1), index-1)
 		case !w.hasCapacityFor(data) || w.raft.Propose(data) != nil:
 			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
 			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
@@ -172,6 +173,7 @@ func (w *writePath) propose() error {
 			// the entry is applied.
 			w.raft.unlogged++ // so that nextIndex counts this entry before it is in the log
 			w.throttle.charge(data)
+			requests = w.withoutProvisional(requests, index)
 			p.proposed(w.withoutLongReads(requests, index), w.evaluator.Proposed(data), w.raft.term, index)
 		}
 		w.settleWaits()
@@ -205,7 +207,9 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		// operations once the pass's budget of work is exhausted.
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
 		e.DefersLongReads = req.deferrals < maxDeferrals
+		e.StopLongReads(w.answersProvisionally(req) && !req.Writes())
 		replies, err := e.Execute(req.Operations)
+		e.StopLongReads(false)
 		e.WriteRefusal, e.Yields = nil, false
 		if err != nil {
 			return nil, 0, nil, err

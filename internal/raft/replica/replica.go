@@ -202,7 +202,7 @@ func (r *Replica) connect() {
 	r.History = History{cfg: cfg, raft: n, target: target, split: &r.split, pause: &r.Pause, proposals: proposals}
 	r.writes = writePath{
 		cfg: cfg, raft: n, target: target, clocks: &r.clocks, lease: &r.Lease,
-		split: &r.split, pause: &r.Pause, reads: &r.reads.pending,
+		members: &r.members, split: &r.split, pause: &r.Pause, reads: &r.reads.pending,
 	}
 	r.reads = readPath{
 		cfg: cfg, raft: n, clocks: &r.clocks, lease: &r.Lease, trace: &r.trace, writes: &r.writes,
@@ -256,7 +256,7 @@ func (r *Replica) Submit(req *Request, out *Output) {
 		r.reads.submitLocal(req)
 	case !r.raft.leads:
 		out.refuse(req, r.raft.notLeader())
-	case writes:
+	case writes, req.Provisional:
 		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
 		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.
 		r.Pause.endHoldFor(req)

@@ -22,6 +22,11 @@ type Request struct {
 	Read katakv.Consistency
 	// Index is the index that must be applied before a read at LevelSession is answered.
 	Index katakv.Index
+	// Provisional allows a [Completion.Provisional]. Its reads see all proposed entries too, or are refused with
+	// [command.ErrLongRead] if they would take long.
+	Provisional bool
+	// After is an index that must be applied before a strong read is answered, although it may not be committed yet.
+	After katakv.Index
 	// Until is the deadline for proposing writes, by the core's clock: later they are refused, unless they are in the
 	// log already. For an operation that waits for elements it is the end of the wait. Zero: none.
 	Until time.Duration
@@ -107,6 +112,9 @@ type Completion struct {
 	// Index is the shard's applied index that the replies reflect. With Err it is zero, unless the request has waited
 	// for elements until then.
 	Index katakv.Index
+	// Provisional is set if the entries up to Index are only proposed. No client may get the replies before a read
+	// with that index as [Request.After] has succeeded.
+	Provisional bool
 	// Consistency is that of the replies, and Age an upper bound of their age; see [katakv.Served].
 	Consistency katakv.Level
 	Age         time.Duration

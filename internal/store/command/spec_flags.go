@@ -85,6 +85,9 @@ const (
 	// SpecWhilePaused marks a command that CLIENT PAUSE does not hold back: it ends the pause, or is the health check
 	// of load balancers.
 	SpecWhilePaused
+	// SpecAfterSync marks a command of the server, or a container, that reads the applied state itself, waits, or has
+	// effects beyond its connection and the shards. See [Spec.NeedsDurableWrites].
+	SpecAfterSync
 )
 
 // Has reports whether all flags in want are set.
@@ -96,6 +99,13 @@ func (f SpecFlags) Has(want SpecFlags) bool { return f&want == want }
 func (s *Spec) StaysInBatch() bool {
 	const excluded = SpecAdmin | SpecNoAuth | SpecSubscribes | SpecNotQueued | SpecEndsBatch
 	return s.Flags&(SpecStale|excluded) == SpecStale && !s.RunsOnShards() && s.Group != GroupKata
+}
+
+// NeedsDurableWrites reports whether the server may begin the command only once the earlier writes of its pipeline are
+// durable. That holds for searches, for administrative commands that need the shards, and with [SpecAfterSync].
+func (s *Spec) NeedsDurableWrites() bool {
+	return s.Group == GroupSearch || s.Flags&(SpecAdmin|SpecStale) == SpecAdmin || s.Flags.Has(SpecAfterSync) ||
+		s.Parent() != nil && s.Parent().Flags.Has(SpecAfterSync)
 }
 
 // Group is the chapter of Redis's documentation that a command belongs to.

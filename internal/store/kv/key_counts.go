@@ -61,6 +61,14 @@ func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
 // biggest. Cached counts cover the whole shard, so a count of only some slots reads every key, as does one without a
 // cache. next is the slot after the last counted one, or 0 if the count is incomplete.
 func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
+	if t.meter.limitsWalks && t.shard.coversDatabase(t.database, w) { // DBSIZE, which needs only the number
+		result.Keys = t.countAnew(*t.shard.meta.Slots)
+		return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+	}
+	return t.keyCounts(w)
+}
+
+func (t *tx) keyCounts(w command.Walk) (result keycounts.Result, next int) {
 	view := t.shard.keyCountViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {
 		result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record)) bool {

@@ -158,9 +158,10 @@ func (k *walker) continues(size int) bool {
 }
 
 // mayWalkOn counts a record that a walk has read. It refuses a script or transaction that only reads if that must
-// continue outside the core, or if the state has changed. Other long walks begin outside the core, on a snapshot.
+// continue outside the core, or if the state has changed. So it does any walk after [Evaluator.StopLongReads]. Other
+// long walks begin outside the core, on a snapshot.
 func (t *tx) mayWalkOn() bool {
-	if t.eval == nil && t.op != nil && !t.op.UsesKeyspace() {
+	if t.eval == nil && t.op != nil && !t.op.UsesKeyspace() || t.meter.limitsWalks {
 		return t.meter.mayPass(0)
 	}
 	t.meter.step()

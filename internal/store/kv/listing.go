@@ -134,7 +134,7 @@ func (t *tx) countAnew(slots slot.Range) int64 {
 		return 0
 	}
 	if t.eval == nil || t.view.deletedIn(span, t.eval.pending.cleared) != nil {
-		counts, _ := t.KeyCounts(w)
+		counts, _ := t.keyCounts(w)
 		return counts.Keys
 	}
 	state := t.shard.FrozenAt(t.clock.time())
@@ -142,7 +142,8 @@ func (t *tx) countAnew(slots slot.Range) int64 {
 	applied := &tx{view: view{reader: t.view.reader}, meter: meter{busy: t.meter.busy}, database: t.database}
 	applied.bind(state, &state.recent, nil)
 	applied.begin()
-	counts, _ := applied.KeyCounts(w)
+	applied.meter.subkeysLeft, applied.meter.limitsWalks = t.meter.subkeysLeft, t.meter.limitsWalks
+	counts, _ := applied.keyCounts(w)
 	n := counts.Keys + t.countUnapplied(span, applied)
 	t.fail(applied.failure, "count keys")
 	t.refuse(applied.refusal)
@@ -153,8 +154,7 @@ func (t *tx) countAnew(slots slot.Range) int64 {
 // before them.
 func (t *tx) countUnapplied(span engine.Span, applied *tx) (change int64) {
 	for writes := t.view.unapplied(span); writes.Key() != nil && t.refusal == nil; writes.Advance() {
-		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) {
-			t.meter.step()
+		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) && t.mayWalkOn() {
 			applied.last = found{}
 			applied.readStored(layout.SlotOf(writes.Key()), key, writes.Key())
 			existed := applied.last.present

@@ -44,6 +44,8 @@ type meter struct {
 	// the command is for; nil means that it always does.
 	subkeysLeft int
 	stateCheck  StateCheck
+	// limitsWalks makes the records of all walks count toward subkeysLeft.
+	limitsWalks bool
 	// granted is the memory beyond which the request needs more from lender, which may be nil, or must become a long
 	// read. Zero means no limit.
 	granted int
@@ -125,6 +127,13 @@ const maxPassSteps = 4 * busySteps
 
 // Exhausted reports whether further operations should wait until the core has handled its other events.
 func (e *Evaluator) Exhausted() bool { return e.tx.meter.passSteps >= maxPassSteps }
+
+// StopLongReads turns the limit of [Answers.StopLongReads] on or off, for a request that only reads.
+func (e *Evaluator) StopLongReads(on bool) {
+	if e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = 0, on; on {
+		e.tx.meter.subkeysLeft = maxBriefSubkeys
+	}
+}
 
 // EndPass renews the budget of Exhausted.
 func (e *Evaluator) EndPass() { e.tx.meter.passSteps = 0 }

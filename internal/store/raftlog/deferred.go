@@ -41,10 +41,6 @@ func (l *Log) DeferSyncs(on bool) error {
 	return l.Sync()
 }
 
-func (l *Log) defers() bool {
-	return l.backlog.allowed.Load() && (l.opts.DefersNow == nil || l.opts.DefersNow())
-}
-
 // UnsyncedBytes returns the size of the batches that a power failure could lose. It may be called from any goroutine.
 func (l *Log) UnsyncedBytes() int64 {
 	synced := l.backlog.synced.Load()
@@ -72,10 +68,6 @@ func (l *Log) Sync() error {
 	if err != nil {
 		return err
 	}
-	if l.opts.WatchSync != nil {
-		ended := l.opts.WatchSync()
-		defer ended(written - b.synced.Load())
-	}
 	if err := file.SyncData(); err != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -100,8 +92,8 @@ func (l *Log) writeDeferred(oldest uint64) error {
 	b.written.Add(int64(len(l.buf)))
 	failed := b.mu.err != nil
 	b.mu.Unlock()
-	// defers is asked again, because the sync of a concurrent DeferSyncs(false) may have missed this batch.
-	if l.bufNeedsSync || failed || !l.defers() {
+	// allowed is read again, because the sync of a concurrent DeferSyncs(false) may have missed this batch.
+	if l.bufNeedsSync || failed || !b.allowed.Load() {
 		return l.Sync()
 	}
 	return nil

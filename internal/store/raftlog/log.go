@@ -77,10 +77,6 @@ type Options struct {
 	Logger *slog.Logger
 	// Unsynced makes no write durable. The caller syncs the files after Close, and discards them after a crash.
 	Unsynced bool
-	// DefersNow, unless nil, limits [Log.DeferSyncs] to the writes for which it returns true.
-	DefersNow func() bool
-	// WatchSync, unless nil, is called before each deferred sync, and its result afterwards. Neither may block.
-	WatchSync func() (ended func(bytes int64))
 	// Applied has, for some replicas, the index up to which the caller has applied the entries. [Open] returns those
 	// entries without their data: released entries stay on the disk for a while, and may be most of the log.
 	Applied map[ReplicaKey]katakv.Index
@@ -295,7 +291,7 @@ func (l *Log) write() error {
 			len(l.buf), a.end, a.id, a.size)
 	}
 	// A direct write syncs only itself, so it must not follow unsynced batches.
-	if unsynced > 0 || l.defers() {
+	if unsynced > 0 || l.backlog.allowed.Load() {
 		if err := l.writeDeferred(oldest); err != nil {
 			return err
 		}

@@ -89,25 +89,33 @@ func NewInfo(config InfoConfig) *Info {
 // as in Redis.
 var nonDefaultSections = []string{"commandstats", "latencystats"}
 
+// CountsKeys reports whether the reply to an INFO command has the section Keyspace.
+func CountsKeys(args [][]byte) bool { return requestedSections(args).shows("Keyspace") }
+
+// sectionNames has the arguments of INFO, in lower case.
+type sectionNames map[string]bool
+
+func requestedSections(args [][]byte) sectionNames {
+	wanted := sectionNames{"default": len(args) == 1}
+	for _, arg := range args[1:] {
+		wanted[strings.ToLower(string(arg))] = true
+	}
+	return wanted
+}
+
+func (s sectionNames) shows(name string) bool {
+	name = strings.ToLower(name)
+	return s[name] || s["all"] || s["everything"] || s["default"] && !slices.Contains(nonDefaultSections, name)
+}
+
 // Report answers INFO [section ...]. As in Redis, "all" and "everything" select every section. Without arguments, or
 // with "default", the per-command statistics are omitted.
 func (s *Info) Report(r *control.Request) {
-	if len(r.Args) == 1 {
-		r.Args = append(r.Args, []byte("default"))
-	}
-	wanted := make(map[string]bool, len(r.Args))
-	for _, arg := range r.Args[1:] {
-		wanted[strings.ToLower(string(arg))] = true
-	}
-	shown := func(name string) bool {
-		name = strings.ToLower(name)
-		return wanted[name] || wanted["all"] || wanted["everything"] ||
-			wanted["default"] && !slices.Contains(nonDefaultSections, name)
-	}
+	wanted := requestedSections(r.Args)
 	var parts []string
 	// Counting keys is expensive, so only a request that names the section Keyspace starts a fresh count.
-	for _, section := range s.infoSections(shown, wanted["keyspace"]) {
-		if shown(section.Name) {
+	for _, section := range s.infoSections(wanted.shows, wanted["keyspace"]) {
+		if wanted.shows(section.Name) {
 			parts = append(parts, section.text())
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/sharedsync"
 	"github.com/katakv/katakv/internal/node/tracking"
 )
 
@@ -46,7 +45,6 @@ type Port struct {
 	Activity     *activity.Hub
 	Scope        activity.Scope
 	Refusals     *refusals.Recorder
-	SyncGate     *sharedsync.Gate
 	WriteTimeout time.Duration
 	CountSent    func(bytes int)
 	// QueuedReplyBytes is how full a client's queue may be before its own replies wait for capacity.

@@ -232,7 +232,7 @@ func (s *subscriber) send() {
 		}
 		s.writing = true
 		s.mu.Unlock()
-		err := s.write(chunk)
+		err := s.net.WriteWithin(s.port.WriteTimeout, chunk)
 		s.port.CountSent(len(chunk))
 		if failure, ok := errors.AsType[timeoutError](err); ok && failure.Timeout() {
 			s.recordRefusal(errSlowSubscriber)
@@ -252,13 +252,6 @@ func (s *subscriber) send() {
 			chunk = nil
 		}
 	}
-}
-
-func (s *subscriber) write(chunk []byte) error {
-	if err := s.port.SyncGate.Await(s.port.Context); err != nil {
-		return err
-	}
-	return s.net.WriteWithin(s.port.WriteTimeout, chunk)
 }
 
 // closeLocked discards the queue and closes the connection.

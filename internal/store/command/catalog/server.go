@@ -68,7 +68,7 @@ func configSpecs() []*command.Spec {
 		command.ServerSpec("get", -3, observing, "parameter [parameter ...]", "2.0.0", "O(N) for N parameters",
 			"Returns parameters by name or pattern"),
 		command.HelpSpec("5.0.0"),
-		command.ServerSpec("set", -4, observing, "parameter value [parameter value ...]", "2.0.0",
+		command.ServerSpec("set", -4, intervening, "parameter value [parameter value ...]", "2.0.0",
 			"O(N) for N parameters",
 			"Changes parameters of this port until the node stops, or of the whole cluster").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),

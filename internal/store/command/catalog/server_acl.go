@@ -7,12 +7,12 @@ import "github.com/katakv/katakv/internal/store/command"
 func aclSpecs() []*command.Spec {
 	const file = "the cluster stores the users; only redis-server with an aclfile has a file"
 	return []*command.Spec{
-		command.ServerSpec("setuser", -3, observing, "username [rule [rule ...]]", "6.0.0", "O(N) for N rules",
+		command.ServerSpec("setuser", -3, intervening, "username [rule [rule ...]]", "6.0.0", "O(N) for N rules",
 			"Adds a user, or changes what one may do, for the whole cluster").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		command.ServerSpec("getuser", 3, observing, "username", "6.0.0", "O(N) for N rules",
 			"Returns what a user may do"),
-		command.ServerSpec("deluser", -3, observing, "username [username ...]", "6.0.0", "O(N) for N connections",
+		command.ServerSpec("deluser", -3, intervening, "username [username ...]", "6.0.0", "O(N) for N connections",
 			"Removes users, and closes their connections").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		command.ServerSpec("list", 2, observing, "", "6.0.0", "O(N) for N users", "Returns the rules of all users"),

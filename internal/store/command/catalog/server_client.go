@@ -40,16 +40,16 @@ func clientSpecs() []*command.Spec {
 // clientControlSpecs are the subcommands of CLIENT that control connections and their replies.
 func clientControlSpecs() []*command.Spec {
 	return []*command.Spec{
-		command.ServerSpec("kill", -3, observing,
+		command.ServerSpec("kill", -3, intervening,
 			"ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] "+
 				"[USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME <YES | NO>]", "2.4.0",
 			"O(N) for N connections",
 			"Closes connections of this port"),
-		command.ServerSpec("pause", -3, observing, "timeout [WRITE | ALL]", "3.0.0", "O(1)",
+		command.ServerSpec("pause", -3, intervening, "timeout [WRITE | ALL]", "3.0.0", "O(1)",
 			"Pauses all commands or only writes on this port, for a number of milliseconds"),
 		command.ServerSpec("unpause", 2, observing|command.SpecWhilePaused, "", "6.2.0", "O(N) for N clients that wait",
 			"Ends CLIENT PAUSE"),
-		command.ServerSpec("unblock", -3, observing, "client-id [TIMEOUT | ERROR]", "5.0.0", "O(1)",
+		command.ServerSpec("unblock", -3, intervening, "client-id [TIMEOUT | ERROR]", "5.0.0", "O(1)",
 			"Unblocks a blocked client with a timeout or an error"),
 		command.ServerSpec("reply", 3, anyState|command.SpecEndsBatch, "<ON | OFF | SKIP>", "3.2.0", "O(1)",
 			"Chooses whether commands are answered: all, none, or all but the next"),

@@ -6,6 +6,9 @@ import "github.com/katakv/katakv/internal/store/command"
 // unavailable.
 const observing = command.SpecAdmin | anyState
 
+// intervening are the flags of such commands that affect other clients, or wait.
+const intervening = observing | command.SpecAfterSync
+
 // observingSpecs are the commands with which operators monitor a node.
 func observingSpecs() []*command.Spec {
 	return []*command.Spec{
@@ -100,7 +103,7 @@ func memorySpecs() []*command.Spec {
 		command.ServerSpec("stats", 2, anyState|command.SpecEndsBatch,
 			"", "4.0.0", "O(1)", "Returns what the node's process uses").
 			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
-		command.ServerSpec("doctor", 2, anyState|command.SpecEndsBatch,
+		command.ServerSpec("doctor", 2, anyState|command.SpecEndsBatch|command.SpecAfterSync,
 			"", "4.0.0", "O(1)", "Describes the node's memory usage").
 			With(command.Spec{Tips: "nondeterministic_output request_policy:all_shards response_policy:special"}),
 		command.ServerSpec("purge", 2, anyState, "", "4.0.0", "O(N) for N bytes in use",
@@ -115,7 +118,7 @@ func memorySpecs() []*command.Spec {
 // are supported. The others have rows only so that their error explains the refusal.
 func debugSpecs() []*command.Spec {
 	specs := []*command.Spec{
-		command.ServerSpec("sleep", 3, observing, "seconds", "2.2.13", "O(1)",
+		command.ServerSpec("sleep", 3, intervening, "seconds", "2.2.13", "O(1)",
 			"Returns after some time, up to a minute; other connections do not wait"),
 		command.ServerSpec("error", 3, observing, "message", "2.2.13", "O(1)", "Returns the message as an error"),
 		command.ServerSpec("protocol", 3, observing,

@@ -10,8 +10,8 @@ import (
 )
 
 var _ = Commands.Add(&command.Spec{
-	Name: "migrate", Arity: -6, Flags: command.SpecWrite | command.SpecDangerous, Since: "2.6.0",
-	FeatureLevel: feature.Migrate,
+	Name: "migrate", Arity: -6, Flags: command.SpecWrite | command.SpecDangerous | command.SpecAfterSync,
+	Since: "2.6.0", FeatureLevel: feature.Migrate,
 	Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 		"[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
 	FirstKey: migrateKey, LastKey: migrateKey, Step: 1, FindKeys: migrateKeys,

@@ -79,6 +79,11 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) command.Operation 
 		syntax.Number(uint64(most)))
 }
 
+// ReadsRange reports whether op is a [CountRange], a [ListRange] or a brief [ScanOptions.ScanRange].
+func ReadsRange(op *command.Operation) bool {
+	return op.Spec.Name == "countkeys" || op.Spec.Name == "listkeys" || op.Spec.Name == "scankeys"
+}
+
 // FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other
 // operations.
 func FlushRangeOf(op *command.Operation) (r slot.Range, all, ok bool) {

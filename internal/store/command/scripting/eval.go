@@ -21,7 +21,7 @@ const (
 
 var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the commands for scripts",
 	scriptSubcommands()...).With(command.Spec{Info: "noscript"}), &command.Spec{
-	Name: "function", Arity: -2, Syntax: "subcommand [argument ...]", Since: "7.0.0",
+	Name: "function", Arity: -2, Flags: command.SpecAfterSync, Syntax: "subcommand [argument ...]", Since: "7.0.0",
 	Complexity: "depends on the subcommand", Info: "noscript",
 	Summary: "Groups the commands for functions",
 	Subcommands: []*command.Spec{
@@ -54,7 +54,9 @@ func scriptSubcommands() []*command.Spec {
 			"Returns for each script whether EVALSHA would find it").
 			With(command.Spec{Tips: "request_policy:all_shards response_policy:agg_logical_and"}),
 		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts").
-			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
+			With(command.Spec{
+				Flags: command.SpecAfterSync, Tips: "request_policy:all_nodes response_policy:all_succeeded",
+			}),
 		row("kill", 2, "", "O(1)", "Ends the long-running scripts of all nodes, and rolls back their writes").
 			With(command.Spec{Tips: "request_policy:all_shards response_policy:one_succeeded", Info: "allow_busy"}),
 		{

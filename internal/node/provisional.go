@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+// Confirm is [router.Provisional.Confirm] on this node.
+func (n *Node) Confirm(ctx context.Context, p *router.Provisional) *katakv.Error {
+	return p.Confirm(func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
+}
+
+// endProvisional prepares a batch that reads the applied state: it waits for the provisional writes before it. If that
+// fails, it refuses the batch and returns false.
+func (n *Node) endProvisional(ctx context.Context, batch *router.Batch) (ok bool) {
+	if err := n.Confirm(ctx, batch.Provisional); err != nil {
+		batch.Refuse(err)
+		return false
+	}
+	batch.Provisional = nil
+	return true
+}
+
+// hasUncachedScripts reports whether a script of the batch may have to be looked up.
+func (n *Node) hasUncachedScripts(batch *router.Batch) bool {
+	_, cached := n.scripts.PrepareCached(batch.Calls)
+	return !cached
+}
+
+// execute fills in the replies of a batch, provisionally if it allows that and the shard can.
+func (n *Node) execute(ctx context.Context, batch router.Batch) {
+	if batch.MayBeProvisional() {
+		n.readOrRoute(ctx, &batch)
+		if batch.Atomic != nil || router.AnyWrites(batch.Calls) || !batch.Calls[0].Reply.NeedsLongRead() {
+			return
+		}
+	}
+	if batch.Provisional == nil || n.endProvisional(ctx, &batch) {
+		n.readOrRoute(ctx, &batch)
+	}
+}
