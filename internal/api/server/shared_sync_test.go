@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -52,7 +53,7 @@ func connectWithSlowLog(t *testing.T) (*testClient, *slowLog) {
 
 func TestFailedSharedSyncRevealsNothing(t *testing.T) {
 	c, log := connectWithSlowLog(t)
-	c.doAll("SETRANGE long 100000 x")
+	c.do("SET", "long", strings.Repeat("x", control.FlushBytes))
 	log.hangs.Store(true)
 	short := strings.NewReplacer("-UNKNOWN sync", "unknown", "-"+pipeline.ErrSkipped.Error(), "skipped")
 	for commands, want := range map[string]string{

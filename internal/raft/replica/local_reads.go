@@ -63,7 +63,7 @@ func (r *readPath) run(out *Output) {
 	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		// These replies were computed on top of pending writes, and must not be seen before those are applied.
-		if q.prepared != nil && q.prepared.index > applied || q.After > applied {
+		if q.After > applied || q.prepared != nil && q.prepared.index > applied {
 			r.pending.awaitingApply = append(r.pending.awaitingApply, q)
 			continue
 		}
