@@ -45,9 +45,7 @@ func (r inlineRunner) synced(durable machine.Event) {
 // disk blocks only the caller.
 func (r inlineRunner) write(start func()) {
 	defer panics.Fatal() // core and log belong to all clients
-	r.core.wake.hold()
-	start()
-	if !r.core.wake.serve(func() bool { return r.tryPass(heldAlarms{r.log.wake, r.replies.wake}) }) {
+	if !r.evaluate(start, heldAlarms{r.log.wake, r.replies.wake}) {
 		return
 	}
 	r.replies.wake.serve(r.deliver) // a write that has changed nothing is answered already
@@ -65,6 +63,13 @@ func (r inlineRunner) write(start func()) {
 		r.apply(r.deliver)
 	}
 	r.core.node.releaseDeferredWrites()
+}
+
+// evaluate runs the pass for the requests that start gives to the core, as tryPass does, or else wakes the core.
+func (r inlineRunner) evaluate(start func(), next heldAlarms) bool {
+	r.core.wake.hold()
+	start()
+	return r.core.wake.serve(func() bool { return r.tryPass(next) })
 }
 
 // apply runs the pass that follows a sync, and delivers its replies. It returns false if it has woken the core instead.

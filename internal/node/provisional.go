@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -40,4 +42,13 @@ func (n *Node) execute(ctx context.Context, batch router.Batch) {
 	if batch.Provisional == nil || n.endProvisional(ctx, &batch) {
 		n.readOrRoute(ctx, &batch)
 	}
+}
+
+// routeInline is [Node.route] for a provisional batch. It also runs the pass that answers it, if the core is free.
+func (n *Node) routeInline(ctx context.Context, w *waiter) {
+	defer panics.Fatal() // the core belongs to all clients
+	m := n.backend.Load()
+	shard, _ := n.Topology().ShardAt(0)
+	r := inlineRunner{core: m.loops[machine.CoreOf(shard.ID, len(m.loops))], log: m.writers[0]}
+	r.evaluate(func() { n.route(ctx, w) }, heldAlarms{})
 }

@@ -217,7 +217,11 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		}
 	}
 	defer n.inflight.release(share)
-	n.route(ctx, w)
+	if w.batch.Provisional != nil {
+		n.routeInline(ctx, w)
+	} else {
+		n.route(ctx, w)
+	}
 	<-w.done
 	w.ctx = nil
 }
