@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -111,6 +112,24 @@ func TestSharedSyncBarriers(t *testing.T) {
 				t.Error("a client has learned of a write that was lost")
 			}
 		})
+	}
+}
+
+func TestPublishCountsTheSubscriptionsOfItsPipeline(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 1)
+	for _, publish := range []string{"PUBLISH c m", `EVAL "return redis.call('publish', 'c', 'm')" 0`} {
+		conn, err := net.Dial("tcp", s.address)
+		s.must(err)
+		const rounds = 20
+		round := "SET a 1\nSUBSCRIBE c\nECHO count\n" + publish + "\nUNSUBSCRIBE\n"
+		_, err = io.WriteString(conn, "HELLO 3\n"+strings.Repeat(round, rounds)+"QUIT\n")
+		s.must(err)
+		replies, err := io.ReadAll(conn)
+		s.must(errors.Join(err, conn.Close()))
+		if got := bytes.Count(replies, []byte("count\r\n:1\r\n")); got != rounds {
+			t.Errorf("%s: counted the subscriber %d times, want %d", publish, got, rounds)
+		}
 	}
 }
 

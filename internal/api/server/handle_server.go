@@ -8,7 +8,6 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -25,10 +24,8 @@ func (r *request) publish() {
 	case !r.CheckLevel() || r.Failed(r.limits.CheckKey(r.Args[1])):
 	case r.shared == nil:
 		r.push.Publish(&r.Request)
-	default: // as in a script, the reply counts the subscribers before the message is sent
-		sharded, counts := r.Spec.Flags.Has(command.SpecShardChannels), r.server.config.Backend.Channels().Counts()
-		r.W.Int(int64(counts.CountSubscribers(r.Args[1], sharded, &command.MatchBudget{})))
-		r.publishMessage(r.Args[1], r.Args[2], sharded)
+	default:
+		r.push.PublishLater(&r.Request, r.publishMessage)
 	}
 }
 

@@ -128,10 +128,13 @@ const maxPassSteps = 4 * busySteps
 // Exhausted reports whether further operations should wait until the core has handled its other events.
 func (e *Evaluator) Exhausted() bool { return e.tx.meter.passSteps >= maxPassSteps }
 
-// StopLongReads turns the limit of [Answers.StopLongReads] on or off, for a request that only reads.
+// maxEvaluatedReads is how many keys or subkeys an evaluator merges with its unapplied writes in about a millisecond.
+const maxEvaluatedReads = 1024
+
+// StopLongReads is [Answers.StopLongReads] while it is on, for a request that only reads. It also stops walks.
 func (e *Evaluator) StopLongReads(on bool) {
 	if e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = 0, on; on {
-		e.tx.meter.subkeysLeft = maxBriefSubkeys
+		e.tx.meter.subkeysLeft = maxEvaluatedReads
 	}
 }
 

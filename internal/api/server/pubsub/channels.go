@@ -88,6 +88,23 @@ func (c *Client) confirm(r *control.Request, kind channels.Kind, name []byte) {
 	}
 }
 
+// awaitAnnounced waits until the subscriber counts include the connection's own changes.
+func (c *Client) awaitAnnounced() {
+	if s := c.subscriber.Load(); s != nil && s.unannounced {
+		s.unannounced = false
+		c.port.Backend.Channels().AwaitAnnounced()
+	}
+}
+
+// PublishLater is Publish for a message that queue keeps back. As in a script, the reply counts the present
+// subscribers.
+func (c *Client) PublishLater(r *control.Request, queue func(channel, data []byte, sharded bool)) {
+	c.awaitAnnounced()
+	sharded := kindOf(r.Spec) == channels.ShardChannel
+	r.W.Int(int64(c.port.Backend.Channels().Counts().CountSubscribers(r.Args[1], sharded, &command.MatchBudget{})))
+	queue(r.Args[1], r.Args[2], sharded)
+}
+
 // Publish is PUBLISH and SPUBLISH.
 func (c *Client) Publish(r *control.Request) {
 	backend, kind := c.port.Backend, kindOf(r.Spec)

@@ -162,10 +162,7 @@ func (c *Client) Reply(replies []byte) error {
 	s := c.subscriber.Load()
 	// Once a subscription is confirmed, PUBLISH on every node must count it. Waiting for the other nodes here, and not
 	// in each SUBSCRIBE, costs a pipeline only one round trip.
-	if s.unannounced {
-		s.unannounced = false
-		s.port.Backend.Channels().AwaitAnnounced()
-	}
+	c.awaitAnnounced()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// s.queued includes the held messages, which only this reply can release. So waiting with an empty queue could

@@ -36,6 +36,10 @@ type shardKey struct {
 // batch has read, so that the client gets an invalidation when one changes. BCAST mode needs no registration, since it
 // tracks prefixes.
 func (c *Client) Run(ctx context.Context, batch router.Batch) {
+	hasScripts := func(call router.Call) bool { return call.Operation.MayHaveScripts() }
+	if c.Active() && slices.ContainsFunc(batch.Calls, hasScripts) { // they may count subscribers
+		c.awaitAnnounced()
+	}
 	backend, t := c.port.Backend, c.tracking.Load()
 	if t == nil || t.broadcast {
 		backend.Run(ctx, batch)
