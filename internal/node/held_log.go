@@ -30,6 +30,7 @@ func (h *heldLog) decide(events []machine.Event, fx *core.Effects) {
 		answers := func(c replica.Completion) bool { return c.Request == e.Request }
 		return e.Durable == 0 && !e.Observes && !slices.ContainsFunc(fx.Completions, answers)
 	}
+	// The search is quadratic, and a pass with many events is worth a sync anyway.
 	h.holding = (h.batch != nil || slices.ContainsFunc(fx.Completions, provisional)) &&
 		len(events) <= maxHeldUpdates && !slices.ContainsFunc(events, releases)
 }

@@ -33,13 +33,8 @@ func (n *Node) hasUncachedScripts(batch *router.Batch) bool {
 
 // execute fills in the replies of a batch, provisionally if it allows that and the shard can.
 func (n *Node) execute(ctx context.Context, batch router.Batch) {
-	if batch.MayBeProvisional() {
-		n.readOrRoute(ctx, &batch)
-		if batch.Atomic != nil || router.AnyWrites(batch.Calls) || !batch.Calls[0].Reply.NeedsLongRead() {
-			return
-		}
-	}
-	if batch.Provisional == nil || n.endProvisional(ctx, &batch) {
+	run := func(b router.Batch) { n.readOrRoute(ctx, &b) }
+	if batch.Provisional == nil || !batch.TryProvisional(run) && n.endProvisional(ctx, &batch) {
 		n.readOrRoute(ctx, &batch)
 	}
 }

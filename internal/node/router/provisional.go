@@ -22,7 +22,12 @@ type Provisional struct {
 	Err *katakv.Error
 	// last is the latest entry on which replies depend; zero: all are confirmed.
 	last katakv.Served
+	// longReads counts the reads in a row that the shard has refused as too long.
+	longReads int
 }
+
+// maxLongReads is after how many such reads no further one is tried. A single one may only have lacked cached counts.
+const maxLongReads = 2
 
 // Pending reports whether replies are unconfirmed. p may be nil.
 func (p *Provisional) Pending() bool { return p != nil && p.last.Index != 0 }
@@ -44,16 +49,31 @@ func (p *Provisional) Confirm(execute func(Batch)) *katakv.Error {
 	return p.Err
 }
 
-// MayBeProvisional reports whether the batch allows provisional replies, and a leader can execute it on entries that
-// are not applied. A traced write is excluded, since its trace should show the sync.
-func (b *Batch) MayBeProvisional() bool {
-	return b.Provisional != nil && b.Provisional.Err == nil && !slices.ContainsFunc(b.Calls, func(call Call) bool {
-		op := &call.Operation
-		if op.Writes() {
-			return b.Journey != nil
-		}
-		return op.NumKeys() == 0 && !keyspace.ReadsRange(op)
-	})
+// TryProvisional executes a batch that has a Provisional, unless it needs the applied state. After false, the caller
+// must confirm the earlier writes, and execute the batch without it.
+func (b *Batch) TryProvisional(execute func(Batch)) (answered bool) {
+	p, reads := b.Provisional, b.Atomic == nil && !AnyWrites(b.Calls)
+	if p.Err != nil || reads && p.longReads == maxLongReads || slices.ContainsFunc(b.Calls, b.needsAppliedState) {
+		return false
+	}
+	if execute(*b); reads && b.Calls[0].Reply.NeedsLongRead() {
+		p.longReads++
+		return false
+	}
+	if reads {
+		p.longReads = 0
+	}
+	return true
+}
+
+// needsAppliedState reports whether a leader cannot execute a call on its proposed entries. That includes a traced
+// write, whose trace should show the sync.
+func (b *Batch) needsAppliedState(call Call) bool {
+	op := &call.Operation
+	if op.Writes() {
+		return b.Journey != nil
+	}
+	return op.NumKeys() == 0 && !keyspace.ReadsRange(op)
 }
 
 // markProvisional prepares a request of the batch for the local core. A forward needs no such marks: before another
