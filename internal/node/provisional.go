@@ -9,15 +9,23 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// Confirm is [router.Provisional.Confirm] on this node.
-func (n *Node) Confirm(ctx context.Context, p *router.Provisional) *katakv.Error {
+// Confirmer returns [router.Provisional.Confirm] on this node, or nil with [SyncEverySecond]. Pipelines would gain
+// nothing then, and WAITAOF would miss their provisional writes.
+func (n *Node) Confirmer() func(context.Context, *router.Provisional) *katakv.Error {
+	if n.cfg.Sync == SyncEverySecond {
+		return nil
+	}
+	return n.confirm
+}
+
+func (n *Node) confirm(ctx context.Context, p *router.Provisional) *katakv.Error {
 	return p.Confirm(func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
 }
 
 // endProvisional prepares a batch that reads the applied state: it waits for the provisional writes before it. If that
 // fails, it refuses the batch and returns false.
 func (n *Node) endProvisional(ctx context.Context, batch *router.Batch) (ok bool) {
-	if err := n.Confirm(ctx, batch.Provisional); err != nil {
+	if err := n.confirm(ctx, batch.Provisional); err != nil {
 		batch.Refuse(err)
 		return false
 	}

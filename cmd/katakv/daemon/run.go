@@ -132,9 +132,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-		}
-		if cfg.Sync == node.SyncAlways {
-			port.Confirm = n.Confirm
+			Confirm: n.Confirmer(),
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
