@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/machine"
@@ -19,6 +20,11 @@ type inlineRunner struct {
 	core    *coreLoop
 	log     *logWriter
 	replies *replyLoop
+}
+
+// runnerFor returns the runner for a shard's core. replies may be nil for [inlineRunner.evaluate].
+func (m *backend) runnerFor(shard katakv.ShardID, replies *replyLoop) inlineRunner {
+	return inlineRunner{core: m.loops[machine.CoreOf(shard, len(m.loops))], log: m.writers[0], replies: replies}
 }
 
 // synced runs on the log writer's goroutine, after a sync that no other core had a part in. It applies and answers the

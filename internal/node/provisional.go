@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -50,8 +49,7 @@ func (n *Node) execute(ctx context.Context, batch router.Batch) {
 // routeInline is [Node.route] for a provisional batch. It also runs the pass that answers it, if the core is free.
 func (n *Node) routeInline(ctx context.Context, w *waiter) {
 	defer panics.Fatal() // the core belongs to all clients
-	m := n.backend.Load()
 	shard, _ := n.Topology().ShardAt(0)
-	r := inlineRunner{core: m.loops[machine.CoreOf(shard.ID, len(m.loops))], log: m.writers[0]}
+	r := n.backend.Load().runnerFor(shard.ID, nil)
 	r.evaluate(func() { n.route(ctx, w) }, heldAlarms{})
 }

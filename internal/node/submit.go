@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/blocking"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -68,7 +67,7 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (
 	s.counted = len(t.Map.Nodes) == 1 && len(m.writers) == 1
 	if s.counted && n.loneWrites.begin(batch.Client, clock.Monotonic) {
 		shard, _ := t.ShardAt(batch.Calls[0].Operation.Slot())
-		r := inlineRunner{core: m.loops[machine.CoreOf(shard.ID, len(m.loops))], log: m.writers[0], replies: s.loop}
+		r := m.runnerFor(shard.ID, s.loop)
 		return func() { r.write(s.start) }, true
 	}
 	s.start()
