@@ -275,7 +275,7 @@ func (c *conn) writeBatch(w *workspace) (connected bool) {
 	sendIfFull := func(nextCall int) {
 		if !connected {
 			w.writer.Reset()
-		} else if len(c.withheld)+w.writer.Len() >= c.replies.small {
+		} else if c.outputFull(w.writer.Len()) {
 			if failed = !c.endSharedSync(w.calls[nextCall:]) || failed; !c.spill(w) {
 				connected = c.flush(w)
 				c.replies.releaseSent()

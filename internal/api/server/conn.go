@@ -324,7 +324,7 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		if len(c.withheld)+w.writer.Len() >= c.replies.small && !c.flush(w) {
+		if c.outputFull(w.writer.Len()) && !c.flush(w) {
 			return false
 		}
 		c.replies.release()

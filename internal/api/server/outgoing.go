@@ -54,9 +54,12 @@ func (c *conn) outgoing(written []byte) []byte {
 	return written
 }
 
+// outputFull reports whether the withheld output and so many further bytes are due to be sent.
+func (c *conn) outputFull(further int) bool { return len(c.withheld)+further >= c.replies.small }
+
 // deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
 func (c *conn) deliverSoon(replies []byte) {
-	if c.shared != nil && len(c.withheld)+len(replies) < c.replies.small {
+	if c.shared != nil && !c.outputFull(len(replies)) {
 		c.withheld = append(c.withheld, replies...)
 		return
 	}

@@ -128,7 +128,7 @@ func (c *conn) runBatch(ctx context.Context, batch router.Batch) {
 // limitSharedSync ends a shared sync that has failed, or cannot withhold the replies of calls in a small buffer.
 func (c *conn) limitSharedSync(calls []router.Call) {
 	if s := c.shared; s != nil && (s.Err != nil || router.AnySpooled(calls) || c.replies.excess ||
-		len(c.withheld)+s.messageBytes+replyMemory(calls) >= c.replies.small ||
+		c.outputFull(s.messageBytes+replyMemory(calls)) ||
 		slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })) {
 		c.endSharedSync(calls)
 	}
