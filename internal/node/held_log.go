@@ -28,7 +28,9 @@ func (h *heldLog) decide(events []machine.Event, fx *core.Effects) {
 	provisional := func(c replica.Completion) bool { return c.Provisional }
 	releases := func(e machine.Event) bool {
 		answers := func(c replica.Completion) bool { return c.Request == e.Request }
-		return e.Durable == 0 && !e.Observes && !slices.ContainsFunc(fx.Completions, answers)
+		leaves := func(c *replica.LongRead) bool { return c.Request() == e.Request }
+		return e.Durable == 0 && !e.Observes && !slices.ContainsFunc(fx.Completions, answers) &&
+			!slices.ContainsFunc(fx.LongReads, leaves)
 	}
 	// The search is quadratic, and a pass with many events is worth a sync anyway.
 	h.holding = (h.batch != nil || slices.ContainsFunc(fx.Completions, provisional)) &&

@@ -5,26 +5,28 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Confirmer returns [router.Provisional.Confirm] on this node, or nil with [SyncEverySecond]. Pipelines would gain
 // nothing then, and WAITAOF would miss their provisional writes.
-func (n *Node) Confirmer() func(context.Context, *router.Provisional) *katakv.Error {
+func (n *Node) Confirmer() func(context.Context, *router.Provisional, kv.KeyFilter) *katakv.Error {
 	if n.cfg.Sync == SyncEverySecond {
 		return nil
 	}
 	return n.confirm
 }
 
-func (n *Node) confirm(ctx context.Context, p *router.Provisional) *katakv.Error {
-	return p.Confirm(func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
+func (n *Node) confirm(ctx context.Context, p *router.Provisional, keys kv.KeyFilter) *katakv.Error {
+	return p.Confirm(keys, func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
 }
 
 // endProvisional prepares a batch that reads the applied state: it waits for the provisional writes before it. If that
 // fails, it refuses the batch and returns false.
 func (n *Node) endProvisional(ctx context.Context, batch *router.Batch) (ok bool) {
-	if err := n.confirm(ctx, batch.Provisional); err != nil {
+	if err := n.confirm(ctx, batch.Provisional, nil); err != nil {
 		batch.Refuse(err)
 		return false
 	}
@@ -32,10 +34,19 @@ func (n *Node) endProvisional(ctx context.Context, batch *router.Batch) (ok bool
 	return true
 }
 
-// hasUncachedScripts reports whether a script of the batch may have to be looked up.
-func (n *Node) hasUncachedScripts(batch *router.Batch) bool {
-	_, cached := n.scripts.PrepareCached(batch.Calls)
-	return !cached
+// prepareScripts is [scripts.Cache.Prepare] for a batch. Its lookups read the applied state, so they first wait for any
+// provisional SCRIPT LOAD.
+func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, read bool, err *katakv.Error) {
+	if batch.Provisional.Pending() {
+		if found, cached := n.scripts.PrepareCached(batch.Calls); cached {
+			return found, false, nil
+		}
+		isScript := func(database uint8, _ []byte) bool { return database == slot.Scripts }
+		if err := n.confirm(ctx, batch.Provisional, isScript); err != nil {
+			return false, false, err
+		}
+	}
+	return n.scripts.Prepare(ctx, batch.Calls)
 }
 
 // execute fills in the replies of a batch, provisionally if it allows that and the shard can.

@@ -64,10 +64,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		return
 	}
 	begun := clock.Monotonic()
-	if batch.Provisional.Pending() && n.hasUncachedScripts(&batch) && !n.endProvisional(ctx, &batch) {
-		return
-	}
-	scripted, reading, err := n.scripts.Prepare(ctx, batch.Calls)
+	scripted, reading, err := n.prepareScripts(ctx, &batch)
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
 		return

@@ -142,6 +142,11 @@ var sharedSyncSteps = []string{
 	"EVAL return(redis.call('incr',KEYS[1])) 1 k#", "EVAL_RO return(redis.call('get',KEYS[1])) 1 k#",
 	"SCRIPT LOAD return", "SCRIPT FLUSH", "EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0",
 	"SADD large x#; SINTERCARD 1 large", "SETRANGE long 70000 #; GET long", "SELECT 2; FLUSHDB",
+	"INFO keyspace", "SREM large x# #", "READWRITE; SINTERCARD 1 large; READWRITE", "KEYS *999",
+	"WATCH large k#; SET k# 1; DEL k#; MULTI; SINTERCARD 1 large; EXEC",
+	"WATCH {large}#; SET {large}# 1; DEL {large}#; MULTI; SINTERCARD 1 large; EXEC",
+	"READWRITE; EVAL_RO return(table.getn(redis.call('smembers','large'))+redis.call('dbsize')) 0; READWRITE",
+	"READWRITE; EVALSHA_RO 63143b6f8007b98c53ca2149822777b3566f9241 0",
 }
 
 // TestSharedSyncChangesNoReply compares random pipelines with the same commands sent singly. Database 0 has too many

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/faultfs"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -96,5 +98,41 @@ func TestStalledSharedSync(t *testing.T) {
 	disk.Clear()
 	if got := harness.Do(t, writer, "INCR", "n").Int; got != 4 {
 		t.Errorf("got %d after the stall, want 4", got)
+	}
+}
+
+// TestPipelinedPopOutlastsAStall has workers that acknowledge one job and fetch the next in one pipeline.
+func TestPipelinedPopOutlastsAStall(t *testing.T) {
+	t.Parallel()
+	require.Root(t)
+	require.Available(t, faultfs.Available())
+	dir := t.TempDir()
+	disk := faultyDisk(t, filepath.Join(dir, "node-1", "data"))
+	n := harness.Start(t, localcluster.Options{Dir: dir, Nodes: 1, Shards: 1}).Nodes[0]
+	jobs := []string{"small", strings.Repeat("large", 100_000)}
+	workers := []*client.Conn{harness.Dial(t, n.Plain), harness.Dial(t, n.Plain)}
+	for queue, job := range jobs {
+		harness.Do(t, workers[queue], "RPUSH", queue, job)
+	}
+
+	disk.Set(faultfs.Faults{StallSyncs: true})
+	defer disk.Clear()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for queue, w := range workers {
+		if err := errors.Join(w.Send("INCR", "done"), w.Send("BLPOP", queue, 0), w.Flush(ctx)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, w := range workers {
+		if got, err := w.Receive(ctx); !errors.Is(err, &katakv.Error{Code: katakv.CodeUnknown}) || ctx.Err() != nil {
+			t.Fatalf("got %v, %v, want UNKNOWN while the disk hangs", got, err)
+		}
+	}
+	disk.Clear()
+	for queue, w := range workers {
+		if got, err := w.Receive(ctx); err != nil || got.Elems[1].Text() != jobs[queue] {
+			t.Errorf("got %v, %v, want the job %.5s", got, err, jobs[queue])
+		}
 	}
 }

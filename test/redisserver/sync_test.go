@@ -45,11 +45,27 @@ var betweenWrites = map[string]string{
 	"SET m 1; MOVE m 4; SELECT 4; GETDEL m; SELECT 0":     "$1\r\n1\r\n",
 	"PUBLISH c m; TIME":                                   ":0\r\n",
 	"KATA JOURNEY GET n":                                  "steps",
+
+	"FT.SEARCH ix *":            "*1\r\n:0\r\n",
+	"FT.INFO ix; FT._LIST":      "num_docs",
+	"TIME; FCALL increment 1 f": ":",
+	"TIME; EVAL_RO return(redis.call('type',KEYS[1])) 1 n":    "+string",
+	"SELECT 5; SETEX t 999 1; INFO keyspace; DEL t; SELECT 0": "db5:keys=1,expires=1,",
+
+	// Database 6 has too many keys and elements for a core to read.
+	"SELECT 6; SET new 1; KEYS new*; DEL new; SELECT 0":                                  "*1\r\n$3\r\nnew\r\n",
+	"SELECT 6; SADD large new; TIME; SINTERCARD 1 large; TIME; SREM large new; SELECT 0": ":1501\r\n",
 }
 
 func TestPipelinesShareASync(t *testing.T) {
 	s := newServer(t)
 	s.start("")
+	s.want("FT.CREATE ix PREFIX 1 doc SCHEMA n NUMERIC => OK")
+	conn := harness.Dial(t, s.address())
+	harness.Do(t, conn, "FUNCTION", "LOAD",
+		"#!lua name=l\nredis.register_function('increment', function(keys) return redis.call('incr', keys[1]) end)")
+	harness.Do(t, conn, "SELECT", 6)
+	harness.Do(t, conn, "EVAL", "for i = 1, 1500 do redis.call('set', i, i) redis.call('sadd', 'large', i) end", 0)
 	const rounds = 20
 	const most = 2 // the pipeline's sync, and that of logSyncs
 	for between, want := range betweenWrites {
@@ -69,13 +85,14 @@ func TestPipelinesShareASync(t *testing.T) {
 	}
 }
 
-// TestSharedSyncEndsForAppliedState has the commands that cannot read unsynced writes, and must wait for them.
-func TestSharedSyncEndsForAppliedState(t *testing.T) {
+func TestSearchesAndINFOSeeTheWritesOfTheirPipeline(t *testing.T) {
 	s := newServer(t)
 	s.start("")
 	for read, want := range map[string]string{
 		"FT.SEARCH ix @n:[2,2] NOCONTENT": "*2\r\n:1\r\n", "MULTI; FT.SEARCH ix @n:[2,2] NOCONTENT; EXEC": "*2\r\n:1\r\n",
 		"INFO keyspace": "db0:keys=2,", "MULTI; INFO keyspace; EXEC": "db0:keys=2,",
+		"FT.INFO ix": "num_docs\r\n:2\r\n", "INFO": "db0:keys=2,",
+		"FT.INFO ix; SET a 1; TIME; MULTI; INCR a; DEL doc1; EXEC; FT.SEARCH ix * NOCONTENT": "*2\r\n:1\r\n$4\r\ndoc2",
 	} {
 		s.want("FLUSHALL => OK\nFT.CREATE ix PREFIX 1 doc SCHEMA n NUMERIC => OK")
 		if got := s.exchange("HSET doc1 n 1; TIME; HSET doc2 n 2;" + read + "; DEL doc2"); !strings.Contains(got, want) {

@@ -70,11 +70,24 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 	if op.Idempotent != nil || e.trace != nil {
 		return false
 	}
-	waits := op.Wait != nil
+	wait, shared := op.Wait, r.shared
 	op.Wait, r.caller.RetryWrites = nil, true
-	call := r.runAlone([]router.Call{{Operation: op, Tracked: r.push.TracksReads()}}, nil, e, r.runBatch)
-	if waits && call.Reply.NoElements() {
+	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
+	var popped command.Reply
+	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
+		r.runBatch(ctx, batch)
+		if reply := &calls[0].Reply; wait != nil && wait.Takes && reply.Err == nil && !reply.NoElements() {
+			r.pop, popped = wait, *reply
+		}
+	})
+	if wait != nil && call.Reply.NoElements() {
 		return false
+	}
+	if r.pop != nil && call.Reply.Err != nil { // it was too large to withhold, and its confirmation has failed
+		if r.awaitPop(shared, wait, r.outgoing(r.W.Bytes())) {
+			call.Reply = popped
+		}
+		r.W.Reset()
 	}
 	r.respond(call, e)
 	return true

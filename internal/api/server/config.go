@@ -24,6 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Limits and times of a connection.
@@ -124,7 +125,7 @@ type Config struct {
 	AwaitSync func(context.Context) error
 	SyncMode  func() string
 	// Confirm is [router.Provisional.Confirm]. If it is nil, only the writes of one batch share a sync.
-	Confirm func(context.Context, *router.Provisional) *katakv.Error
+	Confirm func(context.Context, *router.Provisional, kv.KeyFilter) *katakv.Error
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

@@ -41,7 +41,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	}
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
-		User: r.identity.user, Client: r.net, Forward: r.Forward,
+		User: r.identity.user, Client: r.net, Forward: r.Forward, OnIndex: r.confirmDocuments,
 		AwaitCapacity: func() error {
 			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
 				return errUnread

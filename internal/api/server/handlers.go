@@ -26,6 +26,8 @@ type request struct {
 	metered *meteredRequest
 	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
 	searched []*command.Reply
+	// pop is set if a blocking command has taken elements within a shared sync.
+	pop *command.Wait
 }
 
 // handlerNames has the handlers of control commands, by full name. init adds those of the components.
@@ -53,7 +55,7 @@ var handlerNames = map[string]func(*request){
 	"client|info":    (*request).clientInfo,
 	"client|list":    (*request).clientList,
 
-	"info":       func(r *request) { r.server.info.Report(&r.Request) },
+	"info":       func(r *request) { r.server.info.Report(&r.Request, r.countKeys) },
 	"config|get": func(r *request) { r.server.parameters.Get(&r.Request, r.db.current()) },
 	"role":       func(r *request) { r.server.info.Role(&r.Request) },
 	"time":       (*request).time,
@@ -227,7 +229,7 @@ func (r *request) answerWith(handler func(*request)) {
 	// The handler may have flushed the writer, which is then shorter than before.
 	r.finish(args, r.W.Bytes()[min(written, r.W.Len()):])
 	if r.shared.effects() > effects {
-		r.withhold(r.W, written)
+		r.withhold(r.W, written, r.pop)
 	}
 }
 

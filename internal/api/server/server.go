@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -66,6 +67,7 @@ type Server struct {
 	auth       *auth.Authenticator
 	recorder   *monitoring.Recorder
 	info       *monitoring.Info
+	keys       *activity.Keyspace
 	parameters *parameters.Table
 	pubsub     *pubsub.Port
 }
@@ -86,9 +88,9 @@ func New(config Config) *Server {
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())
+	s.keys = config.Activity.NewKeyspace(s.countedRanges)
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{
-		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
-		Keys: config.Activity.NewKeyspace(s.countedRanges), Version: config.Version, RedisVersion: RedisVersion,
+		Backend: config.Backend, Port: s, Recorder: s.recorder, Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxOpen,
 		LimitedBytes: config.LimitedBytes, Saver: s.saver(),
 	})

@@ -3,14 +3,18 @@ package server
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
 // The writes of one batch share a sync anyway. On a lone node with one shard, those of consecutive batches and control
@@ -29,7 +33,10 @@ type sharedSync struct {
 	messageBytes int
 }
 
-type span struct{ start, end int }
+type span struct {
+	start, end int
+	pop        *command.Wait // set if a blocking command has taken the elements in the reply
+}
 
 type message struct {
 	channel, data []byte
@@ -107,8 +114,6 @@ func (c *conn) needsConfirmation(w *workspace, topology *router.Topology) bool {
 	case spec.Flags.Has(command.SpecWhileSubscribed) && !spec.StaysInBatch():
 		// Earlier messages and keyspace events belong to the subscriptions before this command.
 		return c.shared != nil && len(c.shared.messages) > 0 || topology.Map.Settings.KeyspaceEvents != 0
-	case spec.FullName() == "info":
-		return monitoring.CountsKeys(w.controlArgs)
 	default:
 		return spec.NeedsDurableWrites()
 	}
@@ -125,6 +130,30 @@ func (c *conn) runBatch(ctx context.Context, batch router.Batch) {
 	c.caller.Run(ctx, batch)
 }
 
+// confirmDocuments waits for the provisional writes that a search of an index must see.
+func (c *conn) confirmDocuments(ix *schema.Index) error {
+	covers := func(database uint8, key []byte) bool { return int(database) == ix.Database && ix.Covers(key) }
+	if c.shared != nil && c.server.config.Confirm(c.server.ctx, &c.shared.Provisional, covers) != nil {
+		c.endSharedSync(nil) // the search continues, as after any write with an unknown outcome
+	}
+	return nil
+}
+
+// countKeys is a [monitoring.KeyCounter] that includes the connection's provisional writes.
+func (c *conn) countKeys(named bool) activity.Count {
+	keys, ctx := c.server.keys, c.server.ctx
+	if s := c.shared; s != nil && s.Pending() {
+		if count, ok := keys.Provisional(ctx, &s.Provisional); ok {
+			return count
+		}
+		c.endSharedSync(nil)
+	}
+	if named {
+		return keys.Current(ctx)
+	}
+	return keys.Recent(ctx)
+}
+
 // limitSharedSync ends a shared sync that has failed, or cannot withhold the replies of calls in a small buffer.
 func (c *conn) limitSharedSync(calls []router.Call) {
 	if s := c.shared; s != nil && (s.Err != nil || router.AnySpooled(calls) || c.replies.excess ||
@@ -135,10 +164,10 @@ func (c *conn) limitSharedSync(calls []router.Call) {
 }
 
 // withhold moves the replies in w to [conn.withheld]. The last one is provisional, and begins at position from.
-func (c *conn) withhold(w *resp.Writer, from int) {
+func (c *conn) withhold(w *resp.Writer, from int, pop *command.Wait) {
 	if replies := c.outgoing(w.Bytes()); len(replies) > 0 {
 		c.withheld = append(c.withheld, replies...)
-		c.shared.replies = append(c.shared.replies, span{len(c.withheld) - (w.Len() - from), len(c.withheld)})
+		c.shared.replies = append(c.shared.replies, span{len(c.withheld) - (w.Len() - from), len(c.withheld), pop})
 	}
 	w.Reset()
 }
@@ -161,7 +190,7 @@ func (c *conn) endSharedSync(unencoded []router.Call) (ok bool) {
 		return true
 	}
 	c.shared = nil
-	err := c.server.config.Confirm(c.server.ctx, &s.Provisional)
+	err := c.server.config.Confirm(c.server.ctx, &s.Provisional, nil)
 	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
 	if err == nil {
 		for _, m := range s.messages {
@@ -172,12 +201,45 @@ func (c *conn) endSharedSync(unencoded []router.Call) (ok bool) {
 	c.caller.Interrupt()
 	c.caller.Refuse(router.Batch{Calls: unencoded}, err)
 	c.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), err)
-	w, kept := resp.NewWriter(nil, c.protocol), 0
+	c.replaceWithheld(s, err)
+	return false
+}
+
+// replaceWithheld puts err in place of the provisional replies, except for pops that [conn.awaitPop] confirms.
+func (c *conn) replaceWithheld(s *sharedSync, err *katakv.Error) {
+	w, withheld, kept := resp.NewWriter(nil, c.protocol), c.withheld, 0
+	c.withheld = nil
 	for _, reply := range s.replies {
-		w.Raw(c.withheld[kept:reply.start])
+		w.Raw(withheld[kept:reply.start])
+		if kept = reply.end; reply.pop != nil {
+			confirmed := c.awaitPop(s, reply.pop, w.Bytes())
+			if w.Reset(); confirmed {
+				w.Raw(withheld[reply.start:reply.end])
+				continue
+			}
+		}
 		w.Error(err.Error())
-		kept = reply.end
 	}
-	c.withheld = append(w.Bytes(), c.withheld[kept:]...)
+	c.withheld = append(w.Bytes(), withheld[kept:]...)
+}
+
+// confirmInterval is the pause between confirmations, which may also fail at once.
+const confirmInterval = 20 * time.Millisecond
+
+// awaitPop follows a failed confirmation. An error would lose the elements that a blocking command has taken, so it
+// sends the earlier replies, and waits for the sync as long as that command would on its own.
+func (c *conn) awaitPop(s *sharedSync, pop *command.Wait, earlier []byte) (confirmed bool) {
+	if c.deliver(earlier) != nil {
+		return false
+	}
+	for began := clock.Monotonic(); !c.dismissed() && !c.net.Gone(); {
+		if s.Err = nil; c.server.config.Confirm(c.server.ctx, &s.Provisional, nil) == nil {
+			return true
+		}
+		timedOut := pop.Timeout > 0 && clock.Monotonic()-began >= pop.Timeout
+		if timedOut || clock.Sleep(c.server.ctx, confirmInterval) != nil {
+			break
+		}
+	}
 	return false
 }

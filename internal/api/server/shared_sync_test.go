@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // slowLog is a backend that answers provisionally, and whose shared syncs take a second each. No other time passes.
@@ -33,7 +34,7 @@ func (l *slowLog) Publish(channels.Kind, []byte, []byte) int {
 	return 0
 }
 
-func (l *slowLog) confirm(context.Context, *router.Provisional) *katakv.Error {
+func (l *slowLog) confirm(context.Context, *router.Provisional, kv.KeyFilter) *katakv.Error {
 	if l.syncs.Add(1); l.hangs.Load() {
 		return katakv.Errorf(katakv.CodeUnknown, "sync")
 	}
@@ -63,6 +64,7 @@ func TestFailedSharedSyncRevealsNothing(t *testing.T) {
 		"INCR a; READWRITE; EVAL redis.call('publish','c','m') 0":     "unknown +OK unknown",
 		"INCR a; READWRITE; GET long; READWRITE; INCR a; PUBLISH c m": "unknown +OK unknown +OK skipped skipped",
 		"INCR a; READWRITE; MIGRATE 127.0.0.1 1 a 0 1":                "unknown +OK skipped",
+		"RPUSH q job; BLPOP q 0.01; PING":                             "unknown unknown +PONG",
 	} {
 		if got := short.Replace(c.doAll(commands)); got != want || log.published.Load() > 0 {
 			t.Errorf("%s: got %.200s and %d messages, want %s", commands, got, log.published.Load(), want)

@@ -80,6 +80,8 @@ type bigKey struct {
 type Keyspace struct {
 	hub    *Hub
 	ranges func(*router.Topology) []ShardRange
+	// provisional is set only in the private keyspace of [Keyspace.Provisional], until a shard fails.
+	provisional *router.Provisional
 
 	mu             sync.Mutex
 	latest         Count
@@ -105,6 +107,18 @@ func (k *Keyspace) Current(ctx context.Context) Count { return k.get(ctx, true, 
 
 // Recent is like Current, but waits less, and returns the previous count while counting has used up its CPU budget.
 func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, false, recentWait) }
+
+// Provisional returns a count that includes a pipeline's unconfirmed writes, and that no other caller shares. ok is
+// false if that fails or takes longer than Recent would wait.
+func (k *Keyspace) Provisional(ctx context.Context, p *router.Provisional) (count Count, ok bool) {
+	// The count gets a copy of p, because it may outlast this call.
+	own := &Keyspace{hub: k.hub, ranges: k.ranges, provisional: new(*p), latest: Count{known: true}}
+	if count = own.Recent(ctx); count.started == 0 || own.provisional == nil {
+		return Count{}, false
+	}
+	*p = *own.provisional
+	return count, true
+}
 
 // get returns the databases' key counts, from a count that has started after the call if possible. It falls back to the
 // previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force ignores the
@@ -189,12 +203,12 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 			calls[i].Operation = operation(ranges[i].Slots)
 			calls[i].Operation.DB = ranges[i].DB
 		}
-		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
+		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls, Provisional: k.provisional})
 		for i, r := range ranges[:len(calls)] {
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += costPerRequest + time.Duration(result.Read)*costPerRecord
 			if err != nil || next <= int(r.Slots.First) {
-				result = k.results[r]
+				result, k.provisional = k.results[r], nil
 			} else if next <= int(r.Slots.Last) { // the shard was split
 				// The reply covers only the slots before next. The others are queried in a later batch.
 				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})

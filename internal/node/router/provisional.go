@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 var errNotConfirmed = katakv.Errorf(katakv.CodeUnknown,
@@ -22,12 +23,7 @@ type Provisional struct {
 	Err *katakv.Error
 	// last is the latest entry on which replies depend; zero: all are confirmed.
 	last katakv.Served
-	// longReads counts the reads in a row that the shard has refused as too long.
-	longReads int
 }
-
-// maxLongReads is after how many such reads no further one is tried. A single one may only have lacked cached counts.
-const maxLongReads = 2
 
 // Pending reports whether replies are unconfirmed. p may be nil.
 func (p *Provisional) Pending() bool { return p != nil && p.last.Index != 0 }
@@ -35,14 +31,16 @@ func (p *Provisional) Pending() bool { return p != nil && p.last.Index != 0 }
 func (p *Provisional) record(served katakv.Served) { p.Answers, p.last = p.Answers+1, served }
 
 // Confirm waits until the entries are applied on which the replies depend, for about the request timeout at most. It
-// returns p.Err. execute must fill in the replies of a batch.
-func (p *Provisional) Confirm(execute func(Batch)) *katakv.Error {
+// returns p.Err. With keys, it only waits until the applied state is current for those, and replies may stay pending.
+// execute must fill in the replies of a batch.
+func (p *Provisional) Confirm(keys kv.KeyFilter, execute func(Batch)) *katakv.Error {
 	if p.Pending() && p.Err == nil {
 		// Any read would do. This one uses no key, so it waits for no lock.
 		calls := []Call{{Operation: internode.AskShardStatus(p.last.Shard)}}
-		if execute(Batch{Calls: calls, Urgent: true, after: p.last.Index}); calls[0].Reply.Err != nil {
+		execute(Batch{Calls: calls, Urgent: true, after: replica.Barrier{Index: p.last.Index, Keys: keys}})
+		if calls[0].Reply.Err != nil {
 			p.Err = errNotConfirmed
-		} else {
+		} else if keys == nil {
 			p.last = katakv.Served{}
 		}
 	}
@@ -52,18 +50,12 @@ func (p *Provisional) Confirm(execute func(Batch)) *katakv.Error {
 // TryProvisional executes a batch that has a Provisional, unless it needs the applied state. After false, the caller
 // must confirm the earlier writes, and execute the batch without it.
 func (b *Batch) TryProvisional(execute func(Batch)) (answered bool) {
-	p, reads := b.Provisional, b.Atomic == nil && !AnyWrites(b.Calls)
-	if p.Err != nil || reads && p.longReads == maxLongReads || slices.ContainsFunc(b.Calls, b.needsAppliedState) {
+	if b.Provisional.Err != nil || slices.ContainsFunc(b.Calls, b.needsAppliedState) {
 		return false
 	}
-	if execute(*b); reads && b.Calls[0].Reply.NeedsLongRead() {
-		p.longReads++
-		return false
-	}
-	if reads {
-		p.longReads = 0
-	}
-	return true
+	execute(*b)
+	return b.Atomic != nil || AnyWrites(b.Calls) ||
+		!slices.ContainsFunc(b.Calls, func(call Call) bool { return call.Reply.NeedsLongRead() })
 }
 
 // needsAppliedState reports whether a leader cannot execute a call on its proposed entries. That includes a traced
@@ -73,7 +65,7 @@ func (b *Batch) needsAppliedState(call Call) bool {
 	if op.Writes() {
 		return b.Journey != nil
 	}
-	return op.NumKeys() == 0 && !keyspace.ReadsRange(op)
+	return op.NumKeys() == 0 && !op.MayHaveScripts() && !keyspace.ReadsRange(op)
 }
 
 // markProvisional prepares a request of the batch for the local core. A forward needs no such marks: before another

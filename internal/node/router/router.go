@@ -69,7 +69,7 @@ type Batch struct {
 	// request is set if the router has made the batch, for a transaction over several slots.
 	request *coordinator.Request
 	// after is [replica.Request.After].
-	after katakv.Index
+	after replica.Barrier
 	// lateAt is when the unanswered prepares of a group of transactions are abandoned; zero: never.
 	lateAt time.Duration
 

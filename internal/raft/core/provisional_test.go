@@ -26,7 +26,7 @@ func TestProvisionalWritesAreHiddenUntilDurable(t *testing.T) {
 	for _, name := range []string{"incr", "exists"} {
 		h.submitSettled(h.provisional(name))
 		done := h.take(1)[0]
-		if barrier.After = done.Index; !done.Provisional || done.Replies[0].Int != 1 {
+		if barrier.After.Index = done.Index; !done.Provisional || done.Replies[0].Int != 1 {
 			t.Fatalf("%s: got %+v, want a provisional 1", name, done)
 		}
 	}

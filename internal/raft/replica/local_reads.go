@@ -63,7 +63,7 @@ func (r *readPath) run(out *Output) {
 	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		// These replies were computed on top of pending writes, and must not be seen before those are applied.
-		if q.After > applied || q.prepared != nil && q.prepared.index > applied {
+		if r.awaitsProposals(q.Request) || q.prepared != nil && q.prepared.index > applied {
 			r.pending.awaitingApply = append(r.pending.awaitingApply, q)
 			continue
 		}
@@ -119,6 +119,10 @@ func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 // need a transaction's outcome are queued again.
 func (r *readPath) answerRead(q read, out *Output) {
 	done := Completion{Request: q.Request, Index: r.raft.applied(), Consistency: q.Read.Level}
+	if q.forks {
+		r.fork(q, out)
+		return
+	}
 	if q.prepared != nil {
 		r.answerPrepared(q, done, out)
 		return

@@ -24,9 +24,10 @@ type LongRead struct {
 	done        Completion // without the replies
 	view        engine.Snapshot
 	state       *kv.ShardState
-	reads       bool  // reads keys that it names, and counts none
-	latest      int64 // the highest time that the shard's clock may have reached
-	needsLeader bool  // see NeedsLeader
+	fork        *kv.Fork // for a provisional read; it uses view and state
+	reads       bool     // reads keys that it names, and counts none
+	latest      int64    // the highest time that the shard's clock may have reached
+	needsLeader bool     // see NeedsLeader
 	// clockCurrent is set if the leader has advanced the shard's clock since the request arrived.
 	clockCurrent bool
 }
@@ -90,7 +91,7 @@ func (c *LongRead) Fast() bool {
 func (c *LongRead) Suspend() {
 	if c.view != nil {
 		_ = c.view.Close() // nothing was read
-		c.view = nil
+		c.view, c.fork = nil, nil
 	}
 }
 
@@ -124,6 +125,9 @@ func (c *LongRead) Drop() Completion {
 // Answer executes the reads against the engine snapshot, on any goroutine. Call it only once: it closes the snapshot.
 // It is cancelled soon after goOn has returned false. Check [LongRead.NeedsLeader] before using the result.
 func (c *LongRead) Answer(goOn func() bool) Completion {
+	if c.fork != nil {
+		return c.answerProvisionally(goOn)
+	}
 	answers := kv.NewAnswers(c.view)
 	answers.While(goOn)
 	answers.Supervise(c.Scripts)

@@ -52,6 +52,7 @@ type read struct {
 	preparedUpTo katakv.Index  // it waits for the transactions prepared up to this index; zero: not known yet
 	prepared     *prepared     // its replies, if it was evaluated like a write and changed nothing; nil: not read yet
 	waited       bool          // it has found nothing before, and has waited for a change: see awaitEntries
+	forks        bool          // it is provisional, and takes too long for the core
 }
 
 // confirmedRead holds the reads of a round that has ended. They may run once index is applied. That index covers

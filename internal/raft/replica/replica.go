@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -256,6 +257,8 @@ func (r *Replica) Submit(req *Request, out *Output) {
 		r.reads.submitLocal(req)
 	case !r.raft.leads:
 		out.refuse(req, r.raft.notLeader())
+	case req.Provisional && !writes && slices.ContainsFunc(req.Operations, listsKeys):
+		r.reads.pending.queueFork(req)
 	case writes, req.Provisional:
 		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
 		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.

@@ -23,10 +23,10 @@ type Request struct {
 	// Index is the index that must be applied before a read at LevelSession is answered.
 	Index katakv.Index
 	// Provisional allows a [Completion.Provisional]. Its reads see all proposed entries too, or are refused with
-	// [command.ErrLongRead] if they would take long.
+	// [command.ErrLongRead] if they need the applied state.
 	Provisional bool
-	// After is an index that must be applied before a strong read is answered, although it may not be committed yet.
-	After katakv.Index
+	// After delays a strong read.
+	After Barrier
 	// Until is the deadline for proposing writes, by the core's clock: later they are refused, unless they are in the
 	// log already. For an operation that waits for elements it is the end of the wait. Zero: none.
 	Until time.Duration

@@ -102,10 +102,10 @@ func (s *Spec) StaysInBatch() bool {
 }
 
 // NeedsDurableWrites reports whether the server may begin the command only once the earlier writes of its pipeline are
-// durable. That holds for searches, for administrative commands that need the shards, and with [SpecAfterSync].
+// durable. That holds for changes of indexes, administrative commands that need the shards, and with [SpecAfterSync].
 func (s *Spec) NeedsDurableWrites() bool {
-	return s.Group == GroupSearch || s.Flags&(SpecAdmin|SpecStale) == SpecAdmin || s.Flags.Has(SpecAfterSync) ||
-		s.Parent() != nil && s.Parent().Flags.Has(SpecAfterSync)
+	return s.Group == GroupSearch && s.Flags.Has(SpecWrite) || s.Flags&(SpecAdmin|SpecStale) == SpecAdmin ||
+		s.Flags.Has(SpecAfterSync) || s.Parent() != nil && s.Parent().Flags.Has(SpecAfterSync)
 }
 
 // Group is the chapter of Redis's documentation that a command belongs to.

@@ -59,10 +59,11 @@ func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
 
 // KeyCounts implements [command.Tx]. It counts the keys of the command's database in the slots of w, and finds the
 // biggest. Cached counts cover the whole shard, so a count of only some slots reads every key, as does one without a
-// cache. next is the slot after the last counted one, or 0 if the count is incomplete.
+// cache. next is the slot after the last counted one, or 0 if the count is incomplete. An evaluator may omit the
+// biggest keys.
 func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
-	if t.meter.limitsWalks && t.shard.coversDatabase(t.database, w) { // DBSIZE, which needs only the number
-		result.Keys = t.countAnew(*t.shard.meta.Slots)
+	if t.eval != nil && t.sandbox == nil && t.shard.coversDatabase(t.database, w) {
+		result.Totals = t.countAnew(*t.shard.meta.Slots)
 		return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
 	}
 	return t.keyCounts(w)

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/keycounts"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -92,7 +93,7 @@ func (t *tx) WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte,
 func (t *tx) CountKeys(slots slot.Range) int64 {
 	l := t.listings()
 	if l.existed == nil || l.database != t.database {
-		l.database, l.count, l.existed = t.database, t.countAnew(slots), nil
+		l.database, l.count, l.existed = t.database, t.countAnew(slots).Keys, nil
 	}
 	for key, existed := range l.existed {
 		l.count += countChange(existed, t.Exists([]byte(key)))
@@ -123,43 +124,53 @@ func (t *tx) trackCount(key []byte) {
 
 // countAnew counts the applied keys, from the cached key counts if possible, and corrects the result by the writes that
 // are not applied yet.
-func (t *tx) countAnew(slots slot.Range) int64 {
+func (t *tx) countAnew(slots slot.Range) keycounts.Totals {
 	w := command.Walk{First: slots.First, Last: slots.Last}
 	span, _ := recordSpan(t.database, &w)
 	if t.sandbox != nil {
 		page, _ := t.List(keyspace.CountQuery(t.database, slots))
-		return page.Count + t.countUnapplied(span, t)
+		return t.countUnapplied(keycounts.Totals{Keys: page.Count}, span, t)
 	}
 	if !t.ownsSlots(slots) || t.awaitsTransactions(slots) {
-		return 0
+		return keycounts.Totals{}
 	}
 	if t.eval == nil || t.view.deletedIn(span, t.eval.pending.cleared) != nil {
 		counts, _ := t.keyCounts(w)
-		return counts.Keys
+		return counts.Totals
 	}
 	state := t.shard.FrozenAt(t.clock.time())
-	t.shard.shareKeyCounts(state, t.database)
+	if state.keyCountViews = t.shard.keyCountViews; state.keyCountViews == nil { // a [Fork] has its views already
+		t.shard.shareKeyCounts(state, t.database)
+	}
 	applied := &tx{view: view{reader: t.view.reader}, meter: meter{busy: t.meter.busy}, database: t.database}
 	applied.bind(state, &state.recent, nil)
 	applied.begin()
 	applied.meter.subkeysLeft, applied.meter.limitsWalks = t.meter.subkeysLeft, t.meter.limitsWalks
+	applied.meter.goOn = t.meter.goOn
 	counts, _ := applied.keyCounts(w)
-	n := counts.Keys + t.countUnapplied(span, applied)
+	totals := t.countUnapplied(counts.Totals, span, applied)
 	t.fail(applied.failure, "count keys")
 	t.refuse(applied.refusal)
-	return n
+	return totals
 }
 
-// countUnapplied returns by how much the unapplied writes change the number of keys in a span. applied reads the state
-// before them.
-func (t *tx) countUnapplied(span engine.Span, applied *tx) (change int64) {
+// countUnapplied corrects the totals of a span by its unapplied writes. applied reads the state before them.
+func (t *tx) countUnapplied(totals keycounts.Totals, span engine.Span, applied *tx) keycounts.Totals {
+	add := func(sign int64, r *layout.Record) {
+		if totals.Keys += sign; r.ExpireAt != 0 {
+			totals.Add(keycounts.Totals{Expires: sign, TTL: float64(sign * (r.ExpireAt - t.clock.time()))})
+		}
+	}
 	for writes := t.view.unapplied(span); writes.Key() != nil && t.refusal == nil; writes.Advance() {
 		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) && t.mayWalkOn() {
 			applied.last = found{}
-			applied.readStored(layout.SlotOf(writes.Key()), key, writes.Key())
-			existed := applied.last.present
-			change += countChange(existed, t.Exists(key))
+			if applied.readStored(layout.SlotOf(writes.Key()), key, writes.Key()); applied.last.present {
+				add(-1, &applied.last.record)
+			}
+			if f := t.lookupEvenDamaged(key); f.present || f.damage != nil {
+				add(1, &f.record)
+			}
 		}
 	}
-	return change
+	return totals
 }

@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -58,6 +60,23 @@ type keyEffect struct {
 
 // UnappliedBytes returns the size of the effects that were proposed and are not applied yet.
 func (e *Evaluator) UnappliedBytes() int { return e.overlay.bytes }
+
+// KeyFilter selects clients' keys.
+type KeyFilter func(database uint8, key []byte) bool
+
+// MayChange reports whether the proposed entries, or the transactions that they leave prepared, may change some keys.
+func (e *Evaluator) MayChange(keys KeyFilter) bool {
+	flushes := func(c clearing) bool {
+		return slices.ContainsFunc(c.spans, func(s engine.Span) bool { return !layout.IsSubkey(s.Start) })
+	}
+	changes := len(e.latest().locks) > 0 || slices.ContainsFunc(e.overlay.cleared, flushes)
+	for i := len(e.overlay.layers) - 1; i >= 0 && !changes; i-- {
+		e.overlay.layers[i].each(func(_ layout.Effect, key, _ []byte) {
+			changes = changes || layout.IsRecordKey(key) && keys(layout.DatabaseOf(key), layout.ClientKey(key))
+		})
+	}
+	return changes
+}
 
 func (o *overlay) last() (layer, bool) {
 	if len(o.layers) == 0 {

@@ -42,7 +42,7 @@ func (t *tx) GovernScript(p command.ScriptProgram) command.ScriptGovernor {
 	case e != nil && e.pending.trial != nil && e.pending.trial.AtTrialLevel:
 		// The trial run has ended within the limits of its node, and this run takes the same steps.
 		g.run.Committed, g.memory.HeldBytes = true, math.MaxInt
-	case e == nil && (t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil):
+	case t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil:
 		g.brief, g.supervisor, g.memory.HeldBytes = true, nil, maxBriefScriptBytes
 	case g.supervisor == nil, e != nil && e.FeatureLevel < feature.LongScripts:
 		return nil

@@ -2,7 +2,6 @@ package monitoring
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -23,11 +22,9 @@ import (
 
 // InfoConfig names the sources of INFO.
 type InfoConfig struct {
-	Context  context.Context // ends when the port stops
 	Backend  Backend
 	Port     Port
 	Recorder *Recorder
-	Keys     *activity.Keyspace
 
 	Version, RedisVersion, Mode string
 	Clustered                   bool
@@ -89,8 +86,9 @@ func NewInfo(config InfoConfig) *Info {
 // as in Redis.
 var nonDefaultSections = []string{"commandstats", "latencystats"}
 
-// CountsKeys reports whether the reply to an INFO command has the section Keyspace.
-func CountsKeys(args [][]byte) bool { return requestedSections(args).shows("Keyspace") }
+// KeyCounter supplies the section Keyspace. named is set if the client has requested this section by name, and then the
+// keys are counted anew. Otherwise a recent count may be reused, so that monitoring tools that poll INFO cost little.
+type KeyCounter func(named bool) activity.Count
 
 // sectionNames has the arguments of INFO, in lower case.
 type sectionNames map[string]bool
@@ -110,11 +108,11 @@ func (s sectionNames) shows(name string) bool {
 
 // Report answers INFO [section ...]. As in Redis, "all" and "everything" select every section. Without arguments, or
 // with "default", the per-command statistics are omitted.
-func (s *Info) Report(r *control.Request) {
+func (s *Info) Report(r *control.Request, count KeyCounter) {
 	wanted := requestedSections(r.Args)
 	var parts []string
-	// Counting keys is expensive, so only a request that names the section Keyspace starts a fresh count.
-	for _, section := range s.infoSections(wanted.shows, wanted["keyspace"]) {
+	keyspace := func() []InfoField { return keyspaceInfo(count(wanted["keyspace"])) }
+	for _, section := range s.infoSections(wanted.shows, keyspace) {
 		if wanted.shows(section.Name) {
 			parts = append(parts, section.text())
 		}
@@ -124,10 +122,9 @@ func (s *Info) Report(r *control.Request) {
 
 // infoSections returns the sections of INFO: those of this Redis port for which shown is true, and all that the node
 // supplies. Sections with the same name are merged. If both have a field with the same name, the node's value wins.
-// recount requests a fresh count of keys instead of a recent one.
-func (s *Info) infoSections(shown func(name string) bool, recount bool) []InfoSection {
+func (s *Info) infoSections(shown func(name string) bool, keyspace func() []InfoField) []InfoSection {
 	ofNode := s.Backend.Info()
-	sections := s.ownInfo(shown, recount, cmp.Or(valueOf(ofNode, "master_repl_offset"), "0"))
+	sections := s.ownInfo(shown, keyspace, cmp.Or(valueOf(ofNode, "master_repl_offset"), "0"))
 	for _, theirs := range ofNode {
 		at := slices.IndexFunc(sections, func(own InfoSection) bool { return own.Name == theirs.Name })
 		if at < 0 {
@@ -154,9 +151,8 @@ func mergeFields(own, theirs []InfoField) []InfoField {
 }
 
 // ownInfo returns the sections of INFO that the Redis port produces itself, in Redis's order. It computes only those
-// for which shown is true, since some are expensive. recount requests a fresh count of keys instead of a recent one.
-// offset is this node's replication offset.
-func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string) []InfoSection {
+// for which shown is true, since some are expensive. offset is this node's replication offset.
+func (s *Info) ownInfo(shown func(name string) bool, keyspace func() []InfoField, offset string) []InfoSection {
 	var sections []InfoSection
 	for _, section := range []struct {
 		name   string
@@ -174,7 +170,7 @@ func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string
 		{"Errorstats", s.errorStats},
 		{"Latencystats", s.latencyStats},
 		{"Cluster", s.clusterModeInfo},
-		{"Keyspace", func() []InfoField { return s.keyspaceInfo(recount) }},
+		{"Keyspace", keyspace},
 	} {
 		if shown(section.name) {
 			sections = append(sections, InfoSection{section.name, section.fields()})

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -189,15 +190,9 @@ func cpuInfo() (fields []InfoField) {
 	return fields
 }
 
-// keyspaceInfo returns the section Keyspace of INFO, with a line for each database that has keys. named is set if the
-// client has requested this section by name, and then the keys are counted anew. Otherwise a recent count may be
-// reused, so that monitoring tools that poll INFO cost little.
-func (s *Info) keyspaceInfo(named bool) (fields []InfoField) {
-	count := s.Keys.Recent
-	if named {
-		count = s.Keys.Current
-	}
-	for db, t := range count(s.Context).Databases {
+// keyspaceInfo returns the section Keyspace of INFO, with a line for each database that has keys.
+func keyspaceInfo(count activity.Count) (fields []InfoField) {
+	for db, t := range count.Databases {
 		if t.Keys > 0 {
 			fields = append(fields, InfoField{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%.0f",
 				t.Keys, t.Expires, max(t.TTL, 0)/float64(max(t.Expires, 1)))})

@@ -79,9 +79,9 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) command.Operation 
 		syntax.Number(uint64(most)))
 }
 
-// ReadsRange reports whether op is a [CountRange], a [ListRange] or a brief [ScanOptions.ScanRange].
+// ReadsRange reports whether op counts, lists or scans the keys in a range of slots.
 func ReadsRange(op *command.Operation) bool {
-	return op.Spec.Name == "countkeys" || op.Spec.Name == "listkeys" || op.Spec.Name == "scankeys"
+	return AsksKeyCounts(op) || op.Spec.Name == "listkeys" || op.Spec.Name == "scankeys" || op.Spec.Name == "scanslot"
 }
 
 // FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other

@@ -1,0 +1,41 @@
+package kv
+
+import (
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// Fork is a copy of an [Evaluator], with which another goroutine reads the state after the proposed entries.
+type Fork struct{ evaluator *Evaluator }
+
+// Fork copies the evaluator between two entries. snapshot and frozen must show the applied state of this moment. Keys
+// expire by the given time.
+func (e *Evaluator) Fork(snapshot engine.Reader, frozen *ShardState, time int64) *Fork {
+	f := NewEvaluator(snapshot, frozen)
+	// The effects never change, and the copy indexes them itself when it needs them.
+	f.overlay = overlay{layers: slices.Clone(e.overlay.layers), cleared: slices.Clone(e.overlay.cleared)}
+	f.MaxValueBytes, f.FeatureLevel, f.Events, f.Subscribers = e.MaxValueBytes, e.FeatureLevel, e.Events, e.Subscribers
+	f.DefersLongReads = true
+	last, _ := f.overlay.last()
+	f.Begin(max(last.index, frozen.meta.Applied)+1, layout.Stamp{Time: time})
+	return &Fork{f}
+}
+
+// Read executes reads while goOn returns true. ok is false if they must be repeated on the applied state: a key is
+// locked, the replies are large, or they hold only with a further entry, which logs an expiry or an event.
+func (f *Fork) Read(
+	ops []command.Operation, scripts command.ScriptSupervisor, goOn func() bool,
+) (replies []command.Reply, ok bool) {
+	e := f.evaluator
+	e.tx.supervisor, e.tx.meter.goOn = scripts, goOn
+	replies, err := e.Execute(ops)
+	if err != nil || len(replies) < len(ops) || replies[len(replies)-1].NeedsLongRead() {
+		return nil, false
+	}
+	// As on the applied state, counts and lists of keys do not log their time.
+	counts := slices.ContainsFunc(ops, func(op command.Operation) bool { return op.CountsKeys() })
+	return replies, e.pending.empty() && len(e.pending.events) == 0 && (counts || !e.pending.logsTime)
+}
