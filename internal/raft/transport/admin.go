@@ -66,7 +66,7 @@ func (t *Transport) answer(request wire.Message) wire.Message {
 func (dial DialFunc) Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
 	answer, err := dial.ask(ctx, address, request)
 	if err != nil {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && !errors.Is(err, ctx.Err()) { // a dial error also says whether the lookup has hung
 			err = ctx.Err() // instead of the error about the closed connection, which the end of ctx caused
 		}
 		return nil, fmt.Errorf("ask node at %s: %w", address, err)

@@ -230,3 +230,19 @@ func TestAskWhoeverListens(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAskNamesALookupThatHangs(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	dialer := net.Dialer{Resolver: &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		cancel()
+		<-t.Context().Done()
+		return nil, net.ErrClosed
+	}}}
+	dial := DialFunc(func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	})
+	_, err := dial.Ask(ctx, "peer.invalid:1", &wire.NodeStatusRequest{})
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "lookup peer.invalid") {
+		t.Errorf("got %v", err)
+	}
+}
