@@ -134,7 +134,6 @@ func (d *deployment) awaitHealthy() {
 		n.awaitTolerance(true)
 		n.await(n.inside("katakv health --ready"))
 	}
-	d.client.pinGateway()
 	first := d.nodes[0]
 	harness.Eventually(d.t, func() error {
 		if members := first.status().Nodes; len(members) != len(d.nodes) {

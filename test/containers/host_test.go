@@ -91,13 +91,6 @@ func (h *host) startEngine() {
 	h.await("podman version")
 }
 
-// pinGateway fixes the MAC address of the project's bridge. Netavark 1.4 lets it change when a container stops, which
-// cuts the others off from DNS until their ARP entries expire.
-func (h *host) pinGateway() {
-	h.sh("ip netns exec " + h.network.Namespace(h.id) +
-		" sh -c 'ip link set podman1 address $(cat /sys/class/net/podman1/address)'")
-}
-
 // shell returns the command that runs a script in the project's directory.
 func (h *host) shell(script string) []string {
 	return []string{"sh", "-e", "testdata/shell.sh", h.path("."), h.dir, absolute(h.t, composeProgram), script}

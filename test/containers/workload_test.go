@@ -142,7 +142,6 @@ func startApplication(h *host, programs ...program) *application {
 		}
 	}
 	h.sh(strings.Join(command, " ") + " localhost/base sleep infinity")
-	h.pinGateway()
 	a := &application{host: h}
 	for _, p := range programs {
 		a.start(p)
