@@ -119,14 +119,21 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 		n.recordRefusedScripts(stage.Calls)
 		return
 	}
-	if stage.Provisional != nil && !executor.MayBeProvisional(&stage) && !n.endProvisional(ctx, &stage) {
-		return
-	}
 	// The executor asks the batch's Client whether the caller has gone. Without a connection, ctx decides.
 	if stage.Client == nil {
 		stage.Client = &waiter{ctx: ctx}
 	}
 	n.recordCrossShardScripts(stage.Calls)
+	if n.awaitExecutor(stage); stage.Atomic.Err == executor.ErrNeedsSync && n.endProvisional(ctx, &stage) {
+		stage.Atomic.Err = nil
+		for i := range stage.Calls {
+			stage.Calls[i].Reply = command.Reply{}
+		}
+		n.awaitExecutor(stage)
+	}
+}
+
+func (n *Node) awaitExecutor(stage router.Batch) {
 	done := make(chan struct{})
 	n.executor.Submit(stage, func() { close(done) })
 	<-done

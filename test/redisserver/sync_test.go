@@ -46,9 +46,10 @@ var betweenWrites = map[string]string{
 	"PUBLISH c m; TIME":                                   ":0\r\n",
 	"KATA JOURNEY GET n":                                  "steps",
 
-	"FT.SEARCH ix *":            "*1\r\n:0\r\n",
-	"FT.INFO ix; FT._LIST":      "num_docs",
-	"TIME; FCALL increment 1 f": ":",
+	"FT.SEARCH ix *": "*1\r\n:0\r\n",
+	"WATCH a; MULTI; SET a 1; RENAME a b; EVAL return(7) 1 c; EXEC": "+OK\r\n:7\r\n",
+	"FT.INFO ix; FT._LIST":                                    "num_docs",
+	"TIME; FCALL increment 1 f":                               ":",
 	"TIME; EVAL_RO return(redis.call('type',KEYS[1])) 1 n":    "+string",
 	"SELECT 5; SETEX t 999 1; INFO keyspace; DEL t; SELECT 0": "db5:keys=1,expires=1,",
 

@@ -110,6 +110,10 @@ func (x *Executor) Submit(batch router.Batch, done func()) {
 		m.fail(err)
 		return
 	}
+	if batch.Provisional != nil && (m.swap != nil || m.Encoding != command.NoEncoding) {
+		m.fail(ErrNeedsSync)
+		return
+	}
 	x.enqueue(m)
 }
 

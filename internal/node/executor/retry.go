@@ -106,6 +106,8 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 		return m.id != nil && l.age(m) < timeout
 	case err.Code == katakv.CodeTooLarge: // another run would be as expensive, and almost certainly as large
 		return false
+	case err == ErrNeedsSync:
+		return false
 	case err.Code == katakv.CodeFull:
 		// A script that may handle the OOM error runs once more, and then gets that error from the command that it
 		// calls.

@@ -22,6 +22,8 @@ const (
 	maxRuns = 4096
 	// discardedTimeouts is how many times script-timeout those runs may take together.
 	discardedTimeouts = 2
+	// maxProvisionalRuns is that limit for a member which could read its data locally after a sync.
+	maxProvisionalRuns = 8
 	// maxExplorations is how often an attempt runs all its remaining members only to fetch their data together.
 	maxExplorations = 2
 	// maxLocalConflicts is after how many conflicts a group stops reading local replicas, which may lag far behind.
@@ -72,6 +74,8 @@ func (l *Lane) run() {
 	case complete && !l.joinOlderLane():
 		l.seal()
 	case complete:
+	case l.members[0].batch.Provisional.Pending() && (l.progress.runs > maxProvisionalRuns || l.slow()):
+		l.failed(ErrNeedsSync)
 	case l.progress.runs > maxRuns:
 		l.failed(errManyRuns)
 	case l.progress.computed > discardedTimeouts*l.host.Topology().Map.Settings.ScriptTimeLimit() &&
