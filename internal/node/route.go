@@ -262,6 +262,9 @@ func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts()
 // scripts have read, and their ACL denials, from the replies to the calls.
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
+		if kind := calls[i].Reply.Kind; kind != command.ReplyPublishing && kind != command.ReplyArray {
+			continue
+		}
 		calls[i].ScriptReads = scripting.ReadsOf(&calls[i].Reply)
 		calls[i].ScriptDenials = scripting.DenialsOf(&calls[i].Reply)
 		if !calls[i].KeepsMessages {

@@ -114,11 +114,11 @@ func (s *shared) take(count, bytes, wire, left int) []byte {
 	} else {
 		data = make([]byte, 0, bytes)
 	}
-	alike := min(left/wire, sharedCommands)
 	switch {
 	case left == 0:
 		*s = shared{} // an idle connection must not retain the memory
-	case alike > 1 && count <= maxSharedArgs && bytes <= maxSharedBytes:
+	case left >= 2*wire && count <= maxSharedArgs && bytes <= maxSharedBytes:
+		alike := min(left/wire, sharedCommands)
 		if len(s.slices) < count {
 			s.slices = make([][]byte, alike*count)
 		}

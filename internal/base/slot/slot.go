@@ -65,6 +65,12 @@ func crc16(b []byte) uint16 {
 		crc = t[7][b[0]^byte(crc>>8)] ^ t[6][b[1]^byte(crc)] ^ t[5][b[2]] ^ t[4][b[3]] ^
 			t[3][b[4]] ^ t[2][b[5]] ^ t[1][b[6]] ^ t[0][b[7]]
 	}
+	if len(b) >= 4 {
+		crc, b = t[3][b[0]^byte(crc>>8)]^t[2][b[1]^byte(crc)]^t[1][b[2]]^t[0][b[3]], b[4:]
+	}
+	if len(b) >= 2 {
+		crc, b = t[1][b[0]^byte(crc>>8)]^t[0][b[1]^byte(crc)], b[2:]
+	}
 	for _, c := range b {
 		crc = crc<<8 ^ t[0][byte(crc>>8)^c]
 	}

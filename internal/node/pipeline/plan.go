@@ -129,7 +129,9 @@ func (p *planner) fitsOneEntry(op *command.Operation) bool {
 
 // usesAnySlot reports whether an operation that goes to one shard needs [command.Operation.AnySlot].
 func (p *planner) usesAnySlot(op *command.Operation) bool {
-	return p.anySlot && (p.order != router.Unordered && NeedsTransaction(op) || MayUseOtherKeys(op) && op.OneSlot())
+	ordered := p.order != router.Unordered
+	return p.anySlot && (ordered && (op.Spec.Flags.Has(command.SpecScript) || NeedsTransaction(op)) ||
+		MayUseOtherKeys(op) && op.OneSlot())
 }
 
 // worthJoining reports whether one cross-shard transaction executes calls faster than a series of stages. It simulates

@@ -25,7 +25,11 @@ func (s *Spec) keyPositions(args [][]byte) KeyPositions {
 	if last < 0 {
 		last += len(args)
 	}
-	return KeyPositions{First: s.FirstKey, N: (last-s.FirstKey)/s.Step + 1, Step: s.Step}
+	further := last - s.FirstKey
+	if s.Step > 1 {
+		further /= s.Step
+	}
+	return KeyPositions{First: s.FirstKey, N: further + 1, Step: s.Step}
 }
 
 // count returns the number of keys.
@@ -56,7 +60,8 @@ func (p *KeyPositions) contains(arg int) bool {
 // countedKeys returns the positions of the keys of a command with a CountAt. There are none if the number is invalid.
 func (s *Spec) countedKeys(args [][]byte) KeyPositions {
 	n, ok := syntax.ParseInt(args[s.CountAt])
-	if !ok || n < 1 || n > int64((len(args)-s.CountAt-1)/s.CountStep()) {
+	// This runs for each use of a key, and a division would take most of its time.
+	if rest := len(args) - s.CountAt - 1; !ok || n < 1 || n > int64(rest) || int(n)*s.CountStep() > rest {
 		return KeyPositions{}
 	}
 	return KeyPositions{Separate: s.FirstKey, First: s.CountAt + 1, N: int(n), Step: s.CountStep()}

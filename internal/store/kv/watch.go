@@ -51,6 +51,9 @@ func (w *recentWrites) add(index katakv.Index, clock int64, key []byte) {
 		}
 		w.previous, w.current, w.began = w.current, make([]recentWrite, 0, min(n, maxGenerationWrites)), clock
 	}
+	if len(w.current) == cap(w.current) && n < maxGenerationWrites {
+		w.current = slices.Grow(w.current, min(n+1, maxGenerationWrites-n)) // append would copy the list far more often
+	}
 	w.current = append(w.current, recentWrite{index: index, hash: writeHash(key)})
 }
 

@@ -244,8 +244,10 @@ func (r *scriptRun) call(args [][]byte) command.Reply {
 	if refusal != nil {
 		return command.ErrorReply(refusal)
 	}
-	if answer := scriptServerCommands[spec.Name]; answer != nil && spec.Parent() == nil {
-		return answer(r, args)
+	if !spec.HasKeys() || !spec.RunsOnShards() { // most calls need no lookup
+		if answer := scriptServerCommands[spec.Name]; answer != nil && spec.Parent() == nil {
+			return answer(r, args)
+		}
 	}
 	if !spec.AllowedInTransaction() || spec.Flags.Has(command.SpecScript) {
 		return command.ErrorReply(errScriptNever)
