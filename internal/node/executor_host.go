@@ -124,11 +124,7 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 		stage.Client = &waiter{ctx: ctx}
 	}
 	n.recordCrossShardScripts(stage.Calls)
-	if n.awaitExecutor(stage); stage.Atomic.Err == executor.ErrNeedsSync && n.endProvisional(ctx, &stage) {
-		stage.Atomic.Err = nil
-		for i := range stage.Calls {
-			stage.Calls[i].Reply = command.Reply{}
-		}
+	if stage.Provisional == nil || !n.tryExecutor(stage) && n.endProvisional(ctx, &stage) {
 		n.awaitExecutor(stage)
 	}
 }

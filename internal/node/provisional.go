@@ -6,7 +6,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -55,6 +57,21 @@ func (n *Node) execute(ctx context.Context, batch router.Batch) {
 	if batch.Provisional == nil || !batch.TryProvisional(run) && n.endProvisional(ctx, &batch) {
 		n.readOrRoute(ctx, &batch)
 	}
+}
+
+// tryExecutor is [router.Batch.TryProvisional] for a batch that needs the executor.
+func (n *Node) tryExecutor(batch router.Batch) (answered bool) {
+	if batch.Provisional.SkipsExecutor {
+		return false
+	}
+	if n.awaitExecutor(batch); batch.Atomic.Err != executor.ErrNeedsSync {
+		return true
+	}
+	batch.Provisional.SkipsExecutor, batch.Atomic.Err = true, nil
+	for i := range batch.Calls {
+		batch.Calls[i].Reply = command.Reply{}
+	}
+	return false
 }
 
 // routeInline is [Node.route] for a provisional batch. It also runs the pass that answers it, if the core is free.

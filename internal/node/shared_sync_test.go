@@ -143,7 +143,7 @@ var sharedSyncSteps = []string{
 	"SCRIPT LOAD return", "SCRIPT FLUSH", "EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0",
 	"SADD large x#; SINTERCARD 1 large", "SETRANGE long 70000 #; GET long", "SELECT 2; FLUSHDB",
 	"WATCH k#; MULTI; RENAME k# k#; EVAL return(redis.call('incr','k#')+redis.call('dbsize')) 0; EXEC", "SWAPDB 1 2",
-	"MULTI; INCR k#; EVAL return(" + strings.Repeat("redis.call('incr',", 15) + "#" + strings.Repeat(")", 16) + " 0; EXEC",
+	"MULTI; INCR k#; INCR other; EVAL return(" + strings.Repeat("redis.call('get',1+", 15) + "#" + strings.Repeat(")", 16) + " 0; EXEC",
 	"SETRANGE huge 3000000 #; READWRITE; GET huge; READWRITE; INCR k#; READWRITE; MULTI; GET k#; GET huge; EXEC",
 	"MULTI; INCR k#; SINTERSTORE copy large; DEL copy; EXEC",
 	"INFO keyspace", "SREM large x# #", "READWRITE; SINTERCARD 1 large; READWRITE", "KEYS *999",

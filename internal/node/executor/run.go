@@ -22,8 +22,8 @@ const (
 	maxRuns = 4096
 	// discardedTimeouts is how many times script-timeout those runs may take together.
 	discardedTimeouts = 2
-	// maxProvisionalRuns is that limit for a member which could read its data locally after a sync.
-	maxProvisionalRuns = 8
+	// A member of a shared sync fetches what it could read locally after that sync. Beyond these limits, it waits.
+	maxProvisionalRuns, maxProvisionalBytes, maxProvisionalTime = 8, 32 << 10, 5 * time.Millisecond
 	// maxExplorations is how often an attempt runs all its remaining members only to fetch their data together.
 	maxExplorations = 2
 	// maxLocalConflicts is after how many conflicts a group stops reading local replicas, which may lag far behind.
@@ -50,6 +50,11 @@ type progress struct {
 // slow reports whether the runs have taken so long that short reservations might not outlast another attempt.
 func (l *Lane) slow() bool { return l.progress.computed > renewAfter }
 
+func (l *Lane) needsSync() bool {
+	return len(l.members) == 1 && l.members[0].batch.Provisional.Pending() && (l.progress.runs > maxProvisionalRuns ||
+		l.workspace.CachedBytes() > maxProvisionalBytes || l.progress.computed > maxProvisionalTime)
+}
+
 // run executes the commands of the group's requests optimistically on the workspace, reading from local replicas where
 // possible. If a command lacks data, run has it fetched from the leaders and is called again. Once all requests have
 // run, it continues with the commit.
@@ -74,8 +79,6 @@ func (l *Lane) run() {
 	case complete && !l.joinOlderLane():
 		l.seal()
 	case complete:
-	case l.members[0].batch.Provisional.Pending() && (l.progress.runs > maxProvisionalRuns || l.slow()):
-		l.failed(ErrNeedsSync)
 	case l.progress.runs > maxRuns:
 		l.failed(errManyRuns)
 	case l.progress.computed > discardedTimeouts*l.host.Topology().Map.Settings.ScriptTimeLimit() &&
@@ -192,6 +195,8 @@ func (l *Lane) fetch() {
 				l.conflicted(nil)
 			case err != nil:
 				l.failed(err)
+			case l.needsSync():
+				l.failed(ErrNeedsSync)
 			case !l.executor.account(l, l.workspace.CachedBytes()):
 				l.failed(errNoMemory)
 			case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):

@@ -21,6 +21,8 @@ type Provisional struct {
 	Answers int
 	// Err is set once Confirm has failed. No further batch may be executed then.
 	Err *katakv.Error
+	// SkipsExecutor is set once the executor has given up on a batch. It probably would on the next ones too.
+	SkipsExecutor bool
 	// last is the latest entry on which replies depend; zero: all are confirmed.
 	last katakv.Served
 }
