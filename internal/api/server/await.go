@@ -77,14 +77,14 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
 		r.runBatch(ctx, batch)
 		if reply := &calls[0].Reply; wait != nil && wait.Takes && reply.Err == nil && !reply.NoElements() {
-			r.pop, popped = wait, *reply
+			r.pop, popped = true, *reply
 		}
 	})
 	if wait != nil && call.Reply.NoElements() {
 		return false
 	}
-	if r.pop != nil && call.Reply.Err != nil { // it was too large to withhold, and its confirmation has failed
-		if r.awaitPop(shared, wait, r.outgoing(r.W.Bytes())) {
+	if r.pop && call.Reply.Err != nil { // it was too large to withhold, and its confirmation has failed
+		if r.awaitPop(shared, r.outgoing(r.W.Bytes())) {
 			call.Reply = popped
 		}
 		r.W.Reset()

@@ -363,7 +363,7 @@ func (c *conn) writeCall(w *workspace, topology *router.Topology, i int) {
 	}
 	c.recordEncoded(w.writer, &w.calls[i], clientArgs(&w.calls[i]), c.outbox.Len()+w.writer.Len()-before)
 	if c.shared.effects() > 0 {
-		c.withhold(w.writer, result, nil)
+		c.withhold(w.writer, result, false)
 	}
 }
 

@@ -27,7 +27,7 @@ type request struct {
 	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
 	searched []*command.Reply
 	// pop is set if a blocking command has taken elements within a shared sync.
-	pop *command.Wait
+	pop bool
 }
 
 // handlerNames has the handlers of control commands, by full name. init adds those of the components.

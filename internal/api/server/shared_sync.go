@@ -35,7 +35,7 @@ type sharedSync struct {
 
 type span struct {
 	start, end int
-	pop        *command.Wait // set if a blocking command has taken the elements in the reply
+	pop        bool // set if a blocking command has taken the elements in the reply
 }
 
 type message struct {
@@ -164,7 +164,7 @@ func (c *conn) limitSharedSync(calls []router.Call) {
 }
 
 // withhold moves the replies in w to [conn.withheld]. The last one is provisional, and begins at position from.
-func (c *conn) withhold(w *resp.Writer, from int, pop *command.Wait) {
+func (c *conn) withhold(w *resp.Writer, from int, pop bool) {
 	if replies := c.outgoing(w.Bytes()); len(replies) > 0 {
 		c.withheld = append(c.withheld, replies...)
 		c.shared.replies = append(c.shared.replies, span{len(c.withheld) - (w.Len() - from), len(c.withheld), pop})
@@ -211,8 +211,8 @@ func (c *conn) replaceWithheld(s *sharedSync, err *katakv.Error) {
 	c.withheld = nil
 	for _, reply := range s.replies {
 		w.Raw(withheld[kept:reply.start])
-		if kept = reply.end; reply.pop != nil {
-			confirmed := c.awaitPop(s, reply.pop, w.Bytes())
+		if kept = reply.end; reply.pop {
+			confirmed := c.awaitPop(s, w.Bytes())
 			if w.Reset(); confirmed {
 				w.Raw(withheld[reply.start:reply.end])
 				continue
@@ -227,17 +227,16 @@ func (c *conn) replaceWithheld(s *sharedSync, err *katakv.Error) {
 const confirmInterval = 20 * time.Millisecond
 
 // awaitPop follows a failed confirmation. An error would lose the elements that a blocking command has taken, so it
-// sends the earlier replies, and waits for the sync as long as that command would on its own.
-func (c *conn) awaitPop(s *sharedSync, pop *command.Wait, earlier []byte) (confirmed bool) {
+// sends the earlier replies, and waits for the sync as long as the client does.
+func (c *conn) awaitPop(s *sharedSync, earlier []byte) (confirmed bool) {
 	if c.deliver(earlier) != nil {
 		return false
 	}
-	for began := clock.Monotonic(); !c.dismissed() && !c.net.Gone(); {
+	for !c.dismissed() && !c.net.Gone() {
 		if s.Err = nil; c.server.config.Confirm(c.server.ctx, &s.Provisional, nil) == nil {
 			return true
 		}
-		timedOut := pop.Timeout > 0 && clock.Monotonic()-began >= pop.Timeout
-		if timedOut || clock.Sleep(c.server.ctx, confirmInterval) != nil {
+		if clock.Sleep(c.server.ctx, confirmInterval) != nil {
 			break
 		}
 	}

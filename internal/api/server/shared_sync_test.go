@@ -64,7 +64,6 @@ func TestFailedSharedSyncRevealsNothing(t *testing.T) {
 		"INCR a; READWRITE; EVAL redis.call('publish','c','m') 0":     "unknown +OK unknown",
 		"INCR a; READWRITE; GET long; READWRITE; INCR a; PUBLISH c m": "unknown +OK unknown +OK skipped skipped",
 		"INCR a; READWRITE; MIGRATE 127.0.0.1 1 a 0 1":                "unknown +OK skipped",
-		"RPUSH q job; BLPOP q 0.01; PING":                             "unknown unknown +PONG",
 	} {
 		if got := short.Replace(c.doAll(commands)); got != want || log.published.Load() > 0 {
 			t.Errorf("%s: got %.200s and %d messages, want %s", commands, got, log.published.Load(), want)
