@@ -1,12 +1,15 @@
 package redisserver
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/test/harness"
@@ -138,4 +141,30 @@ func (s *server) logSyncs() (syncs int) {
 	_, err := fmt.Sscan(text, &syncs)
 	must(s.t, err)
 	return syncs
+}
+
+// TestKillEndsAPipelinedScript has scripts that share their transaction with other commands of the pipeline.
+func TestKillEndsAPipelinedScript(t *testing.T) {
+	s := newServer(t)
+	s.start("busy-reply-threshold 10")
+	for before, want := range map[string]string{"PING": "1", "INCR n": "2", "INCR n; TIME; INCR n": "3"} {
+		s.want("SET n 0 => OK")
+		conn, killer := harness.Dial(t, s.address()), harness.Dial(t, s.address())
+		for line := range strings.SplitSeq(before+"; MULTI; INCR n; EVAL while(1)do(type)(1)end 1 x; EXEC; INCR n", ";") {
+			must(t, conn.SendBytes(bytes.Fields([]byte(line))...))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		t.Cleanup(cancel)
+		must(t, conn.Flush(ctx))
+		harness.Eventually(t, func() error {
+			_, err := killer.Do(ctx, "SCRIPT", "KILL")
+			return err
+		})
+		for left := conn.Pending(); left > 0; left-- {
+			if _, err := conn.Receive(ctx); strings.Contains(fmt.Sprint(err), "killed") != (left == 2) {
+				t.Fatalf("after %s: got %v with %d replies left, want only EXEC to be killed", before, err, left)
+			}
+		}
+		s.want(fmt.Sprintf("GET n => %q", want))
+	}
 }

@@ -103,9 +103,12 @@ func (l *Lane) begin() {
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single
 	}
+	if l.provisional() {
+		limits.Scripts = withPollLimit(limits.Scripts)
+	}
 	// The workspace caches the keys of earlier groups, so it is replaced only if the settings have changed, or if
 	// the member's own pipeline may just have changed its keys.
-	if l.workspace == nil || limits != l.limits || l.members[0].batch.Provisional.Pending() {
+	if l.workspace == nil || limits != l.limits || l.provisional() {
 		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
 	l.reserve(func() {

@@ -17,10 +17,6 @@ import (
 var errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
 	"with commands like RENAME whose keys are in several slots; nothing was changed: send the flush separately")
 
-// ErrNeedsSync refuses a batch with [router.Batch.Provisional] that needs the local replica, which lacks its pipeline's
-// writes. Nothing was changed: confirm those, and submit it again.
-var ErrNeedsSync = katakv.Errorf(katakv.CodeInternal, "the command needs the applied state")
-
 // Needed reports whether a batch must run in the executor instead of going to the router. That is the case for a
 // transaction with a command that cannot be divided among shards, such as RENAME across slots, or that may use
 // undeclared keys, such as a script.

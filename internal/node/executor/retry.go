@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
@@ -28,6 +29,10 @@ func (l *Lane) retry() {
 func (l *Lane) dropStopped() {
 	l.remove(func(m *member) bool {
 		stopped := m.stopped()
+		if command.EndedBySupervisor(m.result.Err) { // other limits may not apply to fewer commands
+			// A packed transaction has one call for all its commands.
+			m.batch.Atomic.Stopped = &m.batch.Calls[min(m.result.RefusedAt, len(m.batch.Calls)-1)]
+		}
 		if stopped {
 			m.reply(nil, l.host.Topology().Map.Epoch)
 		}

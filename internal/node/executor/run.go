@@ -22,8 +22,6 @@ const (
 	maxRuns = 4096
 	// discardedTimeouts is how many times script-timeout those runs may take together.
 	discardedTimeouts = 2
-	// A member of a shared sync fetches what it could read locally after that sync. Beyond these limits, it waits.
-	maxProvisionalRuns, maxProvisionalBytes, maxProvisionalTime = 8, 32 << 10, 5 * time.Millisecond
 	// maxExplorations is how often an attempt runs all its remaining members only to fetch their data together.
 	maxExplorations = 2
 	// maxLocalConflicts is after how many conflicts a group stops reading local replicas, which may lag far behind.
@@ -49,11 +47,6 @@ type progress struct {
 
 // slow reports whether the runs have taken so long that short reservations might not outlast another attempt.
 func (l *Lane) slow() bool { return l.progress.computed > renewAfter }
-
-func (l *Lane) needsSync() bool {
-	return len(l.members) == 1 && l.members[0].batch.Provisional.Pending() && (l.progress.runs > maxProvisionalRuns ||
-		l.workspace.CachedBytes() > maxProvisionalBytes || l.progress.computed > maxProvisionalTime)
-}
 
 // run executes the commands of the group's requests optimistically on the workspace, reading from local replicas where
 // possible. If a command lacks data, run has it fetched from the leaders and is called again. Once all requests have
@@ -95,8 +88,7 @@ func (l *Lane) run() {
 // must be read from its leader. Stale data is safe, because the commit validates every read. After several conflicts
 // there is no such function, since the local replicas may lag far behind, unless their shards are reserved.
 func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
-	if snapshot == nil || l.conflicts > maxLocalConflicts && l.reservation.applied == nil ||
-		l.members[0].batch.Provisional.Pending() {
+	if snapshot == nil || l.conflicts > maxLocalConflicts && l.reservation.applied == nil || l.provisional() {
 		return nil
 	}
 	topology, metas := l.host.Topology(), make(map[katakv.ShardID]*layout.Meta)

@@ -97,6 +97,11 @@ func (f *flattened) fold(calls []router.Call, atomic *router.Atomic) {
 		} else {
 			calls[i] = rest[0]
 		}
+		for k := range n {
+			if atomic.Stopped == &rest[k] {
+				atomic.Stopped = &calls[i]
+			}
+		}
 		rest = rest[n:]
 	}
 }

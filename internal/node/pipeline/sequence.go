@@ -173,9 +173,15 @@ func (s *Sequence) finishStage() {
 		s.validate(calls)
 	} else if err := s.atomic.Err; err != nil && len(calls) > 1 && !Interrupts(err) {
 		// The reason, such as a full database, may not hold for every command. So the transaction is retried with half
-		// of the calls, until each command has its own reply.
-		s.maxJoined = len(calls) / 2
-		postpone(calls)
+		// of the calls, until each command has its own reply. A stopped script has its own already.
+		for i := range calls {
+			if &calls[i] != s.atomic.Stopped {
+				calls[i].Postpone()
+			}
+		}
+		if s.maxJoined = len(calls) / 2; !calls[0].Postponed() {
+			s.batch.Calls, s.sent = s.batch.Calls[1:], s.sent-1
+		}
 		return
 	}
 	if s.batch.Order.AcrossShards() && Interrupted(calls) {

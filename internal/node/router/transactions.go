@@ -38,6 +38,8 @@ type Atomic struct {
 	// each call.
 	Changed bool
 	Err     *katakv.Error
+	// Stopped is the call, if any, whose script was killed or has timed out. It must not run again.
+	Stopped *Call
 }
 
 // transactions connects the router with its coordinator.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -21,6 +22,23 @@ type ScriptSupervisor interface {
 	Swallowed(spec *Spec, err *katakv.Error)
 	// Spool returns the [Spooled] reply with the result that write produces.
 	Spool(e Encoding, write func(ResultWriter)) Reply
+}
+
+// WithCheck returns a supervisor that also ends a script when check returns an error. It is nil if s is.
+func WithCheck(s ScriptSupervisor, check func() *katakv.Error) ScriptSupervisor {
+	if s == nil {
+		return nil
+	}
+	return &checkingSupervisor{s, check}
+}
+
+type checkingSupervisor struct {
+	ScriptSupervisor
+	check func() *katakv.Error
+}
+
+func (s *checkingSupervisor) Poll(run *ScriptRun) *katakv.Error {
+	return cmp.Or(s.ScriptSupervisor.Poll(run), s.check())
 }
 
 // ScriptMemory limits the memory of one script.

@@ -3,6 +3,7 @@ package kv
 import (
 	"slices"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -30,12 +31,16 @@ func (f *Fork) Read(
 	ops []command.Operation, scripts command.ScriptSupervisor, goOn func() bool,
 ) (replies []command.Reply, ok bool) {
 	e := f.evaluator
-	e.tx.supervisor, e.tx.meter.goOn = scripts, goOn
-	replies, err := e.Execute(ops)
-	if err != nil || len(replies) < len(ops) || replies[len(replies)-1].NeedsLongRead() {
-		return nil, false
-	}
 	// As on the applied state, counts and lists of keys do not log their time.
 	counts := slices.ContainsFunc(ops, func(op command.Operation) bool { return op.CountsKeys() })
-	return replies, e.pending.empty() && len(e.pending.events) == 0 && (counts || !e.pending.logsTime)
+	checkEntry := func() *katakv.Error {
+		if !e.pending.empty() || len(e.pending.events) > 0 || e.pending.logsTime && !counts {
+			return command.ErrLongRead
+		}
+		return nil
+	}
+	e.tx.supervisor, e.tx.meter.goOn = command.WithCheck(scripts, checkEntry), goOn
+	replies, err := e.Execute(ops)
+	complete := err == nil && len(replies) == len(ops) && !replies[len(ops)-1].NeedsLongRead()
+	return replies, complete && checkEntry() == nil
 }

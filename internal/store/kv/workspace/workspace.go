@@ -60,6 +60,8 @@ type Result struct {
 	// Stopped is set if the member was killed or has reached a limit, and must not run again. Its Err needs no
 	// validation. Reset the workspace.
 	Stopped bool
+	// RefusedAt is the position of the command that has caused Err.
+	RefusedAt int
 	// Changed is set if a watched key has another revision. [txn.Watched.AbsentSince] is passed on to the Outcome.
 	Changed bool
 	Replies []command.Reply
@@ -202,7 +204,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 		}
 	})
 	if refusal != nil {
-		result = Result{Err: refusal}
+		result = Result{Err: refusal, RefusedAt: len(result.Replies)}
 	}
 	result.Stopped = command.EndedBySupervisor(refusal) || refusal == errManyKeys && !w.run.incomplete
 	if g.retrying = w.run.incomplete && !result.Stopped; g.retrying {
