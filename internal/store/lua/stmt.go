@@ -76,7 +76,7 @@ type (
 // to the script's step limit first, so expressions need not count their own steps.
 func (b block) exec(f *frame) completion {
 	for i := range b {
-		f.begin(b[i].cost)
+		f.begin().Spend(b[i].cost)
 		if s := b[i].exec(f); s != normal {
 			return s
 		}
@@ -84,13 +84,11 @@ func (b block) exec(f *frame) completion {
 	return normal
 }
 
-// begin charges the steps of a statement or iteration, and releases the temporaries of the previous one.
-func (f *frame) begin(steps int) {
-	s := f.state
-	s.temporary = f.outerTemporary
-	if s.stepsLeft -= steps; s.stepsLeft < 0 {
-		s.renewSteps()
-	}
+// begin releases the temporaries of the previous statement or iteration, and returns the state to charge for the next.
+// With that charge inside, it would be too large to be inlined.
+func (f *frame) begin() *State {
+	f.state.temporary = f.outerTemporary
+	return f.state
 }
 
 func (s *doStmt) exec(f *frame) completion { return s.body.exec(f) }
@@ -253,7 +251,7 @@ func (s *ifStmt) exec(f *frame) completion {
 // with an empty body.
 func (s *whileStmt) exec(f *frame) completion {
 	for s.condition.eval(f).isTrue() {
-		f.begin(s.cost)
+		f.begin().Spend(s.cost)
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
 		}
@@ -265,7 +263,7 @@ func (s *whileStmt) exec(f *frame) completion {
 // even an endless loop with an empty body.
 func (s *repeatStmt) exec(f *frame) completion {
 	for {
-		f.begin(s.cost)
+		f.begin().Spend(s.cost)
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
 		}
@@ -292,7 +290,7 @@ func (s *numericForStmt) exec(f *frame) completion {
 		step = number(s.step, "step")
 	}
 	for i := from; step > 0 && i <= to || step <= 0 && i >= to; i += step {
-		f.begin(1)
+		f.begin().Spend(1)
 		f.declare(s.variable, Number(i))
 		if c := s.body.exec(f); c != normal {
 			return c.afterLoop()
@@ -316,7 +314,7 @@ func (s *genericForStmt) exec(f *frame) completion {
 func (s *genericForStmt) iterate(f *frame, control []Value) completion {
 	state := f.state
 	for {
-		f.begin(1)
+		f.begin().Spend(1)
 		state.line = s.line
 		before := state.top
 		arguments := state.reserve(2)
