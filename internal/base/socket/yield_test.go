@@ -30,25 +30,27 @@ func TestYieldWakesReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var received atomic.Int64
+	received := make(chan struct{}, 1)
 	var reader sync.WaitGroup
 	reader.Go(func() {
-		for buffer := make([]byte, rounds); ; {
-			n, err := from.Read(buffer)
-			if received.Add(int64(n)); err != nil {
+		defer close(received)
+		for buffer := make([]byte, 1); ; received <- struct{}{} {
+			if _, err := from.Read(buffer); err != nil {
 				return
 			}
 		}
 	})
 	woken := 0
-	for sent := range int64(rounds) {
+	for range rounds {
 		if _, err := to.WriteString("x"); err != nil {
 			t.Fatal(err)
 		}
 		y.Yield()
-		if runtime.Gosched(); received.Load() > sent {
+		if runtime.Gosched(); len(received) > 0 {
 			woken++
 		}
+		// A busy machine may suspend the reader's thread for as long as hundreds of rounds take. That must cost only one.
+		<-received
 	}
 	_ = to.Close()
 	reader.Wait()
