@@ -2,6 +2,7 @@ package socket
 
 import (
 	"os"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -34,9 +35,12 @@ func NewYielder() (*Yielder, error) {
 	return y, nil
 }
 
-// Yield returns after the poller has woken the goroutines whose input had arrived before the call. After Close it
-// returns at once.
-func (y *Yielder) Yield() { _ = y.raw.Read(y.call) }
+// Yield lets the goroutines run whose input had arrived before the call. After Close it no longer waits in the poller.
+func (y *Yielder) Yield() {
+	_ = y.raw.Read(y.call)
+	// The poller schedules the goroutine of its latest event first, and that is this one.
+	runtime.Gosched()
+}
 
 // step is the callback of [syscall.RawConn.Read] by which Yield waits in Go's poller, so that goroutines whose sockets
 // have input are woken. Its first call writes a byte to the pipe, and its second one reads it. The write must happen

@@ -45,8 +45,7 @@ func TestYieldWakesReaders(t *testing.T) {
 		if _, err := to.WriteString("x"); err != nil {
 			t.Fatal(err)
 		}
-		y.Yield()
-		if runtime.Gosched(); len(received) > 0 {
+		if y.Yield(); len(received) > 0 {
 			woken++
 		}
 		// A busy machine may suspend the reader's thread for as long as hundreds of rounds take. That must cost only one.
