@@ -145,10 +145,12 @@ func (m *Recorder) latencyHistogram(r *control.Request) {
 		}
 	}
 	stats := m.stats.Load()
-	specs = slices.DeleteFunc(specs, func(s *command.Spec) bool { return stats.commands[s].latencies.Load() == nil })
+	specs = slices.DeleteFunc(specs, func(s *command.Spec) bool {
+		return stats.commands[s.ID()].latencies.Load() == nil
+	})
 	r.W.MapHeader(len(specs))
 	for _, s := range specs {
-		l := stats.commands[s].latencies.Load()
+		l := stats.commands[s.ID()].latencies.Load()
 		rows := l.histogramRows()
 		r.W.BulkString(s.FullName())
 		r.W.MapHeader(2)

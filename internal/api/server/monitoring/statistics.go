@@ -26,8 +26,8 @@ type statistics struct {
 	// Commands, keys and channels that users were refused, and wrong passwords.
 	deniedAuth, deniedCommand, deniedKey, deniedChannel atomic.Int64
 
-	// commands has an entry for each command that exists.
-	commands map[*command.Spec]*commandStatistics
+	// commands has an entry for each command that exists, by [command.Spec.ID].
+	commands []commandStatistics
 
 	errors struct {
 		sync.Mutex
@@ -47,15 +47,9 @@ type commandStatistics struct {
 }
 
 // newStatistics returns zeroed counters. It creates the entries of all commands and subcommands in advance, so that
-// connections can read the map without a lock.
+// connections can use them without a lock.
 func newStatistics() *statistics {
-	s := &statistics{commands: make(map[*command.Spec]*commandStatistics)}
-	for _, spec := range command.All() {
-		s.commands[spec] = new(commandStatistics)
-		for _, sub := range spec.Subcommands {
-			s.commands[sub] = new(commandStatistics)
-		}
-	}
+	s := &statistics{commands: make([]commandStatistics, command.Count())}
 	s.errors.counts = make(map[string]int64)
 	return s
 }
@@ -108,7 +102,7 @@ func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
 		}
 	}
 	if ok {
-		s.commands[spec].rejected.Add(1)
+		s.commands[spec.ID()].rejected.Add(1)
 	}
 }
 
@@ -120,7 +114,7 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 	stats, tracked := m.stats.Load(), m.TrackLatency.Load()
 	stats.rate.add(now, len(calls)+len(queued))
 	for _, spec := range queued {
-		stats.commands[spec].calls.Add(1)
+		stats.commands[spec.ID()].calls.Add(1)
 	}
 	hits, misses := 0, 0
 	for i := 0; i < len(calls); {
@@ -140,7 +134,7 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 				hits, misses = hits+h, misses+m
 			}
 		}
-		row, n := stats.commands[ClientSpec(&calls[first])], i-first
+		row, n := &stats.commands[ClientSpec(&calls[first]).ID()], i-first
 		if rejected > 0 {
 			row.rejected.Add(int64(rejected))
 		}
@@ -160,7 +154,7 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 
 // AddTime adds to the duration of a command that Count has counted.
 func (m *Recorder) AddTime(spec *command.Spec, took time.Duration) {
-	m.stats.Load().commands[spec].time.Add(int64(took))
+	m.stats.Load().commands[spec.ID()].time.Add(int64(took))
 	m.recordSpike(took)
 }
 
@@ -168,7 +162,7 @@ func (m *Recorder) AddTime(spec *command.Spec, took time.Duration) {
 func (m *Recorder) CountFailed(spec *command.Spec, err *katakv.Error) {
 	stats := m.stats.Load()
 	stats.countError(err.Prefix())
-	stats.commands[spec].failed.Add(1)
+	stats.commands[spec.ID()].failed.Add(1)
 }
 
 var (
@@ -256,7 +250,7 @@ func (p *commandRate) lastSecond(now time.Time) int64 {
 func (s *statistics) eachCommand(f func(*command.Spec, *commandStatistics)) {
 	for _, spec := range command.All() {
 		for _, spec := range append([]*command.Spec{spec}, spec.Subcommands...) {
-			if of := s.commands[spec]; of.calls.Load()+of.rejected.Load() > 0 {
+			if of := &s.commands[spec.ID()]; of.calls.Load()+of.rejected.Load() > 0 {
 				f(spec, of)
 			}
 		}
