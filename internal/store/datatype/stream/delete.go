@@ -25,7 +25,7 @@ func (s *Stream) remove(id ID) bool {
 	if len(s.tail) > 0 && !id.Less(s.tailID()) {
 		var rest []byte
 		if rest, _, found = s.without(s.tail, id); found {
-			s.tail, s.ownsTail = rest, true
+			s.tail, s.nextHead = rest, nil
 		}
 	} else {
 		defer s.store.Pass(s.store.Pass(true))

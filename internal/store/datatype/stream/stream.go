@@ -2,6 +2,7 @@ package stream
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -39,9 +40,10 @@ type Stream struct {
 	added, groups           uint64
 	opened                  []*Group // those that were read or created, ordered by name
 
-	// tail is the last block. Unless ownsTail is set it belongs to the store and must not be changed.
-	tail     []byte
-	ownsTail bool
+	// tail is the last block. Its bytes must not be changed, since they may belong to the store.
+	tail []byte
+	// nextHead, unless it is nil, has maxHeadNumbers unused bytes and then the tail. Save completes the head there.
+	nextHead []byte
 }
 
 const (
@@ -101,7 +103,7 @@ func LastIDOf(head []byte) ID {
 // damaged reports corrupt stored data, which refuses the command, and makes the stream appear empty.
 func (s *Stream) damaged(what string) {
 	s.store.Damaged(what)
-	s.size, s.tail, s.ownsTail = 0, nil, false
+	s.size, s.tail, s.nextHead = 0, nil, nil
 }
 
 // Exists reports whether the key exists. A stream may exist without entries.
@@ -148,10 +150,9 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	if bytes > maxBlock {
 		s.store.SetSubkey(blockName(id, 1), appendEntry(nil, id, fields))
 	} else {
-		if !s.ownsTail { // copy on write: the tail is still the store's memory
-			s.tail, s.ownsTail = append(make([]byte, 0, len(s.tail)+bytes), s.tail...), true
-		}
-		s.tail = appendEntry(s.tail, id, fields)
+		head := s.beginHead(bytes)
+		s.tail = appendEntry(head[maxHeadNumbers:], id, fields) // in place
+		s.nextHead = head[:maxHeadNumbers+len(s.tail)]
 	}
 	if s.size == 0 {
 		s.first = id
@@ -161,6 +162,14 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	s.added++
 }
 
+// beginHead returns nextHead, or a new one, with capacity for extra bytes of entries.
+func (s *Stream) beginHead(extra int) []byte {
+	if s.nextHead != nil {
+		return slices.Grow(s.nextHead, extra)
+	}
+	return append(make([]byte, maxHeadNumbers, maxHeadNumbers+len(s.tail)+extra), s.tail...)
+}
+
 // ensureTailCapacity makes space for an entry of this size when the last block (the tail, in the head) is full. It
 // drops the trimmed entries that the block still holds. If the block and the new entry then fill at most three
 // quarters of maxBlock, the block stays in the head; the margin avoids repacking it for every addition. Otherwise it
@@ -168,13 +177,13 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 func (s *Stream) ensureTailCapacity(bytes int) {
 	rest, n, _ := s.without(s.tail, ID{}) // no entry has the id 0-0, so this drops only trimmed ones
 	if len(rest)+bytes <= maxBlock*3/4 {
-		s.tail, s.ownsTail = rest, true
+		s.tail, s.nextHead = rest, nil
 		return
 	}
 	if n > 0 {
 		s.store.SetSubkey(blockName(s.last, n), rest)
 	}
-	s.tail, s.ownsTail = nil, false
+	s.tail, s.nextHead = nil, nil
 }
 
 // Save writes the changed consumer groups and idempotency state, and then the head with the counters and the last
@@ -185,17 +194,19 @@ func (s *Stream) Save() {
 	if s.idempotency != nil {
 		s.idempotency.save()
 	}
-	head := append(make([]byte, 0, maxHeadNumbers+len(s.tail)), headFormat)
+	numbers := append(make([]byte, 0, maxHeadNumbers), headFormat)
 	if s.extended {
-		head[0] = extendedFormat
+		numbers[0] = extendedFormat
 	}
 	for _, n := range [...]uint64{
 		s.last.Ms, s.last.Seq, s.maxDeleted.Ms, s.maxDeleted.Seq, s.first.Ms, s.first.Seq, s.added, s.groups,
 	} {
-		head = binary.AppendUvarint(head, n)
+		numbers = binary.AppendUvarint(numbers, n)
 	}
-	s.exists, s.ownsTail = true, false
-	s.store.Set(s.size, append(head, s.tail...))
+	head := s.beginHead(0)[maxHeadNumbers-len(numbers):]
+	copy(head, numbers)
+	s.exists, s.nextHead = true, nil
+	s.store.Set(s.size, head)
 }
 
 // blockLowerBound returns the subkey name at which to start a scan for the block that holds an id.

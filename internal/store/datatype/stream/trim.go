@@ -175,7 +175,7 @@ func (s *Stream) applyCut(c cut) int {
 	}
 	s.first = c.first
 	if s.size -= c.removed; s.size == 0 {
-		s.tail, s.ownsTail = nil, false
+		s.tail, s.nextHead = nil, nil
 	}
 	s.journal.trimmed(s.size)
 	return c.removed
