@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// maxGroupBytes is about fifty small commands. A larger group saves nothing more, and is better evaluated while the
-	// previous one is synced.
-	maxGroupBytes = 8 << 10
+	// maxGroupBytes is about a hundred small commands, or fifty calls of a script. A larger group saves little more, and
+	// is better evaluated while the previous one is synced.
+	maxGroupBytes = 16 << 10
 	// maxGroupDelay bounds how long a group waits for the delivery of replies. A sync that is older defers no new
 	// group: it may be stalled, and some writes need no log entry.
 	maxGroupDelay = 2 * time.Millisecond
@@ -20,9 +20,10 @@ const (
 // sync. It has no timer, and a write on an idle node is never deferred. Writes wait only
 //
 //   - while the core's previous log batch is being synced, because their entry could not be written before anyway;
-//   - while all reply loops are delivering, because those clients are about to send their next commands.
+//   - while all reply loops are delivering, because those clients are about to send their next commands;
+//   - during a pass of the core, which could not take them anyway, and may begin such a sync or delivery.
 //
-// Both end with a call of due. If the log stalls, the next tick releases the group.
+// Each ends with a call of due. If the log stalls, the next tick releases the group.
 type commitGroup struct {
 	requests []*replica.Request
 	bytes    int
@@ -30,6 +31,7 @@ type commitGroup struct {
 	since, writtenAt time.Duration
 	// written and durable are the numbers of the core's last log batch, and of its last synced one.
 	written, durable uint64
+	inPass           bool
 }
 
 // deferrable reports whether all requests may wait in a [commitGroup], and returns their size if so. Only writes may.
@@ -60,7 +62,7 @@ func (g *commitGroup) due(delivering bool, now time.Duration) bool {
 	// since its entry could not be written earlier. A group that begins during a sync that is already slow does not.
 	syncing := g.durable < g.written && g.since-g.writtenAt < maxGroupDelay
 	awaitsClients := delivering && now-g.since < maxGroupDelay
-	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && !awaitsClients)
+	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !g.inPass && !syncing && !awaitsClients)
 }
 
 // release appends the requests that were deferred to share one log sync to a core's events, in order, and empties the

@@ -101,12 +101,21 @@ func (b *inbox) recordWritten(seq uint64) {
 	b.mu.group.written, b.mu.group.writtenAt = seq, now
 }
 
-// releaseDue gives the commit group to the core if it is due. It must be called after each pass, and after each
-// delivery of replies. now is by clock.Boot.
+// releaseDue gives the commit group to the core if it is due. It must be called after each delivery of replies. now is
+// by clock.Boot.
 func (b *inbox) releaseDue(now time.Duration) {
 	if b.release(now) {
 		b.Wake()
 	}
+}
+
+// endPass must follow the pass that take has begun. The commit group has no timer: without this call, its writes would
+// wait for the next tick.
+func (b *inbox) endPass(now time.Duration) {
+	b.mu.Lock()
+	b.mu.group.inPass = false
+	b.mu.Unlock()
+	b.releaseDue(now)
 }
 
 // release moves the deferred writes of the [commitGroup] to the core's events if they have nothing left to wait for,
@@ -163,7 +172,7 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	clear(spare)
 	b.mu.Lock()
 	events, since = b.mu.events, b.mu.since
-	b.mu.events = spare[:0]
+	b.mu.events, b.mu.group.inPass = spare[:0], true
 	if b.mu.batches >= maxInboxBatches {
 		b.notFull.Broadcast()
 	}

@@ -27,6 +27,7 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 		b.releaseDue(b.mu.group.since)
 	}
 	deliver := func() { delivering = true }
+	beginPass, endPass := func() { b.take(nil) }, func() { b.endPass(b.mu.group.since) }
 	for _, test := range []struct {
 		name  string
 		steps []func()
@@ -41,6 +42,9 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 		{"a stalled sync", []func(){sync, func() { b.mu.group.writtenAt = clock.BootByNow() - maxGroupDelay }, write}, 1},
 		{"during a delivery", []func(){sync, write, deliver, synced}, 0},
 		{"after the delivery", []func(){deliver, write, func() { delivering = false; b.releaseDue(b.mu.group.since) }}, 1},
+		{"after a pass", []func(){beginPass, write, endPass}, 1},
+		{"a pass that begins a sync", []func(){beginPass, write, sync, endPass}, 0},
+		{"a pass that begins a delivery", []func(){beginPass, write, deliver, endPass}, 0},
 		{"endless deliveries", []func(){deliver, write, func() { b.releaseDue(b.mu.group.since + maxGroupDelay) }}, 1},
 	} {
 		b, delivering = newInbox(func() bool { return delivering }), false

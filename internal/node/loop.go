@@ -104,9 +104,7 @@ func (l *coreLoop) pass() (running bool) {
 	if usual := int64(ended + replica.BusyGrace); l.busyUntil.Load() > usual { // a very large entry is done
 		l.busyUntil.Store(usual)
 	}
-	// The commit group has no timer. This pass may have handled the sync that the group waited for: without this check,
-	// its writes would wait for the next tick.
-	l.releaseDue(ended)
+	l.endPass(ended)
 	return true
 }
 
