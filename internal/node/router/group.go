@@ -21,6 +21,8 @@ type group struct {
 		operation [1]command.Operation
 		submit    [1]*replica.Request // for [Effects.Submit]
 	}
+	// memory has the slices that the splitter has filled, for reuse. It is empty if another group may refer to them.
+	memory groupMemory
 
 	origin   katakv.NodeID // the peer that forwarded it
 	originID uint64        // the id that the peer gave the forward
@@ -90,13 +92,22 @@ func (g *group) wasOnlySubmitted() bool {
 		g.retryAt == 0 && g.forward == 0
 }
 
-// spareGroups are zeroed groups for reuse. A new group would be half of the memory that a small write allocates.
+// groupMemory holds the operations of a group, and their fragments.
+type groupMemory struct {
+	fragments  []fragment
+	operations []command.Operation
+}
+
+// spareGroups are empty groups for reuse. A new group would be half of the memory that a small write allocates.
 type spareGroups []*group
 
 // maxSpareGroups is enough for the writes of a few log entries.
 const maxSpareGroups = 256
 
-// take returns a zeroed group from the free list, or allocates one if the list is empty.
+// maxSpareOperations is the largest capacity that a spare group keeps, so that they all take a few megabytes at most.
+const maxSpareOperations = 128
+
+// take returns an empty group from the free list, or allocates one if the list is empty.
 func (s *spareGroups) take() *group {
 	last := len(*s) - 1
 	if last < 0 {
@@ -110,7 +121,12 @@ func (s *spareGroups) take() *group {
 // put takes an answered group that has left deadlines.active.
 func (s *spareGroups) put(g *group) {
 	if g.state == reusable && len(*s) < maxSpareGroups {
-		*g = group{}
+		m := g.memory
+		if *g = (group{}); cap(m.operations) <= maxSpareOperations {
+			clear(m.fragments)
+			clear(m.operations)
+			g.memory = groupMemory{m.fragments[:0], m.operations[:0]}
+		}
 		*s = append(*s, g)
 	}
 }

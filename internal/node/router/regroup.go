@@ -81,7 +81,7 @@ func (g *group) take(from *group) {
 		Shard: from.request.Shard, Operations: from.request.Operations, Until: g.request.Until,
 		Leg: g.request.Leg, Caller: g.request.Caller,
 	}
-	g.fragments, g.writes = from.fragments, from.writes
+	g.fragments, g.writes, g.memory = from.fragments, from.writes, groupMemory{}
 	if g.ids == noIDs { // the operations without ids may all have gone to other shards
 		g.ids = from.ids
 	}

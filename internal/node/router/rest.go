@@ -38,6 +38,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 		return nil
 	}
 	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
+	g.memory = groupMemory{} // the rest outlives g
 	rest.writes = rest.request.Writes()
 	// This resets the request and its routing state, and keeps its shard and operations.
 	rest.take(&rest)

@@ -1,6 +1,7 @@
 package router_test
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -105,4 +106,30 @@ func TestRestBehindARefusedWrite(t *testing.T) {
 		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))
 	}
 	wantError(t, b, 1, katakv.CodeNoRoom)
+}
+
+// A later pipeline reuses the memory of an answered one, but not while the rest of that one is under way.
+func TestRestKeepsItsOperations(t *testing.T) {
+	h := newHarness(t)
+	start := func(first, second int) *replica.Request {
+		calls := []router.Call{{Operation: set(h.key(1, first))}, {Operation: set(h.key(1, second))}}
+		h.router.Start(h.now, &router.Batch{Mode: router.Forward, Calls: calls})
+		return h.router.Effects().Submit[0]
+	}
+	complete := func(r *replica.Request, second command.Reply) []*replica.Request {
+		h.router.Completed(h.now, []replica.Completion{{Request: r, Index: 3, Replies: []command.Reply{command.OKReply(), second}}})
+		return h.router.Effects().Submit
+	}
+	answered := start(0, 1)
+	memory := &answered.Operations[0]
+	complete(answered, command.OKReply())
+	divided := start(2, 3)
+	if &divided.Operations[0] != memory {
+		t.Error("the second pipeline has new memory")
+	}
+	rest := complete(divided, kv.NoCapacity())[0]
+	start(4, 5)
+	if got, want := rest.Operations[0].Args, set(h.key(1, 3)).Args; !reflect.DeepEqual(got, want) {
+		t.Errorf("the rest is %q, want %q", got, want)
+	}
 }

@@ -103,7 +103,9 @@ func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	if g == nil {
 		g = s.spare.take()
 		g.batch, g.epoch, g.request.Shard = s.batch, s.topology.Map.Epoch, shard
-		g.fragments, g.request.Operations = g.first.fragment[:0], g.first.operation[:0]
+		if g.fragments, g.request.Operations = g.memory.fragments, g.memory.operations; g.fragments == nil {
+			g.fragments, g.request.Operations = g.first.fragment[:0], g.first.operation[:0]
+		}
 		s.include(g)
 	}
 	if len(g.fragments) == cap(g.fragments) { // extrapolate the group's final size, to avoid repeated growth
@@ -115,6 +117,7 @@ func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	}
 	g.fragments = append(g.fragments, p)
 	g.request.Operations = append(g.request.Operations, op)
+	g.memory = groupMemory{g.fragments, g.request.Operations}
 	g.writes = g.writes || op.Writes()
 	if op.Idempotent == nil {
 		g.ids = noIDs
