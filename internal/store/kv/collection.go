@@ -61,7 +61,12 @@ type elements struct {
 func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	t.allowRollback()
 	t.opened = true
-	c := &elements{tx: t, key: key, kind: layout.KindOf(of), slot: slot.In(t.database, key), changes: -1}
+	c := &t.firstCollection
+	if t.firstCollectionUsed {
+		c = new(elements)
+	}
+	t.firstCollectionUsed = true
+	*c = elements{tx: t, key: key, kind: layout.KindOf(of), slot: slot.In(t.database, key), changes: -1}
 	c.load()
 	return c
 }

@@ -54,6 +54,10 @@ type tx struct {
 	supervisor command.ScriptSupervisor
 
 	key []byte // buffer for engine keys
+	// firstCollection is memory for the first collection that an operation opens. Only execute frees it, since nested
+	// commands and expiry may run while a collection is open.
+	firstCollection     elements
+	firstCollectionUsed bool
 }
 
 // found is the result of looking up a client's key. stored is set if there is a record, and present if it has not
@@ -109,6 +113,7 @@ func (t *tx) begin() {
 // execute executes a command and ignores its request id.
 func (t *tx) execute(op *command.Operation) command.Reply {
 	t.begin()
+	t.firstCollectionUsed = false
 	return t.run(op)
 }
 
