@@ -109,9 +109,11 @@ func TestPipelinedPopOutlastsAStall(t *testing.T) {
 	dir := t.TempDir()
 	disk := faultyDisk(t, filepath.Join(dir, "node-1", "data"))
 	n := harness.Start(t, localcluster.Options{Dir: dir, Nodes: 1, Shards: 1}).Nodes[0]
-	jobs := []string{"small", strings.Repeat("large", 100_000)}
-	workers := []*client.Conn{harness.Dial(t, n.Plain), harness.Dial(t, n.Plain)}
+	jobs := []string{"small", strings.Repeat("large", 100_000), "overdue"}
+	timeouts := []int{0, 0, 1} // the stall outlasts the last one
+	workers := make([]*client.Conn, len(jobs))
 	for queue, job := range jobs {
+		workers[queue] = harness.Dial(t, n.Plain)
 		harness.Do(t, workers[queue], "RPUSH", queue, job)
 	}
 
@@ -120,7 +122,7 @@ func TestPipelinedPopOutlastsAStall(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for queue, w := range workers {
-		if err := errors.Join(w.Send("INCR", "done"), w.Send("BLPOP", queue, 0), w.Flush(ctx)); err != nil {
+		if err := errors.Join(w.Send("INCR", "done"), w.Send("BLPOP", queue, timeouts[queue]), w.Flush(ctx)); err != nil {
 			t.Fatal(err)
 		}
 	}

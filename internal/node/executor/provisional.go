@@ -6,7 +6,7 @@ import (
 )
 
 // The local replica lacks the provisional writes of a member's pipeline. So the member fetches its data from the
-// leader, and runs again after each fetch. Beyond these limits, each about a millisecond of work, a sync is preferred.
+// leader, and runs again after each fetch. Beyond these limits, a sync is preferred.
 const maxProvisionalRuns, maxProvisionalBytes, maxProvisionalPolls = 8, 32 << 10, 128
 
 // ErrNeedsSync refuses a provisional batch that needs the local replica. Nothing was changed: confirm the earlier
