@@ -89,6 +89,28 @@ func TestPipelinesShareASync(t *testing.T) {
 	}
 }
 
+// TestATransactionTakesOneSync has keys in several slots, as the pipelines of redis-py have by default.
+func TestATransactionTakesOneSync(t *testing.T) {
+	s := newServer(t)
+	s.start("")
+	const rounds = 20
+	for _, before := range []string{"", "WATCH a c;"} {
+		harness.Eventually(t, func() error {
+			began := s.logSyncs()
+			for range rounds {
+				if got := s.exchange(before + "MULTI; SET a 1; SET b 1; EXEC"); !strings.Contains(got, "*2\r\n+OK\r\n+OK") {
+					t.Fatalf("got %q", got)
+				}
+				s.exchange("GET a") // waits for a separate commit
+			}
+			if syncs := s.logSyncs() - began; syncs > rounds+1 {
+				return fmt.Errorf("after %q: got %d syncs for %d transactions", before, syncs, rounds)
+			}
+			return nil
+		})
+	}
+}
+
 func TestSearchesAndINFOSeeTheWritesOfTheirPipeline(t *testing.T) {
 	s := newServer(t)
 	s.start("")

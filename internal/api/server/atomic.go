@@ -60,6 +60,11 @@ func (c *conn) isAtomic(op *command.Operation, topology *router.Topology) bool {
 	return isCrossSlotTxn(op) || c.allowsCrossSlot(topology) && pipeline.NeedsTransaction(op)
 }
 
+// inOneShard is [pipeline.InOneShard] for a transaction of the connection.
+func (c *conn) inOneShard(topology *router.Topology, packed *command.Operation, commands []command.Operation) bool {
+	return !c.server.clustered() && pipeline.InOneShard(topology, packed, commands)
+}
+
 // isCrossSlotTxn reports whether an operation is a KATA TRANSACTION with keys in several slots.
 func isCrossSlotTxn(op *command.Operation) bool {
 	t := txn.Of(op)

@@ -135,8 +135,8 @@ func (r *request) executeTransaction(options execOptions) {
 }
 
 // runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
-// within one slot is a single operation of its shard. Any other needs the cross-shard coordinator, and is an error if
-// the connection may not use that.
+// within one slot is a single operation of its shard, as are most on a single node with one shard. Any other needs the
+// cross-shard coordinator, and is an error if the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
 	all := r.collectTransaction()
 	if all.publishes && !r.awaitPause(true) {
@@ -154,6 +154,10 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 		return failedCall(command.FeatureLevelError("a transaction that flushes several shards",
 			feature.CrossShardFlush, r.Topology.Map.FeatureLevel))
 	case oneDatabase && oneSlot && !flushes:
+	case oneDatabase && options.idempotent == nil && r.inOneShard(r.Topology, &op, t.Commands):
+		call := all.call(op)
+		call.Multi = router.MultiInOneShard
+		return r.runAtomically([]router.Call{call}, nil, options.envelope)
 	case oneDatabase && oneSlot, r.allowsCrossSlot(r.Topology):
 		return r.runCrossSlot(all, options.idempotent, options.envelope)
 	case !oneDatabase:

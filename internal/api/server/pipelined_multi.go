@@ -38,6 +38,9 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		c.parser.Rewind(bookmark)
 		return false
 	}
+	if call.Multi == router.MultiInSeveralSlots && c.inOneShard(topology, &call.Operation, commands) {
+		call.Multi = router.MultiInOneShard
+	}
 	if len(w.calls) == 0 {
 		w.tally.Args = execArgs // for the slow log
 	}

@@ -79,7 +79,7 @@ func (c *conn) shareSyncBetween(first, rest []router.Call, topology *router.Topo
 
 func (c *conn) mayBeginSharedSync(t *router.Topology) bool {
 	return c.shared == nil && c.server.config.Confirm != nil && !c.outbox.InUse() &&
-		t.Map != nil && len(t.Map.Nodes) == 1 && !t.Sharded() && !t.Map.Settings.Closed()
+		t.Standalone() && !t.Map.Settings.Closed()
 }
 
 // beginSharedSync begins a shared sync with the first write among calls, or with a control command.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -46,6 +47,17 @@ func LookupCall(commands []command.Operation) (call router.Call, ok bool) {
 	return pack(commands), true
 }
 
+// InOneShard reports whether a transaction on several slots of one database should be a [router.MultiInOneShard], which
+// takes one sync instead of two. It must have no request id, and its batch the mode [router.Forward].
+//
+// With several nodes it should not, because only the coordinator learns the outcome if the leader fails. Scripts and
+// large transactions keep the limits that they have across shards.
+func InOneShard(t *router.Topology, packed *command.Operation, commands []command.Operation) bool {
+	unfit := func(op command.Operation) bool { return !isPackable(&op) || op.MayHaveScripts() }
+	return t.Standalone() && t.Map.FeatureLevel >= feature.AnySlotScripts && packed.Writes() &&
+		packed.Bytes() <= maxJoinedBytes && !slices.ContainsFunc(commands, unfit)
+}
+
 func isPackable(op *command.Operation) bool {
 	return op.Spec.AllowedInTransaction() && op.Spec.Group != command.GroupKata &&
 		(op.NumKeys() > 0 || op.Spec.Flags.Has(command.SpecScript))
@@ -69,8 +81,9 @@ type flattened struct {
 }
 
 // flatten expands each packed MULTI ... EXEC among the calls into its commands, because the calls are about to become
-// one cross-shard transaction, and transactions do not nest. It returns nil if no call is a [MultiCall].
-func flatten(calls []router.Call) *flattened {
+// one cross-shard transaction, and transactions do not nest. It returns nil if no call is a [MultiCall]. Watched
+// keys go to atomic; a call that has any is alone in its batch.
+func flatten(calls []router.Call, atomic *router.Atomic) *flattened {
 	if leading(calls, func(call *router.Call) bool { return !isMulti(call) }) == len(calls) {
 		return nil
 	}
@@ -81,6 +94,7 @@ func flatten(calls []router.Call) *flattened {
 			continue
 		}
 		t := txn.Of(&calls[i].Operation)
+		atomic.Watch(t)
 		f.calls, f.counts[i] = calls[i].AppendCommands(f.calls, t), len(t.Commands)
 	}
 	return f

@@ -151,7 +151,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		// A request id belongs to the whole transaction. A call that has one is always alone in its stage.
 		s.atomic = &router.Atomic{Idempotent: first.Idempotent}
 		stage.Atomic, first.Idempotent = s.atomic, nil
-		if s.flattened = flatten(stage.Calls); s.flattened != nil {
+		if s.flattened = flatten(stage.Calls, s.atomic); s.flattened != nil {
 			stage.Calls = s.flattened.calls
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 var ranges = slot.Split(3)
@@ -254,6 +255,28 @@ func TestTransactionsShareStages(t *testing.T) {
 			if strings.HasPrefix(tt.want, "joined") && len(call.Reply.Array) != 2 {
 				t.Errorf("%s: got the reply %+v", tt.text, call.Reply)
 			}
+		}
+	}
+}
+
+// TestTransactionMeetsASplit has a watched key that has left the shard since the transaction was packed.
+func TestTransactionMeetsASplit(t *testing.T) {
+	commands := parse(t, "incr A; incr A2")
+	op, _ := (&txn.Transaction{
+		Watched: []txn.Watched{{Key: []byte("w")}}, Commands: []command.Operation{commands[0].Operation, commands[1].Operation},
+	}).Operation()
+	for changed, replies := range map[bool]int{false: 2, true: 0} {
+		calls := []router.Call{{Operation: op, Multi: router.MultiInOneShard}}
+		batch := router.Batch{Mode: router.Forward, Order: router.OrderStrict, Calls: calls}
+		got := run(topologyAt(katakv.MaxFeatureLevel), batch, func(_ int, stage *router.Batch) {
+			if stage.Atomic != nil {
+				stage.Atomic.Changed = changed && len(stage.Atomic.Watched) == 1
+			} else if stage.Calls[0].Operation.AnySlot {
+				stage.Calls[0].Reply = command.ErrorReply(command.ErrLacksSlots)
+			}
+		})
+		if reply := calls[0].Reply; got != "parallel 1, joined 2" || reply.Err != nil || len(reply.Array) != replies {
+			t.Errorf("changed %t: got the stages %q and %v", changed, got, reply)
 		}
 	}
 }

@@ -17,7 +17,7 @@ const (
 	Redirect
 )
 
-// Multi says whether a call stands for the commands between MULTI and EXEC in a pipeline.
+// Multi says whether a call stands for the commands between MULTI and EXEC.
 type Multi uint8
 
 // The kinds of calls.
@@ -25,6 +25,8 @@ const (
 	NoMulti Multi = iota
 	MultiInOneSlot
 	MultiInSeveralSlots
+	// MultiInOneShard has several slots too, but is first tried as one log entry, as a script is.
+	MultiInOneShard
 )
 
 // Call is one operation and, once its batch is done, the reply.

@@ -12,7 +12,7 @@ import (
 // single shard can execute. It unpacks the commands into an atomic batch, has run execute that, and packs the replies
 // into the one reply that a shard would give. For any other batch it returns false and does nothing.
 func (b *Batch) RunCrossSlot(run func(Batch)) bool {
-	if len(b.Calls) != 1 {
+	if len(b.Calls) != 1 || b.Calls[0].Multi == MultiInOneShard {
 		return false
 	}
 	whole := &b.Calls[0]
@@ -22,13 +22,18 @@ func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	}
 	crossSlot := *b
 	crossSlot.Mode, crossSlot.Atomic = Forward, &Atomic{Idempotent: whole.Operation.Idempotent}
-	for _, w := range t.Watched {
-		crossSlot.Atomic.Watched = append(crossSlot.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
-	}
+	crossSlot.Atomic.Watch(t)
 	crossSlot.Calls = whole.AppendCommands(nil, t)
 	run(crossSlot)
 	crossSlot.FoldInto(whole)
 	return true
+}
+
+// Watch adds the watched keys of a transaction that is being unpacked.
+func (a *Atomic) Watch(t *txn.Transaction) {
+	for _, w := range t.Watched {
+		a.Watched = append(a.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
+	}
 }
 
 // AppendCommands appends a call for each command of t, the transaction that c contains. They inherit the options of c.

@@ -110,6 +110,9 @@ func (t *Topology) InOneShard(op *command.Operation) bool { return t.shardOfKeys
 // Sharded reports whether the slots are divided among several shards. The topology must have a map.
 func (t *Topology) Sharded() bool { return t.loneShard() == nil }
 
+// Standalone reports whether the cluster has one node and one shard.
+func (t *Topology) Standalone() bool { return t.Map != nil && len(t.Map.Nodes) == 1 && !t.Sharded() }
+
 // loneShard returns the shard that has all slots, or nil. With it no key needs to be hashed.
 func (t *Topology) loneShard() *placement.Shard {
 	if first, _ := t.ShardAt(0); first.Slots.Len() == katakv.SlotCount {
