@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxGroupBytes is about a hundred small commands, or fifty calls of a script. A larger group saves little more, and
-	// is better evaluated while the previous one is synced.
+	// maxGroupBytes is about a hundred small commands, or fifty calls of a script. A larger group saves little more,
+	// and is better evaluated while the previous one is synced.
 	maxGroupBytes = 16 << 10
 	// maxGroupDelay bounds how long a group waits for the delivery of replies. A sync that is older defers no new
 	// group: it may be stalled, and some writes need no log entry.

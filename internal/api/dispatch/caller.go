@@ -129,11 +129,14 @@ func (c *Caller) Complete(calls []router.Call, order router.Order) {
 func (c *Caller) Interrupt() { c.interruptedUntil = c.Now().Add(maxInterruption) }
 
 // Interrupted reports whether writes are refused because an earlier one has failed.
-func (c *Caller) Interrupted() bool {
-	if !c.interruptedUntil.IsZero() && !c.Now().Before(c.interruptedUntil) {
+func (c *Caller) Interrupted() bool { return !c.interruptedUntil.IsZero() }
+
+// BeginInput precedes the commands of new input, and ends an interruption that has lasted maxInterruption. Commands
+// that came with the failed write thus stay refused, however long a read among them waits.
+func (c *Caller) BeginInput() {
+	if c.Interrupted() && !c.Now().Before(c.interruptedUntil) {
 		c.Resume()
 	}
-	return !c.interruptedUntil.IsZero()
 }
 
 // Resume accepts writes again.

@@ -289,6 +289,7 @@ func (c *conn) answer() bool {
 	}
 	defer w.release()
 	defer c.replies.release()
+	c.caller.BeginInput()
 	for first := true; ; first = false {
 		// A client that has disconnected may have resent the rest of its pipeline to another node.
 		if !first && c.abandoned(w) {

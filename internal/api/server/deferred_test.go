@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
@@ -75,6 +76,24 @@ func TestCommandsBetweenWritesShareTheirBatch(t *testing.T) {
 			if got := subscriber.next(); !strings.HasSuffix(got, string(want)+`"]`) {
 				t.Fatalf("%s: got %s, want the message %c", tt.pipeline, got, want)
 			}
+		}
+	}
+}
+
+func TestNothingOvertakesAFailedWrite(t *testing.T) {
+	var backend batchCounter
+	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
+		backend.fakeBackend, config.Backend = b, &backend
+		config.Now = func() time.Time { return time.Unix(2*int64(backend.batches.Load()), 0) } // batches are slow
+	})
+	c := connect(t, n.address())
+	for _, rest := range []string{"MULTI; PUBLISH news 1; EXEC", "TIME; GET a; TIME; SET a 1"} {
+		got := c.doAll("SET lost 1; " + rest)
+		if !strings.HasSuffix(got, pipeline.ErrSkipped.Error()) || backend.published.Load() > 0 {
+			t.Errorf("%s: got %s and %d messages", rest, got, backend.published.Load())
+		}
+		if got := c.doAll("SET a 1"); got != "+OK" {
+			t.Errorf("after %s: got %s", rest, got)
 		}
 	}
 }

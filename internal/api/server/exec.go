@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -139,6 +140,9 @@ func (r *request) executeTransaction(options execOptions) {
 // cross-shard coordinator, and is an error if the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
 	all := r.collectTransaction()
+	if all.publishes && r.caller.Interrupted() {
+		return failedCall(pipeline.ErrSkipped)
+	}
 	if all.publishes && !r.awaitPause(true) {
 		r.closing = true
 		return failedCall(errStopping)
