@@ -50,9 +50,14 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 	copied.want("OK", "FLUSHALL")
 
 	t.Log("point-in-time recovery to before FT.DROPINDEX")
-	point := harness.ArchivedAfter(t, archive, time.Now())
+	restorePoint := func() time.Time {
+		now := time.Now()
+		rotate(t, 5, primary.Nodes...).want("OK", "SET written 1") // an idle cluster stores the next one a minute later
+		return harness.ArchivedAfter(t, archive, now)
+	}
+	point := restorePoint()
 	source.want("OK", "FT.DROPINDEX idx")
-	harness.ArchivedAfter(t, archive, time.Now())
+	restorePoint()
 	harness.Change(t, target, "restore", archive, "--scratch", t.TempDir(), "--at", point.Format(time.RFC3339Nano))
 	wantCopy()
 	copied.want("OK", "FLUSHALL")
