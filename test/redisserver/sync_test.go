@@ -36,6 +36,7 @@ var betweenWrites = map[string]string{
 
 	"TIME; WAITAOF 1 0 0":                                 "*2\r\n:1\r\n:0\r\n",
 	"WATCH n; MULTI; SET a 1; EXEC":                       "*1\r\n+OK\r\n",
+	"MULTI; SET a 1; TIME; EXEC":                          "*2\r\n+OK\r\n*2\r\n",
 	"MULTI; GET n; HGETALL h; EXEC":                       "*0\r\n",
 	"RPUSH q job; BLPOP q 0":                              "job",
 	"RPUSH q job; BLPOP empty q 0":                        "job",

@@ -107,16 +107,23 @@ func (c *conn) writeMayFollow() bool {
 // needsConfirmation reports whether the control command of w cannot be part of a shared sync.
 func (c *conn) needsConfirmation(w *workspace, topology *router.Topology) bool {
 	switch spec := w.control; {
-	case c.endsTransaction(spec, w.controlArgs): // an error in place of its reply would hide what SELECT has done
-		return slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool {
-			return !q.runsOnShards() && (!q.spec.StaysInBatch() || q.spec.Flags.Has(command.SpecRunsWhenParsed))
-		})
+	case c.endsTransaction(spec, w.controlArgs):
+		return slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return !q.mayShareSync() })
 	case spec.Flags.Has(command.SpecWhileSubscribed) && !spec.StaysInBatch():
 		// Earlier messages and keyspace events belong to the subscriptions before this command.
 		return c.shared != nil && len(c.shared.messages) > 0 || topology.Map.Settings.KeyspaceEvents != 0
 	default:
 		return spec.NeedsDurableWrites()
 	}
+}
+
+var timeSpec, _ = command.Lookup([]byte("time"))
+
+// mayShareSync reports whether the reply to the command's EXEC can be withheld, and become an error. That would hide
+// what a command such as SELECT has done, and one such as INFO may end the shared sync in the middle of the reply.
+func (q *queuedCommand) mayShareSync() bool {
+	return q.runsOnShards() || q.spec == timeSpec ||
+		q.spec.StaysInBatch() && !q.spec.Flags.Has(command.SpecRunsWhenParsed)
 }
 
 // runBatch is [dispatch.Caller.Run] as a part of the connection's shared sync, if it has one.

@@ -60,6 +60,7 @@ func TestFailedSharedSyncRevealsNothing(t *testing.T) {
 	for commands, want := range map[string]string{
 		"INCR a; READWRITE; SELECT 0; DBSIZE; PUBLISH c m; INCR a":    "unknown +OK +OK unknown unknown unknown",
 		"INCR a; READWRITE; MULTI; INCR a; PUBLISH c m; EXEC; PING":   "unknown +OK +OK +QUEUED +QUEUED unknown +PONG",
+		"INCR a; MULTI; TIME; INCR a; EXEC":                           "unknown +OK +QUEUED +QUEUED unknown",
 		"INCR a; WATCH a; MULTI; INCR a; EXEC":                        "unknown unknown +OK +QUEUED unknown",
 		"INCR a; READWRITE; EVAL redis.call('publish','c','m') 0":     "unknown +OK unknown",
 		"INCR a; READWRITE; GET long; READWRITE; INCR a; PUBLISH c m": "unknown +OK unknown +OK skipped skipped",
