@@ -239,9 +239,7 @@ func (r *request) writeExecuted(
 			if isFlush(q.spec) && answers[0].Err == nil { // as in Redis, a flush also drops search indexes
 				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
-			if answers[0].Kind == command.ReplyError {
-				r.server.recorder.CountFailed(q.spec, answers[0].Err)
-			}
+			r.server.recorder.CountQueuedReply(q.spec, &answers[0])
 			r.writeReply(r.W, topology, &answers[0])
 			answers = answers[1:]
 			// A queued CLIENT TRACKING took effect only after this command had run, so its reads were not tracked.

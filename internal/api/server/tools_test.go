@@ -67,6 +67,12 @@ func TestInfoCountsWhatClientsDo(t *testing.T) {
 	infoHas(t, c, "stats", "keyspace_hits:1", "keyspace_misses:0", "total_connections_received:0")
 }
 
+func TestHitsInTransactions(t *testing.T) {
+	c := connect(t, startNode(t, router.Forward, nil).address())
+	c.doAll("MULTI; SET a 1; GET a; EXEC; MULTI; MGET a {a}absent; STRLEN a; EXEC")
+	infoHas(t, c, "stats", "keyspace_hits:2", "keyspace_misses:1")
+}
+
 func TestSlowRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(-clock.Monotonic()) // virtual time begins long before the start of the process

@@ -129,7 +129,7 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 			case reply.Kind == command.ReplyError:
 				stats.countError(reply.Err.Prefix())
 				failed++
-			case spec == getSpec || spec == mgetSpec:
+			case showsHits(spec):
 				h, m := countHits(reply)
 				hits, misses = hits+h, misses+m
 			}
@@ -143,13 +143,17 @@ func (m *Recorder) Count(calls []router.Call, queued []*command.Spec, now time.T
 				took*time.Duration(n-rejected)/time.Duration(len(calls)), took, tracked)
 		}
 	}
+	stats.addHits(hits, misses)
+	m.recordSpike(took)
+}
+
+func (s *statistics) addHits(hits, misses int) {
 	if hits > 0 {
-		stats.hits.Add(int64(hits))
+		s.hits.Add(int64(hits))
 	}
 	if misses > 0 {
-		stats.misses.Add(int64(misses))
+		s.misses.Add(int64(misses))
 	}
-	m.recordSpike(took)
 }
 
 // AddTime adds to the duration of a command that Count has counted.
@@ -158,7 +162,16 @@ func (m *Recorder) AddTime(spec *command.Spec, took time.Duration) {
 	m.recordSpike(took)
 }
 
-// CountFailed counts the error of a command inside EXEC, which Count has counted as queued.
+// CountQueuedReply counts the error or the keyspace hits of a command inside EXEC, which Count has counted as queued.
+func (m *Recorder) CountQueuedReply(spec *command.Spec, reply *command.Reply) {
+	if reply.Kind == command.ReplyError {
+		m.CountFailed(spec, reply.Err)
+	} else if showsHits(spec) {
+		m.stats.Load().addHits(countHits(reply))
+	}
+}
+
+// CountFailed counts the error of a command that Count has counted without it.
 func (m *Recorder) CountFailed(spec *command.Spec, err *katakv.Error) {
 	stats := m.stats.Load()
 	stats.countError(err.Prefix())
@@ -189,6 +202,8 @@ var (
 	getSpec, _  = command.Lookup([]byte("get"))
 	mgetSpec, _ = command.Lookup([]byte("mget"))
 )
+
+func showsHits(spec *command.Spec) bool { return spec == getSpec || spec == mgetSpec }
 
 // countHits returns how many keys a GET or MGET found, and how many it did not find.
 func countHits(reply *command.Reply) (hits, misses int) {
