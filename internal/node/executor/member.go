@@ -137,9 +137,7 @@ func (m *member) unpack(t *txn.Transaction) {
 		op := &m.Commands[i]
 		op.DB, op.ScriptRules, op.ReportsReads = whole.DB, whole.ScriptRules, whole.ReportsReads
 	}
-	for _, w := range t.Watched {
-		m.Watched = append(m.Watched, txn.WatchedIn{DB: whole.DB, Watched: w})
-	}
+	m.Watched = t.AppendWatched(m.Watched)
 }
 
 func keyOf(w *txn.WatchedIn) kv.UsedKey { return kv.UsedKey{DB: w.DB, Key: string(w.Key)} }

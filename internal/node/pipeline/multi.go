@@ -94,7 +94,7 @@ func flatten(calls []router.Call, atomic *router.Atomic) *flattened {
 			continue
 		}
 		t := txn.Of(&calls[i].Operation)
-		atomic.Watch(t)
+		atomic.Watched = t.AppendWatched(atomic.Watched)
 		f.calls, f.counts[i] = calls[i].AppendCommands(f.calls, t), len(t.Commands)
 	}
 	return f

@@ -22,18 +22,11 @@ func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	}
 	crossSlot := *b
 	crossSlot.Mode, crossSlot.Atomic = Forward, &Atomic{Idempotent: whole.Operation.Idempotent}
-	crossSlot.Atomic.Watch(t)
+	crossSlot.Atomic.Watched = t.AppendWatched(nil)
 	crossSlot.Calls = whole.AppendCommands(nil, t)
 	run(crossSlot)
 	crossSlot.FoldInto(whole)
 	return true
-}
-
-// Watch adds the watched keys of a transaction that is being unpacked.
-func (a *Atomic) Watch(t *txn.Transaction) {
-	for _, w := range t.Watched {
-		a.Watched = append(a.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
-	}
 }
 
 // AppendCommands appends a call for each command of t, the transaction that c contains. They inherit the options of c.

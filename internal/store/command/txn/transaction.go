@@ -220,6 +220,14 @@ func ParseWatchRevision(word []byte) (katakv.Revision, *katakv.Error) {
 	return seen, nil
 }
 
+// AppendWatched appends the watched keys with their database, as a cross-shard transaction needs them.
+func (t *Transaction) AppendWatched(watched []WatchedIn) []WatchedIn {
+	for _, w := range t.Watched {
+		watched = append(watched, WatchedIn{DB: t.DB, Watched: w})
+	}
+	return watched
+}
+
 // Of decodes the MULTI transaction that an operation contains, for callers that inspect its individual commands. It
 // returns nil if the operation is another command, or is malformed.
 func Of(op *command.Operation) *Transaction {
