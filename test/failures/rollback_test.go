@@ -47,7 +47,7 @@ func TestRollbackToADiskSnapshot(t *testing.T) {
 	if !slices.Equal(keys, undone) {
 		t.Errorf("after a restart and a split the feed has %q", keys)
 	}
-	abandoned := awaitRestorePoint(t, c, dir)
+	abandoned := harness.ArchiveNow(t, c, dir)
 	restart(func(data, snapshot string) error { return errors.Join(os.RemoveAll(data), os.Rename(snapshot, data)) })
 
 	wantAbandoned(t, c, late)
@@ -56,7 +56,7 @@ func TestRollbackToADiskSnapshot(t *testing.T) {
 	if keys, _ := awaitChanges(t, c, early); !slices.Equal(keys, written) {
 		t.Errorf("from before the snapshot the feed has %q", keys)
 	}
-	awaitRestorePoint(t, c, dir)
+	harness.ArchiveNow(t, c, dir)
 	target := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1}).Nodes[0]
 	wantRestored(t, target, dir, slices.Concat(common, written))
 	wantRestored(t, target, dir, slices.Concat(common, undone), "--at", abandoned.Format(time.RFC3339Nano))
@@ -72,7 +72,7 @@ func TestEmptiedArchive(t *testing.T) {
 	dir, n := t.TempDir(), c.Nodes[0]
 	harness.Change(t, c, "set", "archive="+dir)
 	keys := writeKeys(t, c, "key", 20)
-	awaitRestorePoint(t, c, dir)
+	harness.ArchiveNow(t, c, dir)
 	if err := os.Rename(filepath.Join(dir, harness.View(t, n).Cluster), filepath.Join(t.TempDir(), "away")); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,8 @@ func TestEmptiedArchive(t *testing.T) {
 		if got := harness.RunKatakv(t, "status", "--addr", n.HTTP).Stdout; !strings.Contains(got, "have disappeared") {
 			return errors.New(got)
 		}
-		_, err := newestRestorePoint(t, dir)
+		store := archive.NewDirectory(dir)
+		_, _, err := archive.New(store, clusterID(t, store), nil).PlanNewest(t.Context(), time.Now())
 		return err
 	})
 	if harness.Metric(t, n, "katakv_archive_losses_total") == 0 {
@@ -142,31 +143,6 @@ func wantAbandoned(t *testing.T, c *localcluster.Cluster, position string) {
 			t.Errorf("node %d answers a position of the abandoned timeline with %d: %.200s", n.ID, answer.Status, answer.Body)
 		}
 	}
-}
-
-// awaitRestorePoint waits until the archive can restore everything that was written, and returns that restore point.
-func awaitRestorePoint(t *testing.T, c *localcluster.Cluster, dir string) (at time.Time) {
-	t.Helper()
-	now := time.Now()
-	conn := harness.Dial(t, c.Nodes[0].Plain)
-	harness.Do(t, conn, "SELECT", 3)
-	harness.Do(t, conn, "INCR", "restore points") // an idle cluster stores the next one a minute later
-	harness.Eventually(t, func() (err error) {
-		if at, err = newestRestorePoint(t, dir); err == nil && !at.After(now) {
-			err = fmt.Errorf("the newest restore point is %v, want one after %v", at, now)
-		}
-		return err
-	})
-	return at
-}
-
-func newestRestorePoint(t *testing.T, dir string) (time.Time, error) {
-	store := archive.NewDirectory(dir)
-	p, _, err := archive.New(store, clusterID(t, store), nil).PlanNewest(t.Context(), time.Now())
-	if err != nil {
-		return time.Time{}, err
-	}
-	return p.Time, nil
 }
 
 func wantRestored(t *testing.T, target *localcluster.Node, dir string, want []string, flags ...string) {

@@ -7,8 +7,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/archive"
 )
+
+// ArchiveNow waits for a restore point with everything that was written, and returns it. An idle cluster would store
+// the next one a minute later, so it changes a key in database 5.
+func ArchiveNow(t *testing.T, c *localcluster.Cluster, dir string) time.Time {
+	t.Helper()
+	now, conn := time.Now(), Dial(t, c.Nodes[0].Plain)
+	Do(t, conn, "SELECT", 5)
+	Do(t, conn, "INCR", "restore points")
+	return ArchivedAfter(t, dir, now)
+}
 
 // ArchivedAfter waits until an archive has a restore point after the given time, and returns its newest one.
 func ArchivedAfter(t *testing.T, dir string, after time.Time) (newest time.Time) {

@@ -16,7 +16,7 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 	target := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2})
 	archive, backup, rdb := t.TempDir(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "dump.rdb")
 	harness.Change(t, primary, "set", "feed=true", "archive="+archive, "search-default-dialect=2")
-	harness.ArchivedAfter(t, archive, time.Now())
+	harness.ArchivedAfter(t, archive, time.Time{})
 	source, copied := rotate(t, 0, primary.Nodes...), rotate(t, 0, target.Nodes...)
 	source.seed(30)
 	rotate(t, 3, primary.Nodes...).seed(5)
@@ -50,14 +50,9 @@ func TestCopiesCarryDefinitions(t *testing.T) {
 	copied.want("OK", "FLUSHALL")
 
 	t.Log("point-in-time recovery to before FT.DROPINDEX")
-	restorePoint := func() time.Time {
-		now := time.Now()
-		rotate(t, 5, primary.Nodes...).want("OK", "SET written 1") // an idle cluster stores the next one a minute later
-		return harness.ArchivedAfter(t, archive, now)
-	}
-	point := restorePoint()
+	point := harness.ArchiveNow(t, primary, archive)
 	source.want("OK", "FT.DROPINDEX idx")
-	restorePoint()
+	harness.ArchiveNow(t, primary, archive)
 	harness.Change(t, target, "restore", archive, "--scratch", t.TempDir(), "--at", point.Format(time.RFC3339Nano))
 	wantCopy()
 	copied.want("OK", "FLUSHALL")
