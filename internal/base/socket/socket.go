@@ -88,6 +88,13 @@ func (c *Conn) Read(into []byte) (int, error) {
 	return n, err
 }
 
+// Buffered reports whether Read has bytes that the kernel no longer holds, as happens with TLS. It never waits, and
+// must not be called during a read.
+func (c *Conn) Buffered() bool {
+	w := c.transport.Load()
+	return w != nil && w.tls != nil && w.tls.buffered()
+}
+
 // WriteNow is a non-blocking write: it writes as much of data as fits into the socket's buffer, and returns how much
 // that was. It returns 0 if the connection has no transport for such writes. The caller must write the rest before
 // anything else, because with TLS a part of the rest may have been encrypted and sent already. Errors are returned by

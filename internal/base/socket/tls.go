@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
 	"sync"
 )
 
@@ -23,6 +24,8 @@ var errFlooded = errors.New("the peer sends TLS messages but does not read the r
 type TLS struct {
 	*tls.Conn
 	wire *wire
+	// ahead is the byte that buffered has taken from crypto/tls, if any. It belongs to the reader.
+	ahead []byte
 
 	writing sync.Mutex
 	// unreported counts the bytes that writeNow has encrypted but reported as unwritten, because some of their records
@@ -50,6 +53,32 @@ func (t *TLS) HandshakeContext(ctx context.Context) error {
 		t.wire.finishHandshake()
 	}
 	return err
+}
+
+// Read implements net.Conn.
+func (t *TLS) Read(into []byte) (int, error) {
+	if copy(into, t.ahead) == 0 {
+		return t.Conn.Read(into)
+	}
+	t.ahead = nil
+	return 1 + t.readBuffered(into[1:]), nil
+}
+
+// buffered is [Conn.Buffered]. With crypto/tls, only a read can tell.
+func (t *TLS) buffered() bool {
+	if len(t.ahead) == 0 {
+		first := make([]byte, 1)
+		t.ahead = first[:t.readBuffered(first)]
+	}
+	return len(t.ahead) > 0
+}
+
+// readBuffered reads only what crypto/tls has taken from the socket already.
+func (t *TLS) readBuffered(into []byte) int {
+	t.wire.paused = true
+	n, _ := t.Conn.Read(into) // crypto/tls continues after a timeout, and repeats any other error
+	t.wire.paused = false
+	return n
 }
 
 // Write encrypts and sends all of data, and blocks at most until the write deadline. It encrypts one chunk at a time
@@ -110,6 +139,7 @@ func (t *TLS) encrypt(chunk []byte) (sent bool, err error) {
 type wire struct {
 	net.Conn
 	reader, writer *direct
+	paused         bool // makes reads time out at once; it belongs to the reader
 
 	mu struct {
 		sync.Mutex
@@ -131,6 +161,9 @@ func (w *wire) finishHandshake() {
 
 // Read waits for bytes.
 func (w *wire) Read(into []byte) (int, error) {
+	if w.paused {
+		return 0, os.ErrDeadlineExceeded
+	}
 	if w.reader == nil || len(into) == 0 {
 		return w.Conn.Read(into)
 	}

@@ -126,3 +126,24 @@ func TestCloseEndsSecureWrite(t *testing.T) {
 		t.Error("the writer still waits")
 	}
 }
+
+func TestBufferedFindsTheRestOfARecord(t *testing.T) {
+	server, client := securePair(t)
+	in := socket.Wrap(server)
+	for range 2 {
+		if _, err := client.Write([]byte("abcde")); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"ab", "cd", "e"} {
+			got := make([]byte, 2)
+			if n, err := in.Read(got); err != nil || string(got[:n]) != want {
+				t.Fatalf("got %q, %v, want %q", got[:n], err, want)
+			}
+			for range 2 {
+				if more := in.Buffered(); more != (want != "e") {
+					t.Fatalf("after %q: Buffered is %v", want, more)
+				}
+			}
+		}
+	}
+}
