@@ -16,9 +16,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// maxInterruption limits for how long a caller's writes are refused after a failed one. Usually they are accepted again
-// as soon as all its input is answered, but a connection that many threads share may never be idle.
-const maxInterruption = time.Second
+// After a failed write, a caller's writes are refused, usually until all its input is answered. But a connection that
+// many threads share may never be idle, so the interruption has limits.
+const (
+	// maxInterruption counts from when the node has caught up with the input. The client has its error by then.
+	maxInterruption = time.Second
+	// maxCatchUpReads limits the reads for catching up. At up to 64 KiB each, they exceed the buffers of both sockets.
+	maxCatchUpReads = 1024
+)
 
 // Backend executes a batch, and fills in its replies.
 type Backend interface {
@@ -41,11 +46,18 @@ type Caller struct {
 	// RetryWrites is [router.Batch.RetryWrites].
 	RetryWrites bool
 
-	tornReads        router.TornReads
-	interruptedUntil time.Time
+	tornReads    router.TornReads
+	interruption interruption
 	// rules are the encoded rules of rulesOf, the last user that has run a script.
 	rules   []byte
 	rulesOf *access.User
+}
+
+// interruption is the state after a failed write.
+type interruption struct {
+	active       bool
+	catchUpReads int       // how many are left
+	until        time.Time // applies once none are left
 }
 
 // Options are what may differ between the batches of a caller. By default calls are forwarded, and reads are strong.
@@ -126,18 +138,26 @@ func (c *Caller) Complete(calls []router.Call, order router.Order) {
 }
 
 // Interrupt refuses the writes that follow a failed one.
-func (c *Caller) Interrupt() { c.interruptedUntil = c.Now().Add(maxInterruption) }
+func (c *Caller) Interrupt() {
+	c.interruption = interruption{active: true, catchUpReads: maxCatchUpReads}
+}
 
 // Interrupted reports whether writes are refused because an earlier one has failed.
-func (c *Caller) Interrupted() bool { return !c.interruptedUntil.IsZero() }
+func (c *Caller) Interrupted() bool { return c.interruption.active }
 
-// BeginInput precedes the commands of new input, and ends an interruption that has lasted maxInterruption. Commands
-// that came with the failed write thus stay refused, however long a read among them waits.
-func (c *Caller) BeginInput() {
-	if c.Interrupted() && !c.Now().Before(c.interruptedUntil) {
+// BeginInput precedes the commands of each read from an interrupted caller, and ends the interruption at its limits.
+// caughtUp says that no more input is waiting. Commands that were sent with the failed write thus stay refused, however
+// long one of them waits.
+func (c *Caller) BeginInput(caughtUp bool) {
+	switch i := &c.interruption; {
+	case i.catchUpReads > 1 && !caughtUp:
+		i.catchUpReads--
+	case i.catchUpReads > 0:
+		i.catchUpReads, i.until = 0, c.Now().Add(maxInterruption)
+	case !c.Now().Before(i.until):
 		c.Resume()
 	}
 }
 
 // Resume accepts writes again.
-func (c *Caller) Resume() { c.interruptedUntil = time.Time{} }
+func (c *Caller) Resume() { c.interruption = interruption{} }

@@ -46,6 +46,8 @@ func (b *backlog) add(n int) {
 	*last = (*last)[:len(*last)+n]
 }
 
+func (b *backlog) empty() bool { return len(b.chunks) == 0 || len(b.chunks[0]) == 0 }
+
 // take moves bytes from the front of the backlog (input that was read ahead) into a buffer, and returns their number.
 // The memory of an emptied chunk returns to the port's budget.
 func (b *backlog) take(into []byte) int {

@@ -286,10 +286,12 @@ func (c *conn) answer() bool {
 	w := c.pendingBatch
 	if c.pendingBatch = nil; w == nil {
 		w = c.takeWorkspace()
+		if c.caller.Interrupted() {
+			c.caller.BeginInput(!c.hasUnreadInput())
+		}
 	}
 	defer w.release()
 	defer c.replies.release()
-	c.caller.BeginInput()
 	for first := true; ; first = false {
 		// A client that has disconnected may have resent the rest of its pipeline to another node.
 		if !first && c.abandoned(w) {

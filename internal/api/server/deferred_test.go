@@ -87,13 +87,39 @@ func TestNothingOvertakesAFailedWrite(t *testing.T) {
 		config.Now = func() time.Time { return time.Unix(2*int64(backend.batches.Load()), 0) } // batches are slow
 	})
 	c := connect(t, n.address())
-	for _, rest := range []string{"MULTI; PUBLISH news 1; EXEC", "TIME; GET a; TIME; SET a 1"} {
+	const slow = "TIME; GET a; TIME; SET a 1"
+	manyReads := strings.Repeat(slow+"; ", 400) + slow // of the socket
+	for _, rest := range []string{"MULTI; PUBLISH news 1; EXEC", slow, manyReads} {
 		got := c.doAll("SET lost 1; " + rest)
 		if !strings.HasSuffix(got, pipeline.ErrSkipped.Error()) || backend.published.Load() > 0 {
-			t.Errorf("%s: got %s and %d messages", rest, got, backend.published.Load())
+			t.Errorf("%.99s: got %.300s and %d messages", rest, got, backend.published.Load())
 		}
 		if got := c.doAll("SET a 1"); got != "+OK" {
-			t.Errorf("after %s: got %s", rest, got)
+			t.Errorf("after %.99s: got %s", rest, got)
+		}
+	}
+}
+
+func TestTransactionAfterAFailedWatch(t *testing.T) {
+	c := connect(t, startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
+		config.Backend = &batchCounter{fakeBackend: b}
+	}).address())
+	for _, tt := range []struct {
+		before  string
+		commits bool
+	}{
+		{"WATCH lost; GET a", false},
+		{"WATCH lost; WATCH b", false},
+		{"WATCH lost; WATCH lost", false},
+		{"WATCH lost; UNWATCH", true},
+		{"WATCH lost", true},
+	} {
+		if got := c.doAll(tt.before); !strings.HasPrefix(got, "-UNKNOWN") {
+			t.Fatalf("%s: got %s", tt.before, got)
+		}
+		got := c.doAll("DEL a; MULTI; SET a 1; EXEC; EXISTS a")
+		if strings.HasSuffix(got, ":1") != tt.commits || strings.Contains(got, "-") {
+			t.Errorf("after %s: got %s", tt.before, got)
 		}
 	}
 }

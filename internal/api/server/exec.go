@@ -139,6 +139,9 @@ func (r *request) executeTransaction(options execOptions) {
 // within one slot is a single operation of its shard, as are most on a single node with one shard. Any other needs the
 // cross-shard coordinator, and is an error if the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
+	if r.transaction.unguarded {
+		return new(router.Call) // its nil reply says that a watched key may have changed
+	}
 	all := r.collectTransaction()
 	if all.publishes && r.caller.Interrupted() {
 		return failedCall(pipeline.ErrSkipped)

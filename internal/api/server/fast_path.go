@@ -43,7 +43,7 @@ func (c *conn) tryFastPath() bool {
 	c.recordInput()
 	topology := c.server.config.Backend.Topology()
 	if c.pendingBatch != nil || c.closing || c.push.Active() || c.replyMode != (replyMode{}) ||
-		!c.identity.current(topology) || c.dismissed() {
+		!c.identity.current(topology) || c.dismissed() || c.caller.Interrupted() {
 		return false
 	}
 	w := c.takeWorkspace()

@@ -42,7 +42,15 @@ func (c *conn) hasEffectNow(spec *command.Spec) bool {
 // Waiting input was sent before the client could know of the failure. Call it before the last replies are sent:
 // whatever arrives afterwards may be a retry.
 func (c *conn) endInterruption() {
-	if c.caller.Interrupted() && !c.parser.Pending() && len(c.backlog.chunks) == 0 && !c.net.hasInput() {
+	if c.caller.Interrupted() && !c.hasMoreCommands() {
 		c.caller.Resume()
 	}
+}
+
+// hasMoreCommands reports whether input has arrived after the command that was parsed last.
+func (c *conn) hasMoreCommands() bool { return c.parser.Pending() || c.hasUnreadInput() }
+
+// hasUnreadInput reports whether input has arrived that the parser has not got yet.
+func (c *conn) hasUnreadInput() bool {
+	return !c.backlog.empty() || c.net.Buffered() || c.net.hasInput()
 }

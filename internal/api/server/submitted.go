@@ -30,9 +30,9 @@ type submitted struct {
 // replySubmitted. It returns false, and has executed nothing, if the connection's own goroutine must execute the batch.
 func (c *conn) trySubmit(w *workspace) (ok bool) {
 	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
-	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
-	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
-	if w.publishes || c.hasLargeBuffer() || c.caller.Interrupted() || c.push.Tracking().On() ||
+	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for,
+	// invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
+	if w.publishes || c.hasLargeBuffer() || c.push.Tracking().On() ||
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isCrossSlotTxn(&w.calls[0].Operation) {
 		return false
 	}

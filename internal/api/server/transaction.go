@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -20,6 +21,8 @@ type transaction struct {
 	// watched has the revisions of the watched keys; nil: none are watched.
 	watched      map[watchedKey]katakv.Revision
 	watchedBytes int
+	// unguarded is set if a WATCH has failed on which the client may rely. watched is not nil then.
+	unguarded bool
 	// absent has those of them that WATCH has found absent; nil: there are none.
 	absent *absentKeys
 }
@@ -225,7 +228,12 @@ func (r *request) watch() {
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
-			if len(t.watched) == 0 {
+			// A client that has not waited for this reply may never look at it. One that has may give the connection
+			// to an unrelated transaction without UNWATCH, as redis-py does.
+			if reply.Err != nil && pipeline.Interrupts(reply.Err) && r.hasMoreCommands() {
+				t.unguarded = true
+			}
+			if len(t.watched) == 0 && !t.unguarded {
 				t.watched = nil
 			}
 			control.WriteReply(r.W, r.server.config.Backend.Topology(), reply)
