@@ -3,6 +3,7 @@ package socket
 import (
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -193,6 +194,16 @@ func (d *direct) read(into []byte) (int, error) {
 	}
 	if raw, ok := err.(*net.OpError); ok { //nolint:errorlint // package net wraps none
 		raw.Op = strings.TrimPrefix(raw.Op, "raw-") // return the same errors as package net
+	}
+	return n, err
+}
+
+// readNow is like read, but times out instead of waiting. It leaves the end of the stream to read.
+func (d *direct) readNow(into []byte) (int, error) {
+	once := func(call func(uintptr) bool) error { return d.raw.Control(func(fd uintptr) { call(fd) }) }
+	n, err := d.move(once, into)
+	if n == 0 && err == nil {
+		err = os.ErrDeadlineExceeded
 	}
 	return n, err
 }

@@ -55,30 +55,38 @@ func (t *TLS) HandshakeContext(ctx context.Context) error {
 	return err
 }
 
-// Read implements net.Conn.
-func (t *TLS) Read(into []byte) (int, error) {
-	if copy(into, t.ahead) == 0 {
-		return t.Conn.Read(into)
+// Read implements net.Conn. Unlike crypto/tls, it continues past the end of a record: a client may send one for each
+// command of a pipeline, and the commands of one read share a sync.
+func (t *TLS) Read(into []byte) (n int, err error) {
+	if n = copy(into, t.ahead); n > 0 {
+		t.ahead = nil
+	} else if n, err = t.Conn.Read(into); err != nil {
+		return n, err
 	}
-	t.ahead = nil
-	return 1 + t.readBuffered(into[1:]), nil
+	return n + t.readNow(into[n:]), nil
 }
 
 // buffered is [Conn.Buffered]. With crypto/tls, only a read can tell.
 func (t *TLS) buffered() bool {
 	if len(t.ahead) == 0 {
 		first := make([]byte, 1)
-		t.ahead = first[:t.readBuffered(first)]
+		t.ahead = first[:t.readNow(first)]
 	}
 	return len(t.ahead) > 0
 }
 
-// readBuffered reads only what crypto/tls has taken from the socket already.
-func (t *TLS) readBuffered(into []byte) int {
-	t.wire.paused = true
-	n, _ := t.Conn.Read(into) // crypto/tls continues after a timeout, and repeats any other error
-	t.wire.paused = false
-	return n
+// readNow reads without waiting. It needs to return no error, because crypto/tls continues after a timeout, and repeats
+// any other error.
+func (t *TLS) readNow(into []byte) (total int) {
+	t.wire.nonblocking = true
+	for total < len(into) {
+		n, err := t.Conn.Read(into[total:])
+		if total += n; err != nil {
+			break
+		}
+	}
+	t.wire.nonblocking = false
+	return total
 }
 
 // Write encrypts and sends all of data, and blocks at most until the write deadline. It encrypts one chunk at a time
@@ -139,7 +147,9 @@ func (t *TLS) encrypt(chunk []byte) (sent bool, err error) {
 type wire struct {
 	net.Conn
 	reader, writer *direct
-	paused         bool // makes reads time out at once; it belongs to the reader
+	// Only the reader uses these:
+	nonblocking bool // a read times out instead of waiting
+	filled      bool // the last read has filled its buffer, so the socket may have more
 
 	mu struct {
 		sync.Mutex
@@ -159,15 +169,20 @@ func (w *wire) finishHandshake() {
 	w.mu.handshakeDone = true
 }
 
-// Read waits for bytes.
-func (w *wire) Read(into []byte) (int, error) {
-	if w.paused {
+// Read waits for bytes, unless the wire is nonblocking. Then it also saves a system call that would find nothing.
+func (w *wire) Read(into []byte) (n int, err error) {
+	switch {
+	case w.nonblocking && !w.filled:
 		return 0, os.ErrDeadlineExceeded
-	}
-	if w.reader == nil || len(into) == 0 {
+	case w.reader == nil || len(into) == 0:
 		return w.Conn.Read(into)
+	case w.nonblocking:
+		n, err = w.reader.readNow(into)
+	default:
+		n, err = w.reader.read(into)
 	}
-	return w.reader.read(into)
+	w.filled = n == len(into)
+	return n, err
 }
 
 // Write receives the encrypted records of crypto/tls. During the handshake it writes them to the socket, and may block.

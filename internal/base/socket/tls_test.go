@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -145,5 +146,30 @@ func TestBufferedFindsTheRestOfARecord(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestReadJoinsRecords(t *testing.T) {
+	server, client := securePair(t)
+	sent := pattern(8000)
+	for record := range slices.Chunk(sent, 40) {
+		if _, err := client.Write(record); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := client.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	var got []byte
+	var err error
+	reads := 0
+	for buffer := make([]byte, 2*len(sent)); err == nil; reads++ {
+		var n int
+		n, err = server.Read(buffer)
+		got = append(got, buffer[:n]...)
+	}
+	// The kernel may still be delivering the records, so a few reads are possible.
+	if !errors.Is(err, io.EOF) || !bytes.Equal(got, sent) || reads > 20 {
+		t.Errorf("got %d of %d bytes in %d reads, then %v", len(got), len(sent), reads, err)
 	}
 }
