@@ -19,7 +19,7 @@ import (
 // After a failed write, a caller's writes are refused, usually until all its input is answered. But a connection that
 // many threads share may never be idle, so the interruption has limits.
 const (
-	// maxInterruption counts from when the node has caught up with the input. The client has its error by then.
+	// maxInterruption is how long the node must keep up with the input. The client has its error by then.
 	maxInterruption = time.Second
 	// maxCatchUpReads limits the reads for catching up. At up to 64 KiB each, they exceed the buffers of both sockets.
 	maxCatchUpReads = 1024
@@ -55,9 +55,9 @@ type Caller struct {
 
 // interruption is the state after a failed write.
 type interruption struct {
-	active       bool
-	catchUpReads int       // how many are left
-	until        time.Time // applies once none are left
+	active bool
+	reads  int
+	until  time.Time // zero while the node is behind the input
 }
 
 // Options are what may differ between the batches of a caller. By default calls are forwarded, and reads are strong.
@@ -138,22 +138,21 @@ func (c *Caller) Complete(calls []router.Call, order router.Order) {
 }
 
 // Interrupt refuses the writes that follow a failed one.
-func (c *Caller) Interrupt() {
-	c.interruption = interruption{active: true, catchUpReads: maxCatchUpReads}
-}
+func (c *Caller) Interrupt() { c.interruption = interruption{active: true} }
 
 // Interrupted reports whether writes are refused because an earlier one has failed.
 func (c *Caller) Interrupted() bool { return c.interruption.active }
 
-// BeginInput precedes the commands of each read from an interrupted caller, and ends the interruption at its limits.
-// caughtUp says that no more input is waiting. Commands that were sent with the failed write thus stay refused, however
-// long one of them waits.
-func (c *Caller) BeginInput(caughtUp bool) {
-	switch i := &c.interruption; {
-	case i.catchUpReads > 1 && !caughtUp:
-		i.catchUpReads--
-	case i.catchUpReads > 0:
-		i.catchUpReads, i.until = 0, c.Now().Add(maxInterruption)
+// EndRead follows the commands of each read from an interrupted caller, and ends the interruption at its limits. keptUp
+// says that the read took all input, up to the end of a command. The rest of a long pipeline thus stays refused,
+// however long one of its commands waits.
+func (c *Caller) EndRead(keptUp bool) {
+	i := &c.interruption
+	switch i.reads++; {
+	case !keptUp && i.reads < maxCatchUpReads:
+		i.until = time.Time{}
+	case i.until.IsZero():
+		i.until = c.Now().Add(maxInterruption)
 	case !c.Now().Before(i.until):
 		c.Resume()
 	}

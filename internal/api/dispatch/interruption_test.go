@@ -11,7 +11,7 @@ func TestInterruptionOfABusyCallerEnds(t *testing.T) {
 		c, reads := Caller{Now: func() time.Time { return now }}, 0
 		for c.Interrupt(); c.Interrupted() && reads <= want; {
 			reads, now = reads+1, now.Add(maxInterruption/2)
-			c.BeginInput(reads == caughtUpAt)
+			c.EndRead(reads >= caughtUpAt || reads%10 == 5) // a sender can pause in the middle of a pipeline
 		}
 		if reads != want {
 			t.Errorf("caught up at read %d: resumed at read %d, want %d", caughtUpAt, reads, want)

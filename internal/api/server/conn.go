@@ -286,12 +286,10 @@ func (c *conn) answer() bool {
 	w := c.pendingBatch
 	if c.pendingBatch = nil; w == nil {
 		w = c.takeWorkspace()
-		if c.caller.Interrupted() {
-			c.caller.BeginInput(!c.hasUnreadInput())
-		}
 	}
 	defer w.release()
 	defer c.replies.release()
+	drained := c.caller.Interrupted() && !c.hasUnreadInput()
 	for first := true; ; first = false {
 		// A client that has disconnected may have resent the rest of its pipeline to another node.
 		if !first && c.abandoned(w) {
@@ -318,7 +316,7 @@ func (c *conn) answer() bool {
 			c.replies.unwritten = 0
 		case errors.Is(err, resp.ErrIncomplete):
 			c.endSharedSync(nil) // first, since it may interrupt the pipeline
-			c.endInterruption()
+			c.endInterruption(drained)
 			return c.flush(w)
 		case err != nil:
 			c.rejectInput(w, topology, err)

@@ -40,9 +40,13 @@ func (c *conn) hasEffectNow(spec *command.Spec) bool {
 
 // endInterruption accepts writes again after a failed one, once no more input is waiting.
 // Waiting input was sent before the client could know of the failure. Call it before the last replies are sent:
-// whatever arrives afterwards may be a retry.
-func (c *conn) endInterruption() {
-	if c.caller.Interrupted() && !c.hasMoreCommands() {
+// whatever arrives afterwards may be a retry. drained says that the last read had left no input waiting.
+func (c *conn) endInterruption(drained bool) {
+	switch {
+	case !c.caller.Interrupted():
+	case c.hasMoreCommands():
+		c.caller.EndRead(drained && !c.parser.Pending())
+	default:
 		c.caller.Resume()
 	}
 }

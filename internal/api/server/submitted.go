@@ -80,7 +80,7 @@ func (c *conn) replySubmitted() {
 	c.caller.Complete(w.calls, s.order)
 	c.finishBatch(w)
 	if s.run != nil { // a timeout must reach the client even if its goroutine waits for a stalled disk
-		c.endInterruption()
+		c.endInterruption(false)
 	}
 	// After a failed write or a dismissal, the connection's goroutine has decisions to make before the replies leave:
 	// see endInterruption and answerWhenResumed.
