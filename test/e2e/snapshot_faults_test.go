@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -178,9 +179,11 @@ func TestSnapshotsOnAFullDisk(t *testing.T) {
 	conn := harness.Dial(t, a.addr)
 	harness.Do(t, conn, "SET", "k", "saved")
 	harness.Do(t, conn, "SAVE")
-	// The engine compresses these values, and a snapshot does not.
-	large := strings.Repeat("x", 4<<20)
+	// The node must not be able to free enough space for a snapshot. So these values are more than it can trim from its
+	// log, and a compaction cannot compress them.
+	large, random := make([]byte, 4<<20), rand.NewChaCha8([32]byte{})
 	for i := range 25 {
+		_, _ = random.Read(large) // never fails
 		harness.Do(t, conn, "SET", i, large)
 	}
 	check(t, disk.Fill(150<<20)) // the reserve is about 120 MiB
