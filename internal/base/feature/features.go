@@ -250,3 +250,10 @@ const (
 	// DeferredSync lets a batch of the Raft log follow unsynced ones, and record their size.
 	DeferredSync katakv.FeatureLevel = 14
 )
+
+// Level 15.
+const (
+	// ValkeyScripts adds the global variable server to scripts and function libraries. An older node could neither
+	// execute such a script again in a participant, nor load such a library.
+	ValkeyScripts katakv.FeatureLevel = 15
+)

@@ -15,7 +15,9 @@ type Library struct {
 	// Source is the whole text. Its first line has the engine and the name: "#!lua name=mylib".
 	Source    string
 	Functions []Function // sorted by name
-	chunk     *lua.Chunk
+	// UsesServer is set if the library needs Valkey's variable server in order to load.
+	UsesServer bool
+	chunk      *lua.Chunk
 }
 
 // Function is a function of a library.
@@ -83,7 +85,8 @@ func load(source string) (*Library, error) {
 	if l.chunk, err = lua.Compile(LibraryChunkName, code); err != nil {
 		return nil, fmt.Errorf("Error compiling function: %w", err)
 	}
-	l.Functions, err = l.Register(lua.New(loadLimits, nil, nil))
+	registered, err := l.register(lua.New(loadLimits, nil, nil))
+	l.Functions, l.UsesServer = registered.functions, registered.usesServer
 	switch {
 	case errors.Is(err, lua.ErrSteps):
 		return nil, errors.New("Error registering functions: FUNCTION LOAD timeout")

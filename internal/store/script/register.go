@@ -8,15 +8,24 @@ import (
 )
 
 // registration is the host of a run in which a library registers its functions.
-type registration struct{ functions []Function }
+type registration struct {
+	functions []Function
+	// usesServer is set if the library has read the global variable server.
+	usesServer bool
+}
 
 // Register runs the library's top-level code in s, and returns the functions that it registers. [Function.Call] can
 // then call them in the same state.
 func (l *Library) Register(s *lua.State) ([]Function, error) {
+	r, err := l.register(s)
+	return r.functions, err
+}
+
+func (l *Library) register(s *lua.State) (*registration, error) {
 	r := &registration{}
 	s.Host = r
 	_, err := s.RunWith(func() *lua.Table { return libraryGlobals }, l.chunk)
-	return r.functions, err
+	return r, err
 }
 
 // Call executes the Lua callback of a library's function for FCALL, and passes it the tables of keys and arguments. It
@@ -45,7 +54,12 @@ func newLibraryGlobals() *lua.Table {
 	})
 	AddConstants(redis)
 	redis.SetMeta(UnknownNames())
-	globals.SetMeta(UnknownNames())
+	globals.SetMeta(ValkeyNames(redis, func(s *lua.State) {
+		r, loading := s.Host.(*registration)
+		if loading {
+			r.usesServer = true
+		}
+	}))
 	globals.Freeze()
 	return globals
 }
@@ -60,14 +74,18 @@ func AddConstants(redis *lua.Table) {
 
 // UnknownNames returns a metatable that makes reading an undefined name raise Redis's error about a nonexistent global
 // variable, where Lua would return nil.
-func UnknownNames() *lua.Table {
+func UnknownNames() *lua.Table { return indexedBy(raiseUnknownName) }
+
+func indexedBy(index lua.Native) *lua.Table {
 	meta := lua.NewLibraryTable()
-	meta.SetField("__index", lua.NewFunction("__index", func(s *lua.State, arguments []lua.Value) []lua.Value {
-		name, _ := arguments[1].ToText()
-		s.Errorf("Script attempted to access nonexistent global variable '%s'", name)
-		return nil
-	}))
+	meta.SetField("__index", lua.NewFunction("__index", index))
 	return meta
+}
+
+func raiseUnknownName(s *lua.State, arguments []lua.Value) []lua.Value {
+	name, _ := arguments[1].ToText()
+	s.Errorf("Script attempted to access nonexistent global variable '%s'", name)
+	return nil
 }
 
 // Raise raises an error as Redis's functions do.

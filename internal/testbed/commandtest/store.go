@@ -36,6 +36,7 @@ type Store struct {
 	// given is what op has read, and what that was.
 	given    [][2][]byte
 	MaxBytes int
+	Level    katakv.FeatureLevel
 	Rules    []byte
 	told     []string // the names of events
 	// wrongType says that the command in hand has taken a collection for a string. It is refused for that, as soon as
@@ -48,7 +49,7 @@ type Store struct {
 func NewStore(t testing.TB) *Store {
 	return &Store{
 		t: t, Records: map[string]kata.Record{}, Expiries: map[string]int64{}, collections: map[string]stored{},
-		revision: katakv.NewRevision(1, 0), MaxBytes: MaxStoredBytes,
+		revision: katakv.NewRevision(1, 0), MaxBytes: MaxStoredBytes, Level: katakv.MaxFeatureLevel,
 	}
 }
 
@@ -133,7 +134,7 @@ func (s *Store) ExpectEvents(call, want string) {
 }
 
 // FeatureLevel implements [command.Tx].
-func (s *Store) FeatureLevel() katakv.FeatureLevel { return katakv.MaxFeatureLevel }
+func (s *Store) FeatureLevel() katakv.FeatureLevel { return s.Level }
 
 // CountSubscribers implements [command.Tx].
 func (s *Store) CountSubscribers([]byte, bool, *command.MatchBudget) int { return 0 }

@@ -3,6 +3,7 @@ package scripting
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -88,6 +89,10 @@ func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {
 // writeLibraries stores all function libraries as one FUNCTION DUMP payload under LibrariesKey, for the subcommands of
 // FUNCTION that change them. It returns the reply ok, or an error if the payload is too large.
 func writeLibraries(tx command.Tx, all script.Libraries, ok command.Reply) command.Reply {
+	usesServer := slices.ContainsFunc(all, func(l *script.Library) bool { return l.UsesServer })
+	if usesServer && tx.FeatureLevel() < feature.ValkeyScripts {
+		return command.ErrorReply(command.FeatureLevelError(serverVariable, feature.ValkeyScripts, tx.FeatureLevel()))
+	}
 	dump := dumpLibraries(all)
 	if len(dump) > min(maxLibrariesBytes, tx.MaxValueBytes()) {
 		return command.ErrorReply(errManyLibraries)

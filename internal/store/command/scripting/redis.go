@@ -51,7 +51,7 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 	for _, name := range []string{"KEYS", "ARGV", "_G"} {
 		globals.SetField(name, lua.Bool(false)) // placeholders for those of each script
 	}
-	globals.SetMeta(script.UnknownNames())
+	globals.SetMeta(script.ValkeyNames(redis, checkValkeyScripts))
 	globals.Freeze()
 	methods.Freeze()
 	return globals, methods
@@ -63,10 +63,21 @@ const secondsPerStep = 10e-9
 // osClock is os.clock. It estimates the script's CPU time from its steps, because a prepared participant is executed
 // again and must get the same results.
 func osClock(s *lua.State, _ []lua.Value) []lua.Value {
-	if level := s.Host.(*scriptRun).tx.FeatureLevel(); level != 0 && level < feature.ScriptClock { // reads have none
-		raise(s, command.FeatureLevelError("os.clock", feature.ScriptClock, level).Error())
-	}
+	requireLevel(s, "os.clock", feature.ScriptClock)
 	return s.Return(lua.Number(float64(s.Steps()) * secondsPerStep))
+}
+
+// serverVariable names Valkey's global variable in errors.
+const serverVariable = "the Lua variable server"
+
+func checkValkeyScripts(s *lua.State) { requireLevel(s, serverVariable, feature.ValkeyScripts) }
+
+// requireLevel raises an error if the cluster is below the feature level that a part of the Lua API needs.
+func requireLevel(s *lua.State, what string, needed katakv.FeatureLevel) {
+	level := s.Host.(*scriptRun).tx.FeatureLevel()
+	if level != 0 && level < needed { // reads have none
+		raise(s, command.FeatureLevelError(what, needed, level).Error())
+	}
 }
 
 var redisFunctions = map[string]lua.Native{
