@@ -34,6 +34,7 @@ var samples = []sample{
 	{"ec684568", 11, "127.0.7.3", "16200"},
 	{"9d47cae9", 12, "127.0.7.4", "21001"},
 	{"c77f5db1", 13, "127.0.7.5", "31334"},
+	{"1069c957", 14, "127.0.7.6", "12147"},
 }
 
 func TestSampleData(t *testing.T) {
@@ -215,7 +216,15 @@ func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, com
 // on the first snapshot of that data.
 func TestSampleVolume(t *testing.T) {
 	t.Parallel()
-	dir := unpackSample(t, "volume-c77f5db1")
+	for _, commit := range []string{"c77f5db1", "1069c957"} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			checkSampleVolume(t, unpackSample(t, "volume-"+commit))
+		})
+	}
+}
+
+func checkSampleVolume(t *testing.T, dir string) {
 	for range 2 {
 		port := require.FreePort(t)
 		server := exec.CommandContext(t.Context(), harness.Executable, "redis-server", "--dir", dir, "--bind", "127.0.0.1",

@@ -7,8 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,31 +29,48 @@ type upgradeSource struct {
 // upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
 // take more than the last two.
 func upgradeSources() []upgradeSource {
-	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}, {"c77f5db1", 13}}
+	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}, {"c77f5db1", 13}, {"1069c957", 14}}
 	return all[len(all)-harness.Sized(2, len(all)):]
 }
 
 // jsonAndSearchLevel is the feature level that added JSON documents and search indexes.
 const jsonAndSearchLevel = 12
 
-// buildPrevious builds the program of a release from the history of the repository.
+// buildingPrevious keeps two tests from building the same release.
+var buildingPrevious sync.Mutex
+
+// buildPrevious returns the program of a release. It builds that from the history of the repository, once for each
+// version of Go on a machine.
 func buildPrevious(t *testing.T, previousRelease string) string {
 	t.Helper()
-	dir := t.TempDir()
 	git := require.Tool(t, "git")
 	if exec.CommandContext(t.Context(), git, "cat-file", "-e", previousRelease+"^{commit}").Run() != nil {
 		t.Skipf("release %s is not in this clone: git fetch --unshallow", previousRelease)
 	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = t.TempDir()
+	}
+	program := filepath.Join(cache, "katakv", "releases", previousRelease+"-"+runtime.Version(), "previous")
+	buildingPrevious.Lock()
+	defer buildingPrevious.Unlock()
+	_, err = os.Stat(program)
+	if err == nil {
+		return program
+	}
+	// The rename keeps an interrupted build, or that of another clone, from leaving half a program.
+	dir, unfinished := t.TempDir(), fmt.Sprint(program, ".", os.Getpid())
 	for _, args := range [][]string{
 		{git, "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), previousRelease},
 		{"tar", "-C", dir, "-xf", filepath.Join(dir, "source.tar")},
-		{"go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", "previous", "./cmd/katakv"},
+		{"go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", unfinished, "./cmd/katakv"},
+		{"mv", unfinished, program},
 	} {
 		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 	}
-	return filepath.Join(dir, "previous")
+	return program
 }
 
 // buildChanged builds the program with another text in some source files.
