@@ -34,6 +34,7 @@ package raftlog
 //	         syncs are deferred. (segment, offset - unsynced) is the synced position that Open trusts.
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -194,8 +195,14 @@ func looksTorn(data []byte, offset int, segment uint64) bool {
 func findBatch(data []byte, offset int, segment uint64) (int, bool) {
 	// Every batch contains its own offset, so random bytes or a client's value cannot make this loop compute many long
 	// checksums.
-	for at := (offset + batchAlign - 1) / batchAlign * batchAlign; at+batchHeaderBytes <= len(data); at += batchAlign {
-		if b, err := parseBatch(data, at, segment); err == nil && b.synced > offset {
+	for at := offset; at < len(data); at++ {
+		skipped := bytes.Index(data[at:], []byte(batchMagic)) // most of a segment may be zeros
+		if skipped < 0 {
+			break
+		}
+		at += skipped
+		b, err := parseBatch(data, at, segment)
+		if err == nil && at%batchAlign == 0 && b.synced > offset {
 			return at, true
 		}
 	}

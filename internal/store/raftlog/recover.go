@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -347,7 +348,8 @@ func (l *Log) openActive(found scan) error {
 	tooSmall := a.size < minSize
 	a.size = max(a.size, minSize)
 	// The whole rest is zeroed, not only the torn batch, so that no old bytes there can ever be taken for a batch.
-	if tooSmall || slices.ContainsFunc(data[a.end:], func(b byte) bool { return b != 0 }) {
+	rest := data[a.end:]
+	if tooSmall || bytes.Count(rest, []byte{0}) < len(rest) {
 		if found.tornBytes > 0 {
 			l.opts.Logger.Warn("truncated a torn batch at the end of the raft log: it was never synced",
 				"file", path, "offset", a.end, "bytes", found.tornBytes)
