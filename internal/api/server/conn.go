@@ -61,7 +61,9 @@ type conn struct {
 	closing bool
 	// handedOver is set once SHUTDOWN has given the socket away, and replica once the client has shown that it is one.
 	handedOver, replica bool
-	replyMode           replyMode
+	// wantsEndMark is set by REPLCONF capa eof.
+	wantsEndMark bool
+	replyMode    replyMode
 	// fastPathHit says that the last batch had only reads, which the fast path answered.
 	fastPathHit bool
 	submitted   submitted

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"strings"
@@ -42,7 +44,9 @@ func (r *request) replConf() {
 	}
 	for i := 1; i < len(r.Args); i += 2 {
 		switch strings.ToLower(string(r.Args[i])) {
-		case "capa", "rdb-only":
+		case "capa":
+			r.wantsEndMark = r.wantsEndMark || control.EqualFold(r.Args[i+1], "eof")
+		case "rdb-only":
 		case "rdb-filter-only":
 			r.Fail("a snapshot cannot be filtered: use FUNCTION DUMP for the functions alone")
 			return
@@ -94,11 +98,24 @@ func (r *request) sync() {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err == nil {
-		_, err = io.Copy(out, io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", size)), file))
+		head, end := r.snapshotFraming(size)
+		_, err = io.Copy(out, io.MultiReader(strings.NewReader(head), file, strings.NewReader(end)))
 	}
 	if err != nil {
 		r.server.config.Logger.Warn("a client did not receive all of its snapshot", "error", err)
 	}
+}
+
+// snapshotFraming returns what precedes and follows a snapshot in the reply to SYNC: its size, or twice a random mark.
+// Only with the mark does redis-cli cut off the rest of a longer file that it overwrites.
+func (r *request) snapshotFraming(size int64) (head, end string) {
+	if !r.wantsEndMark {
+		return fmt.Sprintf("$%d\r\n", size), ""
+	}
+	var random [20]byte
+	_, _ = rand.Read(random[:]) // never fails
+	mark := hex.EncodeToString(random[:])
+	return "$EOF:" + mark + "\r\n", mark
 }
 
 // awaitSnapshot writes newlines to out until the snapshot is complete, and cancels it if the client has gone.

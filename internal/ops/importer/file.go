@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -21,6 +22,9 @@ type File struct {
 	AllowAOFBase bool
 	// Indexes are created in database 0, besides those of the file.
 	Indexes []rdb.SearchIndex
+
+	// note gets [rdb.Reader.Leftover].
+	note func(text string)
 }
 
 // ErrAOFBase refuses a file that is valid but probably incomplete.
@@ -29,6 +33,12 @@ var ErrAOFBase = errors.New("this is only the base of an append-only file (AOF):
 
 // LoadFile copies the keys of an RDB file to the target, and verifies them; see [keycopy.Load].
 func LoadFile(ctx context.Context, file File, config keycopy.Config) (keycopy.Progress, error) {
+	var once sync.Once // the file is read twice
+	file.note = func(text string) {
+		if text != "" && config.OnNote != nil {
+			once.Do(func() { config.OnNote(text) })
+		}
+	}
 	return keycopy.Load(ctx, config, file.Size, file.records)
 }
 
@@ -56,6 +66,7 @@ func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) erro
 		case !f.AllowAOFBase && records.Info("aof-base") == "1": // known after the first call, before any write
 			return ErrAOFBase
 		case errors.Is(err, io.EOF):
+			f.note(records.Leftover())
 			return nil
 		case err != nil:
 			return fmt.Errorf("after %s: %w", last, err)

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -56,6 +57,9 @@ func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
 		if p.commandsFrom, err = r.skipRDB(ctx, p.file); err != nil {
 			return position{path: p.file.Path, offset: p.commandsFrom}.wrap(err)
 		}
+		if isEndMark(p.file, p.commandsFrom) {
+			p.commandsFrom = p.file.Size
+		}
 	}
 	in := aof.NewReader(p.file.Reader(), p.commandsFrom)
 	swapped, inTransaction := r.databases, false
@@ -85,6 +89,17 @@ func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
 		}
 		inTransaction = string(name) == "multi" || inTransaction && string(name) != "exec"
 	}
+}
+
+// endMarkBytes is the length of the hexadecimal mark that ends the reply to SYNC.
+const endMarkBytes = 40
+
+// isEndMark reports whether a file has only the mark that redis-cli --rdb leaves in a pipe, from an offset on.
+func isEndMark(file *redisfiles.File, offset int64) bool {
+	rest := make([]byte, endMarkBytes+1)
+	n, _ := file.Reader().ReadAt(rest, offset) // the next read reports an error
+	_, err := hex.DecodeString(string(rest[:n]))
+	return n == endMarkBytes && err == nil
 }
 
 const repairAdvice = "copy it and run 'redis-check-aof --fix', which discards everything from there on"

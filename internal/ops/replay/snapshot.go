@@ -98,10 +98,8 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		r.out.at.offset = in.Offset()
 		record, err := in.Next()
 		switch {
-		case errors.Is(err, io.EOF) && file.OnlyRDB && in.Offset() < file.Size:
-			return errors.New("the RDB file is damaged: unexpected data after the EOF marker")
 		case errors.Is(err, io.EOF):
-			return cmp.Or(r.sendPacked(), r.out.wait())
+			return cmp.Or(r.checkRest(in, file), r.sendPacked(), r.out.wait())
 		case err != nil:
 			return err
 		case record.Key == nil:
@@ -119,6 +117,17 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 			r.out.allowReorder()
 		}
 	}
+}
+
+// checkRest decides about what follows the RDB data of a file.
+func (r *replay) checkRest(in *rdb.Reader, file *redisfiles.File) error {
+	leftover := in.Leftover()
+	if leftover != "" {
+		r.OnWarning(file.Path + ": " + leftover)
+	} else if file.OnlyRDB && in.Offset() < file.Size {
+		return errors.New("the RDB file is damaged: unexpected data after the EOF marker")
+	}
+	return nil
 }
 
 // loadExtra loads an RDB record that is not a key: a function library or search index definitions. For any other record

@@ -81,6 +81,14 @@ func (e *Encoder) begin(form byte) {
 
 // Text adds an element, a member, or the name or value of a field.
 func (e *Encoder) Text(text []byte) {
+	compressed := e.file.compressed(text)
+	if compressed != nil {
+		e.data = append(e.data, textLZF)
+		e.length(uint64(len(compressed)))
+		e.length(uint64(len(text)))
+		e.raw(compressed)
+		return
+	}
 	if len(text) > maxNumberText {
 		e.length(uint64(len(text)))
 		e.raw(text)

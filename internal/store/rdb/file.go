@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -85,6 +86,8 @@ type Reader struct {
 	// lost describes what was dropped from the latest value. Next returns it as a record of its own.
 	lost string
 	err  error
+	// leftover is set if the file goes on after a correct checksum, but not with commands.
+	leftover bool
 	// chunks is nil unless the reader divides large values.
 	chunks *chunkReader
 }
@@ -308,7 +311,7 @@ func (r *Reader) decodeError(what string) error {
 // end verifies the checksum at the end of an RDB file, and returns io.EOF if all is well. A stored checksum of zero
 // means that Redis had checksums switched off.
 func (r *Reader) end() error {
-	d := &r.d
+	d, verified := &r.d, false
 	if r.version >= firstSummed {
 		// Computed first, because the checksum does not cover its own bytes.
 		want := d.updateChecksum()
@@ -319,11 +322,37 @@ func (r *Reader) end() error {
 		if got != 0 && got != want && (r.chunks == nil || !r.chunks.IgnoreChecksum) {
 			return fmt.Errorf("the RDB file is damaged: checksum mismatch: stored %x, computed %x", got, want)
 		}
+		verified = got == want
 	}
+	d.fill(commandHeadBytes) // the file may end earlier
+	r.leftover = verified && len(d.data) > 0 && !beginsWithCommand(d.data)
 	// More data may be the commands of an AOF, which would be lost silently. A chunk reader leaves them to its caller.
-	if r.chunks == nil && d.fill(1) {
+	if r.chunks == nil && len(d.data) > 0 && !r.leftover {
 		return fmt.Errorf("the RDB file goes on after its end, at byte %d: if it is an AOF, "+
 			"give it a name that ends in .aof", d.position())
 	}
 	return io.EOF
+}
+
+// commandHeadBytes is more than the first line of a command, or of a timestamp, in an AOF.
+const commandHeadBytes = 16
+
+// beginsWithCommand reports whether data begins as the commands of an AOF do: with a timestamp, or with the number of
+// arguments.
+func beginsWithCommand(data []byte) bool {
+	count, isArray := bytes.CutPrefix(data, []byte("*"))
+	rest := bytes.TrimLeft(count, "0123456789")
+	endsLine := len(rest) == 0 || rest[0] == '\r'
+	return isArray && endsLine || bytes.HasPrefix(data, []byte("#TS:"))
+}
+
+// Leftover returns a warning if Next has returned io.EOF for complete RDB data that is followed by something else than
+// commands, and otherwise "". redis-cli --rdb leaves its end mark in a pipe. Without such a mark, it leaves the end of
+// a longer file that it overwrites.
+func (r *Reader) Leftover() string {
+	if !r.leftover {
+		return ""
+	}
+	return fmt.Sprintf("the RDB data ends at byte %d with a correct checksum, so the rest of the file is ignored: "+
+		"redis-cli --rdb can leave such bytes", r.d.position())
 }

@@ -1,5 +1,7 @@
 package rdb
 
+import "encoding/binary"
+
 // decompressLZF decompresses data in the format of LibLZF, and reports whether it was valid and gave exactly size
 // bytes. The data is a series of literal runs and back references, each of which begins with a control byte:
 //
@@ -38,4 +40,74 @@ func decompressLZF(data []byte, size int) ([]byte, bool) {
 		}
 	}
 	return value, len(value) == size
+}
+
+// The ranges of the format.
+const (
+	maxLiterals  = 1 << 5
+	minMatch     = 3
+	maxMatch     = 255 + 9
+	maxDistance  = 1 << 13
+	shortMatches = 7 // the length field that announces a further byte
+)
+
+// lzfHashBits gives the table twice as many positions as a reference can reach.
+const lzfHashBits = 14
+
+// lzfCompressor writes the format of [decompressLZF]. It takes the first match that it finds.
+type lzfCompressor struct {
+	// positions has the latest offset of each hash of three bytes. Offsets from earlier inputs stay, because every
+	// match is verified, and clearing the table would take longer than compressing a short string.
+	positions [1 << lzfHashBits]int32
+	out       []byte
+}
+
+// compress returns the compressed data, which is valid until the next call, or nil if it would exceed maxBytes.
+func (c *lzfCompressor) compress(data []byte, maxBytes int) []byte {
+	c.out = c.out[:0]
+	done := 0 // the bytes before it are encoded
+	for at := 0; at+minMatch < len(data) && len(c.out) <= maxBytes; {
+		prefix := binary.LittleEndian.Uint32(data[at:]) << 8
+		position := &c.positions[prefix*2654435761>>(32-lzfHashBits)] // Knuth's multiplicative hash
+		from := int(*position)
+		*position = int32(at)
+		inReach := from < at && at-from <= maxDistance
+		if !inReach || binary.LittleEndian.Uint32(data[from:])<<8 != prefix {
+			at += 1 + (at-done)>>6 // ever larger steps through data that does not compress
+			continue
+		}
+		length, longest := minMatch, min(maxMatch, len(data)-at)
+		for length < longest && data[from+length] == data[at+length] {
+			length++
+		}
+		c.addLiterals(data[done:at])
+		c.addReference(at-from, length)
+		at += length
+		done = at
+	}
+	if len(c.out)+len(data)-done > maxBytes {
+		return nil
+	}
+	c.addLiterals(data[done:])
+	if len(c.out) > maxBytes {
+		return nil
+	}
+	return c.out
+}
+
+func (c *lzfCompressor) addLiterals(literals []byte) {
+	for len(literals) > 0 {
+		n := min(len(literals), maxLiterals)
+		c.out = append(append(c.out, byte(n-1)), literals[:n]...)
+		literals = literals[n:]
+	}
+}
+
+func (c *lzfCompressor) addReference(distance, length int) {
+	offset, n := distance-1, length-2
+	c.out = append(c.out, byte(min(n, shortMatches)<<5|offset>>8))
+	if n >= shortMatches {
+		c.out = append(c.out, byte(n-shortMatches))
+	}
+	c.out = append(c.out, byte(offset))
 }

@@ -14,15 +14,24 @@ const (
 	oldestFileVersion = 9
 	// writeBytes is how much a [Writer] collects before it writes.
 	writeBytes = 256 << 10
+
+	// As in Redis, a string is compressed if it has minCompressedBytes, and that saves minSavedBytes.
+	minCompressedBytes, minSavedBytes = 21, 4
+	// maxCompressedBytes bounds the buffer, since the compressed length precedes the data. Longer strings stay as they
+	// are, so that a small container needs no second copy of one.
+	maxCompressedBytes = 8 << 20
 )
 
-// Writer writes an RDB file; file.go has its format. It holds little more than writeBytes, whatever the size of a
-// value. After an error it writes nothing more.
+// Writer writes an RDB file; file.go has its format. It holds little more than writeBytes and one compressed string,
+// whatever the size of a value. After an error it writes nothing more.
 type Writer struct {
 	out io.Writer
 	// Valkey selects Valkey's encoding for hashes with expiring fields. Redis and Valkey cannot read each other's.
 	Valkey bool
+	// Compress is Redis's rdbcompression. It does not apply to the payloads of [Writer.Add].
+	Compress bool
 
+	lzf      lzfCompressor
 	buffer   Encoder
 	key      []byte // of the value that is being encoded
 	database int
@@ -75,6 +84,14 @@ func (w *Writer) beginValue(form byte) {
 	}
 	w.version = max(w.version, laterVersions[form])
 	w.buffer.Text(w.key)
+}
+
+// compressed returns a string in the form of LZF, or nil if it should stay as it is. w is nil for a DUMP payload.
+func (w *Writer) compressed(text []byte) []byte {
+	if w == nil || !w.Compress || len(text) < minCompressedBytes || len(text) > maxCompressedBytes {
+		return nil
+	}
+	return w.lzf.compress(text, len(text)-minSavedBytes)
 }
 
 // Add is [Writer.Key] for a value that DUMP has returned.
