@@ -3,19 +3,12 @@ package main
 import (
 	"fmt"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
 // sizeText formats a size: "12.3 MiB".
-func sizeText(bytes int64) string {
-	size, unit := float64(bytes)/(1<<20), "MiB"
-	if size >= 1<<10 {
-		size, unit = size/(1<<10), "GiB"
-	}
-	if size >= 100 {
-		return fmt.Sprintf("%.0f %s", size, unit)
-	}
-	return fmt.Sprintf("%.1f %s", size, unit)
-}
+func sizeText(bytes int64) string { return bytesize.Approximate(bytes) }
 
 // rateText formats a number of operations per second.
 func rateText(perSecond float64) string {

@@ -71,6 +71,10 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	var b strings.Builder
 	b.WriteString(describeGrowth(view))
 	b.WriteString(describeSync(view.Sync))
+	if len(view.Kept) > 0 {
+		fmt.Fprintf(&b, "Replaced data and files on %v, to delete when you no longer need them: %v\n",
+			view.Self, view.Kept)
+	}
 	if view.Moving+view.Planned > 0 {
 		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
 	}

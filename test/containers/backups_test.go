@@ -220,7 +220,8 @@ func TestSnapshotMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m, dir := newMachine(t), newDirectory(t, 0, 0o755)
 			volume := []string{"--volume", dir + ":/data"}
-			c := m.run(redisImage, append(volume, "--memory", "192m", "--memory-swap", "192m"), "--save", "")
+			c := m.run(redisImage, append(volume, "--memory", "192m", "--memory-swap", "192m"), "--save", "",
+				"--rdbcompression", "no") // or the file would fit in memory
 			conn := c.dial(client.Options{})
 			const batch = 1_000_000 // within commandTimeout
 			for from := 0; from < test.count; from += batch {

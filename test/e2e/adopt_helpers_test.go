@@ -44,6 +44,9 @@ type adopter struct {
 func launchAdopter(t *testing.T, dir string, words ...string) *adopter {
 	t.Helper()
 	port := require.FreePort(t)
+	if at := slices.Index(words, "--port"); at >= 0 {
+		port = words[at+1]
+	}
 	args := []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", dir}
 	return launchServer(t, "127.0.0.1:"+port, append(args, words...))
 }

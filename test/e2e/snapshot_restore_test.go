@@ -124,10 +124,11 @@ func TestRedisHasRunMeanwhile(t *testing.T) {
 // TestChangedSettingsRestoreNothing points the node at older snapshots of its own.
 func TestChangedSettingsRestoreNothing(t *testing.T) {
 	t.Parallel()
-	v := volume{t: t, dir: t.TempDir()}
+	// With another port too, another dbfilename would be a second server.
+	v := volume{t, t.TempDir(), []string{"--port", require.FreePort(t)}}
 	v.serves("", "1", syscall.SIGTERM, "--appendonly", "yes", "--dbfilename", "old.rdb")
 	v.serves("1", "2", syscall.SIGTERM)
-	refusal(t, v.dir, []string{"--dbfilename", "old.rdb"}, "old.rdb of 2")
+	refusal(t, v.dir, append(v.args, "--dbfilename", "old.rdb"), "old.rdb of 2")
 	v.serves("2", "3", syscall.SIGTERM, appendOnly...)
 	v.serves("3", "4", syscall.SIGTERM, "--save", "").wantLog(t, filesOutdated)
 	a := v.serves("4", "5", syscall.SIGTERM, "--save", "")

@@ -201,16 +201,17 @@ func TestSnapshotCommands(t *testing.T) {
 
 	// A directory in the place of the temporary file makes snapshots fail.
 	saved := harness.Do(t, conn, "LASTSAVE").Int
-	writeFiles(t, dir, map[string]string{"temp-dump.rdb/obstacle": ""})
+	writeFiles(t, dir, map[string]string{"temp-katakv-dump.rdb/obstacle": ""})
 	harness.Do(t, conn, "SET", "k", "unsaved")
 	wantRejection(t, conn, "the snapshot failed", "SAVE")
-	awaitInfo(t, conn, "rdb_last_bgsave_status:err", "temp-dump.rdb", fmt.Sprint("rdb_last_save_time:", saved))
+	awaitInfo(t, conn, "rdb_last_bgsave_status:err", "temp-katakv-dump.rdb", fmt.Sprint("rdb_last_save_time:", saved))
 	harness.Do(t, conn, "SET", "other", 2)
 	wantRejection(t, conn, "its final snapshot failed", "SHUTDOWN", "SAVE")
 	<-a.exited
 	a.wantLog(t, "the snapshot failed", filesOutdated)
-	check(t, os.RemoveAll(dir+"/temp-dump.rdb"))
-	wantSaved("rewrite")
+	check(t, os.RemoveAll(dir+"/temp-katakv-dump.rdb"))
+	wantSaved("save point") // BGREWRITEAOF has left the RDB file alone
+	wantSaved("rewrite", appendOnly...)
 
 	a = adopt(t, dir, "--save", "")
 	awaitInfo(t, harness.Dial(t, a.addr), "rdb_changes_since_last_save:1")

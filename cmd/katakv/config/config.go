@@ -60,6 +60,8 @@ type Config struct {
 	// says that the node runs in the container image that replaces Redis's.
 	Redis        *redisconf.Config
 	InRedisImage bool
+	// DataOwner is not a setting: it says how `katakv redis-server` has found Data.
+	DataOwner DataOwner
 	// PasswordFile has the default user's password on a single node. Password is not a setting: it is read from that
 	// file or from PasswordVariable, and is empty unless Single is set.
 	PasswordFile, Password string

@@ -4,19 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
-const (
-	// redisImage is the value of ImageVariable in the image that replaces Redis's.
-	redisImage = "redis"
-
-	// redisSubdirectory is the data directory within Redis's dir.
-	redisSubdirectory = "katakv"
-)
+// redisImage is the value of ImageVariable in the image that replaces Redis's.
+const redisImage = "redis"
 
 // IsRedisImage reports whether the environment is that of the image that replaces Redis's.
 func IsRedisImage(lookup func(string) (string, bool)) bool {
@@ -44,7 +38,6 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 	redis := c.Redis
 	c.Single, c.InRedisImage = true, IsRedisImage(lookup)
 	c.Password, _ = lookup(EnvName(PasswordVariable))
-	c.Data = dataDirectory(c.Data, redis.Dir)
 	if (c.InRedisImage || c.InsecureListen) && !redis.Given("protected-mode") {
 		redis.ProtectedMode = false
 	}
@@ -62,24 +55,12 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 			*address = ""
 		}
 	}
+	c.chooseData()
 	// An advertised peer address is useless unless other machines can reach the peer port.
 	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
 		c.Listen.Peer = cmp.Or(c.Listen.Peer, allInterfaces.Peer)
 	}
 	return cmp.Or(c.applyPeerList(given), c.checkRedis(given), c.checkSingleData())
-}
-
-// dataDirectory returns the data directory of `katakv redis-server`: by default a subdirectory of Redis's dir, apart
-// from Redis's files. given is the setting data, or empty. It takes precedence unless it names dir itself.
-func dataDirectory(given, dir string) string {
-	if absolute, _ := filepath.Abs(given); given != "" && absolute != dir {
-		return given
-	}
-	// A directory that `katakv serve` has used must not appear empty.
-	if id, _, err := datadir.Peek(dir); err == nil && !id.Empty() {
-		return dir
-	}
-	return filepath.Join(dir, redisSubdirectory)
 }
 
 // checkRedis rejects configurations that `katakv redis-server` cannot run. That command takes the cluster's users from

@@ -39,9 +39,11 @@ type adoption struct {
 // foundFiles is what a start has found out about Redis's files.
 type foundFiles struct {
 	record redisfiles.Record
-	// current is set if they have all data. written is when they were written; zero if there are none.
-	current bool
+	// current selects those that have all data. written is when they were written; zero if there are none.
+	current redisfiles.Selection
 	written time.Time
+	// replaceable is [redisfiles.Publisher.Replaceable].
+	replaceable []redisfiles.Fingerprint
 }
 
 // run prepares the data directory before the node starts. It loads Redis's data files, records that the operator has
@@ -62,47 +64,90 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 		return found, err
 	}
 	record := facts.record
-	record.Watched, record.Ignored = a.paths(), facts.beside
+	record.Watched, record.Server, record.Ignored = a.paths(), cfg.DataOwner.Server, nil
+	if facts.source != besideFiles {
+		record.Ignored = record.Foreign(facts.beside)
+	}
+	if facts.isChosen() {
+		record.Chosen = facts.choice
+	}
+	generation := facts.generation
 	switch step {
 	case loadFiles:
-		// Other files stay known, such as the AOF beside a restored RDB file.
-		record = redisfiles.Record{
-			Ignored: record.Ignored, Snapshots: record.Snapshots, Sequence: record.Sequence, Watched: record.Watched,
-			Valkey: a.files.FromValkey(),
-		}
-		if a.beside.AOF {
-			record.Declined = slices.Concat(facts.record.Adopted, facts.record.Declined)
-		}
-		err = a.adopt(ctx, dir, cfg, &record, facts, logger)
-		return foundFiles{record: record, current: !a.beside.AOF}, err
+		found, err = a.load(ctx, dir, cfg, record, facts, logger)
+		id, _, _ := datadir.Peek(cfg.Data) // the node reports errors
+		generation = fmt.Sprint(id.Cluster)
 	case rejoin:
 		logger.Info("the volume has only a snapshot, which is not loaded: rejoining the cluster")
-		record = redisfiles.Record{Watched: record.Watched, Ignored: record.Ignored, Adopted: facts.files}
-		record.Valkey = a.files.FromValkey()
-		return foundFiles{record: record}, errors.Join(dir.SetRecord(record.String()), dir.Discard())
-	case declineFiles:
-		if declined := record.Unknown(facts.files); len(declined) > 0 {
-			record.Declined = append(record.Declined, declined...)
-			logger.Warn("keeping KataKV's data: Redis's changed files are not loaded", "files", describeFiles(declined))
+		found.record = redisfiles.Record{
+			Watched: record.Watched, Server: record.Server, Ignored: record.Ignored, Adopted: facts.files(),
+			Valkey: a.files.FromValkey(),
 		}
-	case leaveData:
+		err = errors.Join(dir.SetRecord(found.record.String()), dir.Discard())
+	case declineFiles, leaveData:
+		found, err = a.leave(dir, record, facts, logger)
+	}
+	if err != nil {
+		return found, err
+	}
+	warnOfUnmatchedChoice(facts, generation, logger)
+	startsAsRedis := !facts.state.HasData || step == loadFiles && facts.source == primaryFiles
+	if !startsAsRedis && (step == loadFiles || !facts.unidentified) {
+		a.adviseOnFiles(facts, found.current, generation, logger)
+	}
+	return found, nil
+}
+
+// load carries out loadFiles. record is that of the data which it replaces.
+func (a *adoption) load(
+	ctx context.Context, dir *datadir.Adoption, cfg *Config, record redisfiles.Record, facts *adoptionFacts,
+	logger *slog.Logger,
+) (found foundFiles, err error) {
+	record.Declined, record.Latest, record.Valkey = nil, "", a.files.FromValkey()
+	if facts.source != primaryFiles { // they stay known, or the next start would take them for a restore
+		record.Declined = record.Foreign(facts.primary)
+	}
+	err = a.adopt(ctx, dir, cfg, &record, facts, logger)
+	if facts.source != otherFiles {
+		found.current = redisfiles.Selection{RDB: !a.files.AOF, AOF: a.files.AOF}
+	}
+	found.record = record
+	return found, err
+}
+
+// leave carries out leaveData and declineFiles: it records the new files as declined, if there are any.
+func (a *adoption) leave(
+	dir *datadir.Adoption, record redisfiles.Record, facts *adoptionFacts, logger *slog.Logger,
+) (foundFiles, error) {
+	declined := facts.unknown()
+	if len(declined) > 0 {
+		record.Declined = append(record.Declined, declined...)
+		logger.Warn("keeping KataKV's data: Redis's changed files are not loaded", "files", describeFiles(declined))
 	}
 	// A volume of an earlier release has no such record.
 	record.Valkey = record.Valkey || record.Latest == "" && a.files.FromValkey()
-	found = foundFiles{
-		record: record, current: (facts.saved || !facts.state.HasData) && record.AreLatest(facts.files),
-		written: lastWritten(facts.files),
+	found := foundFiles{record: record, written: redisfiles.LastWritten(facts.primary)}
+	isCurrent := func(files []redisfiles.Fingerprint) bool {
+		current := (facts.saved || !facts.state.HasData) && record.AreLatest(files)
+		if current {
+			found.replaceable = append(found.replaceable, record.Own(files)...)
+		}
+		return current
 	}
-	switch {
-	case found.current, len(facts.files) == 0:
-	case len(redisfiles.Except(facts.files, nil)) == 0:
-		logger.Warn("Redis's files are empty, so nothing is restored", "files", describeFiles(facts.files))
-	case !facts.clustered && !facts.unidentified:
-		logger.Warn("KataKV's data may be newer than Redis's files, so they are not loaded",
-			"files", describeFiles(facts.files), "toLoadThemInstead", assignment(facts.replace()))
+	if a.settings.AppendOnly {
+		found.current = redisfiles.Selection{RDB: isCurrent(facts.beside), AOF: isCurrent(facts.primary)}
+	} else {
+		found.current.RDB = isCurrent(facts.primary)
+	}
+	if len(facts.beside) > 0 {
+		found.written = redisfiles.LastWritten(facts.beside)
+	}
+	if facts.clustered { // a member's snapshots are always older than its data, and it offers no choice to load them
+		found.replaceable = slices.Clone(record.Snapshots)
 	}
 	if record.String() != facts.state.Record {
-		if err := dir.SetRecord(record.String()); err != nil {
+		err := dir.SetRecord(record.String())
+		if err != nil {
 			return found, err
 		}
 	}
@@ -120,7 +165,7 @@ func (a *adoption) askPeers(
 	err := meetPeers(ctx, cfg, a.ports, volume, logger)
 	if errors.Is(err, bootstrap.ErrOnlySnapshots) {
 		return fmt.Errorf("%w. To restore %s, give the other nodes empty volumes, and set %s", err,
-			describeFiles(facts.files), assignment(facts.replace()))
+			describeFiles(facts.files()), assignment(facts.replace()))
 	}
 	return err
 }
@@ -170,7 +215,7 @@ func (a *adoption) adopt(
 	}
 	if facts.state.HasData {
 		logger.Warn("restoring Redis's files in place of KataKV's data, which is kept in a subdirectory replaced-*",
-			"files", describeFiles(facts.files))
+			"files", describeFiles(facts.files()))
 	}
 	logger.Info("adopting Redis's data", "files", strings.Join(a.files.Paths(), " "), "bytes", a.files.Size())
 	var answering sync.WaitGroup
@@ -184,8 +229,8 @@ func (a *adoption) adopt(
 	hashCtx, stopHashing := context.WithCancel(ctx)
 	defer stopHashing()
 	// The hashes are stored with the data, so that later starts recognize these files and do not load them again.
-	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, facts.files) })
-	loaded, err := a.build(ctx, path, cfg, logger)
+	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, facts.files()) })
+	loaded, indexes, err := a.build(ctx, path, cfg, logger)
 	if err != nil {
 		stopHashing()
 	}
@@ -199,13 +244,20 @@ func (a *adoption) adopt(
 		if _, ok := errors.AsType[replay.IndexError](err); ok {
 			err = fmt.Errorf("%w. To start without them, set %s=true", err, config.EnvName(SkipIndexesVariable))
 		}
-		if facts.state.HasData && len(facts.record.Unknown(facts.files)) > 0 {
+		if facts.state.HasData && facts.source != otherFiles && len(facts.unknown()) > 0 {
 			err = fmt.Errorf("%w. To start with KataKV's data instead, set %s", err, assignment(facts.keep()))
 		}
 		return errors.Join(fmt.Errorf("cannot adopt Redis's data: %w", err), dir.Discard())
 	}
+	isLoaded := func(index string) bool { return slices.Contains(indexes, index) }
+	lost := slices.DeleteFunc(slices.Clone(record.Indexes), isLoaded)
+	record.Indexes = indexes
 	if err := dir.Commit(record.String()); err != nil {
 		return err
+	}
+	if len(lost) > 0 && len(a.files.Files) > 0 {
+		logger.Warn("the loaded files lack search indexes that the replaced data had, as after a Redis has saved "+
+			"them: run FT.CREATE again", "indexes", strings.Join(lost, " "))
 	}
 	debug.FreeOSMemory() // the node is about to allocate its own caches
 	logger.Info("adopted Redis's data", "rdbKeys", loaded.Keys, "aofCommands", loaded.Commands,
@@ -215,18 +267,20 @@ func (a *adoption) adopt(
 
 // build creates a single node's data in the empty directory dir, by replaying Redis's files on a temporary node that no
 // client can reach. That node has one shard, so that commands run in order without cross-shard transactions. The shard
-// is split into the configured number afterwards.
-func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *slog.Logger) (replay.Progress, error) {
+// is split into the configured number afterwards. indexes are the names of the search indexes that it has.
+func (a *adoption) build(
+	ctx context.Context, dir string, cfg *Config, logger *slog.Logger,
+) (loaded replay.Progress, indexes []string, err error) {
 	if cfg.NewCluster == nil {
-		return replay.Progress{}, errors.New("this node joins a cluster: use 'katakv import'")
+		return loaded, nil, errors.New("this node joins a cluster: use 'katakv import'")
 	}
 	l, err := startLoader(ctx, dir, &cfg.Config, *cfg.NewCluster, logger)
 	if err != nil {
-		return replay.Progress{}, err
+		return loaded, nil, err
 	}
 	skipIndexes, _ := strconv.ParseBool(os.Getenv(config.EnvName(SkipIndexesVariable))) // anything else is false
 	nextLog := clock.Monotonic() + progressInterval
-	loaded, err := l.load(a.files, replay.Options{
+	loaded, err = l.load(a.files, replay.Options{
 		LoadTruncated: cfg.Redis.AOFLoadTruncated, IgnoreChecksum: !cfg.Redis.RDBChecksum, SkipIndexes: skipIndexes,
 		Unrename:  func(args [][]byte) { cfg.Redis.Renames.Translate(args) },
 		Databases: cfg.Redis.Databases,
@@ -234,15 +288,18 @@ func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *s
 		OnProgress: func(p replay.Progress) {
 			if now := clock.Monotonic(); now >= nextLog {
 				nextLog = now + progressInterval
-				logger.Info("adopting Redis's data", "percent", 100*p.Bytes/a.files.Size(), "rdbKeys", p.Keys,
-					"aofCommands", p.Commands)
+				logger.Info("adopting Redis's data", "percent", 100*p.Bytes/max(a.files.Size(), 1),
+					"rdbKeys", p.Keys, "aofCommands", p.Commands)
 			}
 		},
 	})
+	if err == nil {
+		indexes, err = l.indexNames()
+	}
 	if shards := cfg.NewCluster.Shards; err == nil && shards > 1 {
 		err = l.split(shards)
 	}
-	return loaded, cmp.Or(l.stop(), err)
+	return loaded, indexes, cmp.Or(l.stop(), err)
 }
 
 // checkUnchanged returns an error if a Redis is still appending to the files.

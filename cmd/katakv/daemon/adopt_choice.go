@@ -31,18 +31,30 @@ const (
 	rejoin                           // the node stays empty, and joins the cluster of its snapshot
 )
 
+// source says which files a start would load.
+type source int
+
+const (
+	primaryFiles source = iota // those that Redis would load
+	besideFiles                // the RDB file, although Redis would load the AOF
+	otherFiles                 // what the operator has chosen: kept files, an AOF that is not in use, or none
+)
+
 // adoptionFacts decide the [adoptionStep].
 type adoptionFacts struct {
 	state  datadir.AdoptionState
 	record redisfiles.Record
-	// files are those that Redis would load. They are hashed only if needsHashes.
-	files []redisfiles.Fingerprint
+	// primary, beside and other are the files of each source. primary is hashed only if needsHashes.
+	primary, beside, other []redisfiles.Fingerprint
+	source                 source
 	// incomplete is set if the manifest lists further files, which do not exist.
 	incomplete bool
-	// beside is an unknown RDB file that Redis would ignore for the AOF.
-	beside []redisfiles.Fingerprint
 	// watched is set if the last start has used the same path, so that new files were put there since.
 	watched bool
+	// putBack is set if a known RDB file was written again since the stop.
+	putBack bool
+	// arrivedLater is set if there is evidence that the files have come after the stop, and not the data to them.
+	arrivedLater bool
 	// saved is set if the node has stopped with all its data in a snapshot, and empty if it is known to have no keys.
 	saved, empty bool
 	// unpacked is set if a copy of the stopped node was unpacked over the data directory.
@@ -66,56 +78,88 @@ func (f *adoptionFacts) needsHashes() bool {
 	return f.state.HasData || f.record.Declined != nil || f.snapshotOf != 0
 }
 
-// id returns a hash of the files and the words. A choice names it, so a variable that is forgotten in a Compose file
-// acts only once, and cannot discard later data.
-func (f *adoptionFacts) id(words ...any) string {
+// files returns those of the source.
+func (f *adoptionFacts) files() []redisfiles.Fingerprint {
+	return [][]redisfiles.Fingerprint{primaryFiles: f.primary, besideFiles: f.beside, otherFiles: f.other}[f.source]
+}
+
+// unknown returns those of them that may be a restore.
+func (f *adoptionFacts) unknown() []redisfiles.Fingerprint {
+	if f.putBack {
+		return f.files()
+	}
+	return f.record.Unknown(f.files())
+}
+
+// choiceID returns a hash of the words and the files. A choice names it, so a variable that is forgotten in a Compose
+// file acts only once, and cannot discard later data.
+func choiceID(files []redisfiles.Fingerprint, words ...any) string {
 	sum := sha256.New()
-	for _, file := range f.files {
-		words = append(words, file.SHA256)
+	for _, hash := range redisfiles.Hashes(files) {
+		words = append(words, hash)
 	}
 	_, _ = fmt.Fprintln(sum, words...) // never fails
 	return hex.EncodeToString(sum.Sum(nil)[:4])
 }
 
 // keep is the choice of KataKV's data. It ends with the next snapshot, after which the same files can be a restore.
-func (f *adoptionFacts) keep() string { return "keep-" + f.id(f.generation, f.record.Sequence) }
+func (f *adoptionFacts) keep() string {
+	return "keep-" + choiceID(f.files(), f.generation, f.record.Sequence)
+}
 
-// replace is the choice of the files. It ends with the data that it replaces.
-func (f *adoptionFacts) replace() string { return "replace-" + f.id(f.generation) }
+// replaceChoice is the choice of some files, or of none. It ends with the generation of the data that it replaces.
+func replaceChoice(generation string, files []redisfiles.Fingerprint) string {
+	return "replace-" + choiceID(files, generation)
+}
 
-func assignment(choice string) string { return config.EnvName(AdoptVariable) + "=" + choice }
+func (f *adoptionFacts) replaceBy(files []redisfiles.Fingerprint) string {
+	return replaceChoice(f.generation, files)
+}
+
+// replace is the choice of the source.
+func (f *adoptionFacts) replace() string { return f.replaceBy(f.files()) }
+
+// isChosen reports whether the operator's choice applies to this start.
+func (f *adoptionFacts) isChosen() bool {
+	return f.choice == f.keep() || f.choice == f.replace() && !f.clustered
+}
+
+var adoptVariableName = config.EnvName(AdoptVariable)
+
+func assignment(choice string) string { return adoptVariableName + "=" + choice }
 
 // putByUser reports whether new files can be a restore: they have appeared where the node would have noticed them.
 func (f *adoptionFacts) putByUser() bool {
-	return f.watched && !f.clustered && len(redisfiles.Except(f.record.Unknown(f.files), f.record.Ignored)) > 0
+	isNew := f.putBack || len(redisfiles.Except(f.unknown(), f.record.Ignored)) > 0
+	return f.watched && !f.clustered && isNew
 }
 
 // step decides whether this start loads Redis's data files, declines them, or leaves KataKV's data as it is. An empty
-// node loads files that were not declined earlier. New files replace data without a question only if that loses no
-// write which a Redis would have kept. Otherwise step returns an error that asks the operator to choose through
-// AdoptVariable.
+// node loads files that were not declined earlier. New files replace data without a question only if they were put
+// there after the stop, and that loses no write which a Redis would have kept. Otherwise step returns an error that
+// asks the operator to choose through AdoptVariable.
 func (f *adoptionFacts) step() (adoptionStep, error) {
 	if !f.state.HasData {
-		switch none := len(f.files) == 0 && !f.incomplete; {
+		switch none := len(f.files()) == 0 && !f.incomplete; {
 		case f.snapshotOf != 0 && f.choice != f.replace():
 			return rejoin, nil
 		case none && f.state.Loading && f.choice != f.keep():
 			return 0, fmt.Errorf("the adoption of Redis's data was interrupted, and its files are no longer in %s. "+
 				"Put them back, or start without data: set %s", f.dir, assignment(f.keep()))
-		case none, f.record.Declined != nil && len(redisfiles.Except(f.files, f.record.Declined)) == 0:
+		case none, f.record.Declined != nil && len(redisfiles.Except(f.files(), f.record.Declined)) == 0:
 			return declineFiles, nil
 		}
 		return loadFiles, nil
 	}
-	unknown := f.record.Unknown(f.files)
+	unknown := f.unknown()
 	switch {
-	case f.choice == f.replace() && !f.clustered && len(f.files) > 0:
+	case f.choice == f.replace() && !f.clustered:
 		return loadFiles, nil
 	case len(unknown) == 0:
 		return leaveData, nil
 	case f.choice == f.keep(), f.unpacked: // files that the copy lacks are left over from later
 		return declineFiles, nil
-	case f.putByUser() && (f.saved || f.empty):
+	case f.putByUser() && (f.saved && f.arrivedLater || f.empty):
 		return loadFiles, nil
 	}
 	loading := "to load Redis's files in place of KataKV's data, which is set aside, set " + assignment(f.replace())
@@ -130,18 +174,14 @@ func (f *adoptionFacts) step() (adoptionStep, error) {
 
 // describeFiles returns the names of files, and when the newest was written.
 func describeFiles(files []redisfiles.Fingerprint) string {
+	if len(files) == 0 {
+		return "none"
+	}
 	var names []string
 	for _, file := range files {
 		names = append(names, file.Name)
 	}
-	return strings.Join(names, ", ") + " of " + lastWritten(files).Format(time.RFC3339)
+	return strings.Join(names, ", ") + " of " + describeTime(redisfiles.LastWritten(files))
 }
 
-func lastWritten(files []redisfiles.Fingerprint) (last time.Time) {
-	for _, file := range files {
-		if file.Written.After(last) {
-			last = file.Written
-		}
-	}
-	return last
-}
+func describeTime(t time.Time) string { return t.Format(time.RFC3339) }

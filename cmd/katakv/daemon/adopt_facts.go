@@ -8,27 +8,36 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // stopNote is what `katakv redis-server` adds to the record of a stop.
 type stopNote struct {
-	// Saved says that Redis's files have all data.
+	// Saved says that the last snapshot has all data.
 	Saved bool `json:"saved"`
 	// Record repeats the file ADOPTED, which a copy of the running node overwrites when it is unpacked.
 	Record redisfiles.Record `json:"record"`
+	// RDB is the inode of the RDB file; zero if there is none, and in releases before 0.8.0.
+	RDB disk.Inode `json:"rdb,omitzero"`
+	// Time is that of the stop, likewise.
+	Time time.Time `json:"time,omitzero"`
 }
 
 // redisData has Redis's open files, which a start compares with KataKV's data.
 type redisData struct {
-	// files are those to load. beside is the RDB file if Redis would load the AOF instead, and otherwise empty.
-	files, beside *redisfiles.Set
-	settings      redisfiles.Settings
+	// primary are those that Redis would load. beside is the RDB file if that is the AOF, and otherwise empty.
+	primary, beside *redisfiles.Set
+	// files are those to load, if any: one of the above, or what the operator has chosen.
+	files    *redisfiles.Set
+	settings redisfiles.Settings
 	// dataPath is for messages: the process may change its working directory when it drops its privileges.
 	dataPath string
+	arrival  datadir.Arrival
 }
 
 // openRedisData opens the RDB or AOF files that Redis would load with a configuration.
@@ -38,7 +47,10 @@ func openRedisData(settings redisfiles.Settings, dataPath string) (*redisData, e
 		return nil, fmt.Errorf("open Redis's data: %w. Repair Redis's files, or move them away to start without "+
 			"them: KataKV's own data does not need them", err)
 	}
-	d := &redisData{files: files, beside: &redisfiles.Set{}, settings: settings, dataPath: dataPath}
+	d := &redisData{
+		primary: files, beside: &redisfiles.Set{}, files: files, settings: settings, dataPath: dataPath,
+		arrival: datadir.ReadArrival(dataPath),
+	}
 	if settings.AppendOnly {
 		settings.AppendOnly = false
 		if beside, err := redisfiles.Choose(settings); err == nil { // Redis would not notice an error either
@@ -49,8 +61,9 @@ func openRedisData(settings redisfiles.Settings, dataPath string) (*redisData, e
 }
 
 func (d *redisData) close() {
-	d.files.Close()
+	d.primary.Close()
 	d.beside.Close()
+	d.files.Close() // closing a file again does nothing
 }
 
 // paths returns [redisfiles.Record.Watched] for this start.
@@ -70,78 +83,168 @@ func (d *redisData) relative(path string) string {
 
 // gather collects the facts that decide whether Redis's data files are loaded: the state of the data directory, the
 // files that earlier starts have loaded, declined or written, the operator's choice, and the hashes of the current
-// files. It writes nothing.
-func (d *redisData) gather(ctx context.Context, cfg *Config, logger *slog.Logger) (f *adoptionFacts, err error) {
-	data := cfg.Data
-	f = &adoptionFacts{
-		files: make([]redisfiles.Fingerprint, len(d.files.Files)), incomplete: d.files.Missing != nil,
-		choice: os.Getenv(config.EnvName(AdoptVariable)), dir: d.settings.Dir, data: d.dataPath,
-	}
-	if f.state, err = datadir.PeekAdoption(data); err != nil {
-		return nil, err
-	}
-	if f.record, err = redisfiles.ParseRecord(f.state.Record); err != nil {
-		logger.Warn("the file ADOPTED is damaged, so all files of Redis count as new", "error", err)
-		f.record = redisfiles.Record{}
-	}
-	// A note from before the last snapshot came with a part of a copy, and says nothing about the present data.
-	var note stopNote
-	if json.Unmarshal([]byte(f.state.StopNote), &note) == nil && note.Record.Sequence >= f.record.Sequence {
-		f.unpacked = f.state.Unpacked && note.Record.String() == f.record.String()
-		f.saved, f.record = note.Saved, note.Record
-	}
-	id, m, _ := datadir.Peek(data) // the node reports errors
-	f.clustered, f.generation = m != nil && len(m.Others(id.Node)) > 0, fmt.Sprint(id.Cluster)
-	if f.unidentified = id.Cluster == 0; f.unidentified {
-		f.generation = datadir.Refusal(data)
-	}
-	paths := d.paths()
-	f.watched = slices.Contains(f.record.Watched, paths[len(paths)-1])
-	if cfg.Listed() && !f.state.HasData {
-		// Redis would ignore an RDB file for the missing AOF, and so an empty cluster would form beside its backup.
-		if len(d.files.Files) == 0 && !f.incomplete && len(d.beside.Files) > 0 {
-			d.files, d.beside, f.files = d.beside, d.files, make([]redisfiles.Fingerprint, 1)
-		}
-		f.snapshotOf = d.files.SnapshotOf()
-	}
-	if f.needsHashes() {
-		if f.files, err = d.files.Fingerprints(ctx, f.record.All()); err != nil {
-			return nil, err
-		}
-	}
-	beside, err := d.beside.Fingerprints(ctx, f.record.All())
+// files. It selects d.files, and writes nothing.
+func (d *redisData) gather(ctx context.Context, cfg *Config, logger *slog.Logger) (*adoptionFacts, error) {
+	f, note, err := d.readState(cfg, logger)
 	if err != nil {
 		return nil, err
 	}
-	beside = f.record.Unknown(beside)
-	if f.restoresRDB(beside, slices.Contains(f.record.Watched, paths[0])) {
-		d.files, d.beside, f.files, f.incomplete, f.watched = d.beside, d.files, beside, false, true
-	} else {
-		f.beside = beside
+	if cfg.Listed() && !f.state.HasData {
+		// Redis would ignore an RDB file for the missing AOF, and so an empty cluster would form beside its backup.
+		if len(d.primary.Files) == 0 && !f.incomplete && len(d.beside.Files) > 0 {
+			d.files, f.source = d.beside, besideFiles
+		}
+		f.snapshotOf = d.files.SnapshotOf()
 	}
-	return f, nil
+	f.primary = make([]redisfiles.Fingerprint, len(d.primary.Files))
+	if f.needsHashes() {
+		f.primary, err = d.primary.Fingerprints(ctx, f.record.All())
+		if err != nil {
+			return nil, err
+		}
+	}
+	f.beside, err = d.beside.Fingerprints(ctx, f.record.All())
+	if err != nil {
+		return nil, err
+	}
+	chosen := d.findChosen(ctx, f)
+	if !chosen {
+		d.chooseRestored(f, note)
+	}
+	return f, ctx.Err()
 }
 
-// restoresRDB reports whether the user has put an RDB file beside an AOF that has not changed. Redis would ignore that
-// file, and silently restore nothing. A Redis that has run here writes one too, but it adds an empty file to the AOF.
-func (f *adoptionFacts) restoresRDB(unknown []redisfiles.Fingerprint, watched bool) bool {
-	changed := len(f.record.Unknown(f.files)) > 0 ||
-		slices.ContainsFunc(f.files, func(file redisfiles.Fingerprint) bool { return file.Size == 0 })
-	return f.state.HasData && watched && !changed && len(redisfiles.Except(unknown, f.record.Ignored)) > 0
+// readState returns the facts that the data directory has, and the note of its last stop.
+func (d *redisData) readState(cfg *Config, logger *slog.Logger) (f *adoptionFacts, note stopNote, err error) {
+	f = &adoptionFacts{
+		incomplete: d.primary.Missing != nil, choice: os.Getenv(config.EnvName(AdoptVariable)),
+		dir: d.settings.Dir, data: d.dataPath,
+	}
+	f.state, err = datadir.PeekAdoption(cfg.Data)
+	if err != nil {
+		return nil, note, err
+	}
+	f.record, err = redisfiles.ParseRecord(f.state.Record)
+	if err != nil {
+		logger.Warn("the file ADOPTED is damaged, so all files of Redis count as new", "error", err)
+		f.record = redisfiles.Record{}
+	}
+	if cfg.DataOwner.IsTaken(f.record.Server) {
+		return nil, note, fmt.Errorf("data directory %s is now %w: start again", d.dataPath, datadir.ErrInUse)
+	}
+	// A note from before the last snapshot came with a part of a copy, and says nothing about the present data.
+	if json.Unmarshal([]byte(f.state.StopNote), &note) == nil && note.Record.Sequence >= f.record.Sequence {
+		f.unpacked = f.state.Unpacked && note.Record.String() == f.record.String()
+		f.saved, f.record = note.Saved, note.Record
+	} else {
+		note = stopNote{}
+	}
+	f.record.FollowRename(d.settings.DBFilename)
+	id, m, _ := datadir.Peek(cfg.Data) // the node reports errors
+	f.clustered, f.generation = m != nil && len(m.Others(id.Node)) > 0, fmt.Sprint(id.Cluster)
+	f.unidentified = id.Cluster == 0
+	if f.unidentified {
+		f.generation = datadir.Refusal(cfg.Data)
+	}
+	return f, note, nil
+}
+
+// findChosen selects the files that the operator's choice names, wherever they are now, and reports whether it has
+// found them. A snapshot may have replaced them since the choice was offered, or the configuration may have changed.
+func (d *redisData) findChosen(ctx context.Context, f *adoptionFacts) bool {
+	if !f.state.HasData || f.clustered || f.choice == "" || f.choice == f.record.Chosen {
+		return false
+	}
+	choose := func(set *redisfiles.Set, files []redisfiles.Fingerprint) bool {
+		d.files, f.source, f.other, f.incomplete = set, otherFiles, files, false
+		return true
+	}
+	switch f.choice {
+	case f.replaceBy(nil):
+		return choose(&redisfiles.Set{}, nil)
+	case f.replaceBy(f.primary):
+		return true
+	case f.replaceBy(f.beside):
+		d.files, f.source, f.incomplete = d.beside, besideFiles, false
+		return true
+	}
+	for _, kept := range f.record.Kept {
+		if f.choice != f.replaceBy(kept.Files) {
+			continue
+		}
+		set, err := kept.Open(ctx, d.settings.Dir)
+		if err == nil { // otherwise the choice is reported as matching nothing
+			files, _ := set.Fingerprints(ctx, kept.Files) // Open has just done the same
+			return choose(set, files)
+		}
+	}
+	withAOF := d.settings
+	withAOF.AppendOnly = true
+	set, err := redisfiles.Choose(withAOF)
+	if err != nil {
+		return false
+	}
+	files, err := set.Fingerprints(ctx, f.record.All())
+	if err == nil && f.choice == f.replaceBy(files) {
+		return choose(set, files)
+	}
+	set.Close()
+	return false
+}
+
+// chooseRestored selects the RDB file if the user has put it beside an AOF that has not changed. Redis would ignore
+// that file, and silently restore nothing. It also finds out when the selected files have arrived.
+func (d *redisData) chooseRestored(f *adoptionFacts, note stopNote) {
+	paths := d.paths()
+	f.watched = slices.Contains(f.record.Watched, paths[len(paths)-1])
+	// A Redis that has run here writes an RDB file too, but it may only have added an empty file to the AOF.
+	isNewAndEmpty := func(file redisfiles.Fingerprint) bool { return file.Size == 0 && !f.record.IsSnapshot(file) }
+	aofChanged := len(f.record.Unknown(f.primary)) > 0 || slices.ContainsFunc(f.primary, isNewAndEmpty)
+	hasRDB := len(redisfiles.Hashes(f.beside)) > 0 && slices.Contains(f.record.Watched, paths[0])
+	doubtful := false
+	if f.state.HasData && hasRDB && !aofChanged {
+		doubtful = d.chooseRDB(f, note)
+	}
+	f.arrivedLater = !doubtful && (slices.ContainsFunc(d.files.Listing, d.arrival.Precedes) ||
+		slices.ContainsFunc(d.files.Files, func(file *redisfiles.File) bool { return d.arrival.Precedes(file.Inode) }))
+}
+
+// chooseRDB selects the RDB file beside an unchanged AOF, unless it was there at the stop. doubtful is set if that may
+// not be meant as a restore.
+func (d *redisData) chooseRDB(f *adoptionFacts, note stopNote) (doubtful bool) {
+	now, atStop := d.beside.Files[0].Inode, note.RDB
+	restores := len(redisfiles.Except(f.record.Unknown(f.beside), f.record.Ignored)) > 0
+	if d.arrival.InPlace && !atStop.Modified.IsZero() {
+		// Not every stop replaces the RDB file. So an unknown one may have been there for long, and a backup can be
+		// equal to the file that it overwrites.
+		rewritten := now.ID != atStop.ID || !now.Modified.Equal(atStop.Modified)
+		f.putBack = rewritten && !restores && !f.record.AreLatest(f.beside)
+		restores = rewritten && restores || f.putBack
+	}
+	if !restores {
+		return false
+	}
+	d.files, f.source, f.incomplete, f.watched = d.beside, besideFiles, false, true
+	mayBeTouched := f.putBack && now.ID == atStop.ID
+	// A Redis that was started here without appendonly has saved what it found, which was not all data.
+	savedByRedisSince := d.beside.SnapshotOf() == 0 && !f.beside[0].Written.Before(note.Time.Truncate(time.Second))
+	wasCurrent := f.record.IsSnapshot(redisfiles.Fingerprint{Name: d.settings.DBFilename, SHA256: f.record.Latest})
+	return mayBeTouched || savedByRedisSince && !wasCurrent
 }
 
 // warnOfIgnored warns of data files that Redis would skip, because the operator may expect their data.
 func (d *redisData) warnOfIgnored(f *adoptionFacts, logger *slog.Logger) {
-	if d.beside.AOF { // the RDB file is restored
+	if f.source != primaryFiles {
 		return
 	}
-	for _, ignored := range d.files.Ignored {
-		if ignored.Path != d.settings.RDBPath() || len(redisfiles.Except(f.beside, f.files)) > 0 {
+	unknown := f.record.Unknown(f.beside)
+	for _, ignored := range d.primary.Ignored {
+		if ignored.Path != d.settings.RDBPath() || len(redisfiles.Except(unknown, f.primary)) > 0 {
 			logger.Warn("Redis would not load this file, so KataKV ignores it too", "path", ignored.Path,
 				"reason", ignored.Reason)
 		}
 	}
-	if len(f.beside) > 0 && len(f.files) == 0 {
+	if len(unknown) > 0 && len(f.primary) == 0 {
 		logger.Warn("there is an RDB file but no AOF: to load that file, start once with appendonly no")
 	}
 }

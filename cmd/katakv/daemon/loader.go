@@ -121,6 +121,15 @@ func (l *loader) load(files *redisfiles.Set, options replay.Options) (replay.Pro
 	return progress, err
 }
 
+// indexNames returns the names of the search indexes in all databases.
+func (l *loader) indexNames() (names []string, err error) {
+	indexes, err := replay.Indexes(l.ctx, l.dial)
+	for _, index := range indexes {
+		names = append(names, index.Name)
+	}
+	return names, err
+}
+
 // split splits the temporary node's shard after the load, so that it has the slot boundaries of a new cluster with that
 // many shards. A split moves no data. For each boundary, it retries until the cluster map has a shard that begins
 // there.

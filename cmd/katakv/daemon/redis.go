@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/reconfig"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
@@ -29,6 +30,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/datadir"
 )
 
 // redisServer is the [mode] of `katakv redis-server`.
@@ -67,6 +69,7 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 		Saver: saving.New(saving.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger),
 	}
 	r.directives.ProtectedMode.Store(redis.ProtectedMode)
+	r.directives.Saver.Compress.Store(redis.RDBCompression)
 	if redis.Accounts.File != "" {
 		file := &recordedACLFile{Accounts: &redis.Accounts, cfg: cfg}
 		r.directives.ACLFile, r.directives.ACLLoaded = file, file.loaded
@@ -88,7 +91,23 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	if cfg.InRedisImage {
 		r.warnOfBitnami()
 	}
+	r.warnOfOtherServer()
 	return r, nil
+}
+
+// warnOfOtherServer says how a new dbfilename was understood, and how to correct that.
+func (r *redisServer) warnOfOtherServer() {
+	owner, variable := r.cfg.DataOwner, config.EnvName("data")
+	switch {
+	case owner.Renamed != "":
+		r.logger.Warn("dbfilename has changed, and the server keeps its data. If this is a second server instead, "+
+			"stop it now, and give it a directory of its own in "+variable,
+			"previous", owner.Renamed, "data", r.dataPath)
+	case owner.Neighbor != "":
+		r.logger.Warn("a server with another dbfilename and port has its data in this dir, so this one gets a new "+
+			"directory. If it is the same server, set "+variable+" to its subdirectory katakv",
+			"other", owner.Neighbor, "data", r.dataPath)
+	}
 }
 
 // warnOfBitnami warns about a volume or password that is meant for Bitnami's images, and has no effect here.
@@ -152,6 +171,13 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 		})
 	}
 	r.found, err = adoption.run(ctx, r.cfg, r.logger)
+	lostRace := errors.Is(err, datadir.ErrInUse) && r.cfg.YieldData()
+	if lostRace {
+		r.logger.Warn("another new server has taken the usual data directory, so this one gets its own",
+			"data", r.cfg.Data)
+		r.dataPath, data.dataPath = r.cfg.Data, r.cfg.Data
+		r.found, err = adoption.run(ctx, r.cfg, r.logger)
+	}
 	return err
 }
 
@@ -164,11 +190,11 @@ func (r *redisServer) snapshotChoice(ctx context.Context) string {
 	}
 	defer data.close()
 	facts, err := data.gather(ctx, r.cfg, slog.New(slog.DiscardHandler))
-	if err != nil || len(facts.files) == 0 {
+	if err != nil || len(facts.files()) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("to set this data aside and load %s, without later writes, set %s",
-		describeFiles(facts.files), assignment(facts.replace()))
+		describeFiles(facts.files()), assignment(facts.replace()))
 }
 
 // warnOfUnreadableFiles warns about the ACL and TLS files that became unreadable when the server dropped root's

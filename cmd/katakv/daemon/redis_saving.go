@@ -15,7 +15,9 @@ import (
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/datadir"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // farewellTimeout is how long the client of a SHUTDOWN may take to accept an error.
@@ -48,7 +50,7 @@ func (s *shutdownRequests) read() (saving.Shutdown, []net.Conn) {
 
 // rdbWriter implements [mode].
 func (r *redisServer) rdbWriter(n *node.Node) rdbWriter {
-	return rdbWriter{node: n, cfg: r.cfg, valkey: r.found.record.Valkey || r.cfg.AsValkey}
+	return rdbWriter{node: n, cfg: r.cfg, valkey: r.found.record.Valkey || r.cfg.AsValkey, saver: r.directives.Saver}
 }
 
 // beginServing starts the snapshots.
@@ -58,30 +60,45 @@ func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
 		mode = 0o600 // the umask of the official images
 	}
 	r.host = &snapshotHost{rdbWriter: r.rdbWriter(n), logger: r.logger, Publisher: &redisfiles.Publisher{
-		Settings: r.cfg.Redis.Files(), Record: r.found.record, Mode: mode,
+		Settings: r.cfg.Redis.Files(), Record: r.found.record, Replaceable: r.found.replaceable, Mode: mode,
 		SaveRecord: func(record redisfiles.Record) error {
 			if err := datadir.SetAdoptionRecord(r.cfg.Data, record.String()); err != nil {
 				return err
 			}
 			return datadir.MarkRun(r.cfg.Data)
 		},
-		OnKept: func(path, kept string) {
-			r.logger.Warn("a snapshot replaces a file that this node did not write, so that is kept: delete it when "+
-				"you no longer need it", "file", path, "keptAs", kept)
-		},
+		OnKept: func(kept redisfiles.Kept) { r.logKept(kept, n.Topology().Map) },
 	}}
 	r.host.written = new(atomic.Int64)
 	r.host.Discard(nil)
 	// The writes that the node replays from its log are no changes, so they must be counted before the saver starts.
-	current, saved := r.found.current && len(n.Topology().Map.Nodes) == 1, clock.Wall()
-	if current {
+	current, saved := r.found.current, clock.Wall()
+	trusted := (current.RDB || current.AOF) && len(n.Topology().Map.Nodes) == 1
+	if trusted {
 		_, err := n.Backups.HasKeys(ctx)
-		current = err == nil
+		trusted = err == nil
 	}
-	if written := r.found.written; !current && !written.IsZero() && written.Before(saved) {
+	if !trusted {
+		current = redisfiles.Selection{}
+	}
+	if written := r.found.written; !current.RDB && !written.IsZero() && written.Before(saved) {
 		saved = written
 	}
 	r.directives.Saver.Start(r.host, n.Doze, saved, current)
+}
+
+// logKept says where files were kept before a snapshot replaced them, and how to load them.
+func (r *redisServer) logKept(kept redisfiles.Kept, m *placement.Map) {
+	details := []any{"keptAs", kept.Location(r.cfg.Redis.Dir)}
+	if len(m.Nodes) == 1 && kept.Files != nil {
+		details = append(details, "toLoadIt", assignment(replaceChoice(fmt.Sprint(m.Cluster), kept.Files)))
+	}
+	if kept.Expendable {
+		r.logger.Info("a snapshot replaces an older one that may be wanted, so that is kept for a while", details...)
+		return
+	}
+	r.logger.Warn("a snapshot replaces a file that this node did not put there, so that is kept: delete it when you "+
+		"no longer need it", details...)
 }
 
 // endServing takes the final snapshot, unless the node has failed, and returns the note for the record of the stop.
@@ -108,6 +125,8 @@ func (r *redisServer) endServing(n *node.Node, failed bool) string {
 	}
 	// A standby goes on receiving writes, and would stop being one by a restore.
 	current = current && n.Topology().Map.Settings.Follow == ""
-	note, _ := json.Marshal(stopNote{Saved: current, Record: r.host.Record}) // strings, numbers and times always encode
+	rdb, _ := disk.ReadInode(r.host.Settings.RDBPath()) // there may be none
+	// Strings, numbers and times always encode.
+	note, _ := json.Marshal(stopNote{Saved: current, Record: r.host.Record, RDB: rdb, Time: clock.Wall()})
 	return string(note)
 }

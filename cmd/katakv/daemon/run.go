@@ -158,7 +158,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
-		Peers: n.Activity, RedisServer: cfg.Redis != nil,
+		Peers: n.Activity, RedisServer: cfg.Redis != nil, KeptData: cfg.keptData,
 	})
 
 	if err = startNode(ctx, n, cfg, mode, logger, plainServer, clusterServer); err != nil || ctx.Err() != nil {

@@ -29,6 +29,8 @@ type rdbWriter struct {
 	node   *node.Node
 	cfg    *Config
 	valkey bool
+	// saver, unless nil, has the setting rdbcompression.
+	saver *saving.Saver
 	// written, unless nil, counts the bytes of all snapshots.
 	written *atomic.Int64
 }
@@ -44,9 +46,17 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 	if w.valkey {
 		options.Info = append(options.Info, [2]string{redisfiles.ValkeyInfo, "1"})
 	}
+	options.Uncompressed = w.saver != nil && !w.saver.Compress.Load()
+	options.BeforeWrite = w.throttle(ctx, file)
+	return backup.ExportRDB(ctx, file, w.node.Backups.SnapshotSource(insist), options)
+}
+
+// throttle returns the function to call before each write to a file, or to one beside it. That yields to clients, and
+// fails if the write would use the disk reserve.
+func (w rdbWriter) throttle(ctx context.Context, file *os.File) func(bytes int) error {
 	var pace saving.Pace
 	sharesDisk := w.sharesDisk(file)
-	options.BeforeWrite = func(bytes int) error {
+	return func(bytes int) error {
 		if w.written != nil {
 			w.written.Add(int64(bytes))
 		}
@@ -58,9 +68,8 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 		if sharesDisk && w.node.SpareBytes() < int64(bytes) {
 			return errNoSpace
 		}
-		return nil
+		return ctx.Err()
 	}
-	return backup.ExportRDB(ctx, file, w.node.Backups.SnapshotSource(insist), options)
 }
 
 // sharesDisk reports whether a file may be on the file system of the data directory.
@@ -114,8 +123,32 @@ func (h *snapshotHost) Recount(ctx context.Context, exact bool) {
 	}
 }
 
-// Snapshot implements [saving.Host].
-func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys, bytes int64, err error) {
+// Snapshot implements [saving.Host]. If it lacks space, it deletes older snapshots of its own, and names what only the
+// operator may delete.
+func (h *snapshotHost) Snapshot(
+	ctx context.Context, files redisfiles.Selection, insist bool,
+) (keys, bytes int64, err error) {
+	for {
+		keys, bytes, err = h.attempt(ctx, files, insist)
+		if !errors.Is(err, errNoSpace) && !errors.Is(err, syscall.ENOSPC) {
+			return keys, bytes, err
+		}
+		deleted := h.DeleteExpendable()
+		if deleted == "" {
+			break
+		}
+		h.logger.Warn("deleted an older snapshot to make space for the new one", "path", deleted)
+	}
+	kept := h.cfg.keptData()
+	if kept != nil {
+		err = fmt.Errorf("%w. Delete what you no longer need of %v", err, kept)
+	}
+	return 0, 0, err
+}
+
+func (h *snapshotHost) attempt(
+	ctx context.Context, files redisfiles.Selection, insist bool,
+) (keys, bytes int64, err error) {
 	received := h.node.ReceivedSnapshots()
 	file, err := h.Create()
 	if errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) {
@@ -132,7 +165,7 @@ func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys
 	if err != nil {
 		return 0, 0, err
 	}
-	if exported.Indexes > 0 {
+	if len(exported.Indexes) > 0 {
 		h.indexNote.Do(func() {
 			h.logger.Warn("only KataKV reads the search indexes in a snapshot: in Redis, run FT.CREATE again")
 		})
@@ -140,7 +173,9 @@ func (h *snapshotHost) Snapshot(ctx context.Context, withAOF, insist bool) (keys
 	for _, sentence := range exported.LeftOut {
 		h.logger.Warn("LEFT OUT of the snapshot: " + sentence)
 	}
-	if err = h.Publish(ctx, file, withAOF); err == nil {
+	h.Record.Indexes = exported.Indexes
+	err = h.Publish(ctx, file, files, h.throttle(ctx, file))
+	if err == nil {
 		h.savedReceived.Store(received)
 	}
 	return exported.Keys, exported.Bytes, err

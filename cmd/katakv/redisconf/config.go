@@ -44,6 +44,7 @@ type Config struct {
 	// Dir contains Redis's data files, which the other fields of this group select and describe.
 	Dir, DBFilename, AppendFilename, AppendDirname string
 	AppendOnly, AOFLoadTruncated, RDBChecksum      bool
+	RDBCompression                                 bool
 	SavePoints                                     saving.Points
 	// OnSignal says whether a stop by a signal takes a snapshot.
 	OnSignal saving.Shutdown
@@ -100,8 +101,8 @@ const (
 	defaultPIDFile = "/var/run/redis.pid" // only for a daemon
 )
 
-// unnamedDBFile replaces an empty dbfilename, with which Redis neither loads nor writes an RDB file. The snapshots for
-// the AOF still need one.
+// unnamedDBFile replaces an empty dbfilename, with which Redis neither loads nor writes an RDB file. SAVE still needs
+// a name.
 const unnamedDBFile = "katakv-snapshot.rdb"
 
 // defaults returns the configuration of a redis-server that was given no directives. Dir is the working directory.
@@ -114,7 +115,7 @@ func defaults() (*Config, error) {
 		Port: defaultPort, Bind: []BindAddress{{Host: "0.0.0.0"}, {Host: "::", Optional: true}},
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
 		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
-		SavePoints:       saving.DefaultPoints(),
+		SavePoints: saving.DefaultPoints(), RDBCompression: true,
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
 		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
 		// script-timeout is not reset: a configuration that Redis must also accept cannot contain it.

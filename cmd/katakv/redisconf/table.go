@@ -79,6 +79,10 @@ var table = []directive{
 		names: "appenddirname", note: forSnapshots,
 		value: fileName(func(c *Config) *string { return &c.AppendDirname }, ""),
 	},
+	{
+		names: "rdbcompression", note: forSnapshots,
+		value: live(yesNo(func(c *Config) *bool { return &c.RDBCompression }).set),
+	},
 	{names: "shutdown-on-sigterm", value: accessor{setOnSignal, getOnSignal}, note: "It also applies to `SIGINT`."},
 	{
 		names: "aof-load-truncated", note: forAdoption,
@@ -131,7 +135,7 @@ var table = []directive{
 	{
 		class: irrelevant,
 		note:  "Every write is synced to disk before it is acknowledged, unless `KATAKV_SYNC` is `everysec`.",
-		names: "appendfsync stop-writes-on-bgsave-error rdbcompression rdb-del-sync-files " +
+		names: "appendfsync stop-writes-on-bgsave-error rdb-del-sync-files " +
 			"rdb-save-incremental-fsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage " +
 			"auto-aof-rewrite-min-size aof-use-rdb-preamble aof-timestamp-enabled aof-rewrite-incremental-fsync " +
 			"aof-disable-auto-gc aof-load-corrupt-tail-max-size rdb-version-check sanitize-dump-payload " +

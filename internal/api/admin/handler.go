@@ -143,8 +143,9 @@ func allowPost(serve http.HandlerFunc) http.HandlerFunc {
 type handler struct {
 	backend      Backend
 	authorizer   *authorizer
-	exposed      bool    // Config.Exposed
-	relay        *Server // nil without Config.Peers
+	exposed      bool                     // Config.Exposed
+	relay        *Server                  // nil without Config.Peers
+	keptData     func() adminapi.KeptData // Config.KeptData
 	requests     *requestMetrics
 	observer     *observer
 	recorder     recorder
@@ -218,7 +219,11 @@ func (h *handler) cluster(_ http.ResponseWriter, _ *http.Request) (any, error) {
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
-	return h.view(t), nil
+	view := h.view(t)
+	if h.keptData != nil {
+		view.Kept = h.keptData()
+	}
+	return view, nil
 }
 
 func (h *handler) replicas(w http.ResponseWriter, _ *http.Request) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/doze"
@@ -77,6 +78,8 @@ type Config struct {
 	// RedisServer says that the node runs as redis-server. Its Redis port then accepts changes of the cluster, and has
 	// a protected mode of its own.
 	RedisServer bool
+	// KeptData, unless nil, reads what restores and snapshots have set aside.
+	KeptData func() adminapi.KeptData
 }
 
 // Server serves one HTTP listener.
@@ -101,7 +104,7 @@ func New(config Config) *Server {
 	users := auth.New(config.Logger)
 	users.Renames = config.Renames
 	h := newHandler(&authorizer{config.Backend, users, config.Protected})
-	h.exposed, h.requests.refusals = config.Exposed, config.Refusals
+	h.exposed, h.requests.refusals, h.keptData = config.Exposed, config.Refusals, config.KeptData
 	server := newHTTPServer(config.Logger,
 		reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))))
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {

@@ -35,6 +35,8 @@ type ClusterView struct {
 	FeatureLevelNote string              `json:"featureLevelNote,omitempty"`
 	// Sync is about the node that answered. Nodes of earlier releases omit it, and always sync.
 	Sync SyncView `json:"sync,omitzero"`
+	// Kept is about the node that answered. /v1/watch omits it.
+	Kept KeptData `json:"kept,omitempty"`
 	// SentinelMaster is the node that the sentinels name; missing: no client has asked one.
 	SentinelMaster katakv.NodeID `json:"sentinelMaster,omitempty"`
 	// PreferredNode is the node on which leaders are concentrated; missing: they are spread evenly.

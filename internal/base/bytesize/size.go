@@ -60,3 +60,15 @@ func Format(n int64) string {
 	}
 	return strconv.FormatInt(n, 10) + "B"
 }
+
+// Approximate writes a measured size in MiB or GiB, with about three digits: 1.5 GiB.
+func Approximate(bytes int64) string {
+	size, unit := float64(bytes)/(1<<20), "MiB"
+	if size >= 1<<10 {
+		size, unit = size/(1<<10), "GiB"
+	}
+	if size >= 100 {
+		return fmt.Sprintf("%.0f %s", size, unit)
+	}
+	return fmt.Sprintf("%.1f %s", size, unit)
+}

@@ -26,8 +26,8 @@ import (
 type Exported struct {
 	// Keys is the number of keys, and Bytes their size in the file.
 	Keys, Bytes int64
-	// Indexes is the number of search indexes, whose definitions only KataKV reads.
-	Indexes int
+	// Indexes are the names of the search indexes, whose definitions only KataKV reads.
+	Indexes []string
 	// Time is when the snapshot was taken, by the nodes' clocks.
 	Time time.Time
 	// LeftOut says in one sentence each what is missing, and why.
@@ -45,6 +45,8 @@ type ExportOptions struct {
 	Info [][2]string
 	// Valkey is [rdb.Writer.Valkey].
 	Valkey bool
+	// Uncompressed is Redis's "rdbcompression no".
+	Uncompressed bool
 }
 
 // ExportRDB replaces the content of file by a consistent snapshot of the cluster in Redis's RDB format. The file has
@@ -99,7 +101,7 @@ func (e *export) write(file *os.File, nodes *streams) error {
 		return final(err)
 	}
 	e.out = rdb.NewWriter(&exportFile{export: e, file: file})
-	e.out.Valkey = e.Valkey
+	e.out.Valkey, e.out.Compress = e.Valkey, !e.Uncompressed
 	for _, info := range e.Info {
 		e.out.AddInfo(info[0], []byte(info[1]))
 	}
@@ -146,7 +148,7 @@ func (e *export) addIndexes(all []definitions.Exported) {
 			ix.Args = append([]string{"TEXT_RULES", strconv.Itoa(int(text.ASCIIRules))}, ix.Args...)
 		}
 		e.out.AddIndex(database, &ix)
-		e.done.Indexes++
+		e.done.Indexes = append(e.done.Indexes, ix.Name)
 	}
 }
 

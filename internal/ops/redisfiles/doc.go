@@ -2,7 +2,8 @@
 // them by snapshots.
 //
 // All files of a [Set] are open, so they stay readable after the process has dropped its privileges. Only a [Publisher]
-// writes. Its [Record] lets a later start tell its snapshots from files that the user or a Redis has put there.
+// writes. Its [Record] lets a later start tell its snapshots from files that the user or a Redis has put there, and
+// lists the files that it has [Kept] before it replaced them.
 //
 // # Concurrency
 //

@@ -122,13 +122,3 @@ func (s *Set) SnapshotOf() katakv.ClusterID {
 	id, _ := strconv.ParseUint(string(value[:min(len(value), 16)]), 16, 64) // zero after an error
 	return katakv.ClusterID(id)
 }
-
-// writtenByKataKV reports whether a path is that of a snapshot from any node.
-func writtenByKataKV(path string) bool {
-	f, err := open(path)
-	if err != nil {
-		return false
-	}
-	defer f.close()
-	return f.hasInfo(VersionInfo)
-}

@@ -2,6 +2,7 @@ package redisfiles
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"slices"
 )
 
@@ -23,6 +24,23 @@ type Record struct {
 	Watched []string `json:"watched,omitempty"`
 	// Valkey is set if the data came from Valkey.
 	Valkey bool `json:"valkey,omitempty"`
+	// Indexes are the names of the search indexes in the last snapshot, which Redis drops.
+	Indexes []string `json:"indexes,omitempty"`
+	// Kept are the files below OriginalsName, the oldest first.
+	Kept []Kept `json:"kept,omitempty"`
+	// Chosen is the last choice of the operator that was carried out.
+	Chosen string `json:"chosen,omitempty"`
+	// Server is the one that has last started with the data. It is zero in the records of releases before 0.8.0.
+	Server Server `json:"server,omitzero"`
+}
+
+// Server tells apart the servers that share Redis's dir.
+type Server struct {
+	DBFilename string `json:"dbfilename"`
+	// Listeners are the addresses of its plain port.
+	Listeners string `json:"listeners"`
+	// Directory is the name of its data directory, which a copy that is put aside does not have.
+	Directory string `json:"directory"`
 }
 
 // ParseRecord decodes [Record.String]. An empty text is an empty record.
@@ -50,14 +68,42 @@ func (r Record) All() []Fingerprint {
 // IsSnapshot reports whether the node has written a file. The name counts too: the base of an older AOF that the user
 // copies to the RDB file is a restore.
 func (r Record) IsSnapshot(f Fingerprint) bool {
-	return slices.ContainsFunc(r.Snapshots, func(s Fingerprint) bool {
-		return s.Name == f.Name && s.SHA256 == f.SHA256
-	})
+	return slices.ContainsFunc(r.Snapshots, f.isSameSnapshot)
+}
+
+// DBFilename returns that of the last start, or "" if it is unknown.
+func (r Record) DBFilename() string {
+	if len(r.Watched) == 0 {
+		return ""
+	}
+	return filepath.Base(r.Watched[0])
+}
+
+// FollowRename makes the last start's RDB snapshot known under the present dbfilename too, since the file may have
+// been moved or copied there.
+func (r *Record) FollowRename(dbFilename string) {
+	for _, f := range r.Snapshots {
+		wasRDB := f.Name == r.DBFilename()
+		f.Name = dbFilename
+		if wasRDB && !r.IsSnapshot(f) {
+			r.Snapshots = append(r.Snapshots, f)
+		}
+	}
+}
+
+// Foreign returns those of the files that are not a snapshot.
+func (r Record) Foreign(files []Fingerprint) []Fingerprint {
+	return slices.DeleteFunc(slices.Clone(files), r.IsSnapshot)
+}
+
+// Own returns those of the files that are a snapshot.
+func (r Record) Own(files []Fingerprint) []Fingerprint {
+	return slices.DeleteFunc(slices.Clone(files), func(f Fingerprint) bool { return !r.IsSnapshot(f) })
 }
 
 // Unknown returns those of the files that are neither a snapshot, adopted nor declined.
 func (r Record) Unknown(files []Fingerprint) []Fingerprint {
-	return slices.DeleteFunc(Except(files, slices.Concat(r.Adopted, r.Declined)), r.IsSnapshot)
+	return r.Foreign(Except(files, slices.Concat(r.Adopted, r.Declined)))
 }
 
 // AreLatest reports whether the files hold the last snapshot, or before the first one, what was adopted.
@@ -75,3 +121,14 @@ func Except(files, others []Fingerprint) []Fingerprint {
 		return f.Size == 0 || slices.ContainsFunc(others, func(o Fingerprint) bool { return o.SHA256 == f.SHA256 })
 	})
 }
+
+// Hashes returns the hashes of the files that are not empty, in order.
+func Hashes(files []Fingerprint) (hashes []string) {
+	for _, f := range Except(files, nil) {
+		hashes = append(hashes, f.SHA256)
+	}
+	return hashes
+}
+
+// SameData reports whether two lists of files have the same contents.
+func SameData(a, b []Fingerprint) bool { return slices.Equal(Hashes(a), Hashes(b)) }

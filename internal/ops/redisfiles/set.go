@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/aof"
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 const (
@@ -51,6 +52,8 @@ type Set struct {
 	Missing []string
 	// Ignored are other files with data, which Redis would not load.
 	Ignored []Ignored
+	// Listing are the inodes of the manifest and of its directory, which select the files.
+	Listing []disk.Inode
 }
 
 // Ignored is a file or directory that Redis would not load.
@@ -104,6 +107,10 @@ func (s *Set) addAOF(manifestPath, single string) error {
 		return nil
 	}
 	s.ignore(manifestPath+" does not list it", single)
+	for _, path := range []string{manifestPath, dir} {
+		inode, _ := disk.ReadInode(path) // the zero value is older than anything
+		s.Listing = append(s.Listing, inode)
+	}
 	return s.addListed(dir, m)
 }
 

@@ -1,7 +1,6 @@
 package redisfiles
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -23,37 +22,62 @@ func renameDurably(from, to string) error {
 	return disk.SyncDir(filepath.Dir(to))
 }
 
-// writeFile replaces a file atomically and durably. It gets the mode of the file snapshot, and the contents text, or if
-// that is nil, those of snapshot.
-func (p *Publisher) writeFile(path, snapshot string, text []byte) error {
-	source, err := os.Open(snapshot)
+// copyStepBytes is how much of a file is copied between two syncs, which keep dirty pages from filling a container's
+// memory.
+const copyStepBytes = 16 << 20
+
+// copyFile durably copies a file. The kernel shares its blocks where the file system can.
+func (p *Publisher) copyFile(to, from string, mode fs.FileMode, beforeWrite func(bytes int) error) error {
+	source, err := open(from)
 	if err != nil {
 		return err
 	}
-	defer source.Close()
-	info, err := source.Stat()
+	defer source.close()
+	return p.createFile(to, mode, func(file *os.File) error {
+		for left := source.Size; left > 0; left -= copyStepBytes {
+			step := min(left, copyStepBytes)
+			err := beforeWrite(int(step))
+			if err == nil {
+				_, err = io.CopyN(file, source.file, step)
+			}
+			if err == nil && left > step {
+				err = file.Sync()
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// replaceFile replaces a file atomically and durably.
+func (p *Publisher) replaceFile(path string, mode fs.FileMode, contents io.Reader) error {
+	err := p.createFile(temporaryPath(path), mode, func(file *os.File) error {
+		_, err := io.Copy(file, contents)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	var contents io.Reader = source
-	if text != nil {
-		contents = bytes.NewReader(text)
-	}
-	temporary := temporaryPath(path)
-	_ = os.Remove(temporary) // a killed process may have left it
-	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm())
+	return renameDurably(temporaryPath(path), path)
+}
+
+// createFile creates a file, fills it and syncs it. After an error it leaves none, since the disk may be full.
+func (p *Publisher) createFile(path string, mode fs.FileMode, fill func(*os.File) error) error {
+	_ = os.Remove(path) // a killed process may have left it
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
-	p.handOver(temporary)
-	if _, err = io.Copy(file, contents); err == nil {
+	p.handOver(path)
+	err = fill(file)
+	if err == nil {
 		err = file.Sync()
 	}
-	if err = errors.Join(err, file.Close()); err == nil {
-		err = renameDurably(temporary, path)
-	}
+	err = errors.Join(err, file.Close())
 	if err != nil {
-		_ = os.Remove(temporary) // the disk may be full
+		_ = os.Remove(path)
 	}
 	return err
 }

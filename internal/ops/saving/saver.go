@@ -5,10 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 const (
@@ -16,6 +18,8 @@ const (
 	checkInterval = time.Second
 	// slowFinalSnapshot is when a shutdown warns that it may be killed first. Closing the ports may have taken 4 s.
 	slowFinalSnapshot = 3 * time.Second
+	// slowSnapshot is when the log names the alternative to snapshots: Docker waits no longer for a stop.
+	slowSnapshot = 10 * time.Second
 )
 
 // The first two are in Redis's words, on which scripts rely.
@@ -31,15 +35,18 @@ type Host interface {
 	KeyWrites() (writes uint64, complete bool)
 	// Recount adds the writes of other nodes to that count. With exact, it waits briefly for the latest ones.
 	Recount(ctx context.Context, exact bool)
-	// Snapshot writes the RDB file, and with withAOF also the AOF. Unless insist is set, it must make no write fail.
-	Snapshot(ctx context.Context, withAOF, insist bool) (keys, bytes int64, err error)
-	// InPlace reports whether those files still hold the last snapshot.
-	InPlace(withAOF bool) bool
+	// Snapshot replaces the selected files. Unless insist is set, it must make no write fail.
+	Snapshot(ctx context.Context, files redisfiles.Selection, insist bool) (keys, bytes int64, err error)
+	// InPlace reports whether the selected files hold the last snapshot.
+	InPlace(files redisfiles.Selection) bool
 }
 
 // Saver takes snapshots one at a time. A request during a snapshot gets the next one, because that one lacks the latest
 // writes. It cancels an automatic snapshot, so that clients never wait for one that Redis would not have taken.
 type Saver struct {
+	// Compress is rdbcompression, for the host.
+	Compress atomic.Bool
+
 	logger *slog.Logger
 	host   Host
 	wake   chan struct{}
@@ -47,20 +54,42 @@ type Saver struct {
 	group  sync.WaitGroup
 	// startsWithAOF is the configuration's appendonly, with which a Redis would start here whatever CONFIG SET says.
 	startsWithAOF bool
+	slowNote      sync.Once
 
 	mu              sync.Mutex
 	schedule        Schedule
 	running, queued *job
-	// savedWrites is the host's count at the beginning of the last snapshot. If outdated is set, the files also lack
-	// changes from before the start.
-	savedWrites       uint64
-	outdated, stopped bool
-	status            Status
+	// latest is the last snapshot, and rdb the last one that has replaced the RDB file.
+	latest, rdb mark
+	stopped     bool
+	status      Status
+}
+
+// mark says which writes a snapshot has.
+type mark struct {
+	// writes is the host's count at its beginning.
+	writes uint64
+	// outdated is set if it also lacks changes from before the start.
+	outdated bool
+}
+
+// counted returns the number of writes since the mark, given the host's count.
+func (m mark) counted(writes uint64) int64 { return max(int64(writes-m.writes), 0) }
+
+// changes is counted, or unknownChanges if there may be others.
+func (m mark) changes(writes uint64, complete bool) int64 {
+	if m.outdated || !complete {
+		return unknownChanges
+	}
+	return m.counted(writes)
 }
 
 // job is one snapshot, and who has asked for it.
 type job struct {
-	save, background, rewrite bool // SAVE, BGSAVE, BGREWRITEAOF; none for an automatic snapshot
+	// awaited is set if a client or the shutdown waits for it.
+	awaited, background, rewrite bool // the others are BGSAVE and BGREWRITEAOF; none is set for an automatic snapshot
+	// rdb is set if it replaces the RDB file.
+	rdb bool
 
 	began  time.Duration
 	cancel context.CancelFunc
@@ -68,7 +97,12 @@ type job struct {
 	err    error
 }
 
-func (j *job) automatic() bool { return !j.save && !j.background && !j.rewrite }
+func (j *job) automatic() bool { return !j.awaited && !j.background && !j.rewrite }
+
+// files returns what the job replaces. An AOF that is in use gets every snapshot.
+func (j *job) files(appendOnly bool) redisfiles.Selection {
+	return redisfiles.Selection{RDB: j.rdb, AOF: j.rewrite || appendOnly || !j.rdb}
+}
 
 // New returns a saver that takes no snapshots before [Saver.Start].
 func New(schedule Schedule, logger *slog.Logger) *Saver {
@@ -78,14 +112,20 @@ func New(schedule Schedule, logger *slog.Logger) *Saver {
 	}
 }
 
-// Start begins to take snapshots. The files have the data as of the time saved. current says that it has not changed
-// since.
-func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current bool) {
+// Start begins to take snapshots. The RDB file has the data as of the time saved. current selects the files that have
+// all data.
+func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current redisfiles.Selection) {
 	writes, _ := host.KeyWrites()
 	ctx, stop := context.WithCancel(context.Background())
 	s.mu.Lock()
-	s.host, s.stop, s.savedWrites, s.outdated = host, stop, writes, !current
-	s.schedule.saved, s.status.Saved = clock.Monotonic(), saved
+	s.host, s.stop, s.status.Saved = host, stop, saved
+	s.rdb = mark{writes, !current.RDB}
+	s.latest = s.rdb
+	if s.startsWithAOF { // as in Redis, an older RDB file then stays until new writes reach a save point
+		s.latest.outdated, s.rdb.outdated = !current.AOF, false
+	}
+	s.schedule.saved = clock.Monotonic()
+	s.schedule.rdbSaved = s.schedule.saved
 	s.mu.Unlock()
 	s.group.Go(func() {
 		ticker := gate.NewTicker(checkInterval)
@@ -104,10 +144,13 @@ func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current bool)
 }
 
 // Save is SAVE: it waits for a snapshot with all writes so far.
-func (s *Saver) Save(ctx context.Context) error {
+func (s *Saver) Save(ctx context.Context) error { return s.await(ctx, true) }
+
+// await waits for a snapshot with all writes so far. Unless rdb is set, that need only replace the AOF.
+func (s *Saver) await(ctx context.Context, rdb bool) error {
 	s.mu.Lock()
 	j := s.queueLocked()
-	j.save = true
+	j.awaited, j.rdb = true, j.rdb || rdb
 	s.mu.Unlock()
 	select {
 	case <-j.done:
@@ -130,6 +173,7 @@ func (s *Saver) Background(rewrite bool) (waits bool, err error) {
 	}
 	j := s.queueLocked()
 	j.rewrite, j.background = j.rewrite || rewrite, j.background || !rewrite
+	j.rdb = j.rdb || !rewrite
 	return s.running != nil && !s.running.automatic(), nil
 }
 
@@ -153,26 +197,24 @@ func (s *Saver) queueLocked() *job {
 	return s.queued
 }
 
-// changes returns how many changes the files lack, or unknownChanges. counted has those of this process.
-func (s *Saver) changes() (changes, counted int64) {
+// changes returns how many changes the files lack, or unknownChanges.
+func (s *Saver) changes() Changes {
 	writes, complete := s.host.KeyWrites()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if counted = max(int64(writes-s.savedWrites), 0); s.outdated || !complete {
-		return unknownChanges, counted
-	}
-	return counted, counted
+	return Changes{Latest: s.latest.changes(writes, complete), RDB: s.rdb.changes(writes, complete)}
 }
 
 func (s *Saver) queueIfDue() {
 	if schedule := s.Schedule(); !schedule.Enabled() {
 		return
 	}
-	changes, _ := s.changes()
+	changes := s.changes()
 	s.mu.Lock()
 	due, postponed := s.schedule.Due(clock.Monotonic(), changes)
-	if due {
-		s.queueLocked()
+	if due.RDB || due.AOF {
+		j := s.queueLocked()
+		j.rdb = j.rdb || due.RDB
 	}
 	report := postponed && !s.status.Postponed
 	s.status.Postponed = s.status.Postponed || postponed
@@ -201,10 +243,10 @@ func (s *Saver) runQueued(ctx context.Context) {
 
 // run takes the snapshot of the running job, and records and logs the result.
 func (s *Saver) run(ctx context.Context, j *job) error {
-	withAOF := j.rewrite || s.Schedule().AppendOnly
+	files := j.files(s.Schedule().AppendOnly)
 	s.host.Recount(ctx, true)
 	writes, _ := s.host.KeyWrites() // before the snapshot, so that no write is taken for saved that is not
-	keys, bytes, err := s.host.Snapshot(ctx, withAOF, !j.automatic())
+	keys, bytes, err := s.host.Snapshot(ctx, files, !j.automatic())
 	ended := clock.Monotonic()
 	canceled := err != nil && ctx.Err() != nil
 	if err == nil && j.background {
@@ -214,12 +256,15 @@ func (s *Saver) run(ctx context.Context, j *job) error {
 	}
 	s.mu.Lock()
 	if s.running = nil; !canceled {
-		s.schedule.Ended(j.began, ended, err != nil)
+		s.schedule.Ended(j.began, ended, files, err != nil)
 		// A script that has just sent BGSAVE must not take this snapshot for its own.
-		s.status.record(err, withAOF, ended-j.began, s.queued == nil || !s.queued.background)
+		s.status.record(err, files, ended-j.began, s.queued == nil || !s.queued.background)
 	}
 	if err == nil {
-		s.savedWrites, s.outdated = writes, false
+		s.latest = mark{writes: writes}
+	}
+	if err == nil && files.RDB {
+		s.rdb = s.latest
 	}
 	s.mu.Unlock()
 	switch {
@@ -229,10 +274,19 @@ func (s *Saver) run(ctx context.Context, j *job) error {
 		s.logger.Error("the snapshot failed, so copies of Redis's files lack the latest writes. KataKV's own data is "+
 			"not affected", "error", err)
 	default:
-		s.logger.Info("DB saved on disk: the snapshot is complete", "keys", keys, "bytes", bytes, "aof", withAOF,
-			"took", (ended - j.began).Round(time.Millisecond))
+		s.logger.Info("DB saved on disk: the snapshot is complete", "keys", keys, "bytes", bytes, "rdb", files.RDB,
+			"aof", files.AOF, "took", (ended - j.began).Round(time.Millisecond))
+		if ended-j.began >= slowSnapshot {
+			s.slowNote.Do(s.nameAlternative)
+		}
 	}
 	return err
+}
+
+func (s *Saver) nameAlternative() {
+	s.logger.Warn("snapshots of this much data are slow, delay each stop, and need its disk space again. Every write " +
+		"is on disk without them: to do without, configure 'save \"\"' and 'appendonly no', and back up with " +
+		"'katakv backup' or continuously with 'katakv set archive=...'")
 }
 
 // Shutdown says whether a shutdown takes a snapshot.
@@ -242,37 +296,53 @@ type Shutdown int
 const (
 	SaveIfEnabled Shutdown = iota
 	ForceSave
-	// NoSave still updates the AOF, which Redis keeps current.
+	// NoSave leaves the RDB file alone. It still updates the AOF, which Redis keeps current.
 	NoSave
 )
 
 // Stop cancels the running snapshot and takes the last one, once no client can write any more. current reports whether
-// the files have all data, and the log warns if not. err is that of the last snapshot.
+// the last snapshot has all data. The log warns if the files that Redis would load lack some. err is that of the last
+// snapshot.
 func (s *Saver) Stop(how Shutdown) (current bool, err error) {
 	s.cancelAll()
 	if s.startsWithAOF {
 		s.SetAppendOnly(true)
 	}
 	schedule := s.Schedule()
-	changes, _ := s.changes()
-	wanted := how == ForceSave || schedule.AppendOnly || how == SaveIfEnabled && schedule.Enabled()
-	if wanted && (how == ForceSave || changes > 0 || !s.host.InPlace(schedule.AppendOnly)) {
-		s.logger.Info("writing the final snapshot")
-		defer clock.AfterFunc(slowFinalSnapshot, func() {
-			s.logger.Warn("the final snapshot is not complete yet. If the process is killed now, Redis's files stay " +
-				"outdated: Docker waits 10 s unless stop_grace_period is set")
-		}).Stop()
-		if err = s.run(context.Background(), &job{save: true, began: clock.Monotonic()}); err == nil {
-			return true, nil
+	wanted := redisfiles.Selection{
+		RDB: how == ForceSave || how == SaveIfEnabled && len(schedule.Points) > 0, AOF: schedule.AppendOnly,
+	}
+	changes := s.changes()
+	final := (wanted.RDB || wanted.AOF) && (how == ForceSave || changes.Latest > 0 || !s.host.InPlace(wanted))
+	if final {
+		err = s.runFinal(wanted.RDB)
+	}
+	if final && err == nil { // a member's count is never complete
+		changes.Latest = 0
+		if wanted.RDB {
+			changes.RDB = 0
 		}
 	}
-	if changes > 0 {
+	loaded, lacking := redisfiles.Selection{RDB: true}, changes.RDB
+	if s.startsWithAOF {
+		loaded, lacking = redisfiles.Selection{AOF: true}, changes.Latest
+	}
+	if lacking > 0 {
 		s.logger.Warn("Redis's files are outdated: a Redis that starts here would lack the latest writes. "+
 			"KataKV keeps them. To update the files, start KataKV and run SHUTDOWN SAVE", "saved", s.Status().Saved)
-	} else if s.host.InPlace(schedule.AppendOnly) {
+	} else if !final && s.host.InPlace(loaded) {
 		s.logger.Info("the snapshot is complete: nothing has changed since it was written")
 	}
-	return changes == 0, err
+	return changes.Latest == 0, err
+}
+
+func (s *Saver) runFinal(rdb bool) error {
+	s.logger.Info("writing the final snapshot")
+	defer clock.AfterFunc(slowFinalSnapshot, func() {
+		s.logger.Warn("the final snapshot is not complete yet. If the process is killed now, Redis's files stay " +
+			"outdated: Docker waits 10 s unless stop_grace_period is set")
+	}).Stop()
+	return s.run(context.Background(), &job{awaited: true, rdb: rdb, began: clock.Monotonic()})
 }
 
 // cancelAll cancels the running snapshot, and ends all further ones.

@@ -9,11 +9,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 // fakeHost has snapshots that last until the test sends their result.
 type fakeHost struct {
 	writes, begun atomic.Uint64
+	files         atomic.Pointer[redisfiles.Selection] // of the last snapshot
 	results       chan error
 	log           strings.Builder
 }
@@ -22,9 +26,10 @@ func (h *fakeHost) KeyWrites() (uint64, bool) { return h.writes.Load(), true }
 
 func (h *fakeHost) Recount(context.Context, bool) {}
 
-func (h *fakeHost) InPlace(bool) bool { return true }
+func (h *fakeHost) InPlace(redisfiles.Selection) bool { return true }
 
-func (h *fakeHost) Snapshot(ctx context.Context, _, _ bool) (keys, bytes int64, err error) {
+func (h *fakeHost) Snapshot(ctx context.Context, files redisfiles.Selection, _ bool) (keys, bytes int64, err error) {
+	h.files.Store(&files)
 	h.begun.Add(1)
 	select {
 	case err = <-h.results:
@@ -43,7 +48,7 @@ func (h *fakeHost) end(result error) {
 func start(schedule Schedule) (*Saver, *fakeHost) {
 	host := &fakeHost{results: make(chan error, 1)}
 	s := New(schedule, slog.New(slog.NewTextHandler(&host.log, nil)))
-	s.Start(host, nil, time.Now().Add(-time.Hour), true)
+	s.Start(host, nil, time.Now().Add(-time.Hour), redisfiles.Selection{RDB: true, AOF: true})
 	return s, host
 }
 
@@ -124,4 +129,73 @@ func TestStop(t *testing.T) {
 			t.Errorf("%s: a later SAVE got %v", name, err)
 		}
 	}
+}
+
+// TestOnlyWhatRedisSavesReplacesTheRDBFile takes each kind of snapshot beside an AOF.
+func TestOnlyWhatRedisSavesReplacesTheRDBFile(t *testing.T) {
+	stop := func(how Shutdown) func(*Saver) { return func(s *Saver) { _, _ = s.Stop(how) } }
+	wait := func(d time.Duration) func(*Saver) {
+		return func(*Saver) { time.Sleep(d) } // virtual time
+	}
+	for name, test := range map[string]struct {
+		points Points
+		act    func(*Saver)
+		rdb    bool
+	}{
+		"SAVE":                  {nil, func(s *Saver) { _ = s.Save(context.Background()) }, true},
+		"BGSAVE":                {nil, func(s *Saver) { _, _ = s.Background(false) }, true},
+		"BGREWRITEAOF":          {DefaultPoints(), func(s *Saver) { _, _ = s.Background(true) }, false},
+		"a copy of the AOF":     {DefaultPoints(), func(s *Saver) { _ = s.SetRewritePercentage(context.Background(), 0) }, false},
+		"the minute of the AOF": {DefaultPoints(), wait(2 * aofInterval), false},
+		"a save point":          {DefaultPoints(), wait(time.Hour + time.Minute), true},
+		"a stop":                {DefaultPoints(), stop(SaveIfEnabled), true},
+		"a stop without points": {nil, stop(SaveIfEnabled), false},
+		"NOSAVE":                {DefaultPoints(), stop(NoSave), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			now := clock.Monotonic() // negative in a bubble
+			s, host := start(Schedule{Points: test.points, AppendOnly: true, restUntil: now, suspendedUntil: now})
+			defer s.cancelAll()
+			close(host.results) // every snapshot succeeds at once
+			host.writes.Add(1)
+			test.act(s)
+			synctest.Wait()
+			files, unsaved := host.files.Load(), s.Changes() > 0
+			if files == nil || *files != (redisfiles.Selection{RDB: test.rdb, AOF: true}) || unsaved == test.rdb {
+				t.Errorf("%s: got %+v, and %d changes since the RDB file", name, files, s.Changes())
+			}
+		})
+	}
+}
+
+func TestSlowSnapshotsNameTheAlternativeOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, host := start(Schedule{})
+		defer s.cancelAll()
+		for i, took := range []time.Duration{time.Second, slowSnapshot, slowSnapshot} {
+			save(t, s)
+			time.Sleep(took)
+			host.end(nil)
+			got := strings.Count(host.log.String(), "katakv backup")
+			if got != min(i, 1) {
+				t.Errorf("after snapshot %d, the log names it %d times:\n%s", i+1, got, host.log.String())
+			}
+		}
+	})
+}
+
+func TestOlderRDBFileStaysAfterAStartWithTheAOF(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host, now := &fakeHost{results: make(chan error)}, clock.Monotonic()
+		close(host.results)
+		s := New(Schedule{Points: DefaultPoints(), AppendOnly: true, restUntil: now, suspendedUntil: now},
+			slog.New(slog.DiscardHandler))
+		s.Start(host, nil, time.Now(), redisfiles.Selection{})
+		defer s.cancelAll()
+		time.Sleep(2 * time.Hour)
+		status := s.Status()
+		if status.Saves != 0 || status.Rewrites != 1 {
+			t.Errorf("want only the AOF replaced, got %+v", status)
+		}
+	})
 }

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 const (
@@ -61,34 +63,49 @@ type Schedule struct {
 	Points     Points
 	AppendOnly bool
 
-	saved          time.Duration // when the last snapshot was complete, or the node started
-	restUntil      time.Duration
-	suspendedUntil time.Duration
-	retryPause     time.Duration // zero unless the last snapshot has failed
+	// saved is when the last snapshot was complete, or the node started. rdbSaved is the same for the RDB file.
+	saved, rdbSaved time.Duration
+	restUntil       time.Duration
+	suspendedUntil  time.Duration
+	retryPause      time.Duration // zero unless the last snapshot has failed
 }
 
 // Enabled reports whether there are automatic snapshots, and so one at a shutdown.
 func (s *Schedule) Enabled() bool { return s.AppendOnly || len(s.Points) > 0 }
 
-// Due reports whether a snapshot must begin, given the changes since the last one. postponed is set if it only waits
-// because the last one took long.
-func (s *Schedule) Due(now time.Duration, changes int64) (due, postponed bool) {
-	age := now - s.saved
-	reached := s.AppendOnly && changes > 0 && age >= aofInterval || slices.ContainsFunc(s.Points, func(p Point) bool {
-		return changes >= p.Changes && int64(age.Seconds()) >= p.Seconds
-	})
-	if !reached || now < s.suspendedUntil {
-		return false, false
-	}
-	return now >= s.restUntil, now < s.restUntil && s.retryPause == 0
+// Changes counts the key writes that Redis's files lack.
+type Changes struct {
+	// Latest are those since the last snapshot, and RDB those since the last one that has replaced the RDB file.
+	Latest, RDB int64
 }
 
-// Ended records a snapshot that ran from began until now.
-func (s *Schedule) Ended(began, now time.Duration, failed bool) {
+// Due returns the files that a snapshot must replace now, if any. postponed is set if it only waits because the last
+// one took long.
+//
+// Only the save points replace the RDB file. As in Redis, it may be the last copy of what the AOF no longer has.
+func (s *Schedule) Due(now time.Duration, changes Changes) (due redisfiles.Selection, postponed bool) {
+	pointReached := slices.ContainsFunc(s.Points, func(p Point) bool {
+		return changes.RDB >= p.Changes && int64((now-s.rdbSaved).Seconds()) >= p.Seconds
+	})
+	aofIsOld := s.AppendOnly && changes.Latest > 0 && now-s.saved >= aofInterval
+	switch {
+	case !pointReached && !aofIsOld, now < s.suspendedUntil:
+		return due, false
+	case now < s.restUntil:
+		return due, s.retryPause == 0
+	}
+	return redisfiles.Selection{RDB: pointReached, AOF: s.AppendOnly}, false
+}
+
+// Ended records a snapshot of some files that ran from began until now.
+func (s *Schedule) Ended(began, now time.Duration, files redisfiles.Selection, failed bool) {
 	if failed {
 		s.retryPause = min(max(2*s.retryPause, minRetryPause), maxRetryPause)
 	} else {
 		s.saved, s.retryPause = now, 0
+	}
+	if !failed && files.RDB {
+		s.rdbSaved = now
 	}
 	s.restUntil = now + max(restShare*(now-began), s.retryPause)
 }

@@ -3,6 +3,8 @@ package saving
 import (
 	"testing"
 	"time"
+
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 func TestParsePoints(t *testing.T) {
@@ -23,7 +25,7 @@ func TestDue(t *testing.T) {
 	after := func(took time.Duration, failures int) Schedule {
 		s := Schedule{Points: Points{{1, 1}}}
 		for range max(failures, 1) {
-			s.Ended(-took, 0, failures > 0)
+			s.Ended(-took, 0, redisfiles.Selection{RDB: true}, failures > 0)
 		}
 		return s
 	}
@@ -45,7 +47,9 @@ func TestDue(t *testing.T) {
 		"after two failures":  {after(0, 2), 9 * second, 1, false, false},
 		"after many failures": {after(0, 100), maxRetryPause, 1, true, false},
 	} {
-		if due, postponed := test.schedule.Due(test.now, test.changes); due != test.due || postponed != test.postponed {
+		files, postponed := test.schedule.Due(test.now, Changes{Latest: test.changes, RDB: test.changes})
+		due := files.RDB || files.AOF
+		if due != test.due || postponed != test.postponed {
 			t.Errorf("%s: got due %t, postponed %t", name, due, postponed)
 		}
 	}

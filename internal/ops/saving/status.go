@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 // defaultRewritePercentage is Redis's auto-aof-rewrite-percentage.
@@ -12,11 +13,11 @@ const defaultRewritePercentage = 100
 
 // Status is what INFO, LASTSAVE and CONFIG GET report.
 type Status struct {
-	// Saved is when the last snapshot was complete.
+	// Saved is when the RDB file was last replaced.
 	Saved time.Time
-	// Saves and Rewrites count the complete snapshots, and those that replaced the AOF.
+	// Saves and Rewrites count the snapshots that have replaced the RDB file, and the AOF.
 	Saves, Rewrites int64
-	// Err is the failure of the last snapshot, and RewriteErr that of the last one for the AOF.
+	// Err is the failure of the last snapshot for the RDB file, and RewriteErr that of the last one for the AOF.
 	Err, RewriteErr error
 	// Saving and Rewriting are set while a snapshot runs or waits.
 	Saving, Rewriting bool
@@ -28,18 +29,23 @@ type Status struct {
 	RewritePercentage int64
 }
 
-func (s *Status) record(err error, withAOF bool, took time.Duration, advanceSaved bool) {
-	s.Err, s.LastSeconds = err, int64(took.Seconds())
-	if withAOF {
-		s.RewriteErr, s.LastRewriteSeconds = err, s.LastSeconds
+func (s *Status) record(err error, files redisfiles.Selection, took time.Duration, advanceSaved bool) {
+	if files.RDB {
+		s.Err, s.LastSeconds = err, int64(took.Seconds())
+	}
+	if files.AOF {
+		s.RewriteErr, s.LastRewriteSeconds = err, int64(took.Seconds())
 	}
 	if err != nil {
 		return
 	}
-	if s.Saves++; withAOF {
+	if files.RDB {
+		s.Saves++
+	}
+	if files.AOF {
 		s.Rewrites++
 	}
-	if advanceSaved {
+	if files.RDB && advanceSaved {
 		s.Saved = clock.Wall()
 	}
 }
@@ -54,16 +60,20 @@ func (s *Saver) Status() Status {
 	}
 	for _, j := range []*job{s.running, s.queued} {
 		if j != nil {
-			status.Saving, status.Rewriting = true, status.Rewriting || j.rewrite || s.schedule.AppendOnly
+			files := j.files(s.schedule.AppendOnly)
+			status.Saving, status.Rewriting = status.Saving || files.RDB, status.Rewriting || files.AOF
 		}
 	}
 	return status
 }
 
-// Changes returns how many key writes the files lack. Those from before the start count as one.
+// Changes returns how many key writes the RDB file lacks. Without an AOF, those from before the start count as
+// one.
 func (s *Saver) Changes() int64 {
-	changes, counted := s.changes()
-	return max(counted, min(changes, 1))
+	writes, complete := s.host.KeyWrites()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.rdb.counted(writes), min(s.rdb.changes(writes, complete), 1))
 }
 
 // Schedule returns the present schedule.
@@ -103,5 +113,5 @@ func (s *Saver) SetRewritePercentage(ctx context.Context, percent int64) error {
 	if !suspends {
 		return nil
 	}
-	return s.Save(ctx)
+	return s.await(ctx, false)
 }

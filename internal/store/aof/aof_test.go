@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,7 +140,7 @@ func TestDamagedManifestNamesNoPath(t *testing.T) {
 
 func TestManifestOfIsParsed(t *testing.T) {
 	for _, base := range []string{"appendonly.aof.7.base.rdb", `my "näme".7.base.rdb`} {
-		if m, err := aof.ParseManifest(aof.ManifestOf(base, 7)); err != nil || m.Base != base || m.Increments != nil {
+		if m, err := aof.ParseManifest(aof.ManifestOf(base, base+"i", 7)); err != nil || !slices.Equal(m.Names(), []string{base, base + "i"}) {
 			t.Errorf("%s: got %+v, %v", base, m, err)
 		}
 	}

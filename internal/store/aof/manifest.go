@@ -25,17 +25,22 @@ func (m Manifest) Names() []string {
 	return append([]string{m.Base}, m.Increments...)
 }
 
-// ManifestOf returns the manifest of an AOF that has only a base file. Redis adds an incremental file at its start.
-func ManifestOf(base string, sequence int64) []byte {
-	name := []byte(base)
-	if strings.ContainsFunc(base, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"'\`, r) }) {
-		name = []byte{'"'}
-		for _, b := range []byte(base) {
-			name = fmt.Appendf(name, `\x%02x`, b)
-		}
-		name = append(name, '"')
+// ManifestOf returns the manifest of an AOF that has a base file and one incremental file.
+func ManifestOf(base, increment string, sequence int64) []byte {
+	return fmt.Appendf(nil, "file %s seq %d type b\nfile %s seq %[2]d type i\n",
+		quotedName(base), sequence, quotedName(increment))
+}
+
+// quotedName returns a file name as one word of a manifest.
+func quotedName(name string) []byte {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"'\`, r) }) {
+		return []byte(name)
 	}
-	return fmt.Appendf(nil, "file %s seq %d type b\n", name, sequence)
+	quoted := []byte{'"'}
+	for _, b := range []byte(name) {
+		quoted = fmt.Appendf(quoted, `\x%02x`, b)
+	}
+	return append(quoted, '"')
 }
 
 // ParseManifest parses the manifest of a Redis AOF, which lists at most one base file (type b) and the incremental

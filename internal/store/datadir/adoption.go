@@ -98,6 +98,9 @@ func (d *Dir) checkAdoption() error {
 	return nil
 }
 
+// ErrInUse is wrapped by the error for a directory that another process has locked, or has just changed.
+var ErrInUse = errors.New("in use by another process")
+
 // Adoption is a locked data directory that adopts Redis's data.
 type Adoption struct{ dir *Dir }
 
@@ -120,7 +123,7 @@ func openAdoption(path string, seen AdoptionState, sync func(*os.File) error) (*
 	switch {
 	case err != nil:
 	case now != seen:
-		err = fmt.Errorf("another process has just changed data directory %s: start again", path)
+		err = fmt.Errorf("data directory %s is %w, which has just changed it: start again", path, ErrInUse)
 	case now.Committed:
 		err = a.install()
 	case !now.HasData:

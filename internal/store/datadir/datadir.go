@@ -117,8 +117,7 @@ func (d *Dir) lockOrFail() error {
 	if err := filelock.Try(lock); err != nil {
 		_ = lock.Close()
 		if errors.Is(err, filelock.ErrHeld) {
-			return fmt.Errorf("data directory %s is in use by another process: stop it, or choose another --data",
-				d.path)
+			return fmt.Errorf("data directory %s is %w: stop it, or choose another --data", d.path, ErrInUse)
 		}
 		return fmt.Errorf("lock data directory %s: %w", d.path, err)
 	}

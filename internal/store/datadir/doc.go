@@ -12,7 +12,7 @@
 //	CONFIGURED      the configuration of the last start, on a node that replaces Redis
 //	ADOPTED         which files of Redis the data was loaded from, and which snapshots were written
 //	adoption-*/     what an adoption of those files is building (see adoption.go)
-//	RUN-*, STOPPED  by which a single node notices a copy that was unpacked over it (see stop.go)
+//	RUN-*, STOPPED  by which a single node notices that it was copied, moved or overwritten (stop.go, arrival.go)
 //	APPLIED         how far a single node had come at its last snapshot or stop (see applied.go)
 //	REFUSED         the id of a refused start of a single node (see refusal.go)
 //	replaced-*/     data that a restore has replaced

@@ -30,7 +30,8 @@ type stopRecord struct {
 	// Files are the sizes by relative path.
 	Files map[string]int64 `json:"files"`
 	// Note is not interpreted by this package.
-	Note string `json:"note,omitempty"`
+	Note  string `json:"note,omitempty"`
+	Place place  `json:"place,omitzero"`
 }
 
 // RecordStop records which files belong to a node that has stopped, if it is the only one of its cluster. Until the
@@ -47,7 +48,14 @@ func RecordStop(path, note string) error {
 		if err != nil {
 			return err
 		}
-		text, _ := json.Marshal(stopRecord{d.identity.Cluster, d.identity.Boot, files, note}) // always encodes
+		stop := stopRecord{Cluster: d.identity.Cluster, Boot: d.identity.Boot, Files: files, Note: note}
+		for _, marker := range d.runMarkers() { // MarkRun has left one
+			stop.Place, err = d.readPlace(marker)
+		}
+		if err != nil {
+			return err
+		}
+		text, _ := json.Marshal(stop) // always encodes
 		return d.replaceFile(stoppedName, text)
 	})
 }

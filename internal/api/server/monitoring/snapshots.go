@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -38,8 +39,9 @@ func snapshotInfo(saver *saving.Saver) []InfoField {
 		field("aof_rewrites", s.Rewrites),
 		status("aof_last_write_status", s.RewriteErr),
 	}
-	if s.Err != nil {
-		fields = append(fields, InfoField{"rdb_last_bgsave_error", strings.Join(strings.Fields(s.Err.Error()), " ")})
+	failure := cmp.Or(s.Err, s.RewriteErr)
+	if failure != nil {
+		fields = append(fields, InfoField{"rdb_last_bgsave_error", strings.Join(strings.Fields(failure.Error()), " ")})
 	}
 	return fields
 }

@@ -29,6 +29,7 @@ func (c *Config) savingParameters() []parameter {
 	}
 	return []parameter{
 		variable("appendonly", func() bool { return s.Schedule().AppendOnly }, s.SetAppendOnly, yesNo, parseYesNo),
+		variable("rdbcompression", s.Compress.Load, s.Compress.Store, yesNo, parseYesNo),
 		variable("save", points, s.SetPoints, saving.Points.String, parsePoints),
 		variable("auto-aof-rewrite-percentage", percentage, setPercentage, formatInt, parseRange(0, math.MaxInt32)),
 	}
