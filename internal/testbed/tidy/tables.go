@@ -275,6 +275,7 @@ var Packages = map[string]Rule{
 	"test/operation":     {Goroutines: true, TestHelp: true},
 	"test/search":        {Goroutines: true, TestHelp: true},
 	"test/redisserver":   {TestHelp: true},
+	"test/restores":      {Goroutines: true, TestHelp: true},
 	"test/realdata":      {TestHelp: true, OnlyFrom: []string{"test/realdata/dump"}},
 	"test/realdata/dump": {TestHelp: true},
 }
