@@ -22,7 +22,7 @@ PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 # BASE_IMAGE replaces the base of the image katakv-redis, which is Alpine.
 BASE_IMAGE ?=
 
-.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -83,6 +83,10 @@ test:
 ## integration: the second tier: all tests that start processes, or those in the directories DIRS
 integration:
 	.ci/integration $(DIRS)
+
+## changed: the tests that the uncommitted changes can affect, or those since the commit BASE
+changed:
+	.ci/changed $(if $(BASE),--since $(BASE))
 
 ## race: everything under the race detector (needs a C compiler)
 race:
