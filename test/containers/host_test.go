@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -70,7 +71,7 @@ func (h *host) startResolver() {
 
 func (h *host) startEngine() {
 	cmd := exec.Command("unshare", "--pid", "--fork", "--mount-proc",
-		"sh", "testdata/engine.sh", h.dir, engineDir+"/storage")
+		"sh", "-c", powercut.LeaveToOthers("")+`exec sh "$0" "$@"`, "testdata/engine.sh", h.dir, engineDir+"/storage")
 	cmd.Env = append(os.Environ(), "CONTAINERS_CONF="+absolute(h.t, "testdata/containers.conf"))
 	var log strings.Builder
 	cmd.Stderr = &log

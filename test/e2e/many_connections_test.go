@@ -206,6 +206,8 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 				return nil
 			},
 		})
+		// On a slow machine the load lasts until the leaders follow it. That invalidates all keys at once, unlike in Redis.
+		harness.SpreadLeaders(t, c)
 		all, ofPairs := converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets)
 		for i, got := range ofPairs {
 			if !slices.Equal(got, wantOfPairs[i]) {
