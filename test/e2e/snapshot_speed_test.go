@@ -25,7 +25,7 @@ func TestSnapshotSpeed(t *testing.T) {
 	redis := startIn(t, require.LatestRedis, dir, "--save", "")
 	harness.Do(t, harness.DialWith(t, redis, patient), "EVAL", fill, 0)
 	harness.Do(t, harness.DialWith(t, redis, patient), "SAVE")
-	ours := adopt(t, dirWith(t, readFile(t, dir, "dump.rdb")), "--save", "").addr
+	ours := adopt(t, dirWith(t, readFile(t, dir, "dump.rdb")), "--save", "", "--rdbcompression", "no").addr
 
 	figures := map[string][]float64{}
 	for range 5 {

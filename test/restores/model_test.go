@@ -157,6 +157,9 @@ func (o *operator) answer(would, restored dataSet) {
 	if !o.disturbed {
 		o.t.Fatalf("the start asks, although nothing was changed:\n%s", o.katakv.log())
 	}
+	if strings.Contains(o.katakv.log(), ": "+o.dbFilename+" of ") { // the question may also be about a touched file
+		restored = o.reference.read(filepath.Join(o.dir, o.dbFilename))
+	}
 	verb := pick(o, "keep", "replace")
 	o.choice, o.follows = o.katakv.offered(verb), false
 	o.note("  asks, and gets %s", o.choice)
