@@ -27,10 +27,10 @@ type upgradeSource struct {
 }
 
 // upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
-// take more than the last two.
+// take the oldest. The others are the last release, and those that lack a feature whose refusal is tested.
 func upgradeSources() []upgradeSource {
 	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}, {"c77f5db1", 13}, {"1069c957", 14}}
-	return all[len(all)-harness.Sized(2, len(all)):]
+	return all[len(all)-harness.Sized(3, len(all)):]
 }
 
 // jsonAndSearchLevel is the feature level that added JSON documents and search indexes.

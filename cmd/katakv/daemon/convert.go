@@ -51,6 +51,6 @@ func ConvertAOF(
 	if err != nil {
 		return c, err
 	}
-	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), backup.ExportOptions{})
+	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), backup.ExportOptions{Uncompressed: true})
 	return c, errors.Join(err, file.Close())
 }

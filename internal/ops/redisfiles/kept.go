@@ -199,9 +199,7 @@ func (p *Publisher) DeleteExpendable() (path string) {
 		return path
 	}
 	set.Close()
-	for _, file := range append(set.Paths(), path) {
-		_ = os.Remove(file) // an error only costs space
-	}
+	removeAll(append(set.Paths(), path)...)
 	// Remove fails at the first directory that is not empty.
 	for dir := filepath.Dir(path); dir != p.Settings.Dir && os.Remove(dir) == nil; {
 		dir = filepath.Dir(dir)
