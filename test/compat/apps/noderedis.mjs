@@ -43,4 +43,6 @@ await serve({
     return found;
   },
 });
+// destroy rejects a PING that is under way, and the client would report that as an error.
+connection.removeAllListeners("error").on("error", () => {});
 client.destroy();
