@@ -34,8 +34,8 @@ func (m *Map) withReplicasDue() *Map {
 }
 
 // SplitsOnDemand reports whether the cluster has [Growth.Shards], and every node holds all data or is about to. More
-// shards then add no capacity, and make multi-slot commands cross-shard. So shards are split only for their size, and
-// for a load that the nodes have found to gain from it.
+// shards then add no capacity, and make multi-slot commands cross-shard. So shards are split only for a load that the
+// nodes have found to gain from it, or at a size that the user has set.
 func (m *Map) SplitsOnDemand() bool {
 	return m.Growth.Shards && m.ActiveNodes() <= max(m.Settings.Replicas, m.Growth.Replicas)
 }

@@ -70,7 +70,12 @@ func Halfway(first katakv.Slot, weights []int64) katakv.Slot {
 // that are moving, that have no entry in usage, or that no split would relieve. Call it again once usage covers the new
 // shards. It returns nothing in the end, because each part is smaller than its parent by a quarter at least.
 func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []SplitShard {
+	// While every node holds all data, smaller shards would balance nothing, and a split is permanent.
+	ignoresSize := m.SplitsOnDemand() && m.Settings.SplitBytes == 0 && limits.Bytes == 0
 	limits.setDefaults(&m.Settings)
+	if ignoresSize {
+		limits.Bytes = math.MaxInt64
+	}
 	total := 0.0
 	for _, s := range m.Shards { // in the map's order: floating-point sums depend on the order, and Go's maps have none
 		total += usage[s.ID].operations()

@@ -151,3 +151,23 @@ func TestHalfway(t *testing.T) {
 		}
 	}
 }
+
+func TestSizeIsNoReasonWhileEveryNodeHoldsAllData(t *testing.T) {
+	usage := map[katakv.ShardID]placement.Usage{1: {Bytes: 10 * placement.DefaultSplitBytes, HalfBytes: 8000}}
+	for name, test := range map[string]struct {
+		nodes      int
+		splitBytes int64
+		want       int
+	}{
+		"one node":           {1, 0, 0},
+		"three nodes":        {3, 0, 0},
+		"four nodes":         {4, 0, 1},
+		"split-bytes is set": {3, placement.DefaultSplitBytes, 1},
+	} {
+		m := newMap(t, test.nodes, 1, min(test.nodes, 3))
+		m.Growth.Shards, m.Settings.SplitBytes = true, test.splitBytes
+		if got := placement.PlanSplits(m, usage, placement.SplitLimits{}); len(got) != test.want {
+			t.Errorf("%s: got %+v, want %d", name, got, test.want)
+		}
+	}
+}

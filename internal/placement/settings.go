@@ -148,7 +148,8 @@ var SettingTable = []Setting{{
 		describe: either(true, "split shards that are too large or too busy", "split shards only when asked"),
 	},
 }, {
-	Name: "split-bytes", Default: "4GiB", Config: ConfigGet, Usage: "on-disk size at which a shard is split",
+	Name: "split-bytes", Default: "4GiB", Config: ConfigGet,
+	Usage: "on-disk size at which a shard is split; with --shards auto, the default needs more nodes than replicas",
 	value: &typed[SetSplitBytes, int64]{
 		field:  func(s *Settings) *int64 { return &s.SplitBytes },
 		syntax: size[int64]().notZero("auto-split=false disables automatic splits"),
