@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -117,9 +118,40 @@ func (m *moveView) line() string {
 	case m.Copy.SentBytes == 0 && m.Copy.BehindEntries == 0:
 		return fmt.Sprintf("%s%v to %v has caught up", bar(1), m.Shard, m.Node)
 	case m.Copy.SentBytes == 0:
-		return fmt.Sprintf("%s%v to %v: %d log entries behind", bar(1), m.Shard, m.Node, m.Copy.BehindEntries)
+		return fmt.Sprintf("%s%v to %v: %s", bar(1), m.Shard, m.Node, describeCopy(m.Copy))
 	}
-	whole := m.Copy.SentBytes + m.Copy.LeftBytes
-	return fmt.Sprintf("%s%v to %v: %s of %s", bar(float64(m.Copy.SentBytes)/float64(whole)), m.Shard, m.Node,
-		sizeText(int64(m.Copy.SentBytes)), sizeText(int64(whole)))
+	done := float64(m.Copy.SentBytes) / float64(m.Copy.SentBytes+m.Copy.LeftBytes)
+	return fmt.Sprintf("%s%v to %v: %s", bar(done), m.Shard, m.Node, describeCopy(m.Copy))
+}
+
+// describeCopy says how far a replica is with its snapshot or the log, and how long it still needs.
+func describeCopy(c *adminapi.CopyProgress) string {
+	text := fmt.Sprintf("%d log entries behind", c.BehindEntries)
+	if c.SentBytes > 0 {
+		text = fmt.Sprintf("%s of %s", sizeText(int64(c.SentBytes)), sizeText(int64(c.SentBytes+c.LeftBytes)))
+	}
+	if c.RemainingSeconds > 0 {
+		text += fmt.Sprintf(", about %v left", time.Duration(c.RemainingSeconds)*time.Second)
+	}
+	return text
+}
+
+// describeCatchUps returns a line of the status for each replica that is being copied or is catching up.
+func describeCatchUps(view *adminapi.ClusterView) string {
+	var lines []string
+	for i := range view.Shards {
+		s := &view.Shards[i]
+		if s.Copy == nil || s.Copy.BehindEntries == 0 {
+			continue
+		}
+		target := ""
+		if s.Copy.Node != 0 {
+			target = fmt.Sprint(" to ", s.Copy.Node)
+		}
+		lines = append(lines, fmt.Sprintf("Copying %v%s: %s\n", s.ID, target, describeCopy(s.Copy)))
+	}
+	if len(lines) > maxMovesDrawn {
+		lines = append(lines[:maxMovesDrawn], fmt.Sprintf("Copying %d more\n", len(lines)-maxMovesDrawn))
+	}
+	return strings.Join(lines, "")
 }

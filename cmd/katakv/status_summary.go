@@ -78,6 +78,7 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	if view.Moving+view.Planned > 0 {
 		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
 	}
+	b.WriteString(describeCatchUps(view))
 	if view.Settings.Hold {
 		b.WriteString("Replica moves are paused. To resume them: katakv set hold=false\n")
 	}

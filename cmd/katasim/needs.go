@@ -28,6 +28,7 @@ var planFeatures = map[string]func(*sim.Plan) bool{
 	"read-index":      func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsIndex },
 	"read-levels":     func(p *sim.Plan) bool { return p.Workload.Levels > 0 },
 	"request-ids":     func(p *sim.Plan) bool { return p.Workload.Idempotent > 0 },
+	"retained-log":    func(p *sim.Plan) bool { return p.Options.RetainedBytes > 0 },
 	"short-retention": func(p *sim.Plan) bool { return p.Options.RequestRetention > 0 },
 	"single-replica":  func(p *sim.Plan) bool { return p.Options.Replicas == 1 },
 	"small":           isSmall,

@@ -187,6 +187,7 @@ func (n *Node) buildCore(
 	// Reads through the urgent view of the engine do not yield the CPU while they wait for the disk.
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
+	cfg.Retention = retentionDisk{dir: n.dir.Path(), watch: &n.disk}
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
 	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses

@@ -110,7 +110,7 @@ func (f *flusher) release() error {
 	// no other durable copy on this node. An applied index is committed in the same engine batch as its effects, so it
 	// is never durable without them.
 	//
-	// Lagging followers do not hold the log back. They catch up from the entries in memory, or from a snapshot.
+	// Lagging followers do not hold the log back. They catch up from retained entries, or from a snapshot.
 	metas, err := inventory.ListDurableMetas(f.backend.engine)
 	if err != nil {
 		return err

@@ -47,7 +47,9 @@ type Metrics struct {
 	Times  []CoreTimes // by core
 	Peers  []transport.PeerStats
 	Copied uint64 // bytes of snapshots that were sent
-	Probes uint64 // probes and answers to them that were sent, of the messages to peers
+	// Retained is the size of the log entries that are kept on disk for replicas which are behind.
+	Retained int64
+	Probes   uint64 // probes and answers to them that were sent, of the messages to peers
 	// DiskNearlyFull is set while the free space is below the low-water mark.
 	DiskNearlyFull bool
 	// ArchiveAge is how long ago the archive last had everything of the shards that this node leads; zero: it has.
@@ -86,6 +88,7 @@ func (n *Node) Metrics() Metrics {
 	for _, r := range n.Replicas() {
 		out.Replicas++
 		out.Applied += uint64(r.Applied)
+		out.Retained += r.RetainedBytes
 		if r.Leads {
 			out.Leading++
 		}

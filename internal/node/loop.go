@@ -131,6 +131,11 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	for _, r := range fx.Reconfigured {
 		l.node.logMembers(r)
 	}
+	for _, known := range fx.Leaderships {
+		if !known.Leads {
+			l.node.sender.LeadershipLost(known.Shard)
+		}
+	}
 	for i := range fx.Verdicts {
 		l.node.auditor.reportVerdict(&fx.Verdicts[i])
 	}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
@@ -154,6 +156,7 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var refused []string
+	catchUps := snapshots.NewCatchUps(n.cfg.Logger)
 	for round := 0; ; round++ {
 		if round%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -176,6 +179,12 @@ func (n *Node) measure() {
 		n.backend.Load().indexes.LimitMemory()
 		now.Copies = n.copyLags()
 		now.CopyRate = n.sender.Progress(now.Copies)
+		catchUps.Update(clock.Monotonic(), now.Copies)
+		if n.Topology().Map.FeatureLevel < feature.CopyEstimates {
+			for i := range now.Copies {
+				now.Copies[i].Node, now.Copies[i].LogBytes, now.Copies[i].Seconds = 0, 0, 0
+			}
+		}
 		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||
 			!slices.Equal(before.Copies, now.Copies) {
 			n.survey.own.Store(new(now))
@@ -261,19 +270,26 @@ func (n *Node) Survey() usage.Survey {
 	return s
 }
 
-// copyLags returns the progress of replica moves, for gossip: a row for each shard that this node leads and is copying
-// to a new replica, with the number of log entries that the replica lacks. It checks the cluster map first, because
-// Replicas has to wait for every core.
+// copyLags returns the progress of replica moves and of lagging voters, for gossip: a row for each such shard that this
+// node leads, with what its slowest replica lacks. It first checks whether there can be any, because Replicas has to
+// wait for every core.
 func (n *Node) copyLags() []wire.Copy {
 	t := n.Topology()
-	moves := func(s *placement.Shard) bool { return s.MoveStage() == placement.MoveCopying }
-	if !slices.ContainsFunc(t.Map.Shards, func(s placement.Shard) bool { return moves(&s) }) {
+	moves := func(s placement.Shard) bool { return s.MoveStage() == placement.MoveCopying }
+	if !slices.ContainsFunc(t.Map.Shards, moves) && !n.machine.LeadsLagging() {
 		return nil
 	}
 	var copies []wire.Copy
 	for _, row := range n.Replicas() {
-		if s := t.Map.Shard(row.Shard); row.Leads && s != nil && moves(s) {
-			copies = append(copies, wire.Copy{Shard: row.Shard, Behind: row.Behind})
+		s := t.Map.Shard(row.Shard)
+		if s == nil {
+			continue
+		}
+		r, ok := s.Replica(row.CatchUp.Member)
+		if ok {
+			copies = append(copies, wire.Copy{
+				Shard: row.Shard, Node: r.Node, Behind: row.CatchUp.Entries, LogBytes: uint64(row.CatchUp.LogBytes),
+			})
 		}
 	}
 	slices.SortFunc(copies, func(a, b wire.Copy) int { return int(a.Shard) - int(b.Shard) })

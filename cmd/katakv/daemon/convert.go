@@ -51,6 +51,7 @@ func ConvertAOF(
 	if err != nil {
 		return c, err
 	}
-	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), backup.ExportOptions{Uncompressed: true})
+	export := backup.ExportOptions{Uncompressed: true} // the file is read once, and then deleted
+	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), export)
 	return c, errors.Join(err, file.Close())
 }

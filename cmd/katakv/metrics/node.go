@@ -53,6 +53,7 @@ func (s *Source) Metrics() []admin.Metric {
 		gauge("katakv_delay_seconds",
 			"Maximum scheduling delay in the last 10 to 20 s. Above 0.1 s, leases are lost.", m.Delay.Seconds()),
 		counter("katakv_copied_bytes_total", "Bytes of replicas that were sent to other nodes.", m.Copied),
+		gauge("katakv_retained_log_bytes", "Log entries on disk for replicas that are behind.", m.Retained),
 		counter("katakv_audited_states_total", "Replica checksums computed for audits.", m.Audits.States),
 		counter("katakv_audit_differences_total",
 			"Audits led by this node that found a diverged replica.", m.Audits.Differences),

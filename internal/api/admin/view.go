@@ -103,8 +103,8 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			u.ReadsPerSecond, u.WritesPerSecond = round(u.ReadsPerSecond), round(u.WritesPerSecond)
 			view.Shards[i].Usage = &u
 		}
-		if c, ok := survey.Copies[s.ID]; ok && s.MoveStage() == placement.MoveCopying {
-			view.Shards[i].Copy = &adminapi.CopyProgress{SentBytes: c.Sent, LeftBytes: c.Left, BehindEntries: c.Behind}
+		if c, ok := survey.Copies[s.ID]; ok {
+			view.Shards[i].Copy = progressOf(&c)
 		}
 		if s.Move != nil || s.Splitting {
 			view.Moving++
@@ -120,6 +120,13 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	}
 	addNodeHealth(place, &health)
 	return view
+}
+
+func progressOf(c *wire.Copy) *adminapi.CopyProgress {
+	return &adminapi.CopyProgress{
+		SentBytes: c.Sent, LeftBytes: c.Left, BehindEntries: c.Behind,
+		Node: c.Node, LogBytes: c.LogBytes, RemainingSeconds: c.Seconds,
+	}
 }
 
 // addNodeHealth completes the nodes' rows of the cluster status, which place has by node id: whether a node's disk or

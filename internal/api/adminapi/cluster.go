@@ -126,7 +126,7 @@ type ShardRow struct {
 	LockedSince time.Time `json:"lockedSince,omitzero"`
 	// Usage is the size and load of the shard; missing: not known.
 	Usage *placement.Usage `json:"usage,omitempty"`
-	// Copy is the progress of the new replica in a move; missing: not known.
+	// Copy is the progress of the new replica in a move, or of one that is catching up; missing: not known.
 	Copy *CopyProgress `json:"copy,omitempty"`
 }
 
@@ -135,4 +135,9 @@ type CopyProgress struct {
 	SentBytes     uint64 `json:"sentBytes"`
 	LeftBytes     uint64 `json:"leftBytes"` // estimated; both are zero once the snapshot has arrived
 	BehindEntries uint64 `json:"behindEntries"`
+	// Node has the replica. LogBytes is about the size of the entries that it needs besides the snapshot, and
+	// RemainingSeconds the estimated time for both. They are missing if they are unknown.
+	Node             katakv.NodeID `json:"node,omitempty"`
+	LogBytes         uint64        `json:"logBytes,omitempty"`
+	RemainingSeconds uint64        `json:"remainingSeconds,omitempty"`
 }

@@ -92,7 +92,7 @@ func replicaLag(c *cluster) *Problem {
 	return &Problem{
 		Summary: "Replicas on " + List(nodes) + " are behind their leaders",
 		Risk:    "If another node fails, writes can stall until these replicas catch up.",
-		Action:  "Run 'katakv status --wait' before stopping a node. If the lag persists, check disk and network load.",
+		Action:  "Run 'katakv status --wait' before stopping a node. Without progress, check disk and network load.",
 		Nodes:   nodes,
 	}
 }

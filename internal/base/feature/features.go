@@ -253,6 +253,8 @@ const (
 
 // Level 15.
 const (
+	// CopyEstimates adds the target node and the remaining time of each copy to a node's gossip.
+	CopyEstimates katakv.FeatureLevel = 15
 	// ValkeyScripts adds the global variable server to scripts and function libraries. An older node could neither
 	// execute such a script again in a participant, nor load such a library.
 	ValkeyScripts katakv.FeatureLevel = 15

@@ -84,6 +84,13 @@ func (m *Machine) checkGossip(own *wire.Gossip) {
 		own.FullDatabases != sent.FullDatabases || own.CertificateExpiry != sent.CertificateExpiry
 }
 
+// LeadsLagging reports whether this node's latest gossip names a lagging voter.
+func (m *Machine) LeadsLagging() bool {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	return len(m.gossip.latest.Lagging) > 0
+}
+
 // AnnounceEpoch makes the next CheckDeadlines tell all nodes that this one has the cluster map of an epoch.
 func (m *Machine) AnnounceEpoch(epoch katakv.Epoch) {
 	m.locks.Router.Lock()

@@ -91,6 +91,8 @@ type Core interface {
 	Do(w *Work)
 	// Stream sends a snapshot, and then calls [Sent].
 	Stream(s core.SnapshotSend)
+	// Retain runs a job concurrently, and then calls [core.Core.RetentionFinished].
+	Retain(job replica.RetentionJob)
 	// RunLongRead answers a read outside the core, because it may take long.
 	RunLongRead(c *replica.LongRead)
 	// Measure counts what databases hold for [core.Core.Measured].

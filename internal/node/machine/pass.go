@@ -110,6 +110,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	for _, s := range fx.Sends {
 		c.Stream(s)
 	}
+	for _, job := range fx.Retentions {
+		c.Retain(job)
+	}
 	for _, in := range fx.Installs {
 		c.Do(&Work{Install: &in})
 	}

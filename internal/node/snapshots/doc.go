@@ -1,4 +1,5 @@
-// Package snapshots streams Raft snapshots of shards between nodes, with flow control and a rate limit.
+// Package snapshots streams Raft snapshots of shards between nodes, with flow control and a rate limit. [CatchUps]
+// reports how far replicas are with a snapshot and the log after it.
 //
 // # Concurrency
 //

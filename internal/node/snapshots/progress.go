@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
@@ -59,26 +60,38 @@ func (r *copyRate) perSecond(now time.Duration) uint64 {
 	return uint64(float64(r.bytes) / busy.Seconds())
 }
 
-// updateLeft estimates, for progress reports, how many bytes of a snapshot remain to be sent: the disk usage of the key
-// spans that the reader has not reached. It does so at most once per progressInterval. Only the stream's own goroutine
-// may call it.
-func (s *Sender) updateLeft(o *outgoing, reader *snapshot.Reader) {
+// updateLeft estimates, for progress reports, how many bytes of a snapshot remain to be sent, from the disk usage of
+// the key spans that the reader has not reached. all are the spans of the whole snapshot. It does so at most once per
+// progressInterval. Only the stream's own goroutine may call it.
+func (s *Sender) updateLeft(o *outgoing, all []engine.Span, reader *snapshot.Reader) {
 	now := clock.Monotonic()
 	if now < o.estimateAt {
 		return
 	}
 	o.estimateAt = now + progressInterval
-	left := int64(0)
-	for _, span := range reader.Left() {
-		bytes, err := s.host.Engine().DiskUsage(span)
-		if err != nil {
-			return // the snapshot's reader will report the error
-		}
-		left += bytes
+	total, totalErr := s.diskUsage(all)
+	left, leftErr := s.diskUsage(reader.Left())
+	if totalErr != nil || leftErr != nil {
+		return // the snapshot's reader will report the error
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.left = uint64(left)
+	// The disk has compressed and overwritten records, so the part that was sent gives the scale.
+	if o.sent >= minRateBytes && total > left {
+		o.left = uint64(float64(left) * float64(o.sent) / float64(total-left))
+	}
+}
+
+func (s *Sender) diskUsage(spans []engine.Span) (total int64, err error) {
+	for _, span := range spans {
+		bytes, err := s.host.Engine().DiskUsage(span)
+		if err != nil {
+			return 0, err
+		}
+		total += bytes
+	}
+	return total, nil
 }
 
 // Progress fills in the sent and remaining bytes of each of the replica copies for whose shard this node is sending a

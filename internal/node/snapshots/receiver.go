@@ -46,6 +46,9 @@ type Receiver struct {
 // never blocks the connection. If a sender exceeds the window, its stream ends.
 type incoming struct {
 	key incomingKey
+	// shard and term are those of the sending leader.
+	shard katakv.ShardID
+	term  uint64
 	// chunks is never closed: a chunk may arrive while another goroutine ends the stream.
 	chunks chan *wire.SnapshotChunk
 	// ended is closed when no more chunks are accepted.
@@ -95,10 +98,17 @@ func (r *Receiver) stream(from katakv.NodeID, c *wire.SnapshotChunk) (*incoming,
 	if in := r.mu.streams[key]; in != nil || c.Sequence > 0 {
 		return in, nil
 	}
+	// A former leader abandons its stream without notice. Its data must not take disk space until the timeout.
+	for _, old := range r.mu.streams {
+		if old.shard == c.Shard && old.term < c.Message.GetTerm() {
+			r.endLocked(old)
+		}
+	}
 	if len(r.mu.streams) >= maxIncoming {
 		return nil, fmt.Errorf("%d snapshots are being received: try again later", maxIncoming)
 	}
 	in := newIncoming(key)
+	in.shard, in.term = c.Shard, c.Message.GetTerm()
 	if !r.group.Start(func() { r.stage(in) }) {
 		return nil, group.ErrStopping
 	}
@@ -187,7 +197,7 @@ func (r *Receiver) next(in *incoming) (*wire.SnapshotChunk, error) {
 	case c := <-in.chunks:
 		return c, nil
 	case <-in.ended:
-		return nil, fmt.Errorf("the connection broke, or the sender ignored its window")
+		return nil, fmt.Errorf("the connection broke, the shard has another leader, or the sender ignored its window")
 	case <-clock.After(incomingTimeout):
 		return nil, fmt.Errorf("no chunk within %v", incomingTimeout)
 	case <-r.group.Stopped():

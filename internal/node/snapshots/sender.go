@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -163,6 +164,17 @@ func (s *Sender) PeerDown(node katakv.NodeID) {
 	}
 }
 
+// LeadershipLost aborts the streams of a shard, since a follower ignores the snapshot of a former leader.
+func (s *Sender) LeadershipLost(shard katakv.ShardID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range s.mu.streams {
+		if o.shard == shard {
+			o.putAck(&wire.SnapshotAck{Stream: o.stream, Done: true, Error: "the shard has another leader"})
+		}
+	}
+}
+
 // putAck passes an acknowledgement to the stream's goroutine without blocking. The channel holds one, and
 // acknowledgements are cumulative, so an unread one is replaced. An unread final one (Done) is kept instead, or the
 // stream would miss its outcome. The loop is needed because other goroutines may fill or empty the channel meanwhile.
@@ -190,8 +202,9 @@ func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 	if err != nil {
 		return err
 	}
+	all := slices.Clone(out.Reader.Left())
 	for acked := uint32(0); ; {
-		s.updateLeft(o, out.Reader)
+		s.updateLeft(o, all, out.Reader)
 		chunk, err := out.Next(snapshotChunkBytes)
 		if err != nil {
 			return err
@@ -231,12 +244,12 @@ func (s *Sender) push(o *outgoing, chunk *wire.SnapshotChunk) error {
 	return nil
 }
 
-// await waits for the follower's next acknowledgement. It returns an error if the follower has refused the snapshot.
+// await waits for the follower's next acknowledgement. It returns an error if either end has aborted the stream.
 func (s *Sender) await(o *outgoing) (*wire.SnapshotAck, error) {
 	select {
 	case ack := <-o.acks:
 		if ack.Done && ack.Error != "" {
-			return nil, fmt.Errorf("the follower refused: %s", ack.Error)
+			return nil, fmt.Errorf("the stream was aborted: %s", ack.Error)
 		}
 		return ack, nil
 	case <-clock.After(snapshotTimeout):

@@ -38,8 +38,13 @@ const metaWindowSlots = katakv.SlotCount / 16
 // need. The node's cores pool their budgets, and each gets a share in proportion to the slots of its shards. So a
 // node's only shard gets nearly all of the memory, not just that of one core.
 func (c *Core) budgetWindows() int {
+	return int(c.shareOf(int64(c.cfg.WindowBytes) * int64(max(c.cfg.Cores, 1))))
+}
+
+// shareOf returns this core's share of a budget of the node, in proportion to the slots of its shards.
+func (c *Core) shareOf(bytes int64) int64 {
 	if c.clusterMap == nil || c.cfg.Cores <= 1 {
-		return c.cfg.WindowBytes
+		return bytes / int64(max(c.cfg.Cores, 1))
 	}
 	var coreSlots, nodeSlots int64
 	for i := range c.clusterMap.Shards {
@@ -54,5 +59,5 @@ func (c *Core) budgetWindows() int {
 			coreSlots += slots
 		}
 	}
-	return int(int64(c.cfg.WindowBytes) * int64(c.cfg.Cores) * coreSlots / max(nodeSlots, 1))
+	return bytes * coreSlots / max(nodeSlots, 1)
 }

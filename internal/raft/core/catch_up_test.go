@@ -27,9 +27,9 @@ type catchUp struct {
 	refuses bool
 }
 
-func newCatchUp(t *testing.T, shards, windowBytes int) *catchUp {
+func newCatchUp(t *testing.T, shards, windowBytes int, change ...func(*core.Config)) *catchUp {
 	t.Helper()
-	h := newHarness(t, 3, shards, func(cfg *core.Config) { cfg.WindowBytes = windowBytes })
+	h := newHarness(t, 3, shards, append(change, func(cfg *core.Config) { cfg.WindowBytes = windowBytes })...)
 	h.elect()
 	leader := h.leader(1)
 	return &catchUp{harness: h, leader: leader, other: (leader + 1) % 3, behind: (leader + 2) % 3}
@@ -168,27 +168,6 @@ func TestBusyShardBorrowsWindows(t *testing.T) {
 		if u.write(1); u.status(u.leader).WindowBytes > budget {
 			t.Fatalf("the window holds %d bytes, want %d at most", u.status(u.leader).WindowBytes, budget)
 		}
-	}
-}
-
-// The writes during the transfer of a snapshot exceed the window's budget. The follower still needs no second snapshot.
-func TestLogIsKeptUntilTheReceiverOfASnapshotHasCaughtUp(t *testing.T) {
-	u := newCatchUp(t, 1, 20*catchUpValueBytes)
-	u.cores[u.leader].PeerUnreachable(u.m.Nodes[u.behind].ID)
-	u.write(30)
-	u.queued = nil
-	u.everybodyTalks()
-	if got := len(u.sends[u.leader]); got != 1 {
-		t.Fatalf("got %d snapshots, want 1", got)
-	}
-	snapshot := u.snapshot(1, u.leader, u.behind, katakv.Term(u.sends[u.leader][0].Message.GetTerm()))
-	defer snapshot.View.Close()
-	u.write(30)
-	u.streamTo(u.leader, snapshot)
-	u.run()
-	u.resume()
-	if got := len(u.sends[u.leader]); got != 1 {
-		t.Errorf("got %d snapshots, want 1", got)
 	}
 }
 

@@ -52,6 +52,8 @@ type Config struct {
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes bounds the log entries kept in memory for followers; zero means the default.
 	WindowBytes int
+	// Retention is where older entries are kept for them; nil: nowhere.
+	Retention RetentionDisk
 	// Cores is the number of the node's cores. They pool their WindowBytes, and divide them by slots. Zero means one.
 	Cores int
 	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
@@ -284,6 +286,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		ElectionTicks:  c.cfg.ElectionTicks,
 		HeartbeatTicks: c.cfg.HeartbeatTicks,
 		WindowBytes:    c.windowBytes(),
+		RetentionDisk:  retentionDisk{c},
 		MaySnapshot:    c.maySnapshot,
 		Boot:           c.cfg.Boot,
 		Seed:           c.cfg.Seed,
@@ -499,7 +502,8 @@ func (c *Core) SnapshotSent(shard katakv.ShardID, to katakv.ReplicaID, ok bool) 
 // HasWork reports whether a pass would do something.
 func (c *Core) HasWork() bool {
 	return c.failed != nil || len(c.destroyed) > 0 || len(c.findings) > 0 || len(c.troubles) > 0 || c.freed ||
-		len(c.dirty) > 0 || len(c.out.Messages) > 0 || len(c.out.Completions) > 0 || len(c.out.Updates) > 0
+		len(c.dirty) > 0 || len(c.out.Messages) > 0 || len(c.out.Completions) > 0 || len(c.out.Updates) > 0 ||
+		len(c.out.Retentions) > 0
 }
 
 // Pass does all recorded work and returns what the caller must do. After an error the node must stop: the engine

@@ -32,6 +32,8 @@ type harness struct {
 	// holdDisk keeps log batches from becoming durable, and slowDisk those of one node, until releaseDisks.
 	holdDisk bool
 	slowDisk katakv.NodeID
+	// holdJobs keeps the jobs for retained entries from running, until releaseDisks.
+	holdJobs bool
 	// deaf is a node that receives no frames.
 	deaf katakv.NodeID
 	held []func()
@@ -136,6 +138,17 @@ func (h *harness) carry(i int, fx *core.Effects) {
 			h.held = append(h.held, durable)
 		} else {
 			durable()
+		}
+	}
+	for _, job := range fx.Retentions {
+		run := func() {
+			job.Run()
+			h.cores[i].RetentionFinished(job)
+		}
+		if h.holdJobs {
+			h.held = append(h.held, run)
+		} else {
+			run()
 		}
 	}
 	h.done = append(h.done, fx.Completions...)
@@ -419,6 +432,9 @@ func TestOneSnapshotAtATimeForEachFollower(t *testing.T) {
 		h.talk(other, behind)
 	}
 	h.everybodyTalks()
+	h.cores[other].SetStalled(true) // it would keep the leadership until its own snapshot has arrived
+	h.everybodyTalks()
+	h.cores[other].SetStalled(false)
 	h.elect()
 	h.everybodyTalks()
 	if len(h.sends[leader]) != 1 {

@@ -49,6 +49,7 @@ func (c *Core) Tick() {
 	all := c.evacuating || c.stalled || c.fullChanged || c.ticks <= startTicks || c.ticks%balanceTicks == 0
 	c.fullChanged = false
 	c.lendWindows()
+	c.limitRetention()
 	for _, m := range c.ordered {
 		m.skipTicks = !all && (m.skipTicks || m.Idle()) && !m.trouble.any()
 		if m.skipTicks {
@@ -121,9 +122,9 @@ func (c *Core) adjustLeadership(m *member) {
 
 // returnLeadership transfers a shard's leadership to the node that the cluster map prefers. If the leadership soon
 // comes back, as from a node that stalls repeatedly, further attempts back off exponentially, since every transfer
-// interrupts writes to the shard.
+// interrupts writes to the shard. A copy to another member is finished first.
 func (c *Core) returnLeadership(m *member) {
-	if c.ticks < m.returnLeadershipAt || !m.Handover.TransferTo(c.replicaAt(m.preferred, m.Shard())) {
+	if c.ticks < m.returnLeadershipAt || m.IsCopying() || !m.Handover.TransferTo(c.replicaAt(m.preferred, m.Shard())) {
 		return
 	}
 	// The last transfer was long ago, so the backoff starts over.
@@ -309,8 +310,10 @@ type Status struct {
 	Applied katakv.Index
 	// Lease is the monotonic time until which a leader may answer strong reads without asking others; zero: it may not.
 	Lease time.Duration
-	// Behind is how many entries the learner lacks that is farthest behind, if this replica leads.
-	Behind uint64
+	// CatchUp is the progress of the member that is furthest behind, if this replica leads.
+	CatchUp replica.CatchUp
+	// RetainedBytes is the size of the log entries that this replica keeps on disk for other members.
+	RetainedBytes int64
 	replica.Status
 }
 
@@ -321,7 +324,8 @@ func (c *Core) Status() []Status {
 		l := m.Leadership()
 		rows = append(rows, Status{
 			Shard: l.Shard, Replica: m.ID(), Term: l.Term, Leader: l.Leader, Leads: l.Leads, Applied: m.Applied(),
-			Lease: m.Lease.Until(), Behind: m.Behind(), Status: m.Status(),
+			Lease: m.Lease.Until(), CatchUp: m.CatchUp(m.trouble.lagging), RetainedBytes: m.Retention.Bytes(),
+			Status: m.Status(),
 		})
 	}
 	return rows

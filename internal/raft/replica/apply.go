@@ -183,24 +183,9 @@ func (r *Replica) Finish(out *Output) {
 	}
 	out.Reconfigured = append(out.Reconfigured, takeAll(&r.members.reconfigured)...)
 	r.Audit.emitResults(out)
-	r.trimWindow()
+	r.Retention.maintain(out)
 	r.trace.endPass(out)
 	// The read lease is published before the core hands out this pass's replies. So a client that reads after its write
 	// finds one that includes the write, or none.
 	r.Lease.publishReadLease(&r.clocks.keys)
-}
-
-// trimWindow drops applied entries from the window, the part of the log that is kept in memory for followers, to keep
-// it within its budget. Entries that the receiver of a snapshot needs next may stay up to windowSlack times the budget,
-// or it would need another snapshot. Entries that all members already have may take only a small part of the budget.
-func (r *Replica) trimWindow() {
-	limit := r.raft.applied()
-	if needed := r.Snapshots.neededAfter(); r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {
-		limit = needed
-	}
-	r.raft.window.trim(uint64(limit), max(r.cfg.WindowBytes, r.windowLimit))
-	if budget := min(r.cfg.WindowBytes/commonShare, maxCommonBytes); r.raft.window.bytes > budget {
-		r.raft.updateCommonIndex()
-		r.raft.window.trimCommon(uint64(limit), budget)
-	}
 }

@@ -15,6 +15,7 @@ func (r *Replica) Destroy(out *Output) error {
 	invariant.Check(!r.Snapshots.installing, "%v: replica %v is destroyed while a snapshot is installed",
 		r.raft.shard, r.raft.id)
 	r.shutDown("the replica has left the shard", out)
+	r.Retention.close(out)
 	out.Leaderships = append(out.Leaderships, Leadership{Shard: r.raft.shard, Term: r.raft.term, Left: true})
 	return kv.Destroy(r.cfg.Engine, r.raft.state)
 }

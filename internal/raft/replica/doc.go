@@ -19,7 +19,7 @@
 //
 //	requests     writePath, readPath, WritePause, tracer
 //	leadership   Election, Lease, Handover, quiescence
-//	maintenance  membership, splitter, Snapshots, History, Auditor
+//	maintenance  membership, splitter, Snapshots, Retention, History, Auditor
 //	below all    raftNode: Raft, the log in memory, and the shard's state
 //
 // # Guarantees

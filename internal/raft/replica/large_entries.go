@@ -48,8 +48,7 @@ func (r *Replica) markBusyIfLarge(e *raftpb.Entry) {
 
 // excuseFollowers keeps Raft's quorum check from deposing a leader whose followers are silent only because they are
 // applying a large entry, or their nodes report other large work. It fakes a heartbeat response from each such follower
-// whose node still answers probes. That is safe: a heartbeat response without a context confirms no read, and leases do
-// not depend on it.
+// whose node still answers probes.
 func (r *Replica) excuseFollowers() {
 	large := r.committed.large
 	applying := r.cfg.now().Monotonic < large.until
@@ -64,9 +63,6 @@ func (r *Replica) excuseFollowers() {
 		}
 	})
 	for _, id := range excused {
-		r.raft.step(&raftpb.Message{
-			Type: raftpb.MsgHeartbeatResp.Enum(), From: new(id), To: new(uint64(r.raft.id)),
-			Term: new(uint64(r.raft.term)),
-		})
+		r.raft.imitateHeartbeatResponse(id)
 	}
 }

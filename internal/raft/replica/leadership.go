@@ -46,6 +46,7 @@ func (r *Replica) updateLeadership(out *Output) {
 		r.Audit.lastVerdict = internode.Verdict{}
 		r.Audit.updateVerdict()
 		r.Lease.beginTerm()
+		r.Retention.beginTerm()
 		// A membership change of an earlier leadership is no longer awaited. Removed replicas are kept until an entry
 		// after the present end of the log is applied: see membersKnown.
 		r.members.proposed, r.members.decided = false, 0

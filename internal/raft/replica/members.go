@@ -287,19 +287,6 @@ func (m *membership) membersKnown() bool {
 	return known
 }
 
-// Behind returns how many log entries the slowest learner lacks, for progress reports, or zero if this replica does not
-// lead.
-func (r *Replica) Behind() uint64 {
-	most := uint64(0)
-	if r.raft.leads {
-		for _, id := range r.raft.conf().GetLearners() {
-			p, _ := r.raft.progress(katakv.ReplicaID(id))
-			most = max(most, r.raft.window.last()-min(p.Match, r.raft.window.last()))
-		}
-	}
-	return most
-}
-
 // farBehind is how many entries a voter may lack before it counts as lagging. Fewer are on their way to a busy
 // follower.
 const farBehind = 16 * readyLag

@@ -57,6 +57,8 @@ type Effects struct {
 	Unfinished []Unfinished
 	// Installs are received snapshots to be made durable in the engine.
 	Installs []SnapshotInstall
+	// Retentions are the disk work for retained log entries.
+	Retentions []RetentionJob
 	// Leaderships are the shards whose known leader changed.
 	Leaderships []Leadership
 	// Reconfigured are the changes of members that replicas have applied.

@@ -135,14 +135,10 @@ func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool
 	return len(voters) == 0 || 2*heard > len(voters)
 }
 
-// updateCommonIndex computes, on a leader, the index up to which all members have the log, so that those entries can be
-// dropped from memory. The leader sends it to followers in the Index field of its heartbeats, which Raft leaves unused
-// and earlier releases ignore.
-func (n *raftNode) updateCommonIndex() {
-	if !n.leads {
-		return
-	}
-	common := n.window.last()
-	n.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) { common = min(common, p.Match) })
-	n.window.common = common
+// imitateHeartbeatResponse makes a leader act as if a member had answered a heartbeat. Without a context, that confirms
+// no read, and leases do not depend on it.
+func (n *raftNode) imitateHeartbeatResponse(from uint64) {
+	n.step(&raftpb.Message{
+		Type: raftpb.MsgHeartbeatResp.Enum(), From: new(from), To: new(uint64(n.id)), Term: new(uint64(n.term)),
+	})
 }

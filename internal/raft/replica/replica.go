@@ -34,12 +34,6 @@ const (
 	maxUncommittedBytes = 16 << 20
 	// maxApplyBytes bounds the committed entries that one pass applies for one shard.
 	maxApplyBytes = 8 << 20
-	// windowSlack is how many times its budget a window may grow while the receiver of a snapshot needs the entries
-	// after it.
-	windowSlack = 4
-	// commonShare is the share of a window's budget, as a divisor, for entries that all members have. They are kept
-	// only so that the window is trimmed in larger steps, for which maxCommonBytes is enough.
-	commonShare, maxCommonBytes = 16, 512 << 10
 )
 
 // Config holds the settings of a replica.
@@ -47,9 +41,11 @@ type Config struct {
 	Engine engine.Engine
 	// ElectionTicks and HeartbeatTicks are Raft's timers in ticks.
 	ElectionTicks, HeartbeatTicks int
-	// WindowBytes is the budget for log entries in memory. Only entries that are not applied yet, or that the receiver
-	// of a snapshot needs, may exceed it; see also [Replica.SetWindowLimit].
+	// WindowBytes is the budget for log entries in memory. Only entries that are not applied yet, or are being written
+	// to the RetentionDisk, may exceed it; see also [Replica.SetWindowLimit].
 	WindowBytes int
+	// RetentionDisk takes older entries that a member lacks; nil: that member gets a snapshot.
+	RetentionDisk RetentionDisk
 	// MaySnapshot reports whether another outgoing snapshot may start now; nil: always.
 	MaySnapshot func() bool
 	// Boot counts the node's starts.
@@ -57,7 +53,7 @@ type Config struct {
 	// Seed is the random number from which the ids of timelines are derived. It must differ at each start of the node,
 	// also when the node starts from the same disk snapshot again.
 	Seed uint64
-	// Warn receives Raft's warnings; nil drops them.
+	// Warn receives warnings; nil drops them.
 	Warn func(message string)
 	// Busy, unless nil, is called during a pass that evaluates a large command or applies a large entry. The core
 	// may then be silent for grace.
@@ -96,6 +92,12 @@ func (c *Config) now() Time {
 	return *c.Now
 }
 
+func (c *Config) warn(message string) {
+	if c.Warn != nil {
+		c.Warn(message)
+	}
+}
+
 // Replica is one member of one shard. It calls its components in the right order, and applies the log. See the package
 // comment for how the core drives it.
 type Replica struct {
@@ -109,6 +111,7 @@ type Replica struct {
 	Lease     Lease
 	Handover  Handover
 	Snapshots Snapshots
+	Retention Retention
 	Audit     Auditor
 	History   History
 	Pause     WritePause
@@ -125,8 +128,6 @@ type Replica struct {
 	written    written
 	unfinished unfinished
 	events     []keyevent.Event // until the next Finish
-	// windowLimit is what SetWindowLimit has set.
-	windowLimit int
 	// probes is set when a follower has answered a heartbeat since the last Collect. An empty append may then be Raft's
 	// probe for lost messages, and must be sent.
 	probes bool
@@ -196,7 +197,8 @@ func (r *Replica) connect() {
 	}
 	r.Handover = Handover{cfg: cfg, raft: n, lease: &r.Lease, quiescence: &r.quiescence}
 	r.members = membership{raft: n, lease: &r.Lease, target: target}
-	r.Snapshots = Snapshots{cfg: cfg, raft: n, members: &r.members, sending: map[katakv.ReplicaID]katakv.Index{}}
+	r.Snapshots = Snapshots{cfg: cfg, raft: n, members: &r.members, sending: map[katakv.ReplicaID]bool{}}
+	r.Retention = Retention{cfg: cfg, raft: n}
 	n.window.takeSnapshot = r.Snapshots.take
 	r.split = splitter{raft: n, target: target, members: &r.members, proposals: proposals}
 	r.Pause = WritePause{cfg: cfg, raft: n, proposals: proposals}
@@ -396,7 +398,7 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 		}
 	case raftpb.MsgHeartbeat:
 		// Raft leaves Index unused in heartbeats. It carries the index up to which followers may free their entries.
-		r.raft.updateCommonIndex()
+		r.Retention.updateCommon()
 		m.Index = new(r.raft.window.common)
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	case raftpb.MsgReadIndex:
@@ -415,8 +417,8 @@ func (r *Replica) SetWindowBytes(budget int) { r.cfg.WindowBytes = budget }
 // lacks them. It reports whether the limit has fallen below what is held, so that a pass should drop entries.
 func (r *Replica) SetWindowLimit(limit int) (trim bool) {
 	limit = max(limit, r.cfg.WindowBytes)
-	trim = limit < min(r.windowLimit, r.raft.window.bytes)
-	r.windowLimit = limit
+	trim = limit < min(r.Retention.windowLimit, r.raft.window.bytes)
+	r.Retention.windowLimit = limit
 	return trim
 }
 

@@ -2,11 +2,9 @@ package replica
 
 import (
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -24,10 +22,8 @@ type Snapshots struct {
 
 	// view is the snapshot of the engine for the Raft snapshot that Raft asked for in this pass.
 	view engine.Snapshot
-	// sending holds the index of each snapshot that is being sent, by target.
-	sending map[katakv.ReplicaID]katakv.Index
-	// catchingUp are the followers that have received a snapshot, and still lack applied entries after it.
-	catchingUp []katakv.ReplicaID
+	// sending has the followers to which a snapshot is being sent.
+	sending map[katakv.ReplicaID]bool
 	// received is a snapshot that Raft has not accepted yet.
 	received Installation
 	// installing is set while the engine installs a snapshot. Raft's Ready waits meanwhile, and append is the storage
@@ -80,20 +76,20 @@ func (s *Snapshots) take() (*raftpb.Snapshot, error) {
 // node streams the shard's state to the follower.
 func (s *Snapshots) handleSend(m *raftpb.Message, out *Output) {
 	to := katakv.ReplicaID(m.GetTo())
-	if _, busy := s.sending[to]; busy || s.view == nil {
+	if s.sending[to] || s.view == nil {
 		// A replica that leads again may not know that an earlier stream of its own is still under way. And Raft may
 		// repeat the snapshot that it was restored from itself, for which there is no view. Let it try again later.
 		s.closeView()
 		s.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
 	}
-	s.sending[to] = katakv.Index(m.GetSnapshot().GetMetadata().GetIndex())
+	s.sending[to] = true
 	out.Sends = append(out.Sends, SnapshotSend{Shard: s.raft.shard, Message: m, View: s.view})
 	s.view = nil
 }
 
 // Sent reports to Raft that a snapshot stream to a follower has ended; ok is true if the follower has the whole
-// snapshot. The leader then keeps the log entries after the snapshot until that follower has caught up.
+// snapshot.
 func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
 	delete(s.sending, to)
 	if !ok {
@@ -101,34 +97,6 @@ func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
 		return
 	}
 	s.raft.ReportSnapshot(uint64(to), raft.SnapshotFinish)
-	if !slices.Contains(s.catchingUp, to) {
-		s.catchingUp = append(s.catchingUp, to)
-	}
-}
-
-// neededAfter returns the index after which the leader must keep log entries in memory for followers that are receiving
-// a snapshot, or catching up after one. It is at most the applied index. If those entries were dropped as soon as a
-// stream ends, the writes during each snapshot could make another one necessary. It forgets followers that have caught
-// up, or whose entries are already dropped.
-func (s *Snapshots) neededAfter() katakv.Index {
-	applied := s.raft.applied()
-	needed := applied
-	for _, index := range s.sending {
-		needed = min(needed, index)
-	}
-	s.catchingUp = slices.DeleteFunc(s.catchingUp, func(id katakv.ReplicaID) bool {
-		p, _ := s.raft.progress(id)
-		has := p.Match
-		if p.State == tracker.StateProbe && p.Next > 0 {
-			has = p.Next - 1 // the snapshot's index, until the follower has installed it
-		}
-		if !s.raft.leads || has < s.raft.window.base || katakv.Index(has) >= applied {
-			return true
-		}
-		needed = min(needed, katakv.Index(has))
-		return false
-	})
-	return needed
 }
 
 // HoldsView reports whether Raft has taken a snapshot of the engine that is not handed on yet.

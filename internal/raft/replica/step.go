@@ -33,7 +33,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
 		r.raft.checkLeader(m)
 		if t == raftpb.MsgHeartbeat && m.Index != nil {
-			r.raft.window.common = m.GetIndex() // see updateCommonIndex
+			r.raft.window.common = m.GetIndex() // see Retention.updateCommon
 		}
 		r.Election.filterQuiesceRequest(m)
 		r.raft.step(m)

@@ -8,22 +8,24 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/raft/retained"
 )
 
-// entryOverheadBytes is the memory that an entry needs besides its data: the struct, its pointers, its numbers.
-const entryOverheadBytes = 160
+const entryOverheadBytes = retained.EntryOverheadBytes
 
-// window is the part of a replica's log that is held in memory. It is Raft's Storage, which therefore never reads a
-// disk. A follower that needs an entry from before the window gets a snapshot.
+// window is the part of a replica's log that is held in memory, and the index of the retained entries before it. It is
+// Raft's Storage, and never reads a disk. A follower that needs an entry from before both gets a snapshot.
 //
-//	        base                                        last
-//	---------|=============|============================|
-//	dropped    applied       not applied: always held
+//	       oldest       base                                        last
+//	---------|-----------|=============|============================|
+//	dropped    retained    applied       not applied: always held
 //
 // Entries are added when they are handed to the log writer, before they are durable. Until they are, Raft reads them
 // from its own unstable log, which takes precedence over the window.
 //
 // Invariant: entries[i].Index == base + 1 + i.
+//
+// Invariant: retained is empty, or ends at base.
 type window struct {
 	initialHard *raftpb.HardState
 	initialConf *raftpb.ConfState
@@ -32,7 +34,8 @@ type window struct {
 	baseTerm uint64
 	entries  []*raftpb.Entry
 	bytes    int
-	// common is an index up to which all members had the log, when the leader last looked.
+	retained retained.Log
+	// common is an index up to which no member needed the log, when the leader last looked; see [Retention].
 	common uint64
 
 	// takeSnapshot is called when Raft wants to send a snapshot.
@@ -47,47 +50,64 @@ func (w *window) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 }
 
 // FirstIndex implements raft.Storage.
-func (w *window) FirstIndex() (uint64, error) { return w.base + 1, nil }
+func (w *window) FirstIndex() (uint64, error) { return w.oldest() + 1, nil }
+
+// oldest returns the index of the entry before the first one that is retained or in memory.
+func (w *window) oldest() uint64 {
+	if w.retained.Empty() {
+		return w.base
+	}
+	return w.retained.Base()
+}
 
 // LastIndex implements raft.Storage.
 func (w *window) LastIndex() (uint64, error) { return w.last(), nil }
 
 func (w *window) last() uint64 { return w.base + uint64(len(w.entries)) }
 
-// Term implements raft.Storage from the entries in memory. The term of the entry just before them is kept too, since
-// Raft needs it to match the first one.
+// Term implements raft.Storage. The term of the entry just before the first one is kept too, since Raft needs it to
+// match that one.
 func (w *window) Term(i uint64) (uint64, error) {
 	switch {
 	case i == w.base:
 		return w.baseTerm, nil
-	case i < w.base:
+	case i < w.oldest():
 		return 0, raft.ErrCompacted
+	case i < w.base:
+		return w.retained.Term(i), nil
 	case i > w.last():
 		return 0, raft.ErrUnavailable
 	}
 	return w.entries[i-w.base-1].GetTerm(), nil
 }
 
-// Entries implements raft.Storage. It returns the entries in [lo, hi) from memory, limited to maxSize bytes but at
+// Entries implements raft.Storage. It returns a prefix of the entries in [lo, hi), limited to maxSize bytes but at
 // least one. ErrCompacted makes Raft send a snapshot instead.
+//
+// For retained entries that are not loaded it returns none, which Raft's interface does not foresee. Raft reads applied
+// entries only for an append to a follower, and then sends an empty one or none, as when it has nothing new.
 func (w *window) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if lo <= w.base {
+	var entries []*raftpb.Entry
+	switch {
+	case lo <= w.oldest():
 		return nil, raft.ErrCompacted
-	}
-	if hi > w.last()+1 {
+	case hi > w.last()+1:
 		return nil, raft.ErrUnavailable
+	case lo <= w.base:
+		entries = w.retained.Loaded(lo)
+	default:
+		entries = w.entries[lo-w.base-1:]
 	}
-	from, to := lo-w.base-1, hi-w.base-1
-	size := uint64(0)
-	for n := from; n < to; n++ {
-		size += uint64(len(w.entries[n].GetData()) + entryFramingBytes)
-		if size > maxSize && n > from {
-			to = n
+	count, size := min(hi-lo, uint64(len(entries))), uint64(0)
+	for n := range count {
+		size += uint64(len(entries[n].GetData()) + entryFramingBytes)
+		if size > maxSize && n > 0 {
+			count = n
 			break
 		}
 	}
 	// The capacity is cut, so that an append by the caller cannot overwrite later entries.
-	return w.entries[from:to:to], nil
+	return entries[:count:count], nil
 }
 
 // entryFramingBytes is about the size of an encoded entry without its data, as Raft's own limits count it.
@@ -125,23 +145,63 @@ func (w *window) truncate(index uint64) {
 	w.entries = w.entries[:keep:keep]
 }
 
-// trim drops the oldest entries of the in-memory log, up to index limit at most, once it holds more than budget bytes.
-// It goes below the budget by 1/trimFraction, so that it runs less often: it copies what stays to new memory, because
-// Raft's messages may still refer to the old slice.
-func (w *window) trim(limit uint64, budget int) {
+// surplus returns the index up to which entries should leave the memory, limit at most, and their size. There are none
+// while the window holds at most budget bytes. It goes below the budget by 1/trimFraction, so that drop runs less
+// often.
+func (w *window) surplus(limit uint64, budget int) (last uint64, bytes int) {
+	last = w.base
 	if w.bytes <= budget {
+		return last, 0
+	}
+	for last < min(limit, w.last()) && w.bytes-bytes > budget-budget/trimFraction {
+		bytes += len(w.entries[last-w.base].GetData()) + entryOverheadBytes
+		last++
+	}
+	return last, bytes
+}
+
+// appliedExceed reports whether the entries up to the applied index take more than limit bytes.
+func (w *window) appliedExceed(applied uint64, limit int) bool {
+	bytes := w.bytes
+	for index := w.last(); index > max(applied, w.base) && bytes > limit; index-- {
+		bytes -= len(w.entries[index-w.base-1].GetData()) + entryOverheadBytes
+	}
+	return bytes > limit
+}
+
+// drop removes the entries up to an index from memory. It copies what stays to new memory, because Raft's messages and
+// jobs may still refer to the old slice.
+func (w *window) drop(index uint64) {
+	if index <= w.base {
 		return
 	}
-	n := 0
-	for n < len(w.entries) && w.bytes > budget-budget/trimFraction && w.entries[n].GetIndex() <= limit {
-		w.bytes -= len(w.entries[n].GetData()) + entryOverheadBytes
-		n++
+	n := index - w.base
+	for _, e := range w.entries[:n] {
+		w.bytes -= len(e.GetData()) + entryOverheadBytes
 	}
-	if n == 0 {
-		return
-	}
-	w.base, w.baseTerm = w.entries[n-1].GetIndex(), w.entries[n-1].GetTerm()
+	w.base, w.baseTerm = index, w.entries[n-1].GetTerm()
 	w.entries = slices.Clone(w.entries[n:])
+}
+
+// discard is drop for entries that are not retained. The retained ones before them are then of no use either.
+func (w *window) discard(index uint64) {
+	if index > w.base {
+		w.retained.Clear()
+		w.drop(index)
+	}
+}
+
+// trim discards the surplus.
+func (w *window) trim(limit uint64, budget int) {
+	last, _ := w.surplus(limit, budget)
+	w.discard(last)
+}
+
+// bytesAfter estimates the size of the entries after an index.
+func (w *window) bytesAfter(index uint64) int64 {
+	held := int64(len(w.entries))
+	lacked := int64(w.last() - min(max(index, w.base), w.last()))
+	return w.retained.BytesAfter(index) + (int64(w.bytes)-held*entryOverheadBytes)*lacked/max(held, 1)
 }
 
 // trimCommon is trim for the entries that all members have. While a member is far behind, they are few, and it drops
@@ -160,4 +220,5 @@ const trimFraction = 4
 func (w *window) reset(index katakv.Index, term katakv.Term) {
 	w.base, w.baseTerm = uint64(index), uint64(term)
 	w.entries, w.bytes = nil, 0
+	w.retained.Clear()
 }

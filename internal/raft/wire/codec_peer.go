@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -143,7 +144,8 @@ func (d *decoder) reply() command.Reply {
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
-//	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal...]]]]
+//	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal... [history-budget
+//	[node log-bytes seconds (uvarints) for each copy]]]]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -172,7 +174,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasRefusals := len(m.Refusals) > 0 || m.HistoryBudget > 0
+	hasEstimates := slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Node != 0 })
+	hasBudget := m.HistoryBudget > 0 || hasEstimates
+	hasRefusals := len(m.Refusals) > 0 || hasBudget
 	hasUsages := len(m.Usages) > 0 || hasRefusals
 	hasReserve := m.DiskReserve.Bytes > 0 || hasUsages
 	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
@@ -194,8 +198,13 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 			dst = appendText(dst, refusal)
 		}
 	}
-	if m.HistoryBudget > 0 {
+	if hasBudget {
 		dst = binary.AppendUvarint(dst, uint64(m.HistoryBudget))
+	}
+	if hasEstimates {
+		for _, c := range m.Measured.Copies {
+			dst = appendUvarints(dst, uint64(c.Node), c.LogBytes, c.Seconds)
+		}
 	}
 	return dst
 }
@@ -255,6 +264,12 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.HistoryBudget = int64(min(d.uvarint(), math.MaxInt64))
+	}
+	if d.more() {
+		for i := range m.Measured.Copies {
+			c := &m.Measured.Copies[i]
+			c.Node, c.LogBytes, c.Seconds = katakv.NodeID(d.uvarint()), d.uvarint(), d.uvarint()
+		}
 	}
 	return m
 }

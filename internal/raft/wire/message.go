@@ -224,7 +224,7 @@ type Usage struct {
 	HalfBytes, HalfLoad katakv.Slot
 }
 
-// Copy is the progress of a learner.
+// Copy is the progress of a learner, or of a voter that is catching up.
 type Copy struct {
 	Shard katakv.ShardID
 	// Sent and Left are how many bytes of the snapshot were sent and remain; Left is an estimate. Both are 0 when the
@@ -232,6 +232,14 @@ type Copy struct {
 	Sent, Left uint64
 	// Behind is how many log entries it lacks.
 	Behind uint64
+
+	// The other fields need feature level 15.
+
+	Node katakv.NodeID
+	// LogBytes is about the size of the entries that it lacks, or will lack after the snapshot.
+	LogBytes uint64
+	// Seconds is the estimated time until it has caught up; zero: unknown.
+	Seconds uint64
 }
 
 // Leading says that the sender leads a shard in a term.

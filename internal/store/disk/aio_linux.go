@@ -87,5 +87,6 @@ func (q *aioQueue) completed(events []event) (int, syscall.Errno) {
 	}
 }
 
-// dropCachedPages advises the kernel to remove the clean pages of a file from the page cache.
+// dropCachedPages advises the kernel to remove the clean pages of a file from the page cache. Linux also starts to
+// write the dirty ones.
 func dropCachedPages(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) }

@@ -15,3 +15,9 @@ func CreateUnnamed(dir string) (*os.File, error) {
 	}
 	return file, nil
 }
+
+// Evictable is a temporary file that is written in bulk, and read at most once.
+type Evictable struct{ *os.File }
+
+// Evict starts to write the file's dirty pages, and drops its clean ones from the page cache. It is only a hint.
+func (f Evictable) Evict() { dropCachedPages(f.Fd()) }

@@ -61,6 +61,7 @@ type Node struct {
 	grants      map[katakv.NodeID]replica.Grant
 	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
 	readLeases  *readLeases
+	retention   *retentionDisk
 	passing     bool // a pass is scheduled
 	observeSoon bool // the witness inspects the replicas after the next pass
 
@@ -196,10 +197,11 @@ func (n *Node) recover() error {
 		return err
 	}
 	leases := n.savedMap.Settings.Leases()
-	n.readLeases = newReadLeases(n)
+	n.readLeases, n.retention = newReadLeases(n), &retentionDisk{node: n}
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitClocks: true,
 		Leases: leases, OldGrantsUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
+		Retention:        n.retention,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.longestGrant = max(n.longestGrant, liveness.LongestFirm(leases))

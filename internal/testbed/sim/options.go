@@ -20,10 +20,13 @@ type Options struct {
 	Timeout time.Duration
 	// WindowBytes is each core's memory for log entries. Small values cause snapshots.
 	WindowBytes int
+	// RetainedBytes is each node's disk space for older log entries that a member lacks; zero: there is none.
+	RetainedBytes int64
 	// SegmentBytes is the size of log segments. Small values make the log move records often.
 	SegmentBytes int64
-	// ChunkBytes is the size of snapshot chunks.
-	ChunkBytes int
+	// ChunkBytes is the size of snapshot chunks, and ChunkInterval the time to read and send one.
+	ChunkBytes    int
+	ChunkInterval time.Duration
 	// FlushInterval is the mean time between flushes of a node's engine.
 	FlushInterval time.Duration
 	// RequestRetention is how long a shard remembers request ids; zero means the default, which is longer than a run.
@@ -80,6 +83,7 @@ func (o *Options) setDefaults() {
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, 64<<10)
 	o.ChunkBytes = cmp.Or(o.ChunkBytes, 2<<10)
+	o.ChunkInterval = cmp.Or(o.ChunkInterval, 200*time.Microsecond)
 	o.FlushInterval = cmp.Or(o.FlushInterval, time.Second)
 	o.Network.setDefaults()
 	o.Disk.setDefaults()

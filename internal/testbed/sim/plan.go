@@ -81,6 +81,8 @@ func Draw(seed uint64) Plan {
 	if rng := newRand(seed, "nearly full disks"); chance(rng, nearlyFullShare) {
 		p.Faults = append(p.Faults, drawFaults(rng, diskSpaceFaults, 1, slowestFactor)...)
 	}
+	// With little space, members that were away still need snapshots.
+	p.Options.RetainedBytes = pick[int64](newRand(seed, "retained entries"), 0, 16<<10, 16<<10, 128<<10, 8<<20)
 	p.Options.History = chance(newRand(seed, "history of changes"), historyShare)
 	if rng := newRand(seed, "idle shards"); chance(rng, idleShare) {
 		p.makeIdle(rng)
@@ -398,6 +400,9 @@ func (p Plan) String() string {
 		o.FlushInterval.Round(time.Millisecond), o.Timeout.Round(time.Millisecond),
 		p.Workload.Clients, p.Workload.Readers, 100*p.Workload.Levels, strings.Join(faults, " "), p.Safety)
 	s += "; strong reads by " + string(cmp.Or(o.StrongReads, placement.StrongReadsLease))
+	if o.RetainedBytes > 0 {
+		s += fmt.Sprintf("; retains %d", o.RetainedBytes)
+	}
 	if o.Loads != nil {
 		s += fmt.Sprintf("; loads %v", o.Loads)
 	}

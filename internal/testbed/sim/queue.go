@@ -32,6 +32,7 @@ const (
 	kindHistory
 	kindMeasure
 	kindTask
+	kindRetain
 )
 
 // event is a function that runs at a simulated time. Events of the same time run in the order in which they were

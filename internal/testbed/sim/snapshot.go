@@ -15,8 +15,6 @@ const (
 	// snapshotPatience is how long a sender waits for the acknowledgement after the last chunk, and a receiver for the
 	// next chunk. It is far shorter than in a real node, so that lost streams are repeated within a run.
 	snapshotPatience = 3 * time.Second
-	// chunkInterval is the time to read and send a chunk.
-	chunkInterval = 200 * time.Microsecond
 	// maxIncoming bounds the snapshots that a node receives at a time, as in a real node.
 	maxIncoming = 8
 )
@@ -41,7 +39,7 @@ func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	n.cluster.logf("%v sends a snapshot of %v at %d to %v",
 		n.id, s.Shard, s.Message.GetSnapshot().GetMetadata().GetIndex(), s.To)
 	n.after(0, kindStream, func() { n.sendChunks(s.To, chunks) })
-	transfer := time.Duration(len(chunks)) * chunkInterval
+	transfer := time.Duration(len(chunks)) * n.cluster.opts.ChunkInterval
 	n.cluster.longestTransfer = max(n.cluster.longestTransfer, transfer)
 	n.after(transfer+snapshotPatience, kindStream, func() { n.snapshotEnds(stream, false) })
 }
@@ -70,7 +68,7 @@ func (n *Node) sendChunks(to katakv.NodeID, chunks []*wire.SnapshotChunk) {
 	}
 	n.cluster.network.send(n.id, to, chunks[0])
 	if len(chunks) > 1 {
-		n.after(chunkInterval, kindStream, func() { n.sendChunks(to, chunks[1:]) })
+		n.after(n.cluster.opts.ChunkInterval, kindStream, func() { n.sendChunks(to, chunks[1:]) })
 	}
 }
 

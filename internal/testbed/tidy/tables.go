@@ -165,11 +165,13 @@ var Packages = map[string]Rule{
 	"internal/store/search/definitions": {Pure: true},
 	"internal/store/search/gather":      {Pure: true},
 
-	"internal/raft/core":      {Pure: true},
-	"internal/raft/liveness":  {Pure: true},
-	"internal/raft/replica":   {Pure: true},
-	"internal/raft/transport": {Goroutines: true},
-	"internal/raft/wire":      {Pure: true},
+	"internal/raft/core":                  {Pure: true},
+	"internal/raft/liveness":              {Pure: true},
+	"internal/raft/replica":               {Pure: true},
+	"internal/raft/retained":              {Pure: true},
+	"internal/raft/retained/retainedtest": {Pure: true},
+	"internal/raft/transport":             {Goroutines: true},
+	"internal/raft/wire":                  {Pure: true},
 
 	"internal/ops/archive":           {Goroutines: true},
 	"internal/ops/archive/archiver":  {Goroutines: true},
@@ -326,7 +328,7 @@ var Owners = []Owner{
 	{raftPath, []string{"internal/raft/replica"}},
 	{raftPath + "/raftpb", []string{
 		"internal/store/kv/inventory", "internal/store/kv/layout",
-		"internal/store/kv/kvtest", "internal/store/raftlog", "internal/raft/wire",
+		"internal/store/kv/kvtest", "internal/store/raftlog", "internal/raft/wire", "internal/raft/retained",
 		"internal/store/kv", "internal/raft/replica", "internal/raft/core", "internal/node", "internal/testbed/sim",
 	}},
 	// Raft's messages are protobuf messages whose scalars are pointers, which need the helpers of protobuf.

@@ -9,16 +9,18 @@ let most = 0; // largest number of moves since they began
 
 // direction returns where a move comes from and goes to.
 function direction(s) {
-  const to = s.replicas.filter((r) => r.learner).map((r) => node(r.node));
+  const to = s.move ? s.replicas.filter((r) => r.learner).map((r) => node(r.node)) : [s.copy.node].filter(Boolean).map(node);
   const from = s.replicas.filter((r) => r.leaving).map((r) => node(r.node));
   return [from.length > 0 ? `from ${from}` : '', to.length > 0 ? `to ${to}` : ''].filter(Boolean).join(' ');
 }
 
-// stage returns the progress of a move.
+// stage returns the progress of a move, or of a replica that is catching up.
 function stage(s) {
-  const { sentBytes = 0, leftBytes = 0 } = s.copy ?? {};
+  const { sentBytes = 0, leftBytes = 0, remainingSeconds = 0 } = s.copy ?? {};
   const all = sentBytes + leftBytes;
-  return all > 0 ? `${s.move} ${Math.floor((100 * sentBytes) / all)} %` : s.move;
+  const percent = all > 0 ? ` ${Math.floor((100 * sentBytes) / all)} %` : '';
+  const remaining = remainingSeconds > 0 ? `, about ${duration(remainingSeconds * 1e3)} left` : '';
+  return `${s.move ?? 'catching up'}${percent}${remaining}`;
 }
 
 function moveRow(s) {
@@ -37,7 +39,7 @@ export function showMoves(view) {
   byID('progress').value = most === 0 ? 1 : (most - open) / most;
   byID('progress').classList.toggle('idle', most === 0);
   showSettings(view);
-  byID('moves').replaceChildren(...view.shards.filter((s) => s.move).map(moveRow));
+  byID('moves').replaceChildren(...view.shards.filter((s) => s.move || s.copy).map(moveRow));
   const hold = byID('hold');
   hold.disabled = false;
   say(hold, held ? 'Resume moves…' : 'Pause moves…');
