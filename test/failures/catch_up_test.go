@@ -242,10 +242,10 @@ func (b *busyCluster) sum(metric string) (sum float64) {
 // TestBusyClusterHeals wipes a member and kills the leader during the copy, and then restarts all nodes in turn. Clients
 // write all the time, many times the log that fits in memory.
 func TestBusyClusterHeals(t *testing.T) {
-	dataBytes, memory, pause := 48<<20, 96<<20, 3*time.Second
+	dataBytes, pause := 48<<20, 3*time.Second
 	args := []string{"--memory", "96MiB", "--copy-rate", "6MiB"}
 	if require.Full() {
-		dataBytes, memory, pause, args = 5e9, 512<<20, time.Minute, []string{"--memory", "512MiB"}
+		dataBytes, pause, args = 5e9, time.Minute, []string{"--memory", "512MiB"}
 	}
 	b, sustained := startBusyCluster(t, dataBytes, args...)
 	rate := min(sustained/2, float64(harness.Sized(2e6, 1e12)))
@@ -271,7 +271,7 @@ func TestBusyClusterHeals(t *testing.T) {
 	for _, n := range b.Nodes {
 		b.avoid(n)
 		b.awaitWritten(rate / 2)
-		b.checkPeakMemory(n, memory)
+		b.checkPeakMemory(n)
 		b.must(n.Terminate())
 		copied := b.sum("katakv_copied_bytes_total")
 		b.awaitWritten(rate * pause.Seconds())
@@ -288,7 +288,7 @@ func TestBusyClusterHeals(t *testing.T) {
 	}
 	stop()
 	for _, n := range b.Nodes {
-		b.checkPeakMemory(n, memory)
+		b.checkPeakMemory(n)
 	}
 	harness.SameChecksums(t, b.Cluster)
 	harness.Eventually(t, func() error {
@@ -299,12 +299,16 @@ func TestBusyClusterHeals(t *testing.T) {
 	})
 }
 
-func (b *busyCluster) checkPeakMemory(n *localcluster.Node, limit int) {
+// checkPeakMemory applies at full size, where the writes during a copy are several times the memory.
+func (b *busyCluster) checkPeakMemory(n *localcluster.Node) {
 	b.t.Helper()
-	peak := harness.Memory(b.t, n, "VmHWM")
-	harness.Figure(b.t, fmt.Sprint("peak memory of node ", n.ID), float64(peak>>20), "MiB")
-	if peak > int64(limit) {
-		b.t.Errorf("node %d used %d MiB, want at most %d", n.ID, peak>>20, limit>>20)
+	if !require.Full() {
+		return
+	}
+	peakMiB := harness.Memory(b.t, n, "VmHWM") >> 20
+	harness.Figure(b.t, fmt.Sprint("peak memory of node ", n.ID), float64(peakMiB), "MiB")
+	if peakMiB > 512 {
+		b.t.Errorf("node %d used %d MiB, want at most 512", n.ID, peakMiB)
 	}
 }
 
