@@ -63,11 +63,19 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		n.execute(ctx, batch)
 		return
 	}
+	audience := n.runClientBatch(ctx, batch)
+	if len(audience) > 0 {
+		n.PubSub.AwaitDelivery(ctx, audience)
+	}
+}
+
+// runClientBatch is [Node.Run] without the wait for the messages of scripts, whose audience it returns.
+func (n *Node) runClientBatch(ctx context.Context, batch router.Batch) channels.Audience {
 	begun := clock.Monotonic()
 	scripted, reading, err := n.prepareScripts(ctx, &batch)
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
-		return
+		return nil
 	}
 	// A semaphore limits the read-only scripts that run at a time, because each may take much memory.
 	if reading {
@@ -80,22 +88,23 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 		n.dispatch(ctx, batch)
 	}
 	// Publish the scripts' messages, update the script cache, and record databases that are full.
-	n.afterReplies(batch.Calls, scripted)
-	if batch.Waits() {
-		return // the wait of a blocking command does not count as latency
+	audience := n.afterReplies(batch.Calls, scripted)
+	if !batch.Waits() { // the wait of a blocking command does not count as latency
+		n.traffic.record(batch.Mode, batch.Calls, clock.Monotonic()-begun)
 	}
-	n.traffic.record(batch.Mode, batch.Calls, clock.Monotonic()-begun)
+	return audience
 }
 
 // afterReplies applies the node-local side effects of a client's answered calls: it publishes scripts' messages,
 // updates the script cache, and records databases that have rejected writes as full. scripted is set if the calls have
-// scripts.
-func (n *Node) afterReplies(calls []router.Call, scripted bool) {
+// scripts. The replies must wait for the delivery of the messages to audience.
+func (n *Node) afterReplies(calls []router.Call, scripted bool) (audience channels.Audience) {
 	if scripted {
-		n.publishScripts(calls)
+		audience = n.publishScripts(calls)
 	}
 	n.scripts.Observe(calls)
 	n.fullDatabases.record(calls)
+	return audience
 }
 
 // IsReadOnlyScript reports whether op is a script or function that declares no-writes. It may wait for the source.
@@ -260,7 +269,7 @@ func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts()
 // publishScripts sends the pub/sub messages of scripts that have called PUBLISH. The messages come back in the scripts'
 // replies, so that they are sent only once the scripts have taken effect. It also moves the lists of keys that the
 // scripts have read, and their ACL denials, from the replies to the calls.
-func (n *Node) publishScripts(calls []router.Call) {
+func (n *Node) publishScripts(calls []router.Call) (audience channels.Audience) {
 	for i := range calls {
 		if kind := calls[i].Reply.Kind; kind != command.ReplyPublishing && kind != command.ReplyArray {
 			continue
@@ -269,10 +278,13 @@ func (n *Node) publishScripts(calls []router.Call) {
 		calls[i].ScriptDenials = scripting.DenialsOf(&calls[i].Reply)
 		if !calls[i].KeepsMessages {
 			calls[i].Reply.TakePublished(func(channel, data []byte, sharded bool) {
-				n.PubSub.Publish(channels.ChannelKind(sharded), channel, data)
+				kind := channels.ChannelKind(sharded)
+				n.PubSub.Channels().Counts().Remote(kind, channel, &audience)
+				n.PubSub.Publish(kind, channel, data)
 			})
 		}
 	}
+	return audience
 }
 
 // LeadsMeta reports whether this node leads the meta shard.

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/blocking"
+	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -136,11 +137,25 @@ func (s *submission) runRest(stage router.Batch) {
 // deliver applies the side effects of the replies, records the latency, and calls done, which sends the replies. The
 // deferred calls make sure that the client is answered even after a panic.
 func (s *submission) deliver(now time.Duration) {
-	defer s.done()
-	defer s.release()
+	var audience channels.Audience
+	defer func() { s.end(audience) }()
 	defer panics.Recover("pipeline", s.fail)
-	s.node.afterReplies(s.stage.Calls, s.scripted)
+	audience = s.node.afterReplies(s.stage.Calls, s.scripted)
 	s.node.traffic.record(s.stage.Mode, s.stage.Calls, now-s.begun)
+}
+
+// end releases s, and calls done once the messages of its scripts have reached their audience. It does not block.
+func (s *submission) end(audience channels.Audience) {
+	ctx, broker, done := s.ctx, s.node.PubSub, s.done
+	s.release()
+	if len(audience) == 0 {
+		done()
+		return
+	}
+	go func() {
+		broker.AwaitDelivery(ctx, audience)
+		done()
+	}()
 }
 
 func (s *submission) release() {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,5 +102,62 @@ func TestUnlockScriptNotifiesShardChannel(t *testing.T) {
 	}
 	for _, w := range waiters {
 		wantPushed(t, w, "[smessage "+channel+" 0]")
+	}
+}
+
+// TestPooledPublisherKeepsItsOrder awaits each reply, and sends the next message through another node.
+func TestPooledPublisherKeepsItsOrder(t *testing.T) {
+	t.Parallel()
+	c := harness.Borrow(t)
+	dialAll := func() (conns []*client.Conn) {
+		for _, n := range c.Nodes {
+			conns = append(conns, dialPatiently(t, n))
+		}
+		return conns
+	}
+	pool := dialAll()
+	// Only the last message of a burst is likely to be overtaken, since it waits behind the others.
+	const rounds, burst = 30, 100
+	const script = "for i = ARGV[1], ARGV[2] do redis.call('publish', 'ordered', i) end"
+	ways := []func(first, last int) (commands [][]any){
+		func(first, last int) (commands [][]any) {
+			for i := first; i <= last; i++ {
+				commands = append(commands, []any{"PUBLISH", "ordered", i})
+			}
+			return commands
+		},
+		func(first, last int) [][]any { return [][]any{{"EVAL", script, 1, "ordered", first, last}} },
+		func(first, last int) [][]any { return [][]any{{"EVAL", script, 3, "a", "b", "c", first, last}} },
+		func(first, last int) [][]any {
+			return [][]any{{"MULTI"}, {"EVAL", script, 0, first, last - 1}, {"PUBLISH", "ordered", last}, {"EXEC"}}
+		},
+	}
+	const messages = rounds * (burst + 1)
+	for way, commandsFor := range ways {
+		subscribers := dialAll()
+		for _, s := range subscribers {
+			harness.Do(t, s, "SUBSCRIBE", "ordered")
+		}
+		for round := range rounds {
+			first := round * (burst + 1)
+			if _, err := exchange(t.Context(), pool[round%len(pool)], commandsFor(first, first+burst-1)...); err != nil {
+				t.Fatal(err)
+			}
+			harness.Do(t, pool[(round+1)%len(pool)], "PUBLISH", "ordered", first+burst)
+		}
+		for node, s := range subscribers {
+			// The client receives one value for each command, and the messages precede the replies.
+			pushed, err := exchange(t.Context(), s, slices.Repeat([][]any{{"PING"}}, messages)...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := range pushed {
+				if got, want := plainText(pushed[i]), fmt.Sprintf("[message ordered %d]", i); got != want {
+					t.Errorf("way %d, node %d: got %s, want %s", way, node+1, got, want)
+					break
+				}
+			}
+			_ = s.Close()
+		}
 	}
 }

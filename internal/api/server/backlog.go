@@ -77,6 +77,9 @@ func (c *conn) deliver(replies []byte) error {
 	if c.withheld != nil {
 		replies, c.withheld = append(c.withheld, replies...), nil
 	}
+	if len(replies) > 0 { // with CLIENT REPLY OFF, a publisher does not wait
+		c.push.AwaitDelivery()
+	}
 	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {
 		return c.push.Reply(replies)

@@ -72,6 +72,8 @@ func (b *fakeBackend) Publish(kind channels.Kind, channel, data []byte) int {
 	return b.hub.Publish(kind, string(channel), data)
 }
 
+func (*fakeBackend) AwaitDelivery(context.Context, channels.Audience) {}
+
 func (b *fakeBackend) Subscriptions(_ context.Context, kind channels.Kind, pattern []byte, _ [][]byte) map[string]int {
 	return b.hub.Names(kind, pattern)
 }

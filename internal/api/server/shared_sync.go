@@ -186,7 +186,7 @@ func (c *conn) publishMessage(channel, data []byte, sharded bool) {
 		s.messageBytes += len(channel) + len(data)
 		return
 	}
-	c.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
+	c.push.PublishMessage(channels.ChannelKind(sharded), channel, data)
 }
 
 // endSharedSync waits for the shared sync, if there is one. It must precede all output. If it fails, the provisional

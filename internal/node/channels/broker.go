@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -12,11 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// A publication is sent to every other node at most once, without acknowledgement. It is lost where a connection is
-// broken or its queue is full. So a subscriber gets what is published after its subscription, through any node.
-
-// subscriptionsTimeout is how long Subscriptions waits for other nodes. Those that do not answer in time are left out.
-const subscriptionsTimeout = time.Second
+// A publication is sent to every other node at most once. It is lost where a connection is broken or its queue is full.
+// So a subscriber gets what is published after its subscription, through any node.
 
 // Host is the local node.
 type Host interface {
@@ -33,7 +29,13 @@ type Broker struct {
 	Exchange *Exchange
 
 	lastQuery atomic.Uint64
-	queries   sync.Map // by id, the chan *wire.Subscriptions of each call of Subscriptions that waits
+	queries   sync.Map // by id, the chan answer of each query that waits
+}
+
+// answer is a node's response to a query.
+type answer struct {
+	from katakv.NodeID
+	*wire.Subscriptions
 }
 
 // NewBroker returns a broker without subscriptions. boot counts the node's starts.
@@ -66,9 +68,9 @@ func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
 		}
 	case *wire.Subscriptions:
 		waiting, _ := b.queries.Load(m.ID)
-		answers, _ := waiting.(chan *wire.Subscriptions)
+		answers, _ := waiting.(chan answer)
 		select {
-		case answers <- m:
+		case answers <- answer{from, m}:
 		default: // the query has ended
 		}
 	case *wire.SubscriberCounts, *wire.SubscriberCountsAck:
@@ -107,26 +109,42 @@ func (b *Broker) subscriptions(kind Kind, pattern []byte, names [][]byte) map[st
 
 // Subscriptions answers PUBSUB for the whole cluster. It returns the number of subscribers of each of names or, if
 // there are none, of each subscribed name that matches pattern. It queries all other nodes, and leaves out those that
-// do not answer within subscriptionsTimeout.
+// do not answer within ackTimeout.
 func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, names [][]byte) map[string]int {
-	answers := make(chan *wire.Subscriptions, katakv.MaxNodes)
-	id := b.lastQuery.Add(1)
-	b.queries.Store(id, answers)
-	defer b.queries.Delete(id)
-	query := &wire.SubscriptionsRequest{ID: id, Kind: byte(kind), Pattern: pattern, Names: names}
-	missing := b.host.Broadcast(feature.PubSub, query)
-	all, late := b.subscriptions(kind, pattern, names), clock.After(subscriptionsTimeout)
-	for ; missing > 0; missing-- {
+	query := &wire.SubscriptionsRequest{Kind: byte(kind), Pattern: pattern, Names: names}
+	answers := b.openQuery(query, katakv.MaxNodes)
+	defer b.queries.Delete(query.ID)
+	asked := b.host.Broadcast(feature.PubSub, query)
+	all := b.subscriptions(kind, pattern, names)
+	collect(ctx, answers, asked, func(a answer) {
+		for i, name := range a.Names {
+			all[string(name)] += int(a.Counts[i])
+		}
+	})
+	return all
+}
+
+// openQuery gives a query its id, and returns the channel for the answers of so many nodes. The caller must delete the
+// id from b.queries.
+func (b *Broker) openQuery(query *wire.SubscriptionsRequest, nodes int) <-chan answer {
+	answers := make(chan answer, nodes)
+	query.ID = b.lastQuery.Add(1)
+	b.queries.Store(query.ID, answers)
+	return answers
+}
+
+// collect passes the answers of so many nodes to take. It gives up after ackTimeout, or when ctx ends.
+func collect(ctx context.Context, answers <-chan answer, nodes int, take func(answer)) {
+	timeout := clock.NewTimer(ackTimeout)
+	defer timeout.Stop()
+	for range nodes {
 		select {
-		case answer := <-answers:
-			for i, name := range answer.Names {
-				all[string(name)] += int(answer.Counts[i])
-			}
-		case <-late:
-			return all
+		case a := <-answers:
+			take(a)
+		case <-timeout.C:
+			return
 		case <-ctx.Done():
-			return all
+			return
 		}
 	}
-	return all
 }

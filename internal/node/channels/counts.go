@@ -84,40 +84,54 @@ type Counts struct {
 
 // CountSubscribers implements [command.SubscriberCounter].
 func (c *Counts) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
-	return c.count(channel, sharded, budget, true)
+	return c.count(channel, sharded, budget, nil)
 }
 
-// Remote returns how many subscribers on other nodes get the messages of a channel.
-func (c *Counts) Remote(kind Kind, channel []byte) int {
-	return c.count(channel, kind == ShardChannel, &command.MatchBudget{}, false)
+// Remote returns how many subscribers on other nodes get the messages of a channel, and adds those nodes to audience.
+func (c *Counts) Remote(kind Kind, channel []byte, audience *Audience) int {
+	return c.count(channel, kind == ShardChannel, &command.MatchBudget{}, audience)
 }
 
-// count returns how many subscribers in the cluster get a message on a channel, for the reply of PUBLISH. It includes
-// matching patterns, except for a shard channel, and this node's subscribers only with withLocal. budget limits the
-// pattern matching. If it runs out, the result is at least 1, so that it never wrongly says that there is no
-// subscriber.
-func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget, withLocal bool) int {
-	hash, n, least := channelHash(channel, sharded), 0, 0
+// count returns how many subscribers in the cluster get a message on a channel, for the reply of PUBLISH. Unless others
+// is nil, it leaves this node out, and adds the nodes that may have subscribers to others. budget limits the pattern
+// matching. If it runs out, the result is at least 1, so that it never wrongly says that there is no subscriber.
+func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget, others *Audience) int {
+	hash, total, least := channelHash(channel, sharded), 0, 0
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for node, t := range c.tables {
-		if node == thisNode && !withLocal {
+		if node == thisNode && others != nil {
 			continue
 		}
-		if n += t.channels[hash]; sharded {
-			continue
+		n, exact := t.channels[hash], true
+		if !sharded {
+			var matching int
+			matching, exact = t.matching(channel, budget)
+			n += matching
 		}
-		for pattern, subscribers := range t.patterns {
-			if !budget.Spend(len(pattern), len(channel)) {
-				least = 1 // one of the remaining patterns may match
-				break
-			}
-			if syntax.Matches([]byte(pattern), channel) {
-				n += subscribers
-			}
+		if !exact {
+			least = 1 // one of the remaining patterns may match
+		}
+		mayHaveSubscribers := n > 0 || !exact
+		if mayHaveSubscribers && others != nil {
+			others.add(node)
+		}
+		total += n
+	}
+	return max(total, least)
+}
+
+// matching counts the subscribers of the patterns that match a channel. exact is false if budget has run out.
+func (t *table) matching(channel []byte, budget *command.MatchBudget) (n int, exact bool) {
+	for pattern, subscribers := range t.patterns {
+		if !budget.Spend(len(pattern), len(channel)) {
+			return n, false
+		}
+		if syntax.Matches([]byte(pattern), channel) {
+			n += subscribers
 		}
 	}
-	return max(n, least)
+	return n, true
 }
 
 // set changes a table that readers may see.

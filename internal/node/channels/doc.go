@@ -4,6 +4,7 @@
 //	n := hub.Publish(channels.Channel, "news", []byte("hello"))
 //
 // Messages are not stored: a later subscriber does not get them. A [Broker] also sends them to the other nodes.
+// A message that is published after [Broker.AwaitDelivery], through any node, follows those that were published before.
 //
 // PUBLISH returns the number of subscribers in the cluster, and a script cannot wait for other nodes to tell it. So
 // each node has the [Counts] of all nodes, which their [Exchange]s keep up to date.

@@ -2,6 +2,7 @@ package channels
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	// ackTimeout is how long a peer may take to acknowledge an update, and so the most that it can delay a SUBSCRIBE.
+	// ackTimeout is how long a peer may take to answer, and so the most that it can delay SUBSCRIBE, PUBLISH or PUBSUB.
 	// It is below the read timeouts of common clients.
 	ackTimeout = time.Second
 	// tickInterval is how often the exchange checks for timeouts and for changed peers.
@@ -38,6 +39,8 @@ type Exchange struct {
 	inbox   chan envelope
 	wake    chan struct{}
 	stopped chan struct{}
+	// late has the id of a peer from a timeout until its next acknowledgment. Clients do not wait for a late peer.
+	late sync.Map
 
 	// The other fields belong to the goroutine of Run.
 	local *table
@@ -80,8 +83,6 @@ type outbound struct {
 	age      time.Duration
 	// sent and acknowledged are versions of the local table.
 	sent, acknowledged uint64
-	// late is set from a timeout until the next acknowledgment. Clients do not wait for a late peer.
-	late bool
 }
 
 // NewExchange returns the exchange that replicates pub/sub subscriber counts between this node and its peers. It
@@ -131,16 +132,35 @@ func (x *Exchange) Run(stop <-chan struct{}, gate *doze.Gate) {
 
 // tick refreshes the list of peers, and times out updates of subscriber counts that have not been acknowledged within
 // ackTimeout. What such a peer has received is unknown, so its state is reset and all counts are sent again. It is also
-// marked as late, so that SUBSCRIBE does not wait for it.
+// marked as late, so that clients do not wait for it.
 func (x *Exchange) tick() {
 	x.refreshPeers()
-	for _, p := range x.peers {
+	for id, p := range x.peers {
 		if p.out.inFlight == 0 {
 			continue
 		}
 		if p.out.age += tickInterval; p.out.age >= ackTimeout {
-			p.out = outbound{late: true}
+			p.out = outbound{}
+			x.markLate(id)
 		}
+	}
+}
+
+// markLate records that a peer has not answered in time. Any goroutine may call it, and isLate.
+func (x *Exchange) markLate(id katakv.NodeID) {
+	x.late.Store(id, nil)
+	x.wakeUp()
+}
+
+func (x *Exchange) isLate(id katakv.NodeID) bool {
+	_, late := x.late.Load(id)
+	return late
+}
+
+func (x *Exchange) wakeUp() {
+	select {
+	case x.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -164,6 +184,7 @@ func (x *Exchange) refreshPeers() {
 	for id := range x.peers {
 		if current[id] == nil {
 			x.hub.counts.replace(id, nil)
+			x.late.Delete(id)
 		}
 	}
 	x.peers = current
@@ -198,16 +219,18 @@ func (x *Exchange) takeChanges() {
 	x.waiting = append(x.waiting, batch{announced: b.announced, version: x.version})
 }
 
-// advance sends an update of subscriber counts to each peer that is out of date and has none in flight. It then
-// releases the SUBSCRIBE commands whose changes all peers have acknowledged, so that a later PUBLISH on any node counts
-// them. Suspected and late peers are not waited for.
+// advance sends an update of subscriber counts to each peer that is out of date or late, and has none in flight. It
+// then releases the SUBSCRIBE commands whose changes all peers have acknowledged, so that a later PUBLISH on any node
+// counts them. Suspected and late peers are not waited for.
 func (x *Exchange) advance() {
 	everywhere := x.version
 	for id, p := range x.peers {
-		if p.out.inFlight == 0 && p.out.acknowledged < x.version {
+		late := x.isLate(id)
+		due := late || p.out.acknowledged < x.version
+		if due && p.out.inFlight == 0 {
 			x.network.Send(id, x.nextUpdate(&p.out))
 		}
-		if !p.suspected && !p.out.late {
+		if !p.suspected && !late {
 			everywhere = min(everywhere, p.out.acknowledged)
 		}
 	}
@@ -258,7 +281,8 @@ func (x *Exchange) receive(from katakv.NodeID, message wire.Message) {
 		if m.Boot != x.boot || m.Sequence != p.out.inFlight {
 			return
 		}
-		p.out.inFlight, p.out.acknowledged, p.out.late = 0, p.out.sent, false
+		p.out.inFlight, p.out.acknowledged = 0, p.out.sent
+		x.late.Delete(from)
 		// The peer has acknowledged the reset, and now needs all counts.
 		if p.out.unsent == nil {
 			p.out.unsent = x.local.topics()
@@ -319,10 +343,7 @@ func (h *Hub) recordChangeLocked(kind Kind, name string, delta int) {
 		h.changes = batch{deltas: map[wire.Topic]int{}, announced: make(chan struct{})}
 	}
 	h.changes.deltas[topicOf(kind, name)] += delta
-	select {
-	case h.exchange.wake <- struct{}{}:
-	default:
-	}
+	h.exchange.wakeUp()
 }
 
 // takeChanges returns the open batch. Its channel stays in the hub for AwaitAnnounced.

@@ -20,7 +20,7 @@ type listener int
 
 func (listener) Push(*Message) bool { return true }
 
-// mesh connects the exchanges of nodes 1 to 3.
+// mesh connects the brokers of nodes 1 to 3.
 type mesh struct {
 	t        *testing.T
 	mu       sync.Mutex
@@ -31,10 +31,11 @@ type mesh struct {
 }
 
 type meshNode struct {
-	Hub
-	mesh *mesh
-	id   katakv.NodeID
-	stop func()
+	*Hub
+	broker *Broker
+	mesh   *mesh
+	id     katakv.NodeID
+	stop   func()
 }
 
 func newMesh(t *testing.T) *mesh {
@@ -51,7 +52,9 @@ func (m *mesh) restart(id katakv.NodeID) {
 	}
 	m.boots++
 	n, stop := &meshNode{mesh: m, id: id}, make(chan struct{})
-	x := NewExchange(&n.Hub, n, m.boots)
+	n.broker = NewBroker(n, m.boots)
+	n.Hub = n.broker.Channels()
+	x := n.broker.Exchange
 	n.stop = sync.OnceFunc(func() { close(stop); <-x.stopped })
 	m.t.Cleanup(n.stop)
 	m.change(func() { m.nodes[id] = n })
@@ -80,16 +83,25 @@ func (n *meshNode) Peers() (all, suspects []katakv.NodeID) {
 
 func (n *meshNode) Send(to katakv.NodeID, message wire.Message) bool {
 	m := n.mesh
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	decoded, err := wire.Decode(wire.Append(nil, message))
 	if err != nil {
 		m.t.Error(err)
 	}
-	if m.nodes[to] != nil && (m.drop == nil || !m.drop(to, message)) {
-		m.nodes[to].exchange.Receive(n.id, decoded)
+	m.mu.Lock()
+	target, dropped := m.nodes[to], m.drop != nil && m.drop(to, message)
+	m.mu.Unlock()
+	if target != nil && !dropped {
+		target.broker.Receive(n.id, decoded)
 	}
 	return true
+}
+
+func (n *meshNode) Broadcast(_ katakv.FeatureLevel, message wire.Message) int {
+	peers, _ := n.Peers()
+	for _, id := range peers {
+		n.Send(id, message)
+	}
+	return len(peers)
 }
 
 func TestRestartedNodeGetsAllCounts(t *testing.T) {

@@ -107,9 +107,23 @@ func (c *Client) PublishLater(r *control.Request, queue func(channel, data []byt
 
 // Publish is PUBLISH and SPUBLISH.
 func (c *Client) Publish(r *control.Request) {
-	backend, kind := c.port.Backend, kindOf(r.Spec)
-	remote := backend.Channels().Counts().Remote(kind, r.Args[1]) // first, since a receiver may unsubscribe at once
-	r.W.Int(int64(remote + backend.Publish(kind, r.Args[1], r.Args[2])))
+	r.W.Int(int64(c.PublishMessage(kindOf(r.Spec), r.Args[1], r.Args[2])))
+}
+
+// PublishMessage sends a message to the subscribers on all nodes, and returns their number.
+func (c *Client) PublishMessage(kind channels.Kind, channel, data []byte) int {
+	backend := c.port.Backend
+	remote := backend.Channels().Counts().Remote(kind, channel, &c.audience) // first: a receiver may unsubscribe at once
+	return remote + backend.Publish(kind, channel, data)
+}
+
+// AwaitDelivery must precede replies. It keeps the client's next message, on any connection, behind those that this
+// connection has published.
+func (c *Client) AwaitDelivery() {
+	if len(c.audience) > 0 {
+		c.port.Backend.AwaitDelivery(c.port.Context, c.audience)
+		c.audience = c.audience[:0]
+	}
 }
 
 // pubsubKind returns whether a subcommand of PUBSUB is about channels or shard channels.

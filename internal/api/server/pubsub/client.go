@@ -27,6 +27,8 @@ type Backend interface {
 	Channels() *channels.Hub
 	// Publish sends a message to the subscribers on all nodes, and returns how many this node has. It keeps the slices.
 	Publish(kind channels.Kind, channel, data []byte) int
+	// AwaitDelivery waits briefly until other nodes have passed the published messages to their subscribers.
+	AwaitDelivery(ctx context.Context, audience channels.Audience)
 	// Subscriptions returns what clients of all nodes subscribe to, and how many do: for the given names, or for all
 	// names that match the pattern.
 	Subscriptions(ctx context.Context, kind channels.Kind, pattern []byte, names [][]byte) map[string]int
@@ -62,6 +64,8 @@ type Client struct {
 	net      *socket.Conn
 	user     *access.User
 	protocol int
+	// audience has the other nodes with subscribers for what the connection has published since its last reply.
+	audience channels.Audience
 	// Each of these is nil until a command needs it. Only the connection's goroutine stores them.
 	subscriber atomic.Pointer[subscriber]
 	tracking   atomic.Pointer[tracker]
