@@ -122,6 +122,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var open, maxOpen atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
+	clients := server.NewClients(n.Activity)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
@@ -132,7 +133,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			Confirm: n.Confirmer(),
+			Confirm: n.Confirmer(), Clients: clients,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)

@@ -164,6 +164,16 @@ func (w *blockingCall) revoke() {
 	w.cancel(router.ErrUnblocked)
 }
 
+// unblock ends the wait for CLIENT UNBLOCK, and reports whether there was one. w may be nil.
+func (w *blockingCall) unblock(withError bool) bool {
+	if w == nil {
+		return false
+	}
+	w.withError.Store(withError)
+	w.cancel(router.ErrUnblocked)
+	return true
+}
+
 // blockingKeys returns the number of distinct keys for which clients of this port are blocked, for INFO.
 func (s *Server) blockingKeys() int {
 	type key struct {
@@ -199,13 +209,9 @@ func (r *request) clientUnblock() {
 		r.Fail(control.NotInteger)
 		return
 	}
-	unblocked := int64(0)
-	for _, c := range r.server.connections() {
-		if w := c.blockingCall.Load(); w != nil && int64(c.status.id) == id {
-			w.withError.Store(how == "error")
-			w.cancel(router.ErrUnblocked)
-			unblocked = 1
-		}
+	action := actionUnblock
+	if how == "error" {
+		action = actionUnblockWithError
 	}
-	r.W.Int(unblocked)
+	r.W.Int(int64(r.onClients(action, &clientFilter{IDs: clientIDs{uint64(id): true}}).Affected))
 }

@@ -130,6 +130,8 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
+	// Clients is shared by the ports of a node, and must use Activity; nil: the port has its own.
+	Clients *Clients
 	// Refusals gets the refusals at limits; it may be nil.
 	Refusals *refusals.Recorder
 	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
@@ -208,6 +210,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})
+	}
+	if c.Clients == nil {
+		c.Clients = NewClients(c.Activity)
 	}
 	return c
 }

@@ -19,6 +19,8 @@
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.
 //
+// CLIENT commands reach the connections of other ports and nodes through [Clients].
+//
 // # Guarantees
 //
 //   - Replies come in the order of the commands, one each.

@@ -70,7 +70,8 @@ func (r *request) aclDelUser() {
 		r.Error(err)
 		return
 	}
-	r.kill(&killFilter{users: names}) // connections to other nodes end with their next command
+	// Connections to other nodes end with their next command.
+	r.onClients(actionKill, &clientFilter{Users: names, Node: r.Topology.Self})
 	r.W.Int(int64(deleted))
 }
 

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 const (
@@ -70,55 +68,41 @@ func (r *request) clientInfo() {
 	r.W.Verbatim("txt", r.status.Describe(r.server.config.Now())+"\n")
 }
 
-// clientList is CLIENT LIST [TYPE type | ID id ...].
+// clientList is CLIENT LIST [NODE node] [TYPE type | ID id ...].
 func (r *request) clientList() {
-	keep, refusal := clientFilter(r.Args[2:])
-	if refusal != "" {
+	var f clientFilter
+	if refusal := f.parseList(r); refusal != "" {
 		r.Fail(refusal)
 		return
 	}
-	now := r.server.config.Now()
-	var text strings.Builder
-	for _, c := range r.server.connections() {
-		if keep(c) {
-			text.WriteString(c.status.Describe(now))
-			text.WriteByte('\n')
-		}
-	}
-	r.W.Verbatim("txt", text.String())
+	r.W.Verbatim("txt", string(r.onClients(actionList, &f).Lines))
 }
 
-// clientFilter reads the options of CLIENT LIST. If they are wrong, refusal is the error.
-func clientFilter(args [][]byte) (keep func(*conn) bool, refusal string) {
-	const usage = "syntax error"
-	if len(args) == 0 {
-		return func(*conn) bool { return true }, ""
-	}
-	if len(args) < 2 {
-		return nil, usage
-	}
-	switch strings.ToLower(string(args[0])) {
-	case "type":
-		kind := strings.ToLower(string(args[1]))
-		if len(args) > 2 {
-			return nil, usage
+// clientKill is CLIENT KILL ip:port, or CLIENT KILL filter value .... Only the first form returns an error if no client
+// matches.
+func (r *request) clientKill() {
+	args := r.Args[2:]
+	if len(args) == 1 {
+		f := clientFilter{Address: []string{string(args[0])}}
+		if r.onClients(actionKill, &f).Affected == 0 {
+			r.Fail("No such client")
+			return
 		}
-		if !slices.Contains(clientTypes, kind) {
-			return nil, "Unknown client type '" + control.Printable(args[1]) + "'"
-		}
-		return func(c *conn) bool { return c.status.kind() == kind }, ""
-	case "id":
-		ids := make(map[int64]bool)
-		for _, arg := range args[1:] {
-			id, ok := syntax.ParseInt(arg)
-			if !ok {
-				return nil, "Invalid client ID"
-			}
-			ids[id] = true
-		}
-		return func(c *conn) bool { return ids[int64(c.status.id)] }, ""
+		r.OK()
+		return
 	}
-	return nil, usage
+	f := clientFilter{SkipMe: true}
+	if len(args)%2 != 0 {
+		r.Fail("syntax error")
+		return
+	}
+	for i := 0; i < len(args); i += 2 {
+		if refusal := f.parse(r, args[i], args[i+1]); refusal != "" {
+			r.Fail(refusal)
+			return
+		}
+	}
+	r.W.Int(int64(r.onClients(actionKill, &f).Affected))
 }
 
 // acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.

@@ -47,8 +47,7 @@ type Server struct {
 
 	mu struct {
 		sync.Mutex
-		conns  map[uint64]*conn
-		lastID uint64
+		conns map[uint64]*conn
 	}
 
 	// renames is nil unless commands are renamed.
@@ -106,9 +105,10 @@ func New(config Config) *Server {
 	s.pubsub = &pubsub.Port{
 		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Refusals: config.Refusals,
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
-		CountSent: s.recorder.CountSent, Find: s.findClient,
+		CountSent: s.recorder.CountSent, Find: config.Clients.find, Locate: s.locateClient,
 		QueuedReplyBytes: queuedFlushes * smallReplyBytes(s.unread),
 	}
+	config.Clients.addPort(s)
 	return s
 }
 
@@ -229,14 +229,13 @@ func (s *Server) accept(nc net.Conn) {
 // add registers a new connection and gives it an id. It returns false if the ports of the node, which share the
 // counter, have too many connections.
 func (s *Server) add(c *conn) bool {
+	c.status.id = s.config.Clients.newID(s.config.Backend.Topology())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.config.Open.Add(1) > s.config.MaxOpen.Load() {
 		s.config.Open.Add(-1)
 		return false
 	}
-	s.mu.lastID++
-	c.status.id = s.mu.lastID
 	s.mu.conns[c.status.id] = c
 	return true
 }
@@ -258,14 +257,11 @@ func (s *Server) connections() []*conn {
 	return all
 }
 
-// findClient returns the pub/sub state of the connection with an id, or nil.
-func (s *Server) findClient(id uint64) *pubsub.Client {
+// connection returns the open connection with an id, or nil.
+func (s *Server) connection(id uint64) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.mu.conns[id]; c != nil {
-		return c.push
-	}
-	return nil
+	return s.mu.conns[id]
 }
 
 // clustered reports whether this is the cluster port.

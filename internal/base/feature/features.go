@@ -258,4 +258,7 @@ const (
 	// ValkeyScripts adds the global variable server to scripts and function libraries. An older node could neither
 	// execute such a script again in a participant, nor load such a library.
 	ValkeyScripts katakv.FeatureLevel = 15
+	// ClusterClients lets nodes list, close and unblock each other's clients, and send them the invalidations of CLIENT
+	// TRACKING REDIRECT.
+	ClusterClients katakv.FeatureLevel = 15
 )

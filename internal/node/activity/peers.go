@@ -49,6 +49,10 @@ const (
 	QueryAdmin
 	// QueryStopPhase asks for the progress of a final snapshot, from [feature.SnapshotRelay] on. See package backups.
 	QueryStopPhase
+	// QueryClients executes a CLIENT command, from [feature.ClusterClients] on. Package server defines its bodies.
+	QueryClients
+	// QueryRedirects carries invalidations, from [feature.ClusterClients] on. Package pubsub defines its bodies.
+	QueryRedirects
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so
@@ -159,7 +163,7 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 }
 
 func (h *Hub) send(to katakv.NodeID, id uint64, body []byte) bool {
-	return h.cfg.Shards.Topology().Map.FeatureLevel >= feature.ActivityQueries &&
+	return h.cfg.Send != nil && h.cfg.Shards.Topology().Map.FeatureLevel >= feature.ActivityQueries &&
 		h.cfg.Send(to, &wire.Activity{ID: id, Body: body})
 }
 
@@ -190,19 +194,24 @@ func Ask[R, Q any](ctx context.Context, h *Hub, to katakv.NodeID, q Q, timeout t
 	return nil
 }
 
+// AskAll is [Ask] for several nodes concurrently. The responses are in the order of the nodes.
+func AskAll[R, Q any](ctx context.Context, h *Hub, nodes []katakv.NodeID, q Q, timeout time.Duration) []*R {
+	responses := make([]*R, len(nodes))
+	var group sync.WaitGroup
+	for i, id := range nodes {
+		group.Go(func() { responses[i] = Ask[R](ctx, h, id, q, timeout) })
+	}
+	group.Wait()
+	return responses
+}
+
 // gather sends a query to all nodes in a scope concurrently, and executes it on this node too. It returns the
 // responses, and the nodes that are missing: the query could not be sent to them, their response was invalid, or none
 // arrived within queryTimeout or before ctx ended.
 func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*response, missing []katakv.NodeID) {
 	peers := h.peers(scope)
-	theirs := make([]*response, len(peers))
-	var group sync.WaitGroup
-	for i, id := range peers {
-		group.Go(func() { theirs[i] = Ask[response](ctx, h, id, q, queryTimeout) })
-	}
 	responses = append(responses, h.respond(ctx, 0, q))
-	group.Wait()
-	for i, r := range theirs {
+	for i, r := range AskAll[response](ctx, h, peers, q, queryTimeout) {
 		if r == nil {
 			missing = append(missing, peers[i])
 		} else {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
@@ -51,11 +52,14 @@ type Port struct {
 	CountSent    func(bytes int)
 	// QueuedReplyBytes is how full a client's queue may be before its own replies wait for capacity.
 	QueuedReplyBytes int
-	// Find returns the client with an id, or nil.
-	Find func(id uint64) *Client
+	// Find returns this node's client with an id, or nil. Locate asks the other nodes, and returns the one that has the
+	// client, or zero.
+	Find   func(id uint64) *Client
+	Locate func(id uint64) katakv.NodeID
 
 	// pushed is how many bytes of messages and replies wait for subscribers.
 	pushed atomic.Int64
+	relays relays
 }
 
 // Client is the state of pub/sub, CLIENT TRACKING and MONITOR of one connection.
@@ -100,6 +104,17 @@ func (p *Port) NewClient(conn *socket.Conn, wake func()) *Client {
 func (c *Client) AcceptRedirects() {
 	if c.isTarget.Load() {
 		c.ensureSubscriber()
+	}
+}
+
+// becomeTarget prepares the client for the invalidations that another one redirects to it.
+func (c *Client) becomeTarget() {
+	if c.Active() {
+		return
+	}
+	wasTarget := c.isTarget.Swap(true)
+	if !wasTarget {
+		c.wake()
 	}
 }
 
@@ -207,6 +222,10 @@ func (c *Client) Reset() {
 
 // Close resets the client, and waits up to timeout until its queue is sent. It may be called twice.
 func (c *Client) Close(timeout time.Duration) {
+	// The target cannot tell whether this node is stopping, which in Redis would disconnect it too.
+	if t := c.tracking.Load(); t != nil && t.relay != nil {
+		t.relay.push(t, nil)
+	}
 	if s := c.subscriber.Load(); s != nil {
 		c.Reset()
 		s.finish(timeout)

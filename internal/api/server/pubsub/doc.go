@@ -5,5 +5,5 @@
 //
 // A Client belongs to the goroutine of its connection. Others may call Tracking, Monitoring, Subscriptions, Subscribed,
 // Queued and UserDeleted. Publishers add to the queue under its lock, and one goroutine for each active Client writes
-// the queue until Close.
+// the queue until Close. A Port has one goroutine for each other node to which its clients redirect invalidations.
 package pubsub

@@ -14,6 +14,8 @@ var (
 		"closed a subscriber or monitor that does not read: read messages faster, or use a stream instead")
 	errLaggingMonitor = katakv.Exhaustedf(
 		"closed a monitor that lags too far behind another node: monitor each node on its cluster port")
+	errUnreachableTarget = katakv.Exhaustedf(
+		"closed a tracking connection because the node of its REDIRECT target is unreachable: check that node")
 )
 
 // timeoutError is implemented by the errors of sockets.
@@ -25,4 +27,14 @@ type timeoutError interface {
 // recordRefusal records why the connection is being closed.
 func (s *subscriber) recordRefusal(err *katakv.Error) {
 	s.port.Refusals.Record(refusals.Connection, s.net.RemoteAddr().String(), err)
+}
+
+// closeFor closes the connection, and records why.
+func (s *subscriber) closeFor(reason *katakv.Error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.recordRefusal(reason)
+		s.closeLocked()
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
 )
@@ -17,7 +18,11 @@ type tracker struct {
 	port *Port
 	own  *subscriber
 	// redirect is the id of the client that gets the messages; zero: this one does.
-	redirect                               uint64
+	redirect uint64
+	// node and relay are set if that client is on another node.
+	node  katakv.NodeID
+	relay *relay
+
 	broadcast, optIn, optOut, skipOwnWrite bool
 	prefixes                               []string
 	// choice is set by CLIENT CACHING YES (with OPTIN) or NO (with OPTOUT). It reverses the mode's default for the next
@@ -41,10 +46,33 @@ func (t *tracker) Invalidate(keys []string) {
 		t.own.pushInvalidation(keys, false)
 		return
 	}
-	if target := t.port.Find(t.redirect); target == nil || !target.pushRedirected(keys) {
-		t.broken.Store(true)
-		t.own.pushRedirectBroken(t.redirect)
+	connected := t.pushToTarget(keys)
+	if !connected {
+		t.reportBroken()
 	}
+}
+
+// pushToTarget passes an invalidation to the target of REDIRECT, and reports whether that is still connected.
+func (t *tracker) pushToTarget(keys []string) bool {
+	if t.relay != nil {
+		return t.relay.push(t, keys)
+	}
+	target := t.port.Find(t.redirect)
+	return target != nil && target.pushRedirected(keys)
+}
+
+func (t *tracker) reportBroken() {
+	t.broken.Store(true)
+	t.own.pushRedirectBroken(t.redirect)
+}
+
+// stop ends the tracking, and returns the keys that were tracked.
+func (t *tracker) stop() (forgotten []string) {
+	forgotten = t.port.Backend.Tracking().Remove(t)
+	if t.relay != nil {
+		t.relay.detach(t)
+	}
+	return forgotten
 }
 
 // pushInvalidation queues a CLIENT TRACKING message with the keys that have changed; nil means all keys. In RESP3 it is
@@ -97,8 +125,10 @@ func (s *subscriber) pushRedirectBroken(redirect uint64) {
 func (c *Client) startTracking(t *tracker) {
 	table := c.port.Backend.Tracking()
 	t.port, t.own = c.port, c.ensureSubscriber()
-	if target := c.port.Find(t.redirect); target != nil && !target.Active() && !target.isTarget.Swap(true) {
-		target.wake()
+	if t.node != 0 {
+		c.port.attach(t)
+	} else if target := c.port.Find(t.redirect); target != nil {
+		target.becomeTarget()
 	}
 	if t.broadcast && len(t.prefixes) == 0 {
 		// The empty prefix matches every key.
@@ -108,7 +138,7 @@ func (c *Client) startTracking(t *tracker) {
 	var forgotten []string
 	if old := c.tracking.Swap(t); old != nil {
 		// A pending CLIENT CACHING YES or NO carries over.
-		forgotten, t.choice = table.Remove(old), old.choice
+		forgotten, t.choice = old.stop(), old.choice
 	}
 	c.port.Backend.StartTracking(c.port.Context)
 	if t.started.Store(true); len(forgotten) > 0 {
@@ -118,7 +148,7 @@ func (c *Client) startTracking(t *tracker) {
 
 func (c *Client) stopTracking() {
 	if t := c.tracking.Swap(nil); t != nil {
-		c.port.Backend.Tracking().Remove(t)
+		t.stop()
 	}
 }
 

@@ -50,10 +50,15 @@ func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) 
 				return t, "A client can only redirect to a single other client"
 			case !ok:
 				return t, "value is not an integer or out of range"
-			case id != 0 && c.port.Find(uint64(id)) == nil:
-				return t, "The client ID you want redirect to does not exist"
 			}
 			t.redirect = uint64(id)
+			if id == 0 || c.port.Find(t.redirect) != nil {
+				continue
+			}
+			t.node = c.port.Locate(t.redirect)
+			if t.node == 0 {
+				return t, "The client ID you want redirect to does not exist"
+			}
 		case option == "prefix" && len(rest) > 1:
 			rest = rest[1:]
 			t.prefixes = append(t.prefixes, string(rest[0]))

@@ -30,9 +30,10 @@ func clientSpecs() []*command.Spec {
 			"", "6.2.0", "O(1)", "Describes the connection").
 			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.ServerSpec("list", -2, observing,
-			"[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
+			"[NODE node-id] [TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
 			"O(N) for N connections",
-			"Describes the connections of this port").With(command.Spec{Tips: "nondeterministic_output"}),
+			"Describes connections: of all nodes under redis-server, else of this port").
+			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.HelpSpec("5.0.0"),
 	}
 }
@@ -42,9 +43,9 @@ func clientControlSpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("kill", -3, intervening,
 			"ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] "+
-				"[USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME <YES | NO>]", "2.4.0",
-			"O(N) for N connections",
-			"Closes connections of this port"),
+				"[USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME <YES | NO>] [NODE node-id]",
+			"2.4.0", "O(N) for N connections",
+			"Closes connections: of all nodes under redis-server or by id or address, else of this port"),
 		command.ServerSpec("pause", -3, intervening, "timeout [WRITE | ALL]", "3.0.0", "O(1)",
 			"Pauses all commands or only writes on this port, for a number of milliseconds"),
 		command.ServerSpec("unpause", 2, observing|command.SpecWhilePaused, "", "6.2.0", "O(N) for N clients that wait",
