@@ -149,7 +149,7 @@ func (d *deployment) serving() (found *node) {
 	d.t.Helper()
 	harness.Eventually(d.t, func() error {
 		for _, found = range d.nodes {
-			if out, _ := found.try(found.inside(cli + "CLIENT LIST")); strings.Contains(out, " name=writer ") {
+			if out, _ := found.try(found.inside(cli + "CLIENT LIST NODE MYSELF")); strings.Contains(out, " name=writer ") {
 				return nil
 			}
 		}
