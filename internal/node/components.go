@@ -84,6 +84,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scripts.New(n, n.Search)
+	n.scripts.Connect(n.Activity, h)
 	n.Supervisor = supervisor.New(supervisor.Config{
 		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Spool: n.Spool, Peers: n.Activity, Logger: n.cfg.Logger,
 		Refused: func(command string, err *katakv.Error) { n.Refusals.Record(command, "", err) },

@@ -107,6 +107,9 @@ func (n *Node) afterReplies(calls []router.Call, scripted bool) (audience channe
 	return audience
 }
 
+// FlushPeerScripts empties the script caches of the other nodes.
+func (n *Node) FlushPeerScripts(ctx context.Context) { n.scripts.FlushPeers(ctx) }
+
 // IsReadOnlyScript reports whether op is a script or function that declares no-writes. It may wait for the source.
 func (n *Node) IsReadOnlyScript(ctx context.Context, op command.Operation) bool {
 	calls := []router.Call{{Operation: op}}

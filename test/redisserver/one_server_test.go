@@ -38,6 +38,14 @@ func TestMembersActAsOneServer(t *testing.T) {
 		awaitListed(1, fmt.Sprintf("id=%d ", id))
 	}
 
+	const evalSHA = "EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0 => "
+	m[0].want(`EVAL "return 1" 0 => 1`)
+	m[1].want(evalSHA + "1")
+	m[2].want("SCRIPT FLUSH => OK")
+	for _, s := range m {
+		s.want(evalSHA + "NOSCRIPT")
+	}
+
 	must(t, pool[1].Send("BLPOP", "jobs", 0))
 	must(t, pool[1].Flush(t.Context()))
 	awaitListed(1, " flags=b ", "ID", ids[1])

@@ -133,7 +133,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			Confirm: n.Confirmer(), Clients: clients,
+			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)

@@ -120,6 +120,8 @@ type Config struct {
 	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error
 	// KillScripts executes SCRIPT KILL and FUNCTION KILL; nil: they find nothing.
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error
+	// FlushPeerScripts, unless nil, empties the script caches of the other nodes after SCRIPT FLUSH.
+	FlushPeerScripts func(context.Context)
 	// AwaitSync returns when all acknowledged writes are on disk, and SyncMode the value of appendfsync; nil: each
 	// write is synced before it is acknowledged.
 	AwaitSync func(context.Context) error

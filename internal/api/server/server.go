@@ -84,6 +84,7 @@ func New(config Config) *Server {
 	s.cluster.Backend = config.Backend
 	s.keyspace = &fanout.Port{
 		Context: s.ctx, Now: config.Now, DropIndexes: config.DropIndexes, KillScripts: config.KillScripts,
+		FlushPeerScripts: config.FlushPeerScripts,
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())

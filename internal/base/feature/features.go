@@ -261,4 +261,6 @@ const (
 	// ClusterClients lets nodes list, close and unblock each other's clients, and send them the invalidations of CLIENT
 	// TRACKING REDIRECT.
 	ClusterClients katakv.FeatureLevel = 15
+	// ScriptCacheQueries lets a node fetch a script from the caches of other nodes, and empty those.
+	ScriptCacheQueries katakv.FeatureLevel = 15
 )

@@ -53,6 +53,8 @@ const (
 	QueryClients
 	// QueryRedirects carries invalidations, from [feature.ClusterClients] on. Package pubsub defines its bodies.
 	QueryRedirects
+	// QueryScriptCache reads or empties a cache, from [feature.ScriptCacheQueries] on. See package scripts.
+	QueryScriptCache
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

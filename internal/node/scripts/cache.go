@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -36,7 +37,11 @@ type Cache struct {
 	host      Host
 	indexes   Indexes
 	functions functions
-	mu        struct {
+	// hub and network are nil without [Cache.Connect].
+	hub     *activity.Hub
+	network Network
+
+	mu struct {
 		sync.RWMutex
 		byHash, bySource map[string]*knownScript
 		bytes            int
@@ -197,7 +202,7 @@ func (c *Cache) needsIndexes(op *command.Operation) bool {
 }
 
 // findScript returns the source for the hash of an EVALSHA, or nil if the script is unknown. It tries the local cache,
-// and then the shard that stores the scripts of SCRIPT LOAD, which any node may have received.
+// then the shard that stores the scripts of SCRIPT LOAD, and then the caches of the other nodes.
 func (c *Cache) findScript(ctx context.Context, hash []byte) []byte {
 	if len(hash) != script.HashLength {
 		return nil
@@ -213,11 +218,15 @@ func (c *Cache) findScript(ctx context.Context, hash []byte) []byte {
 		return source
 	}
 	calls := c.host.Ask(ctx, scripting.StoredScripts("get", name))
+	source := calls[0].Reply.Bulk
 	if calls[0].Reply.Kind != command.ReplyBulk {
-		return nil
+		source = c.findOnPeers(ctx, name)
+		if source == nil {
+			return nil
+		}
 	}
-	c.remember(calls[0].Reply.Bulk)
-	return calls[0].Reply.Bulk
+	c.remember(source)
+	return source
 }
 
 // Observe keeps the cache in step with SCRIPT commands that have completed. They appear in calls as plain commands on

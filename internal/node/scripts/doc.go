@@ -4,5 +4,5 @@
 // # Concurrency
 //
 // Any goroutine may use a [Cache]. [Cache.Prepare] may wait for the shard that stores scripts, functions and index
-// definitions.
+// definitions, and for other nodes.
 package scripts

@@ -22,6 +22,8 @@ type Port struct {
 	Now         func() time.Time
 	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error // may be nil
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error                                   // may be nil
+	// FlushPeerScripts empties the script caches of the other nodes. It may be nil.
+	FlushPeerScripts func(context.Context)
 	// randomKeys counts RANDOMKEY commands. It seeds the random choice, so that simultaneous commands differ.
 	randomKeys atomic.Uint64
 }

@@ -86,17 +86,22 @@ func (d Database) scriptShow(r *control.Request) {
 	}
 }
 
-// scriptFlush answers SCRIPT FLUSH [ASYNC | SYNC] by emptying the replicated database of scripts. The option is
-// validated as in Redis, and has no effect.
+// scriptFlush answers SCRIPT FLUSH [ASYNC | SYNC] by emptying the replicated database of scripts, and the caches of
+// all nodes. The option is validated as in Redis, and has no effect.
 func (d Database) scriptFlush(r *control.Request) {
 	if len(r.Args) > 3 ||
 		len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
 		r.Fail("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	if _, ok := d.forwardInternal(r, scripting.StoredScripts("flushdb")); ok {
-		r.OK()
+	_, ok := d.forwardInternal(r, scripting.StoredScripts("flushdb"))
+	if !ok {
+		return
 	}
+	if flush := d.Port.FlushPeerScripts; flush != nil {
+		flush(d.Port.Context)
+	}
+	r.OK()
 }
 
 // scriptKill answers SCRIPT KILL and FUNCTION KILL.

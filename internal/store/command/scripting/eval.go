@@ -82,7 +82,7 @@ var _ = Commands.Add(
 			return runScript(tx, args, true)
 		}),
 	scriptSpec("evalsha", "sha1", "2.6.0",
-		"Executes a script that was loaded, or executed by EVAL on this node, by its SHA-1",
+		"Executes a script that was loaded, or executed by EVAL, by its SHA-1",
 		command.SpecWrite|command.SpecByHash, checkNamedScript, noScript),
 	scriptSpec("evalsha_ro", "sha1", "7.0.0", "Executes a read-only script by its SHA-1",
 		command.SpecReadOnly|command.SpecByHash, checkNamedScript, noScript),
