@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// idsPerNode is the size of a node's range of client ids. Half of it lasts for a year at 15,000 connections a second.
-	// The ids of the first 9,000 nodes are below 2^53, and so exact in JavaScript.
+	// idsPerNode is the size of a node's range of client ids. Half of it lasts for a year at 15,000 connections a
+	// second. The ids of the first 9,000 nodes are below 2^53, and so exact in JavaScript.
 	idsPerNode = 1_000_000_000_000
 	// clientQueryTimeout is how long a CLIENT command waits for other nodes. It is below the read timeouts of common
 	// clients.
@@ -62,7 +62,7 @@ func (all *Clients) ports() []*Server {
 }
 
 // newID returns a client id that is unique in the cluster, and greater than the earlier ones of this process. A lone
-// node counts from 1, as Redis does. Those ids stay unique when others join, since no other node was alone in its cluster.
+// node counts from 1, as Redis does. Its ids stay unique when others join, because those never were alone.
 func (all *Clients) newID(t *router.Topology) uint64 {
 	floor := uint64(t.Self)*idsPerNode + all.idOffset
 	if t.Map != nil && len(t.Map.Nodes) == 1 {

@@ -113,7 +113,8 @@ func (c *Client) Publish(r *control.Request) {
 // PublishMessage sends a message to the subscribers on all nodes, and returns their number.
 func (c *Client) PublishMessage(kind channels.Kind, channel, data []byte) int {
 	backend := c.port.Backend
-	remote := backend.Channels().Counts().Remote(kind, channel, &c.audience) // first: a receiver may unsubscribe at once
+	// The count comes first, since a receiver may unsubscribe at once.
+	remote := backend.Channels().Counts().Remote(kind, channel, &c.audience)
 	return remote + backend.Publish(kind, channel, data)
 }
 

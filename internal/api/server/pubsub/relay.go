@@ -16,14 +16,14 @@ import (
 // invalidations to the target's node, one batch at a time.
 //
 // In Redis, the failure of the server also disconnects the target, and so makes its client drop the cache. Here the
-// target may outlive the tracking connection's node. So it gets an invalidation of all keys whenever some may be missing:
+// target may outlive the tracking connection's node. So it gets an invalidation of all keys if some may be missing:
 //
 //	a batch is not acknowledged, or the queue is full    with the next batch
 //	a tracking connection closes                         with the next batch
 //	no batch arrives for relayLease                      from the target's own node
 //
-// A relay that cannot reach the target's node closes its tracking connections. It does so before the lease ends, so that
-// the last invalidation also covers the last reads.
+// A relay that cannot reach the target's node closes its tracking connections. It does so before the lease ends, so
+// that the last invalidation also covers the last reads.
 
 const (
 	// relayHeartbeat is the longest pause between two batches.
