@@ -74,3 +74,32 @@ func TestLimitsFollowTheMap(t *testing.T) {
 		t.Errorf("without a limit again, somebody counts: %v", h.sizes[1])
 	}
 }
+
+// A busy core gets a new map and the next write in one pass, after CONFIG SET has been answered.
+func TestWriteInThePassOfANewLimitSeesIt(t *testing.T) {
+	for name, maxBytes := range map[string]int64{"removed": 0, "raised": 1 << 30} {
+		h := newHarness(t, 1, 1)
+		m := *h.m
+		m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.DatabaseLimits
+		m.Nodes[0].FeatureLevel = feature.DatabaseLimits
+		h.m = &m
+		h.elect()
+		h.fill(0, 3, 1500)
+		set := func() command.Reply {
+			op := command.New("set", []byte("key"), []byte("value"))
+			op.DB = 3
+			h.cores[0].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{op}})
+			h.settle()
+			return h.take(1)[0].Replies[0]
+		}
+		h.change(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: 3, MaxBytes: 1 << 20}})
+		h.settle()
+		if set().Err == nil {
+			t.Fatal("a write to a full database has succeeded")
+		}
+		h.change(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: 3, MaxBytes: maxBytes}})
+		if err := set().Err; err != nil {
+			t.Errorf("after the limit was %s: %v", name, err)
+		}
+	}
+}

@@ -144,6 +144,7 @@ func (w *writePath) propose() error {
 	w.evaluator.SplitAt, w.evaluator.Journals = 0, w.target.Journals
 	w.evaluator.Shortage = w.throttle.shortage
 	w.evaluator.SetRequestBudget(w.target.Requests)
+	w.evaluator.SetLimits(w.target.Limits) // updateLimits is too late for writes that arrive in the pass of a new map
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At // no transaction may lock keys that the split will move
 	}
