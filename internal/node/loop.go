@@ -262,7 +262,7 @@ func (n *Node) publishKeyEvents(events []keyevent.Event) {
 // explainPanic converts a core's panic with a ContradictionError into an error for the operator, and re-raises any
 // other panic. Such an error proves that some node was started from an old copy of its data directory. If this node has
 // lost entries, its directory is marked as outdated. If the others have, this directory may hold the only copy of
-// acknowledged writes, and is left untouched.
+// acknowledged writes, and is marked as diverged.
 func (n *Node) explainPanic(cause any) error {
 	contradiction, ok := cause.(*replica.ContradictionError)
 	if !ok {
@@ -272,8 +272,5 @@ func (n *Node) explainPanic(cause any) error {
 		// true: the node has already exchanged messages with its peers from this old copy.
 		return n.dir.MarkOldCopy(contradiction.Error(), true)
 	}
-	return fmt.Errorf("the other nodes have lost acknowledged writes that %s still has (%w): one of them was started "+
-		"from an old copy of its data directory. Keep this directory: it may be the only copy of those writes, and "+
-		"'katakv recover' can restore the cluster from it. To discard them, %s",
-		n.dir.Path(), contradiction, katakv.RejoinAdvice)
+	return n.dir.MarkDiverged(contradiction.Error())
 }

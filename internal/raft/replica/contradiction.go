@@ -43,7 +43,7 @@ func (n *raftNode) checkLeader(m *raftpb.Message) {
 		return
 	}
 	commit := n.stored.hardState.GetCommit() // as of the last pass, like the window
-	if m.GetIndex() >= commit || !n.acceptsTerm(m) {
+	if m.GetIndex() > commit || !n.acceptsTerm(m) {
 		return
 	}
 	n.checkCommitted(m.GetIndex(), m.GetLogTerm())
@@ -60,12 +60,35 @@ func (n *raftNode) acceptsTerm(m *raftpb.Message) bool {
 	return m.GetTerm() >= n.BasicStatus().GetTerm()
 }
 
-// checkCommitted compares the term of an entry that is committed here with the term that it has in a leader's log. It
-// ignores entries that are no longer in the window.
+// checkCommitted compares the term of an entry that is committed here with the term that it has in a leader's log. Of
+// an entry before the window, it knows only that its term is not above that of the window's base.
 func (n *raftNode) checkCommitted(index, term uint64) {
+	if index < n.window.base && term > n.window.baseTerm {
+		panic(n.contradiction(false,
+			"entry %d was committed here by term %d, and the leader has another one there, of term %d",
+			index, n.window.baseTerm, term))
+	}
 	if here, err := n.window.Term(index); err == nil && here != term {
 		panic(n.contradiction(false,
 			"entry %d was committed here in term %d, and the leader has another one there, of term %d",
 			index, here, term))
 	}
+}
+
+// acknowledgesUnknown reports whether a member answers this leader with an index beyond the leader's log. Raft answers
+// an append before the commit index with that index, so the member has committed entries that the leader lacks.
+func (n *raftNode) acknowledgesUnknown(m *raftpb.Message) bool {
+	return n.leads && katakv.Term(m.GetTerm()) == n.term && !m.GetReject() && m.GetIndex() > n.window.last()
+}
+
+// showLastEntry sends a member the position of this leader's last entry, in which checkLeader finds the contradiction.
+// It does so at most once for each heartbeat response, because a member that finds none answers as before.
+func (n *raftNode) showLastEntry(to uint64) {
+	if n.shownLastEntry {
+		return
+	}
+	n.shownLastEntry = true
+	last := n.window.last()
+	term, _ := n.window.Term(last) // the window always has it
+	n.send(raftpb.MsgApp, to, &raftpb.Message{Term: new(uint64(n.term)), Index: new(last), LogTerm: new(term)})
 }

@@ -41,6 +41,8 @@ func TestLeaderContradictsTheLog(t *testing.T) {
 		{"the last committed entry is another one", appends(3, 54, 3, nil), elsewhere},
 		{"so says a leader that is none any more", appends(1, 54, 1, nil), sound},
 		{"it is older than what is kept in memory", appends(3, 40, 1, nil), sound},
+		{"an entry before those in memory has a later term than they", appends(3, 40, 3, nil), elsewhere},
+		{"the append follows another entry at the commit index", appends(3, 55, 3, nil), elsewhere},
 	} {
 		r, err := New(Config{Grants: noGrants{}, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, 50, 11, 12, 13), &raftlog.RecoveredReplica{
 			Shard: 1, Replica: 11, Entries: entries(2, 45, 60),
@@ -68,5 +70,29 @@ func TestLeaderContradictsTheLog(t *testing.T) {
 		if got != test.want {
 			t.Errorf("%s: got %s, want %s", test.name, got, test.want)
 		}
+	}
+}
+
+// TestMemberAcknowledgesMoreThanTheLeaderHas expects one append at the leader's last entry for each heartbeat response.
+func TestMemberAcknowledgesMoreThanTheLeaderHas(t *testing.T) {
+	a := newAlone(t)
+	term := uint64(a.Leadership().Term)
+	respond := func(kind raftpb.MessageType, index uint64) {
+		a.Step(&raftpb.Message{
+			Type: kind.Enum(), From: new(uint64(12)), To: new(uint64(11)), Term: new(term), Index: new(index),
+		}, wire.Session{})
+	}
+	for range 2 {
+		respond(raftpb.MsgAppResp, ownTerm+1)
+		respond(raftpb.MsgAppResp, ownTerm+1)
+		sent := takeAll(&a.raft.outbox)
+		if len(sent) != 1 || sent[0].GetIndex() != ownTerm || sent[0].GetLogTerm() != term || sent[0].GetTo() != 12 {
+			t.Fatalf("got %v, want one append after entry %d of term %d", sent, ownTerm, term)
+		}
+		respond(raftpb.MsgHeartbeatResp, 0)
+	}
+	respond(raftpb.MsgAppResp, ownTerm)
+	if len(a.raft.outbox) > 0 {
+		t.Errorf("got %v for the last entry", a.raft.outbox)
 	}
 }

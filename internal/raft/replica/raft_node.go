@@ -35,6 +35,8 @@ type raftNode struct {
 	// refusing is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
 	// message or tick clears it.
 	refusing bool
+	// shownLastEntry is set by showLastEntry, and cleared by the next heartbeat response.
+	shownLastEntry bool
 	// outbox has the messages that Raft has not created itself, and all requests for votes, until the next Finish.
 	outbox []*raftpb.Message
 }

@@ -39,12 +39,17 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 		r.raft.step(m)
 		r.Election.recordLeader(m)
 	case raftpb.MsgAppResp:
+		if r.raft.acknowledgesUnknown(m) { // it must not count toward a quorum
+			r.raft.showLastEntry(m.GetFrom())
+			break
+		}
 		r.Lease.recordAcknowledgement(m, session)
 		r.trace.durable(m)
 		r.resends.stepResponse(m)
 	case raftpb.MsgHeartbeatResp:
 		// Raft may react with an empty append that probes for lost messages, which must not be suppressed.
 		r.probes = true
+		r.raft.shownLastEntry = false
 		r.quiescence.confirmedCommit(m)
 		r.raft.step(m)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:

@@ -252,8 +252,8 @@ func (d *Dir) readIdentity() error {
 }
 
 // checkMarker returns an error if the directory has the file FAILED, which a node writes when its disk fails or when
-// the directory turns out to be an old copy. The file counts whatever its contents: a failed disk may have kept the
-// file and lost its text.
+// the directory turns out to be an old copy, or to have diverged. The file counts whatever its contents: a failed disk
+// may have kept the file and lost its text.
 func (d *Dir) checkMarker() error {
 	reason, failed := d.marker()
 	if !failed {
@@ -261,6 +261,9 @@ func (d *Dir) checkMarker() error {
 	}
 	if why, old := strings.CutPrefix(reason, oldCopyPrefix); old {
 		return d.outdatedError(why)
+	}
+	if why, diverged := strings.CutPrefix(reason, divergedPrefix); diverged {
+		return d.divergedError(why)
 	}
 	return &SuspectError{fmt.Sprintf("this node stopped because its disk failed (%s), so the data in %s can no longer "+
 		"be trusted: on a healthy disk, %s", reason, d.path, katakv.RejoinAdvice)}

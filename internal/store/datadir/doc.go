@@ -6,8 +6,8 @@
 //	MAP             the last cluster map this node has seen; JSON, replaced atomically
 //	PEERS           the last start of each other node that this one has seen; JSON with a checksum, replaced atomically
 //	JOIN            the token with which an empty directory joins a cluster
-//	FAILED          why the node no longer trusts its disk, or that the directory is an old copy. If the file
-//	                exists, even empty, the node does not start
+//	FAILED          why the node no longer trusts its disk, or that the directory is an old copy or has
+//	                diverged. If the file exists, even empty, the node does not start
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
 //	CONFIGURED      the configuration of the last start, on a node that replaces Redis
 //	ADOPTED         which files of Redis the data was loaded from, and which snapshots were written
@@ -30,5 +30,6 @@
 // # Concurrency
 //
 // A Dir has one owner, the node. Its methods must not run at the same time, with these exceptions: Fail,
-// [Dir.MarkOldCopy] and SetPeers may run concurrently with other methods, but two calls of SetPeers must not overlap.
+// [Dir.MarkOldCopy], [Dir.MarkDiverged] and SetPeers may run concurrently with other methods, but two calls of SetPeers
+// must not overlap.
 package datadir

@@ -66,9 +66,12 @@ func openStopped(path string, sync func(*os.File) error) (*Rebuild, error) {
 	if missing != "" {
 		r.Suspect = "its raft log " + missing + " is gone"
 	}
-	if reason, failed := r.marker(); strings.HasPrefix(reason, oldCopyPrefix) {
+	reason, failed := r.marker()
+	switch {
+	case strings.HasPrefix(reason, divergedPrefix): // it has lost nothing
+	case strings.HasPrefix(reason, oldCopyPrefix):
 		r.Suspect = "it is an old copy"
-	} else if failed {
+	case failed:
 		r.Suspect = "its disk failed: " + reason
 	}
 	return r, nil
