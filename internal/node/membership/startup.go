@@ -58,7 +58,7 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 	}
 	own.Starting, own.Snapshot = rand.Text(), volume.Snapshot
 	s.transport = transport.New(transport.Config{
-		Listener: listener, Handler: statusHandler{status: own},
+		Listener: listener, Handler: statusHandler{status: own}, Restarting: own.Active,
 		Resolve: func(katakv.NodeID) (string, bool) { return "", false },
 	})
 	s.transport.Start()

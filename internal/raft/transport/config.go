@@ -48,6 +48,8 @@ type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 // Config builds a Transport.
 type Config struct {
 	Identity Identity
+	// Restarting is set if the node is a member, but has no Identity because it has not opened its data yet.
+	Restarting bool
 	// Listener accepts the connections of other nodes. The Transport closes it.
 	Listener net.Listener
 	// Dial opens connections; nil means [DialTCP].

@@ -30,8 +30,9 @@ func (e *OutdatedError) Error() string { return fmt.Sprintf("%v: %s", ErrRefused
 // Unwrap returns ErrRefused.
 func (e *OutdatedError) Unwrap() error { return ErrRefused }
 
-// errNotInCluster is the [ErrRefused] of a node that is in no cluster. That usually passes: the node is about to join.
-var errNotInCluster = fmt.Errorf("%w by a node that is in no cluster", ErrRefused)
+// errNoIdentity is the [ErrRefused] of a node without an id. That usually passes: the node is about to join a cluster,
+// or to open its data.
+var errNoIdentity = fmt.Errorf("%w", ErrRefused)
 
 // exchangeHello is the handshake of the side that opened the connection: it sends hello and returns the other side's
 // Hello. The error wraps [ErrRefused] if the other side refuses this node, or the two have no protocol version in
@@ -56,7 +57,7 @@ func exchangeHello(conn net.Conn, hello *wire.Hello) (*wire.Hello, error) {
 		return nil, &OutdatedError{answer.Error}
 	// The expected peer has no node id yet. That is usually temporary, so it is told apart from other refusals.
 	case answer.Error != "" && answer.From == 0 && hello.To != 0:
-		return nil, fmt.Errorf("%w: %s", errNotInCluster, answer.Error)
+		return nil, fmt.Errorf("%w: %s", errNoIdentity, answer.Error)
 	case answer.Error != "":
 		return nil, fmt.Errorf("%w: %s", ErrRefused, answer.Error)
 	}

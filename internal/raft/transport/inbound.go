@@ -125,6 +125,8 @@ func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, o
 	}
 	speaks := hello.Purpose == wire.PurposePeer
 	switch {
+	case speaks && t.cfg.Restarting:
+		return "this node is restarting, and has not opened its data yet", false
 	case speaks:
 		if reason := checkPeer(me, hello); reason != "" {
 			return reason, false

@@ -112,7 +112,7 @@ func (s *sender) worthWarning(failures int, err error) bool {
 	if _, foreign := errors.AsType[*tlsconfig.Error](err); foreign {
 		return true
 	}
-	return failures >= warnAfterFailures || errors.Is(err, ErrRefused) && !errors.Is(err, errNotInCluster)
+	return failures >= warnAfterFailures || errors.Is(err, ErrRefused) && !errors.Is(err, errNoIdentity)
 }
 
 // dial makes one attempt to connect.
