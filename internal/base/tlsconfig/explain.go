@@ -20,7 +20,9 @@ type Error struct {
 
 var errNoTLS = NewError("it does not use TLS: enable TLS there, or use --tls-mode prefer")
 
-const secretAdvice = ": use the same KATAKV_CLUSTER_SECRET on all nodes"
+// secretAdvice allows for a node of another deployment, which the same secret would let into this cluster.
+const secretAdvice = ": if it belongs to this cluster, correct KATAKV_CLUSTER_SECRET; if it belongs to another " +
+	"deployment, keep the secrets different, and give the nodes unique names"
 
 var (
 	errOtherSecret = NewError("it has a different cluster secret" + secretAdvice)

@@ -198,7 +198,7 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 	if level, ok := errors.AsType[*placement.LevelError](err); ok && level.Cluster == me.Cluster {
 		return level
 	}
-	if err == nil && other.Cluster == me.Cluster && other.Self == me.Self && other != me {
+	if err == nil && other.Self == me.Self && other != me {
 		if a.bothAlone(ctx, address) {
 			return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at "+
 				"%s: to use the copy, stop that node first; to add a node, start it with an empty directory and "+
@@ -224,9 +224,8 @@ func (a *Admission) bothAlone(ctx context.Context, address string) bool {
 	if len(a.cfg.Host.Topology().Map.Nodes) > 1 {
 		return false
 	}
-	answer, err := a.cfg.Dial.Ask(ctx, address, &wire.NodeStatusRequest{})
-	status, ok := answer.(*wire.NodeStatus)
-	if err != nil || !ok {
+	status, err := askMember(ctx, a.cfg.Dial, address, a.cfg.Transport.Identity().Cluster)
+	if err != nil {
 		return true
 	}
 	original, err := placement.Decode(status.Map)

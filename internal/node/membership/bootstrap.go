@@ -11,7 +11,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
@@ -65,7 +64,7 @@ func (j *Joiner) status() *wire.NodeStatus {
 func statusOf(id *datadir.Identity, m *placement.Map) *wire.NodeStatus {
 	s := &wire.NodeStatus{
 		Cluster: id.Cluster, Node: id.Node, Empty: id.Empty(), Active: id.Active(),
-		FeatureLevel: katakv.MaxFeatureLevel,
+		FeatureLevel: katakv.MaxFeatureLevel, Process: processName,
 	}
 	if m != nil {
 		s.Map = m.Encode()
@@ -190,15 +189,19 @@ func (j *Joiner) form() {
 		j.cfg.Host.Fail(err)
 		return
 	}
-	waits := waitLog{logger: j.cfg.Logger}
+	waits, told := waitLog{logger: j.cfg.Logger}, map[string]bool{}
 	for {
 		own := j.status()
-		action, reason := former.Step(j.ctx, askWithin(j.cfg.Dial, joinTimeout), own)
+		action, reason := former.Step(j.ctx, j.peers.within(joinTimeout), own)
 		switch action {
 		case bootstrap.Done:
 			return
 		case bootstrap.Join:
-			j.join() // also returns if the first peer has prepared this node in the meantime
+			// Each round follows a survey, because a name may meanwhile lead to another deployment.
+			j.joinRound(told)
+			if j.cfg.Host.Failing() {
+				return
+			}
 		case bootstrap.Activate:
 			reason = j.bootstrap(&wire.BootstrapRequest{Node: own.Node, Map: own.Map, Activate: true})
 		}
@@ -221,14 +224,5 @@ func (w *waitLog) report(reason error) {
 	if now := clock.Monotonic(); now >= w.next {
 		w.next = now + formLogInterval
 		w.logger.Warn("waiting to form or join a cluster", "reason", reason)
-	}
-}
-
-// askWithin returns a [bootstrap.Ask] with a timeout for each round of requests.
-func askWithin(dial transport.DialFunc, timeout time.Duration) bootstrap.Ask {
-	return func(ctx context.Context, peers []string, requests []wire.Message) ([]wire.Message, []error) {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		return dial.AskAll(ctx, peers, requests)
 	}
 }

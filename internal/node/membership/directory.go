@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -179,14 +178,10 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 // address is recorded. A newer cluster map in the response is adopted. If the cluster's feature level is too high for
 // this program, this node stops.
 func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeStatus, error) {
-	answer, err := d.cfg.Dial.Ask(ctx, address, &wire.NodeStatusRequest{})
+	status, err := askMember(ctx, d.cfg.Dial, address, d.cfg.Transport.Identity().Cluster)
 	if err != nil {
 		d.StopIfTooOld(err)
 		return nil, err
-	}
-	status, ok := answer.(*wire.NodeStatus)
-	if !ok {
-		return nil, fmt.Errorf("query node at %s: unexpected response %T", address, answer)
 	}
 	if len(status.Map) > 0 {
 		d.cfg.Host.Adopt(status.Map)

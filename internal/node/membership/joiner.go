@@ -46,6 +46,7 @@ type Joiner struct {
 	ctx       context.Context
 	cfg       *Config
 	directory *Directory
+	peers     surveyor
 	single    atomic.Bool // FormAlone was called
 }
 
@@ -68,30 +69,42 @@ func (j *Joiner) Run(member bool) {
 
 func (j *Joiner) listed() bool { return j.cfg.Formation != nil && j.cfg.Formation.Listed }
 
-// join sends join requests to the addresses of cfg.Join in turn, until a member has added this node to its cluster. A
-// permanent refusal stops the node. Other errors are retried without limit, and each distinct one is logged once.
+// sharesNames reports whether a name of the peer list leads to several nodes.
+func (j *Joiner) sharesNames() bool {
+	return j.cfg.Formation != nil && bootstrap.SharesNames(j.ctx, j.peers.within(seekTimeout), j.cfg.Join)
+}
+
+// join sends join requests to the addresses of cfg.Join in turn, until a member has added this node to its cluster.
 func (j *Joiner) join() {
 	told := map[string]bool{}
-	for attempt := 0; ; attempt++ {
-		address := j.cfg.Join[attempt%len(j.cfg.Join)]
+	for done := false; !done; {
+		done = j.joinRound(told)
+	}
+}
+
+// joinRound asks each address of cfg.Join once, and returns true as soon as this node is a member, is prepared, or
+// stops. A permanent refusal stops it. Other errors are logged, unless they are in told already.
+func (j *Joiner) joinRound(told map[string]bool) (done bool) {
+	for _, address := range j.cfg.Join {
 		if j.cfg.Formation != nil && address == j.cfg.Advertised.Peer && len(j.cfg.Join) > 1 {
 			continue // a peer list includes this node's own address, exactly once
 		}
 		again, err := j.tryToJoin(j.ctx, address)
 		switch {
 		case err == nil, errors.Is(err, errIsMember), j.ctx.Err() != nil:
-			return
+			return true
 		case !again:
 			j.cfg.Host.Fail(fmt.Errorf("join the cluster of %s: %w", address, err))
-			return
+			return true
 		case !told[err.Error()]:
 			told[err.Error()] = true
 			j.cfg.Logger.Warn("cannot join the cluster yet", "address", address, "error", err)
 		}
 		if clock.Sleep(j.ctx, joinInterval) != nil {
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // tryToJoin sends one join request to the member at an address, and on success initializes and starts this node with
@@ -186,6 +199,9 @@ func (j *Joiner) checkJoined() {
 			continue // in a conflict, that node stops
 		}
 		if status.Active && status.Cluster != id.Cluster {
+			if j.sharesNames() { // that node belongs to another deployment
+				continue
+			}
 			j.cfg.Host.Fail(fmt.Errorf("data directory %s belongs to node %v of cluster %v, but the node at %s "+
 				"belongs to cluster %v: join with an empty directory, or remove --join",
 				j.cfg.Dir.Path(), id.Node, id.Cluster, address, status.Cluster))

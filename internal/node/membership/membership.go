@@ -51,7 +51,8 @@ type Config struct {
 // New returns the components of a node. ctx ends when the node begins to stop.
 func New(ctx context.Context, cfg *Config) (*Directory, *Joiner, *Admission) {
 	d := &Directory{ctx: ctx, cfg: cfg}
-	return d, &Joiner{ctx: ctx, cfg: cfg, directory: d}, &Admission{cfg: cfg, directory: d}
+	j := &Joiner{ctx: ctx, cfg: cfg, directory: d, peers: surveyor{dial: cfg.Dial, logger: cfg.Logger}}
+	return d, j, &Admission{cfg: cfg, directory: d}
 }
 
 // RemovedError says that this node was removed from the cluster. It must not serve: its id is never used again, and its

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -56,7 +55,7 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 		}
 		own = statusOf(&id, m)
 	}
-	own.Starting, own.Snapshot = rand.Text(), volume.Snapshot
+	own.Starting, own.Process, own.Snapshot = processName, processName, volume.Snapshot
 	s.transport = transport.New(transport.Config{
 		Listener: listener, Handler: statusHandler{status: own}, Restarting: own.Active,
 		Resolve: func(katakv.NodeID) (string, bool) { return "", false },
@@ -78,9 +77,9 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 }
 
 func (s *Startup) decide(ctx context.Context, decider *bootstrap.Startup) error {
-	waits := waitLog{logger: s.Logger}
+	waits, peers := waitLog{logger: s.Logger}, surveyor{dial: s.Dial, logger: s.Logger}
 	for timeout := startupTimeouts.First; ; timeout = startupTimeouts.Next(timeout) {
-		action, reason := decider.Step(ctx, askWithin(s.Dial, timeout))
+		action, reason := decider.Step(ctx, peers.within(timeout))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		} else if action != bootstrap.Wait {
@@ -114,7 +113,7 @@ func (h statusHandler) Admin(request wire.Message) wire.Message {
 // watchPeers stops a node that serves alone once a peer turns out to have other or later data.
 func (j *Joiner) watchPeers() {
 	for bootstrap.ServesAlone(j.status()) {
-		if err := bootstrap.CheckPeers(j.ctx, askWithin(j.cfg.Dial, watchTimeout), j.cfg.Join, j.status); err != nil {
+		if err := bootstrap.CheckPeers(j.ctx, j.peers.within(watchTimeout), j.cfg.Join, j.status); err != nil {
 			j.cfg.Host.Fail(errors.Join(err, datadir.RecordConflict(j.cfg.Dir.Path())))
 			return
 		}

@@ -19,9 +19,9 @@ func (e *ConflictError) Error() string { return e.text }
 // CheckPeers returns a [ConflictError] if a running node must stop for the data of a peer. own is called after the
 // peers have answered, so that its map has every node that this one has admitted meanwhile.
 func CheckPeers(ctx context.Context, ask Ask, peers []string, own func() *wire.NodeStatus) error {
-	answered, _ := survey(ctx, ask, peers)
+	found := survey(ctx, ask, peers)
 	status := own()
-	return findConflict(status, slices.DeleteFunc(answered, func(c candidate) bool {
+	return findConflict(status, slices.DeleteFunc(found.relevant(status.Cluster), func(c candidate) bool {
 		return c.status.Addresses.Peer == status.Addresses.Peer
 	}))
 }

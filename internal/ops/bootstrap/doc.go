@@ -19,7 +19,8 @@
 //
 // With a [Former], nodes that share a peer list create the cluster themselves. They never create a second one while any
 // listed node has its data, whether or not that node is reachable. Nodes that replace one Redis server may bring data:
-// [Startup] and [CheckPeers] stop those that could serve it although a peer has other data.
+// [Startup] and [CheckPeers] stop those that could serve it although a peer has other data. If a name leads to several
+// nodes ([Identify]), an empty node waits, and a node with data disregards those of other clusters.
 //
 // Other packages make the connections (transport), prepare and activate a node (node), and change the cluster later
 // (controller).

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ type Former struct {
 	self    int // index in options.Peers
 	// sawCluster stays set once any peer was active. The node then never creates a cluster.
 	sawCluster bool
+	// ambiguous stays set once a name has led to several nodes. The node then neither creates nor joins a cluster:
+	// while one of those nodes restarts, the names would look unique.
+	ambiguous error
 }
 
 // NewFormer returns the Former of the node with the peer address self, which must be in options.Peers.
@@ -57,9 +61,17 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 		return Done, nil
 	}
 	peers := f.options.Peers
-	answered, silent := survey(ctx, ask, peers)
+	found := survey(ctx, ask, peers)
+	f.ambiguous = cmp.Or(f.ambiguous, found.ambiguous)
+	if f.ambiguous != nil {
+		return Wait, f.ambiguous
+	}
+	if f.hasNamesake(own, found.answered) {
+		return Wait, fmt.Errorf("another node answers as %s: give each node a unique name", peers[f.self])
+	}
+	silent := found.silent
 	var holder *candidate
-	for _, c := range answered {
+	for _, c := range found.answered {
 		switch status := c.status; {
 		case status.Active:
 			f.sawCluster = true
@@ -91,20 +103,12 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 	return Done, nil
 }
 
-// survey returns the peers that have answered a status request, and the error of one that has not.
-func survey(ctx context.Context, ask Ask, peers []string) (answered []candidate, silent error) {
-	answers, errs := ask(ctx, peers, slices.Repeat([]wire.Message{&wire.NodeStatusRequest{}}, len(peers)))
-	for i, peer := range peers {
-		switch status, ok := answers[i].(*wire.NodeStatus); {
-		case errs[i] != nil:
-			silent = errs[i]
-		case !ok:
-			silent = fmt.Errorf("node at %s answered %T instead of its status", peer, answers[i])
-		default:
-			answered = append(answered, candidate{peer, status})
-		}
-	}
-	return answered, silent
+// hasNamesake reports whether this node's own entry leads to another process that advertises it too.
+func (f *Former) hasNamesake(own *wire.NodeStatus, answered []candidate) bool {
+	self := f.options.Peers[f.self]
+	return slices.ContainsFunc(answered, func(c candidate) bool {
+		return c.peer == self && c.status.Addresses.Peer == self && c.status.Process != own.Process
+	})
 }
 
 // joinOrActivate returns what a node that is not active does once it has found an active cluster member. An empty node

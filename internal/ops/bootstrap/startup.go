@@ -29,11 +29,13 @@ type Startup struct {
 // Step asks all peers, and returns [Done], or [Wait] or [Stop] with the reason. After Done, a node with files loads
 // them as a cluster of one node, and an empty one goes on with a [Former].
 func (s *Startup) Step(ctx context.Context, ask Ask) (Action, error) {
-	answered, silent := survey(ctx, ask, s.Peers)
-	if err := s.findSelf(answered); err != nil {
+	found := survey(ctx, ask, s.Peers)
+	silent := errors.Join(found.ambiguous, found.silent)
+	if err := s.findSelf(found.answered); err != nil {
 		return Wait, errors.Join(err, silent)
 	}
-	others := slices.DeleteFunc(answered, func(c candidate) bool { return c.status.Starting == s.Own.Starting })
+	isSelf := func(c candidate) bool { return c.status.Starting == s.Own.Starting }
+	others := slices.DeleteFunc(found.relevant(s.Own.Cluster), isSelf)
 	if err := findConflict(s.Own, others); err != nil {
 		return Stop, err
 	}
@@ -70,16 +72,23 @@ func (c candidate) isKnown() bool {
 	return s.Active || s.Snapshot != 0 || s.Starting == "" && s.Addresses.Peer == c.peer
 }
 
-// findSelf sets Self to the address at which this process has answered.
+// findSelf sets Self to the address at which this process has answered. It prefers one that leads to no other node.
 func (s *Startup) findSelf(answered []candidate) error {
 	if s.Self != "" {
 		return nil
 	}
 	var names []string
+	shared := map[string]bool{}
 	for _, c := range answered {
 		if c.status.Starting == s.Own.Starting {
 			names = append(names, c.peer)
+		} else {
+			shared[c.peer] = true
 		}
+	}
+	exclusive := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return shared[name] })
+	if len(exclusive) > 0 {
+		names = exclusive
 	}
 	switch len(names) {
 	case 0:

@@ -64,14 +64,22 @@ func (t *Transport) answer(request wire.Message) wire.Message {
 // not; all requests can be repeated. The error wraps [ErrRefused] if a repetition would fail too. Ask returns when ctx
 // ends.
 func (dial DialFunc) Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
-	answer, err := dial.ask(ctx, address, request)
+	answer, err := tryAddresses(ctx, address, func(ctx context.Context) (wire.Message, error) {
+		return dial.ask(ctx, address, request)
+	})
 	if err != nil {
-		if ctx.Err() != nil && !errors.Is(err, ctx.Err()) { // a dial error also says whether the lookup has hung
-			err = ctx.Err() // instead of the error about the closed connection, which the end of ctx caused
-		}
-		return nil, fmt.Errorf("ask node at %s: %w", address, err)
+		return nil, askError(ctx, address, err)
 	}
 	return answer, nil
+}
+
+func askError(ctx context.Context, address string, err error) error {
+	// A dial error also says whether the lookup has hung, and a rejection why an address has failed in time.
+	informative := errors.Is(err, ctx.Err()) || isRejection(err)
+	if ctx.Err() != nil && !informative {
+		err = ctx.Err() // instead of the error about the closed connection, which the end of ctx caused
+	}
+	return fmt.Errorf("ask node at %s: %w", address, err)
 }
 
 // maxAsked is how many nodes AskAll asks at a time.
@@ -98,9 +106,15 @@ func (dial DialFunc) AskAll(
 
 // CheckAdmission performs only a handshake with the node at an address, to learn whether that node would accept this
 // one, and returns that node's identity. The error is an [*OutdatedError] if this node's data directory is an old copy.
-// The handshake is that of an admin connection, so the other node stores nothing about it. CheckAdmission returns when
-// ctx ends.
+// A node outside this cluster counts as a refusal. The handshake is that of an admin connection, so the other node
+// stores nothing about it. CheckAdmission returns when ctx ends.
 func (dial DialFunc) CheckAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
+	return tryAddresses(ctx, address, func(ctx context.Context) (Identity, error) {
+		return dial.checkAdmission(ctx, address, me)
+	})
+}
+
+func (dial DialFunc) checkAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return Identity{}, err
@@ -112,6 +126,9 @@ func (dial DialFunc) CheckAdmission(ctx context.Context, address string, me Iden
 	})
 	if err != nil {
 		return Identity{}, err
+	}
+	if answer.Cluster != me.Cluster {
+		return Identity{}, fmt.Errorf("%w: it is not part of cluster %v", ErrRefused, me.Cluster)
 	}
 	return Identity{Self: answer.From, Cluster: answer.Cluster, Boot: answer.Boot, Marks: answer.Marks}, nil
 }

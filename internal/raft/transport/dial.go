@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"net"
+	"net/netip"
 	"syscall"
 	"time"
 )
@@ -23,6 +24,10 @@ var keepAlive = net.KeepAliveConfig{
 // DialTCP connects without TLS.
 func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive, Control: limitSilence}
+	if ip, _ := ctx.Value(chosenIP{}).(netip.Addr); ip.IsValid() {
+		_, port, _ := net.SplitHostPort(address) // resolve has accepted it
+		address = net.JoinHostPort(ip.String(), port)
+	}
 	return d.DialContext(ctx, "tcp", address)
 }
 

@@ -216,8 +216,8 @@ func checkPeer(me Identity, hello *wire.Hello) string {
 
 // connect opens a connection to a peer and performs the handshake. The connection is registered first, so that Stop can
 // interrupt the handshake.
-func (t *Transport) connect(s *sender, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Limits.DialTimeout)
+func (t *Transport) connect(ctx context.Context, s *sender, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.Limits.DialTimeout)
 	defer cancel()
 	conn, err := t.cfg.Dial(ctx, address)
 	if err != nil {

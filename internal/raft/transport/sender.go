@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -121,7 +122,9 @@ func (s *sender) dial() (conn net.Conn, address string, err error) {
 	if !known {
 		return nil, "", errGone
 	}
-	conn, err = s.t.connect(s, address)
+	conn, err = tryAddresses(s.t.ctx, address, func(ctx context.Context) (net.Conn, error) {
+		return s.t.connect(ctx, s, address)
+	})
 	return conn, address, err
 }
 

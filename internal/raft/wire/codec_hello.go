@@ -58,10 +58,15 @@ func (m *NodeStatus) appendTo(dst []byte) []byte {
 	dst = appendBytes(dst, m.Map)
 	dst = appendText(dst, m.Version)
 	dst = binary.AppendUvarint(dst, uint64(m.FeatureLevel))
-	if m.Starting == "" && !m.Files && m.Snapshot == 0 {
+	hasProcess := m.Process != "" || m.LastWrite != 0
+	if m.Starting == "" && !m.Files && m.Snapshot == 0 && !hasProcess {
 		return dst
 	}
-	return binary.AppendUvarint(appendBool(appendText(dst, m.Starting), m.Files), uint64(m.Snapshot))
+	dst = binary.AppendUvarint(appendBool(appendText(dst, m.Starting), m.Files), uint64(m.Snapshot))
+	if !hasProcess {
+		return dst
+	}
+	return binary.AppendUvarint(appendText(dst, m.Process), uint64(m.LastWrite))
 }
 
 // decodeNodeStatus decodes a node's answer to a NodeStatusRequest. The fields of the literal are read in the order in
@@ -80,6 +85,9 @@ func decodeNodeStatus(d *decoder) Message {
 	}
 	if d.more() {
 		m.Starting, m.Files, m.Snapshot = d.text(), d.bool(), katakv.ClusterID(d.uvarint())
+	}
+	if d.more() {
+		m.Process, m.LastWrite = d.text(), int64(d.uvarint())
 	}
 	return m
 }

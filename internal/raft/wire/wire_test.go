@@ -149,7 +149,7 @@ func messages(rng *rand.Rand) []wire.Message {
 			Active:  true,
 			Cluster: katakv.ClusterID(number()), Node: katakv.NodeID(number()), Empty: true, Zone: text(),
 			Addresses: placement.Addresses{Peer: text(), Cluster: text(), Plain: text(), HTTP: text()}, Map: drawBytes(rng), Version: text(),
-			FeatureLevel: 7, Starting: "process", Files: true, Snapshot: 9,
+			FeatureLevel: 7, Starting: "process", Files: true, Snapshot: 9, Process: "process", LastWrite: 1 << 40,
 		},
 		&wire.BootstrapRequest{Activate: true, Node: katakv.NodeID(number()), Map: drawBytes(rng)},
 		&wire.BootstrapReply{Error: text()},
