@@ -54,6 +54,9 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 			return err
 		}
 		own = statusOf(&id, m)
+		if bootstrap.ServesAlone(own) {
+			own.LastWrite = datadir.LastWrite(s.Dir, &id)
+		}
 	}
 	own.Starting, own.Process, own.Snapshot = processName, processName, volume.Snapshot
 	s.transport = transport.New(transport.Config{

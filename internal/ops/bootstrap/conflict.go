@@ -11,7 +11,11 @@ import (
 )
 
 // ConflictError says that two listed nodes hold different data, so that the operator must choose.
-type ConflictError struct{ text string }
+type ConflictError struct {
+	text string
+	// undecided is set if the advice on which data to keep needs more answers.
+	undecided bool
+}
 
 // Error implements error.
 func (e *ConflictError) Error() string { return e.text }
@@ -21,9 +25,10 @@ func (e *ConflictError) Error() string { return e.text }
 func CheckPeers(ctx context.Context, ask Ask, peers []string, own func() *wire.NodeStatus) error {
 	found := survey(ctx, ask, peers)
 	status := own()
-	return findConflict(status, slices.DeleteFunc(found.relevant(status.Cluster), func(c candidate) bool {
+	others := slices.DeleteFunc(found.relevant(status.Cluster), func(c candidate) bool {
 		return c.status.Addresses.Peer == status.Addresses.Peer
-	}))
+	})
+	return findConflict(candidate{status.Addresses.Peer, status}, others, peers)
 }
 
 // ServesAlone reports whether a member can serve without any other node, so that no quorum protects its clients from
@@ -49,8 +54,8 @@ func mapOf(s *wire.NodeStatus) *placement.Map {
 
 // findConflict returns a [ConflictError] if this node must stop. The members of a replicated cluster never do, so a
 // stray volume cannot take them down.
-func findConflict(own *wire.NodeStatus, others []candidate) error {
-	ownMap := mapOf(own)
+func findConflict(self candidate, others []candidate, peers []string) error {
+	own, ownMap := self.status, mapOf(self.status)
 	alone := servesAlone(own, ownMap)
 	if !alone && !own.Files && own.Snapshot == 0 {
 		return nil
@@ -60,16 +65,16 @@ func findConflict(own *wire.NodeStatus, others []candidate) error {
 		switch {
 		case other.Empty && !other.Files && other.Snapshot == 0:
 		case own.Files, other.Files, !continues(own, ownMap, other) && (alone || !continues(other, otherMap, own)):
-			return &ConflictError{fmt.Sprintf("two nodes hold different data: this one has %s, and %s has %s. Nothing "+
-				"was changed. Keep the volume with the right data, give the other node an empty one, and start both "+
-				"again", describeData(own), c.peer, describeData(other))}
+			return &ConflictError{text: fmt.Sprintf("two nodes hold different data: this one has %s, and %s has %s. "+
+				"Nothing was changed. Keep the volume with the right data, give the other node an empty one, and "+
+				"start both again", describeData(own), c.peer, describeData(other))}
 		case !alone || other.Cluster != own.Cluster:
-		case other.Node == own.Node:
-			return &ConflictError{fmt.Sprintf("this node and %s have copies of one volume. Keep the one with the "+
-				"latest writes, give the other node an empty volume, and start both again", c.peer)}
-		case isLater(otherMap, ownMap):
-			return &ConflictError{fmt.Sprintf("this node's volume is an old copy: %s has a later state of cluster %v. "+
-				"Put the current volume back, or start this node with an empty one", c.peer, own.Cluster)}
+		case other.Node == own.Node && servesAlone(other, otherMap):
+			return compareCopies(self, others, peers)
+		case other.Node == own.Node, isLater(otherMap, ownMap):
+			return &ConflictError{text: fmt.Sprintf("this node's volume is an old copy: %s has a later state of "+
+				"cluster %v. Put the current volume back, or start this node with an empty one",
+				c.peer, own.Cluster)}
 		}
 	}
 	return nil

@@ -36,7 +36,12 @@ func (s *Startup) Step(ctx context.Context, ask Ask) (Action, error) {
 	}
 	isSelf := func(c candidate) bool { return c.status.Starting == s.Own.Starting }
 	others := slices.DeleteFunc(found.relevant(s.Own.Cluster), isSelf)
-	if err := findConflict(s.Own, others); err != nil {
+	if err := findConflict(candidate{s.Self, s.Own}, others, s.Peers); err != nil {
+		// If the copies kept stopping, they might never all answer at the same time.
+		conflict, _ := errors.AsType[*ConflictError](err)
+		if conflict.undecided && s.HadConflict {
+			return Wait, errors.Join(err, silent)
+		}
 		return Stop, err
 	}
 	var missing []string

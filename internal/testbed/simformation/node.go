@@ -26,6 +26,8 @@ type volume struct {
 	stored   *placement.Map
 	history  *history // nil until the node is active
 	conflict bool
+	// lastWrite orders the writes that the node has accepted while it served alone.
+	lastWrite int64
 }
 
 func (v *volume) hasData() bool { return v.files || v.snapshot != 0 || v.history != nil }
@@ -34,6 +36,7 @@ func (v *volume) hasData() bool { return v.files || v.snapshot != 0 || v.history
 type node struct {
 	world   *world
 	address string
+	process string
 	volume
 	// resume is nil while no process runs. pause returns false once it has been killed.
 	resume func() (struct{}, bool)
@@ -48,7 +51,7 @@ func (n *node) running() bool { return n.resume != nil && n.starting == nil }
 func (n *node) status() *wire.NodeStatus {
 	s := &wire.NodeStatus{
 		Node: n.id, Empty: n.stored == nil, Active: n.history != nil, Files: n.files, Snapshot: n.snapshot,
-		Addresses: placement.Addresses{Peer: n.address}, FeatureLevel: katakv.MaxFeatureLevel,
+		Addresses: placement.Addresses{Peer: n.address}, FeatureLevel: katakv.MaxFeatureLevel, Process: n.process,
 	}
 	if n.stored != nil {
 		s.Cluster, s.Map = n.stored.Cluster, n.stored.Encode()
@@ -67,8 +70,9 @@ func (n *node) options() bootstrap.Options {
 // step starts the process if necessary, and runs it until its next request.
 func (n *node) step() {
 	if n.resume == nil {
+		n.process = fmt.Sprint(n.world.unique())
 		n.starting = n.status()
-		n.starting.Starting, n.starting.Addresses = fmt.Sprint(n.world.unique()), placement.Addresses{}
+		n.starting.Starting, n.starting.Addresses, n.starting.LastWrite = n.process, placement.Addresses{}, n.lastWrite
 		n.resume, n.end = iter.Pull(func(yield func(struct{}) bool) {
 			alive := true
 			n.pause = func() bool { alive = alive && yield(struct{}{}); return alive }
@@ -113,6 +117,7 @@ func (n *node) run(ctx context.Context) error {
 		case n.history == nil:
 			n.form(ctx, former)
 		case len(n.stored.Nodes) < bootstrap.DefaultReplicas:
+			n.lastWrite = int64(w.unique())
 			err = bootstrap.CheckPeers(ctx, n.ask, w.peers, n.status)
 			fallthrough
 		default:
@@ -126,6 +131,7 @@ func (n *node) run(ctx context.Context) error {
 func (n *node) exit(err error) {
 	if _, conflict := errors.AsType[*bootstrap.ConflictError](err); conflict {
 		n.world.check(n.world.divided, "%s stops without a reason: %v", n.address, err)
+		n.world.checkAdvice(n, err)
 		n.conflict = n.history != nil
 	}
 	for i := 0; n.starting != nil && i < 3*len(n.world.peers); i++ {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
@@ -98,6 +99,14 @@ func (w *world) checkFounding(n *node, cluster katakv.ClusterID) {
 		s := other.status()
 		w.check(other == n || !other.hasData() || cluster != 0 && max(s.Cluster, s.Snapshot) == cluster,
 			"%s founds a cluster, although %s has data", n.address, other.address)
+	}
+}
+
+// checkAdvice checks that a node which stops for a conflict does not give up its own volume for one with older writes.
+func (w *world) checkAdvice(n *node, conflict error) {
+	for _, other := range w.nodes {
+		kept := strings.Contains(conflict.Error(), "Keep the volume of "+other.address)
+		w.check(!kept || other.lastWrite >= n.lastWrite, "%s has later writes, but says: %v", n.address, conflict)
 	}
 }
 
