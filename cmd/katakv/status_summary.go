@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/base/bytesize"
@@ -91,7 +90,8 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	}
 	for i := range view.Nodes {
 		if n := &view.Nodes[i]; n.IndexBuilds > 0 && !n.Silent {
-			fmt.Fprintf(&b, "Search indexes on %v: building %d, %d%% done\n", n.ID, n.IndexBuilds, n.IndexedPercent)
+			fmt.Fprintf(&b, "Search indexes on %v: building %d, %d%% done\n",
+				n.Label(), n.IndexBuilds, n.IndexedPercent)
 		}
 	}
 	b.WriteString(describeArchive(view, now))
@@ -140,10 +140,10 @@ func describeGrowth(view *adminapi.ClusterView) string {
 	if view.PendingReplicas == 0 || len(view.Nodes) == 1 {
 		return ""
 	}
-	var holders []katakv.NodeID
+	var holders []string
 	for i := range view.Nodes {
 		if view.Nodes[i].Replicas > 0 {
-			holders = append(holders, view.Nodes[i].ID)
+			holders = append(holders, view.Nodes[i].Label())
 		}
 	}
 	staying := slices.DeleteFunc(slices.Clone(view.Nodes),
@@ -151,7 +151,7 @@ func describeGrowth(view *adminapi.ClusterView) string {
 	draining := func(n adminapi.NodeRow) bool { return n.State == placement.NodeDraining.String() }
 	if len(staying) == 1 && slices.ContainsFunc(view.Nodes, draining) {
 		return fmt.Sprintf("The cluster is returning to one node. To finish, run 'katakv shrink' on %v.\n",
-			staying[0].ID)
+			staying[0].Label())
 	}
 	text := fmt.Sprintf("Replication starts when %d nodes are running. Until then, ", view.PendingReplicas)
 	if len(holders) == 1 {

@@ -46,6 +46,22 @@ func TestStatusPage(t *testing.T) {
 		"WARNING: The archive is not up to date (since 2026-12-22 14:04:00 UTC, 1m0s ago)\n  Cause:  n1: access denied\n  Risk: ")
 }
 
+func TestStatusNamesServices(t *testing.T) {
+	view := &adminapi.ClusterView{Ready: true}
+	for i, peer := range []string{"redis-1:7100", "kv-1.kv.svc:7100", "10.0.0.3:7100", "[fe80::1%eth0]:7100", "localhost:7100"} {
+		view.Nodes = append(view.Nodes, adminapi.NodeRow{
+			ID: katakv.NodeID(i + 1), State: "active", Silent: true, Addresses: placement.Addresses{Peer: peer},
+		})
+	}
+	view.Problems = view.FindProblems(time.Time{})
+	const want = "n1 (redis-1), n2 (kv-1), n3, n4, n5"
+	for _, text := range []string{statusPage{view: view}.String(), view.RestartBlockers()} {
+		if !strings.Contains(text, want) {
+			t.Errorf("got\n%s\nwant %q", text, want)
+		}
+	}
+}
+
 func TestStatusFindsProblemsOfEarlierReleases(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"ready":true,"nodes":[{"id":3,"state":"active","silent":true}]}`))

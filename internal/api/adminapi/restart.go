@@ -19,11 +19,11 @@ func (v *ClusterView) RestartBlockers() string {
 		case n.State == placement.NodeDead.String():
 			dead[n.ID] = true
 		case n.Silent:
-			silent = append(silent, n.ID.String())
+			silent = append(silent, n.Label())
 		case n.Lagging > 0:
-			lagging = append(lagging, n.ID.String())
+			lagging = append(lagging, n.Label())
 		case n.Reindexing > 0:
-			reindexing = append(reindexing, n.ID.String())
+			reindexing = append(reindexing, n.Label())
 		}
 	}
 	if v.Problem != "" {

@@ -24,7 +24,7 @@ func clockStep(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "The clock has stepped on " + List(nodes),
+		Summary: "The clock has stepped on " + c.list(nodes),
 		Cause:   join(c.groupNodes(describe), "; "),
 		Risk:    "If most clocks stay wrong, keys expire by the wrong time, also in standbys and restored backups.",
 		Action:  "Check the time and its synchronization with NTP.",

@@ -27,6 +27,8 @@ type Node struct {
 	DiskNearlyFull              bool
 	Replicas, LaggingReplicas   int
 	Version                     string
+	// Label names the node in texts. If it is empty, the id does.
+	Label string
 	// ClockOffset is how far the node's wall clock is ahead of the observer's.
 	ClockOffset       time.Duration
 	CertificateExpiry time.Time
@@ -71,11 +73,15 @@ type Standby struct {
 // cluster adds to the facts what several rules need.
 type cluster struct {
 	*Facts
-	down map[katakv.NodeID]bool
+	down   map[katakv.NodeID]bool
+	labels map[katakv.NodeID]string
 }
 
 func newCluster(facts *Facts) *cluster {
-	c := &cluster{Facts: facts, down: map[katakv.NodeID]bool{}}
+	c := &cluster{Facts: facts, down: map[katakv.NodeID]bool{}, labels: map[katakv.NodeID]string{}}
+	for i := range facts.Nodes {
+		c.labels[facts.Nodes[i].ID] = facts.Nodes[i].Label
+	}
 	for _, id := range c.nodes((*Node).down) {
 		c.down[id] = true
 	}

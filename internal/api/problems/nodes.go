@@ -29,7 +29,7 @@ func nodeDown(c *cluster) *Problem {
 		return nil
 	}
 	p := &Problem{
-		Summary: fmt.Sprintf(english.Plural(len(nodes), "Node %s is down", "Nodes %s are down"), List(nodes)),
+		Summary: fmt.Sprintf(english.Plural(len(nodes), "Node %s is down", "Nodes %s are down"), c.list(nodes)),
 		Risk:    c.nextFailure(),
 		Action:  english.Plural(len(nodes), "Restart the node", "Restart the nodes"),
 		Nodes:   nodes,
@@ -90,7 +90,7 @@ func replicaLag(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "Replicas on " + List(nodes) + " are behind their leaders",
+		Summary: "Replicas on " + c.list(nodes) + " are behind their leaders",
 		Risk:    "If another node fails, writes can stall until these replicas catch up.",
 		Action:  "Run 'katakv status --wait' before stopping a node. Without progress, check disk and network load.",
 		Nodes:   nodes,
@@ -104,7 +104,7 @@ func diskNearlyFull(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "The disk is nearly full on " + List(nodes),
+		Summary: "The disk is nearly full on " + c.list(nodes),
 		Risk:    "A node shuts down before its disk fills up. Without space on most replicas, a shard only deletes.",
 		Action:  freeDiskSpace,
 		Nodes:   nodes,
@@ -123,7 +123,7 @@ func slowNode(c *cluster) *Problem {
 	summary := english.Plural(len(nodes),
 		"Node %s is much slower than its peers", "Nodes %s are much slower than their peers")
 	return &Problem{
-		Summary: fmt.Sprintf(summary, List(nodes)),
+		Summary: fmt.Sprintf(summary, c.list(nodes)),
 		Cause:   join(append(disks, networks...), "; "),
 		Risk:    "Leaders avoid slow nodes. If another node fails, writes can become slow.",
 		Action:  "Repair the disk or network, or replace the node. Leaders return once it stays fast.",
@@ -169,7 +169,7 @@ func clockSkew(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "The clock is skewed on " + List(nodes),
+		Summary: "The clock is skewed on " + c.list(nodes),
 		Cause:   join(c.groupNodes(describe), "; "),
 		Risk:    "Keys can expire early or late unless the clocks of a majority of the nodes agree.",
 		Action:  "Synchronize the clocks with NTP.",
@@ -195,7 +195,7 @@ func certificateExpired(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "The TLS certificate has expired on " + List(nodes),
+		Summary: "The TLS certificate has expired on " + c.list(nodes),
 		Risk:    "New TLS connections fail. A node that restarts or reconnects cannot rejoin the cluster.",
 		Action:  renewCertificate,
 		Since:   first,
@@ -210,7 +210,7 @@ func certificateExpiring(c *cluster) *Problem {
 		return nil
 	}
 	return &Problem{
-		Summary: "The TLS certificate expires soon on " + List(nodes),
+		Summary: "The TLS certificate expires soon on " + c.list(nodes),
 		Risk:    "New TLS connections will fail after " + first.UTC().Format(time.DateTime) + " UTC.",
 		Action:  renewCertificate,
 		Nodes:   nodes,

@@ -14,7 +14,7 @@ func limitRefusals(c *cluster) *Problem {
 		return join(n.Refusals, ". ")
 	})
 	return &Problem{
-		Summary: "Requests were recently refused at a limit on " + List(nodes),
+		Summary: "Requests were recently refused at a limit on " + c.list(nodes),
 		Cause:   join(causes, ". "),
 		Risk:    "Many libraries hide these errors, so an application may drop work or stop making progress.",
 		Action:  "Apply the remedy in the cause. The node's log names the clients, and INFO refusals has the counts.",

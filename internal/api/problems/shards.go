@@ -115,7 +115,8 @@ func (c *cluster) rebuildAction() string {
 	case c.quorumLost():
 		return "Restore the quorum first: replicas cannot be rebuilt without it."
 	case missing > 0 && len(c.down) > 0:
-		return fmt.Sprintf("Restart or replace %s: there are too few nodes to rebuild on.", List(c.nodes((*Node).down)))
+		return fmt.Sprintf("Restart or replace %s: there are too few nodes to rebuild on.",
+			c.list(c.nodes((*Node).down)))
 	case missing > 0:
 		return fmt.Sprintf("Start %s: the replication factor is %d.",
 			english.Count(missing, "more node"), c.Settings.Replicas)

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -13,6 +14,15 @@ const maxListed = 5
 
 // List formats items as "s1, s2, s3, s4, s5 and 7 more".
 func List[T any](items []T) string { return join(items, ", ") }
+
+// list is [List] for nodes, with their labels.
+func (c *cluster) list(ids []katakv.NodeID) string {
+	labels := make([]string, len(ids))
+	for i, id := range ids {
+		labels[i] = cmp.Or(c.labels[id], id.String())
+	}
+	return List(labels)
+}
 
 // join concatenates the first maxListed items, and only counts the rest, so that the text of a problem stays short in a
 // large cluster.
@@ -41,7 +51,7 @@ func (c *cluster) groupNodes(textOf func(*Node) string) []string {
 		groups[text] = append(groups[text], c.Nodes[i].ID)
 	}
 	for i, text := range lines {
-		lines[i] = List(groups[text]) + ": " + text
+		lines[i] = c.list(groups[text]) + ": " + text
 	}
 	return lines
 }
