@@ -152,6 +152,8 @@ func (n *node) form(ctx context.Context, former *bootstrap.Former) {
 	action, _ := former.Step(ctx, n.ask, n.status())
 	switch {
 	case !n.pause():
+	case n.world.neighbor != nil:
+		n.world.check(action == bootstrap.Wait, "%s may join another deployment's cluster", n.address)
 	case action == bootstrap.Activate:
 		n.activate()
 	case action == bootstrap.Join:
@@ -199,8 +201,30 @@ func (n *node) ask(_ context.Context, peers []string, requests []wire.Message) (
 				answers[i], errs[i] = answer, nil
 			}
 		}
+		if n.world.neighbor != nil {
+			answers[i], errs[i] = n.withNamesake(peers[i], answers[i])
+		}
 	}
 	return answers, errs
+}
+
+// withNamesake combines a peer's answer, which may be nil, with that of the neighbor's node of the same name. A node
+// always reaches itself and its own namesake: otherwise nothing would tell the deployments apart.
+func (n *node) withNamesake(peer string, answer wire.Message) (wire.Message, error) {
+	if peer == n.address {
+		answer = n.answer(&wire.NodeStatusRequest{})
+	}
+	var statuses []*wire.NodeStatus
+	if status, ok := answer.(*wire.NodeStatus); ok {
+		statuses = append(statuses, status)
+	}
+	if peer == n.address || !n.world.loses() {
+		statuses = append(statuses, n.world.namesake(peer))
+	}
+	if statuses == nil {
+		return nil, errSilent
+	}
+	return bootstrap.Identify(peer, statuses)
 }
 
 func (n *node) answer(request wire.Message) wire.Message {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 // The steps of each node with and without faults. A creation takes about six for each peer.
@@ -19,9 +21,11 @@ type world struct {
 	nodes []*node
 	// divided is set if two volumes hold different data.
 	divided bool
-	loss    float64
-	counter uint64
-	failed  error
+	// neighbor, unless nil, is the map of another deployment's cluster, whose members have the same names.
+	neighbor *placement.Map
+	loss     float64
+	counter  uint64
+	failed   error
 }
 
 // Run simulates one formation, and returns the first violation.
@@ -33,6 +37,9 @@ func Run(seed uint64) error {
 	}
 	w.rng.Shuffle(len(w.nodes), func(i, j int) { w.nodes[i], w.nodes[j] = w.nodes[j], w.nodes[i] })
 	w.fillVolumes()
+	if !w.divided && w.rng.IntN(6) == 0 {
+		w.addNeighbor()
+	}
 	w.strike()
 	w.killAll() // a process that has seen a cluster never founds another, even if all volumes were wiped
 	w.loss = 0
@@ -69,6 +76,24 @@ func (w *world) fillVolumes() {
 		a.volume = old
 	default:
 		fill(a)
+	}
+}
+
+func (w *world) addNeighbor() {
+	members := make([]placement.Node, len(w.peers))
+	for i, peer := range w.peers {
+		members[i].Addresses.Peer = peer
+	}
+	var err error
+	w.neighbor, err = bootstrap.Plan(members, bootstrap.Options{Cluster: katakv.ClusterID(w.unique())})
+	w.check(err == nil, "plan a cluster: %v", err)
+}
+
+// namesake returns the status of the neighbor's member with an address.
+func (w *world) namesake(address string) *wire.NodeStatus {
+	return &wire.NodeStatus{
+		Cluster: w.neighbor.Cluster, Node: katakv.NodeID(slices.Index(w.peers, address) + 1), Active: true,
+		Addresses: placement.Addresses{Peer: address}, Map: w.neighbor.Encode(), Process: "neighbor " + address,
 	}
 }
 
@@ -111,13 +136,17 @@ func (w *world) checkAdvice(n *node, conflict error) {
 }
 
 // checkEnd checks that no node serves disputed data alone, and that all others have become members if they can.
+// Beside a neighbor, only those that already are members can.
 func (w *world) checkEnd() {
 	onlySnapshots := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.snapshot != 0 }) &&
 		!slices.ContainsFunc(w.nodes, func(n *node) bool { return n.history != nil })
 	for _, n := range w.nodes {
-		if w.divided {
+		switch {
+		case w.neighbor != nil:
+			w.check(n.history == nil || n.running(), "%s does not serve beside another deployment", n.address)
+		case w.divided:
 			w.check(!n.running() || !bootstrap.ServesAlone(n.status()), "%s serves despite a conflict", n.address)
-		} else {
+		default:
 			w.check(onlySnapshots || n.running() && n.history != nil && n.history == w.nodes[0].history,
 				"%s has not become a member", n.address)
 		}
