@@ -21,6 +21,13 @@ IMAGE    ?= docker
 PLATFORM ?= linux/$(shell $(GO) env GOARCH)
 # BASE_IMAGE replaces the base of the image katakv-redis, which is Alpine.
 BASE_IMAGE ?=
+# IMAGE_FLAGS are further flags of the build, such as --pull.
+IMAGE_FLAGS ?=
+
+COMMA := ,
+ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
+# Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
+BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
 .PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
@@ -39,16 +46,16 @@ package: build
 
 ## image: the container image katakv, by IMAGE, for PLATFORM
 image: image-context
-	$(IMAGE) build --platform $(PLATFORM) --tag katakv --file deploy/container/Dockerfile bin/image
+	$(BUILD_IMAGE) --tag katakv --file deploy/container/Dockerfile bin/image
 
 ## redis-image: the image katakv-redis, which replaces the official Redis and Valkey images
 redis-image: image-context
-	$(IMAGE) build --platform $(PLATFORM) --tag katakv-redis --file deploy/container/Dockerfile.redis \
+	$(BUILD_IMAGE) --tag katakv-redis --file deploy/container/Dockerfile.redis \
 		$(if $(BASE_IMAGE),--build-arg BASE_IMAGE=$(BASE_IMAGE)) bin/image
 
 image-context:
 	rm -rf bin/image
-	set -e; for arch in $$(echo $(subst linux/,,$(PLATFORM)) | tr , ' '); do \
+	set -e; for arch in $(ARCHS); do \
 		CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -trimpath -o bin/linux-$$arch/ ./cmd/katakv; \
 		deploy/stage-image bin/linux-$$arch/katakv bin/image $$arch; \
 	done

@@ -99,8 +99,12 @@ func TestMakeImageBuildsForLinux(t *testing.T) {
 		echo 'module empty' >go.mod; echo 'package main; func main() {}' >cmd/katakv/main.go
 		GOOS=darwin GOARCH=arm64 make -s image IMAGE=echo >engine
 		GOOS=darwin GOARCH=arm64 make -s redis-image BASE_IMAGE=other IMAGE=echo PLATFORM=linux/amd64,linux/arm64 >>engine`, dir)
-	harness.WantTold(t, "make image", readText(t, filepath.Join(dir, "engine")), "--platform linux/arm64 ", "--platform linux/amd64,linux/arm64 ",
-		"--tag katakv-redis ", "--build-arg BASE_IMAGE=other ")
+	commands := readText(t, filepath.Join(dir, "engine"))
+	harness.WantTold(t, "make image", commands, "--platform linux/arm64 ", "--build-arg TARGETARCH=arm64 ",
+		"--platform linux/amd64,linux/arm64 ", "--tag katakv-redis ", "--build-arg BASE_IMAGE=other ")
+	if strings.Count(commands, "TARGETARCH") != 1 {
+		t.Errorf("got %q, want no TARGETARCH with two platforms", commands)
+	}
 	for arch, want := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		program, err := elf.NewFile(strings.NewReader(readText(t, filepath.Join(dir, "bin/image/linux-"+arch, "katakv"))))
 		if err != nil || program.Machine != want {
