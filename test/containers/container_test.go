@@ -34,6 +34,8 @@ func newMachines(t *testing.T, count int) (machines []machine) {
 
 func newMachine(t *testing.T) machine { return newMachines(t, 1)[0] }
 
+func (m machine) ip() string { return m.network.Addr(m.id).String() }
+
 func (m machine) address(port int) string { return fmt.Sprint(m.network.Addr(m.id), ":", port) }
 
 // dial connects to port 6379 once the server there has loaded its data.

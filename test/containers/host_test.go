@@ -45,8 +45,6 @@ func newHosts(t *testing.T, count int) (hosts []*host) {
 	return hosts
 }
 
-func (h *host) ip() string { return h.network.Addr(h.id).String() }
-
 // startResolver runs the host's DNS server, which knows no name. The engine asks it for those of stopped containers.
 func (h *host) startResolver() {
 	var conn net.PacketConn
