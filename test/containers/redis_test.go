@@ -45,18 +45,24 @@ func wantKept(t *testing.T, dir string, before map[[sha256.Size]byte]string) {
 	}
 }
 
-// wantUser checks that process 1 is the server, and that all its threads run as this user, without capabilities.
+// wantUser is wantUserAndGroup for a user and a group with the same id.
 func (c *container) wantUser(id int) {
+	c.t.Helper()
+	c.wantUserAndGroup(id, id)
+}
+
+// wantUserAndGroup checks that process 1 is the server, and that all its threads have these ids and no capabilities.
+func (c *container) wantUserAndGroup(user, group int) {
 	c.t.Helper()
 	threads, err := filepath.Glob("/proc/" + c.inspect(".State.Pid") + "/task/*/status")
 	if err != nil || len(threads) < 2 {
 		c.t.Fatalf("process 1 is not the server: it has the threads %q (%v)", threads, err)
 	}
-	want := regexp.MustCompile(fmt.Sprintf(`(?s)Uid:(\t%d){4}\nGid:(\t%[1]d){4}\n.*Groups:\s*(%[1]d)?\s*\n`+
-		`.*CapInh:\t0+\nCapPrm:\t0+\nCapEff:\t0+\n`, id))
+	want := regexp.MustCompile(fmt.Sprintf(`(?s)Uid:(\t%d){4}\nGid:(\t%[2]d){4}\n.*Groups:\s*(%[2]d)?\s*\n`+
+		`.*CapInh:\t0+\nCapPrm:\t0+\nCapEff:\t0+\n`, user, group))
 	for _, path := range threads {
 		if status, err := os.ReadFile(path); err == nil && !want.Match(status) { // a thread may have ended
-			c.t.Fatalf("want user %d without capabilities, got:\n%s", id, status)
+			c.t.Fatalf("want user %d and group %d without capabilities, got:\n%s", user, group, status)
 		}
 	}
 }
@@ -119,6 +125,32 @@ func TestOwnerChanges(t *testing.T) {
 			t.Errorf("%s now belongs to user %d", path, owner)
 		}
 	}
+}
+
+// TestGroupOfAlpineImage replaces a server whose socket another user reaches through group 1000.
+func TestGroupOfAlpineImage(t *testing.T) {
+	m, dir := newMachine(t), newDirectory(t, 999, 0o755)
+	volume, command := []string{"--volume", dir + ":/data"}, strings.Fields("--unixsocket /data/socket --unixsocketperm 770")
+	original := m.run(officialImage, append(volume, "--user", "999:1000"), command...)
+	m.fill("")
+	original.stop()
+
+	c := m.run(redisImage, volume, command...)
+	m.dial(client.Options{})
+	out := c.podman("exec", "--user", "33:1000", c.name, "redis-cli", "-s", "socket", "get", "session")
+	if out != "value\n" {
+		t.Errorf("over the socket: got %q, want the value", out)
+	}
+
+	wantGroupAfterRestart := func(group int) {
+		c.stop()
+		c.start()
+		m.dial(client.Options{})
+		c.wantUserAndGroup(999, group)
+	}
+	wantGroupAfterRestart(1000)
+	must(t, os.Chown(dir+"/katakv", 999, 999)) // as release 0.7.0 has left it
+	wantGroupAfterRestart(999)
 }
 
 // TestUnwritableVolume follows the advice of the error message.

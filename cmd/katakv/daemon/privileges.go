@@ -22,11 +22,14 @@ func dropsRoot(cfg *config.Config) bool {
 func drop(cfg *config.Config) (data string, err error) {
 	redis := cfg.Redis
 	if redis == nil {
-		return privileges.Drop(cfg.Data)
+		return privileges.Drop(privileges.ID, cfg.Data)
 	}
-	privileges.HandOver(redis.Dir, redis.DBFilename, redis.AppendFilename, redis.AppendDirname,
+	// The data directory comes first, so that the group stays the same at later starts.
+	group := privileges.Group(cfg.Data, filepath.Join(redis.Dir, redis.DBFilename),
+		filepath.Join(redis.Dir, redis.AppendDirname), filepath.Join(redis.Dir, redis.AppendFilename), redis.Dir)
+	privileges.HandOver(group, redis.Dir, redis.DBFilename, redis.AppendFilename, redis.AppendDirname,
 		redisfiles.OriginalsName)
-	return privileges.Drop(cfg.Data, redis.UnixSocket, redis.LogFile, redis.PIDFile)
+	return privileges.Drop(group, cfg.Data, redis.UnixSocket, redis.LogFile, redis.PIDFile)
 }
 
 // DropPrivilegesEarly leaves root before any file or port is opened, if root lacks the capabilities to work in Redis's

@@ -1,7 +1,7 @@
 // Package privileges turns a server that a container has started as root into an unprivileged one.
 //
-// The server becomes user and group [ID], as in the official Redis images. That user gets the data directory, Redis's
-// directory and Redis's data files. Other files there stay as they are.
+// The server becomes user [ID], as in the official Redis images, with the [Group] of the image that it replaces. That
+// user gets the data directory, Redis's directory and Redis's data files. Other files there stay as they are.
 //
 // Compose files often leave root only some of its capabilities:
 //
@@ -15,5 +15,5 @@
 // files.
 package privileges
 
-// ID is the user and group of the server. The official Redis and Valkey images use the same user.
+// ID is the user of the server, and its default group. The official Redis and Valkey images use the same user.
 const ID = 999

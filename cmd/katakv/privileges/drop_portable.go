@@ -8,11 +8,14 @@ func Possible() bool { return false }
 // Early reports whether [Drop] must precede all use of a directory or file.
 func Early(string) bool { return false }
 
+// Group returns the group of the server.
+func Group(...string) int { return ID }
+
 // Unreadable reports whether the permissions of a file exclude user [ID].
 func Unreadable(string) bool { return false }
 
 // HandOver does nothing on this platform.
-func HandOver(string, ...string) {}
+func HandOver(int, string, ...string) {}
 
 // Drop does nothing on this platform.
-func Drop(data string, _ ...string) (string, error) { return data, nil }
+func Drop(_ int, data string, _ ...string) (string, error) { return data, nil }
