@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -91,12 +92,55 @@ func (d *deployment) wantValue(want string) {
 	}
 }
 
+// stopAndStartApplication stops a project whose application depends on redis, tries Redis's image, and starts only the
+// application.
+func (d *deployment) stopAndStartApplication() {
+	const application = project + "-app-1"
+	h := d.client
+	awaitStarted := func() {
+		for _, port := range []int{6379, 6380, 6381} {
+			h.await(fmt.Sprintf("%s-h %s -p %d GET application | grep -x started", cli, h.ip(), port))
+		}
+	}
+	awaitStarted()
+	h.sh("docker compose stop")
+	exitCode := h.sh("podman wait " + application)
+	if exitCode != "0" {
+		d.t.Errorf("the application could not write while it stopped:\n%s", h.sh("docker compose logs app"))
+	}
+	if !strings.Contains(readFile(d.t, h.path("redis/dump.rdb")), "drained") {
+		d.t.Errorf("the last snapshot lacks the application's last write:\n%s", h.sh("docker compose logs redis"))
+	}
+
+	h.edit("image: katakv-redis", "image: "+officialImage)
+	out, err := h.try("docker compose up -d")
+	running := h.sh("docker compose ps --quiet")
+	if err == nil || running != "" {
+		d.t.Fatalf("with Redis's image: got the error %v and the running containers %q, want no start", err, running)
+	}
+	harness.WantTold(d.t, "the start with Redis's image", out, "katakv-member")
+	h.edit("image: "+officialImage, "image: katakv-redis")
+
+	h.sh("docker compose up -d app")
+	awaitStarted()
+	d.awaitHealthy()
+
+	// The first container's name also leads to the others.
+	repair := d.kill(d.nodes[0])
+	h.await("podman exec " + application + " redis-cli -e -h " + d.nodes[0].container() + " DEL application")
+	repair()
+	h.sh("podman kill " + application + "; podman wait " + application + "; docker compose rm --force app")
+	h.sh("rm compose.override.yaml")
+}
+
 // TestRestoreAndRecovery starts with three empty volumes.
 func TestRestoreAndRecovery(t *testing.T) {
 	t.Parallel()
 	d := newOneHost(t)
-	d.grow()
 	h, last := d.client, d.nodes[2]
+	h.write("compose.override.yaml", readFile(t, "testdata/compose.application.yaml"))
+	d.grow()
+	d.stopAndStartApplication()
 	for _, command := range []string{"SET key saved", "SAVE"} {
 		h.await(last.inside(cli + "-e " + command))
 	}

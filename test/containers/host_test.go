@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -137,7 +138,10 @@ func (h *host) edit(before, after string) {
 
 // addVariable adds "NAME: value" to the environment of the host's nodes.
 func (h *host) addVariable(line string) {
-	h.edit("environment:\n", "environment:\n      "+strings.TrimSpace(line)+"\n")
+	h.t.Helper()
+	peers := regexp.MustCompile(` *KATAKV_PEERS:`).FindString(readFile(h.t, h.path("compose.yaml")))
+	indentation := strings.TrimSuffix(peers, "KATAKV_PEERS:")
+	h.edit("environment:\n", "environment:\n"+indentation+strings.TrimSpace(line)+"\n")
 }
 
 func absolute(t *testing.T, path string) string {

@@ -63,6 +63,7 @@ func TestMembersStop(t *testing.T) {
 		if warned := strings.Contains(s.read("output"), "files are outdated"); saved == warned {
 			t.Errorf("node %d: saved is %v, and warned is %v", i, saved, warned)
 		}
+		harness.WantTold(t, "a member's stop", s.read("output"), "go back to Redis", "katakv shrink")
 	}
 
 	m.start("")

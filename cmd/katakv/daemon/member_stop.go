@@ -22,7 +22,8 @@ var errStalled = errors.New("it needs other nodes, which have stopped or are unr
 // saveAsMember takes the final snapshot of a node that is one of several. That is never known to have all data.
 func (r *redisServer) saveAsMember(n *node.Node, how saving.Shutdown) (err error) {
 	r.host.leavesCluster.Store(true)
-	r.logger.Info("this node is one of several, so its files lack the writes that other nodes accept after its stop")
+	r.logger.Info("this node is one of several, so its files lack the writes that other nodes accept after its stop. " +
+		"Before you go back to Redis, run 'katakv shrink': each volume would otherwise become a separate server")
 	n.Backups.StopTogether(
 		func() []katakv.NodeID { return n.Health().Leaving },
 		func() { _, err = r.directives.Saver.Stop(how) })

@@ -4,6 +4,7 @@ services:
   redis:
     image: katakv-redis
     pull_policy: never
+    entrypoint: katakv-member  # keeps Redis's image from starting here as three separate servers
     command: redis-server --appendonly yes --requirepass secret
     restart: unless-stopped
     network_mode: host  # port 6379 for clients, and 7100 for the other nodes
