@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -59,6 +59,17 @@ image-context:
 		CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -trimpath -o bin/linux-$$arch/ ./cmd/katakv; \
 		deploy/stage-image bin/linux-$$arch/katakv bin/image $$arch; \
 	done
+
+## docker-tests: the container tests, or those whose name matches ONLY, under Docker Engine instead of Podman; needs root and .ci/install
+docker-tests: $(BIN)/docker
+	KATAKV_ENGINE=docker KATAKV_REQUIRE=1 .ci/integration 'test/containers:$(ONLY)'
+
+# Debian's packages are only unpacked: installed, they would start an engine that changes the machine's network and firewall.
+$(BIN)/docker:
+	rm -rf $@.new && mkdir -p $@.new
+	cd $@.new && apt-get download docker.io containerd tini
+	set -e; for package in $@.new/*.deb; do dpkg -x $$package $@.new; rm $$package; done
+	mv $@.new $@
 
 ## kubernetes: test the Helm chart on a Kubernetes control plane, with pods as processes; needs root and micromamba
 kubernetes:

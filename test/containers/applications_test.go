@@ -19,7 +19,7 @@ import (
 type service struct {
 	name     string
 	command  []string
-	flags    []string          // of `podman run`
+	flags    []string          // of `docker run`
 	files    map[string]string // bind mounts, by path in the container
 	health   []string
 	password string
@@ -34,7 +34,13 @@ func shell(script string) []string { return []string{"/bin/sh", "-c", script} }
 var ping = []string{"redis-cli", "ping"}
 
 // capabilities returns the flags that leave root only these.
-func capabilities(names string) []string { return []string{"--cap-drop", "ALL", "--cap-add", names} }
+func capabilities(names string) []string {
+	flags := []string{"--cap-drop", "ALL"}
+	for name := range strings.SplitSeq(names, ",") {
+		flags = append(flags, "--cap-add", name)
+	}
+	return flags
+}
 
 var services = []service{
 	{name: "Immich", health: shell("redis-cli ping || exit 1")},
@@ -83,7 +89,7 @@ var services = []service{
 		health: shell(`[ $(valkey-cli ping) = 'PONG' ]`), volume: "/data",
 	},
 	{
-		name: "mailcow", flags: []string{"--entrypoint", `["/bin/sh", "/redis-conf.sh"]`, "--env", "REDISPASS=secret"},
+		name: "mailcow", command: []string{"/redis-conf.sh"}, flags: []string{"--entrypoint", "/bin/sh", "--env", "REDISPASS=secret"},
 		files: map[string]string{"/redis-conf.sh": `echo "requirepass $REDISPASS" >/redis.conf
 			echo 'user quota_notify on nopass ~QW_* -@all +get +hget +ping' >>/redis.conf
 			exec redis-server /redis.conf`},

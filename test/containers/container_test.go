@@ -3,6 +3,7 @@ package containers
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +20,8 @@ type machine struct {
 	t       *testing.T
 	network *faultnet.Network
 	id      int
+	// daemon is the machine's own engine. Under podman only a host has one, because podman can use any namespace.
+	daemon *daemon
 }
 
 // newMachines makes the test parallel, and returns machines that reach each other.
@@ -27,12 +30,59 @@ func newMachines(t *testing.T, count int) (machines []machine) {
 	needImages(t)
 	network := harness.NewNetwork(t, count)
 	for id := 1; id <= count; id++ {
-		machines = append(machines, machine{t, network, id})
+		m := machine{t: t, network: network, id: id}
+		if onDocker {
+			m.startEngine("127.0.0.1")
+		}
+		machines = append(machines, m)
 	}
 	return machines
 }
 
 func newMachine(t *testing.T) machine { return newMachines(t, 1)[0] }
+
+// startEngine gives the machine its own engine, until the test ends.
+func (m *machine) startEngine(resolver string) {
+	t, dir := m.t, fmt.Sprint(engineDir, "/host-", names.Add(1))
+	must(t, os.Mkdir(dir, 0o755))
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	d, err := startDaemon(dir, resolver, func(cmd *exec.Cmd) error { return m.network.Wrap(cmd, m.id) })
+	must(t, err)
+	t.Cleanup(func() {
+		d.stop()
+		if t.Failed() {
+			t.Logf("the engine of machine %d:\n%s", m.id, &d.log)
+		}
+	})
+	m.daemon = d
+}
+
+// tryEngine runs a command of podman or Docker.
+func (m machine) tryEngine(args ...string) (string, error) {
+	if onDocker {
+		return execute(m.daemon.dockerCommand(args...)...)
+	}
+	return podman(args...)
+}
+
+// runFlags returns the flags that put a container on the machine.
+func (m machine) runFlags() []string {
+	if onDocker {
+		return []string{"--network", "host"}
+	}
+	return []string{
+		"--network", "ns:/run/netns/" + m.network.Namespace(m.id), "--cgroup-parent", cgroupParent(), "--cgroups", "no-conmon",
+		"--log-driver", "k8s-file", "--read-only-tmpfs=false", // as in Docker and Kubernetes
+	}
+}
+
+// forcedRemoval returns the engine's command that kills and removes containers.
+func forcedRemoval() []string {
+	if onDocker {
+		return []string{"rm", "--force", "--volumes"}
+	}
+	return []string{"rm", "--force", "--volumes", "--ignore", "--time", "0"}
+}
 
 func (m machine) ip() string { return m.network.Addr(m.id).String() }
 
@@ -57,7 +107,7 @@ func (m machine) dial(options client.Options) (conn *client.Conn) {
 // names counts the containers and volumes.
 var names atomic.Int64
 
-// newVolume returns the name of a volume that podman creates at its first use.
+// newVolume returns the name of a volume that the engine creates at its first use.
 func newVolume() string { return fmt.Sprint("volume-", names.Add(1)) }
 
 // container is a container that is removed with the test.
@@ -66,34 +116,31 @@ type container struct {
 	name string
 }
 
-// run starts a container with flags of `podman run` and a command.
+// run starts a container with flags of `docker run` and a command.
 func (m machine) run(image string, flags []string, command ...string) *container {
 	m.t.Helper()
 	c := &container{m, fmt.Sprint("container-", names.Add(1))}
 	m.t.Cleanup(func() {
 		if m.t.Failed() {
-			log, _ := podman("logs", "--tail", "30", c.name)
+			log, _ := c.tryEngine("logs", "--tail", "30", c.name)
 			m.t.Logf("%s of %s:\n%s", c.name, image, log)
 		}
-		c.podman("rm", "--force", "--ignore", "--volumes", "--time", "0", c.name)
+		c.engine(append(forcedRemoval(), c.name)...)
 	})
-	c.podman(slices.Concat([]string{
-		"run", "--detach", "--name", c.name, "--pull=never", "--no-healthcheck", "--log-driver", "k8s-file",
-		"--network", "ns:/run/netns/" + m.network.Namespace(m.id), "--cgroup-parent", cgroupParent(), "--cgroups", "no-conmon",
-		"--read-only-tmpfs=false", // as in Docker and Kubernetes
-	}, limits, flags, []string{image}, command)...)
+	c.engine(slices.Concat([]string{"run", "--detach", "--name", c.name, "--pull=never", "--no-healthcheck"},
+		m.runFlags(), limits, flags, []string{image}, command)...)
 	return c
 }
 
-func (c *container) podman(args ...string) string {
+func (c *container) engine(args ...string) string {
 	c.t.Helper()
-	out, err := podman(args...)
+	out, err := c.tryEngine(args...)
 	must(c.t, err)
 	return out
 }
 
 func (c *container) tryExec(command ...string) (string, error) {
-	return podman(append([]string{"exec", c.name}, command...)...)
+	return c.tryEngine(append([]string{"exec", c.name}, command...)...)
 }
 
 // exec runs a command that must succeed, and returns its output.
@@ -114,16 +161,25 @@ func (c *container) await(command ...string) (out string) {
 	return out
 }
 
-func (c *container) log() string { return c.podman("logs", c.name) }
+func (c *container) log() string { return c.engine("logs", c.name) }
 
 func (c *container) inspect(field string) string {
-	return strings.TrimSpace(c.podman("inspect", "--format", "{{"+field+"}}", c.name))
+	return strings.TrimSpace(c.engine("inspect", "--format", "{{"+field+"}}", c.name))
+}
+
+// procDir returns the directory of the container's process 1 in /proc.
+func (c *container) procDir() string {
+	proc := "/proc"
+	if onDocker {
+		proc = c.daemon.procDir()
+	}
+	return proc + "/" + c.inspect(".State.Pid")
 }
 
 // wantExit waits for the container's end, and checks its exit code.
 func (c *container) wantExit(code int) {
 	c.t.Helper()
-	if got := strings.TrimSpace(c.podman("wait", c.name)); got != fmt.Sprint(code) {
+	if got := strings.TrimSpace(c.engine("wait", c.name)); got != fmt.Sprint(code) {
 		c.t.Fatalf("%s: got exit code %s, want %d", c.name, got, code)
 	}
 }
@@ -131,17 +187,17 @@ func (c *container) wantExit(code int) {
 // stop sends SIGTERM to process 1, which must exit with code 0.
 func (c *container) stop() {
 	c.t.Helper()
-	c.podman("stop", "--time", fmt.Sprint(harness.Patience.Seconds()), c.name)
+	c.engine("stop", "--time", fmt.Sprint(harness.Patience.Seconds()), c.name)
 	c.wantExit(0)
 }
 
 func (c *container) kill() {
 	c.t.Helper()
-	c.podman("kill", c.name)
+	c.engine("kill", c.name)
 	c.wantExit(137)
 }
 
-func (c *container) start() { c.podman("start", c.name) }
+func (c *container) start() { c.engine("start", c.name) }
 
 // newDirectory returns a directory for a bind mount.
 func newDirectory(t *testing.T, owner int, mode os.FileMode) string {

@@ -24,7 +24,7 @@ func (n *node) container() string { return project + "-" + n.service + "-1" }
 func (n *node) up() { n.sh("docker compose up -d " + n.service) }
 
 // inside returns the script that runs a command in the node's container.
-func (n *node) inside(command string) string { return "podman exec " + n.container() + " " + command }
+func (n *node) inside(command string) string { return "docker exec " + n.container() + " " + command }
 
 func (n *node) status() (view adminapi.ClusterView) {
 	n.t.Helper()
@@ -36,7 +36,7 @@ func (n *node) status() (view adminapi.ClusterView) {
 func (n *node) awaitTolerance(want bool) {
 	n.t.Helper()
 	harness.Eventually(n.t, func() error {
-		log := n.sh("podman logs " + n.container())
+		log := n.sh("docker logs " + n.container())
 		can := strings.LastIndex(log, "the cluster can survive the failure of a node")
 		cannot := strings.LastIndex(log, "the cluster cannot survive the failure of a node")
 		if can > cannot != want {

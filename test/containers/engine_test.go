@@ -22,10 +22,10 @@ import (
 
 // The images.
 const (
-	katakvImage   = "localhost/katakv"
-	redisImage    = "localhost/katakv-redis"
+	katakvImage   = "katakv"
+	redisImage    = "katakv-redis"
 	officialImage = "localhost/official"
-	haproxyImage  = "localhost/haproxy:lts"
+	haproxyImage  = "haproxy:lts"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 // limits replace podman's defaults, which may exceed the machine's hard limits.
 var limits = []string{"--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:4096"}
 
-// engineDir has podman's storage and the build contexts. It is empty until a test needs the images.
+// engineDir has the engines' storage and the build contexts. It is empty until a test needs the images.
 var engineDir string
 
 func TestMain(m *testing.M) {
@@ -54,7 +54,11 @@ func TestMain(m *testing.M) {
 func needImages(t *testing.T) {
 	t.Helper()
 	require.Root(t)
-	for _, tool := range []string{"podman", "runc", "setpriv", "ldd", "redis-cli", "haproxy"} {
+	engine := []string{"podman"}
+	if onDocker {
+		engine = []string{dockerRoot() + "/usr/sbin/dockerd", "iptables", "unshare"}
+	}
+	for _, tool := range append(engine, "runc", "make", "setpriv", "ldd", "redis-cli", "haproxy") {
 		require.Tool(t, tool)
 	}
 	require.Available(t, checkStatic(require.Tool(t, "busybox"), "install busybox-static"))
@@ -86,10 +90,10 @@ func realServer(name string) string {
 }
 
 var buildImages = sync.OnceValue(func() (err error) {
-	if engineDir, err = os.MkdirTemp("", "katakv-podman-"); err != nil {
+	if engineDir, err = os.MkdirTemp("", "katakv-engine-"); err != nil {
 		return err
 	}
-	staged, base, official := engineDir+"/staged", engineDir+"/base", engineDir+"/official"
+	base, official := engineDir+"/base", engineDir+"/official"
 	busybox, _ := exec.LookPath("busybox")
 	setpriv, _ := exec.LookPath("setpriv")
 	if err := copyPrograms(official, realServer("redis"), realServer("valkey"), setpriv); err != nil {
@@ -99,15 +103,24 @@ var buildImages = sync.OnceValue(func() (err error) {
 	if err := copyPrograms(engineDir+"/haproxy", haproxy); err != nil {
 		return err
 	}
+	b, err := startBuilder()
+	if err != nil {
+		return err
+	}
+	defer b.stop()
 	for _, command := range [][]string{
-		{repository + "/deploy/stage-image", harness.Executable, staged, runtime.GOARCH},
+		{"cp", "-R", repository + "/Makefile", repository + "/deploy", engineDir},
+		{repository + "/deploy/stage-image", harness.Executable, engineDir + "/bin/image", runtime.GOARCH},
 		{"install", "-D", busybox, base + "/busybox"},
 		{"install", "testdata/official-entrypoint.sh", official},
-		build("localhost/base", "testdata/Dockerfile.base", base),
-		build(officialImage, "testdata/Dockerfile.official", official),
-		build(haproxyImage, "testdata/Dockerfile.haproxy", engineDir+"/haproxy"),
-		build(katakvImage, repository+"/deploy/container/Dockerfile", staged),
-		build(redisImage, repository+"/deploy/container/Dockerfile.redis", staged, "--build-arg", "BASE_IMAGE=localhost/base"),
+		b.build("localhost/base", "testdata/Dockerfile.base", base),
+		b.build(officialImage, "testdata/Dockerfile.official", official),
+		b.build(haproxyImage, "testdata/Dockerfile.haproxy", engineDir+"/haproxy"),
+		{
+			"make", "--directory", engineDir, "--assume-old", "image-context", "image", "redis-image",
+			"IMAGE=" + strings.Join(b.program, " "), "IMAGE_FLAGS=" + strings.Join(b.flags, " "),
+			"PLATFORM=linux/" + runtime.GOARCH, "BASE_IMAGE=localhost/base",
+		},
 	} {
 		if _, err := execute(command...); err != nil {
 			return err
@@ -116,12 +129,28 @@ var buildImages = sync.OnceValue(func() (err error) {
 	return nil
 })
 
+// builder builds images into the store from which all engines take them.
+type builder struct {
+	program []string
+	flags   []string // of its command build
+	stop    func()
+}
+
+func startBuilder() (builder, error) {
+	if !onDocker {
+		flags := []string{"--format", "docker", "--network", "none", "--pull=never", "--layers=false", "--cgroup-parent", cgroupParent()}
+		return builder{podmanCommand(), append(flags, limits...), func() {}}, nil
+	}
+	d, err := startDaemon(engineDir, "127.0.0.1", withoutNetwork)
+	if err != nil {
+		return builder{}, err
+	}
+	return builder{d.dockerCommand(), []string{"--network", "none"}, d.stop}, nil
+}
+
 // build returns the command that builds an image.
-func build(tag, file, context string, flags ...string) []string {
-	return podmanCommand(slices.Concat([]string{
-		"build", "--format", "docker", "--network", "none", "--pull=never", "--layers=false",
-		"--cgroup-parent", cgroupParent(), "--build-arg", "TARGETARCH=" + runtime.GOARCH, "--tag", tag, "--file", file,
-	}, limits, flags, []string{context})...)
+func (b builder) build(tag, file, context string) []string {
+	return slices.Concat(b.program, []string{"build", "--tag", tag, "--file", file}, b.flags, []string{context})
 }
 
 // copyPrograms copies programs, their libraries and the dynamic loader into a root directory.
@@ -151,16 +180,19 @@ func copyPrograms(root string, programs ...string) error {
 
 func cgroupParent() string { return "/" + filepath.Base(engineDir) }
 
-// removeEngine removes all that podman has created: volumes, mounts, control groups and files.
+// removeEngine removes all that the engines have created: volumes, mounts, control groups and files.
 func removeEngine() error {
 	if engineDir == "" {
 		return nil
 	}
-	_, containers := podman("rm", "--all", "--force", "--time", "0")
-	_, volumes := podman("volume", "rm", "--all", "--force") // frees their locks, which all of podman's stores share
-	_, _ = execute("umount", engineDir+"/storage/overlay")   // podman may have left it mounted
+	var containers, volumes error
+	if !onDocker {
+		_, containers = podman("rm", "--all", "--force", "--time", "0")
+		_, volumes = podman("volume", "rm", "--all", "--force") // frees their locks, which all of podman's stores share
+		_, _ = execute("umount", engineDir+"/storage/overlay")  // podman may have left it mounted
+	}
 	for _, hierarchy := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} {
-		for _, group := range []string{"/*", ""} {
+		for _, group := range []string{"/*/*", "/*", ""} {
 			paths, _ := filepath.Glob(hierarchy + cgroupParent() + group)
 			for _, path := range paths {
 				_ = os.Remove(path) // the matches include a group's files, which vanish with it

@@ -131,7 +131,7 @@ func startRedisSentinel(t *testing.T) contender {
 		n.await("redis-cli -h " + n.ip() + " -p 26379 INFO | grep 'status=ok.*slaves=2,sentinels=3'")
 	}
 	primary.await(cli + "-h " + primary.ip() + " INFO | grep -c state=online | grep -x 2")
-	d.client.sh("podman network create " + project + "_default")
+	d.client.sh("docker network create " + project + "_default")
 	a := startApplication(d.client, hurried(d.sentinelWriter()))
 	return contender{d, a, primary, func(repair func()) (promoted string) {
 		harness.Eventually(t, func() error {

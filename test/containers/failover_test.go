@@ -104,7 +104,7 @@ func (d *deployment) stopAndStartApplication() {
 	}
 	awaitStarted()
 	h.sh("docker compose stop")
-	exitCode := h.sh("podman wait " + application)
+	exitCode := h.sh("docker wait " + application)
 	if exitCode != "0" {
 		d.t.Errorf("the application could not write while it stopped:\n%s", h.sh("docker compose logs app"))
 	}
@@ -127,9 +127,9 @@ func (d *deployment) stopAndStartApplication() {
 
 	// The first container's name also leads to the others.
 	repair := d.kill(d.nodes[0])
-	h.await("podman exec " + application + " redis-cli -e -h " + d.nodes[0].container() + " DEL application")
+	h.await("docker exec " + application + " redis-cli -e -h " + d.nodes[0].container() + " DEL application")
 	repair()
-	h.sh("podman kill " + application + "; podman wait " + application + "; docker compose rm --force app")
+	h.sh("docker kill " + application + "; docker wait " + application + "; docker compose rm --force app")
 	h.sh("rm compose.override.yaml")
 }
 

@@ -23,13 +23,13 @@ var (
 
 // kill sends SIGKILL, and suspends the restart policy.
 func (d *deployment) kill(n *node) (repair func()) {
-	n.sh("podman kill " + n.container() + "; podman wait " + n.container())
+	n.sh("docker kill " + n.container() + "; docker wait " + n.container())
 	return func() { n.sh("docker compose start " + n.service) }
 }
 
 func (d *deployment) pause(n *node) (repair func()) {
-	n.await("podman pause " + n.container()) // freezing can time out on a busy machine
-	return func() { n.sh("podman unpause " + n.container()) }
+	n.await("docker pause " + n.container()) // freezing can time out on a busy machine
+	return func() { n.sh("docker unpause " + n.container()) }
 }
 
 // partition drops the packets between a node and its peers. Clients still reach it.
@@ -88,6 +88,11 @@ func (d *deployment) replace(n *node) (repair func()) {
 	return func() {
 		if d.onOneHost() {
 			n.up()
+			if d.ip(n) == before { // Docker assigns the lowest free address, so let another container take it
+				d.remove(n)
+				n.sh("docker run --detach --pull=never --network " + project + "_default localhost/base sleep infinity")
+				n.up()
+			}
 		} else {
 			d.moveToSpare(n)
 		}

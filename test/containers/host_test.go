@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -25,22 +23,24 @@ const (
 // host is a machine with its own container engine and one Compose project. It has no route beyond the test's network.
 type host struct {
 	machine
-	dir string
 }
 
 // newHosts returns hosts that reach each other.
 func newHosts(t *testing.T, count int) (hosts []*host) {
 	needImages(t)
-	for _, tool := range []string{composeProgram, "/usr/lib/podman/aardvark-dns", "iptables", "unshare", "openssl"} {
+	for _, tool := range []string{composeProgram, "iptables", "unshare", "openssl"} {
 		require.Tool(t, tool)
+	}
+	if !onDocker {
+		require.Tool(t, "/usr/lib/podman/aardvark-dns")
 	}
 	network := harness.NewNetwork(t, count)
 	for id := 1; id <= count; id++ {
-		h := &host{machine{t, network, id}, fmt.Sprint(engineDir, "/host-", names.Add(1))}
-		must(t, os.MkdirAll(h.path("."), 0o755))
-		t.Cleanup(func() { must(t, os.RemoveAll(h.dir)) })
+		h := &host{machine{t: t, network: network, id: id}}
 		h.startResolver()
-		h.startEngine()
+		h.startEngine(h.ip())
+		must(t, os.Mkdir(h.path("."), 0o755))
+		t.Cleanup(h.removeContainers)
 		hosts = append(hosts, h)
 	}
 	return hosts
@@ -54,7 +54,6 @@ func (h *host) startResolver() {
 		return err
 	}))
 	h.t.Cleanup(func() { conn.Close() })
-	must(h.t, os.WriteFile(h.dir+"/resolv.conf", []byte("nameserver "+h.ip()+"\n"), 0o644))
 	go func() {
 		message := make([]byte, 512)
 		for {
@@ -68,32 +67,19 @@ func (h *host) startResolver() {
 	}()
 }
 
-func (h *host) startEngine() {
-	cmd := exec.Command("unshare", "--pid", "--fork", "--mount-proc",
-		"sh", "-c", powercut.LeaveToOthers("")+`exec sh "$0" "$@"`, "testdata/engine.sh", h.dir, engineDir+"/storage")
-	cmd.Env = append(os.Environ(), "CONTAINERS_CONF="+absolute(h.t, "testdata/containers.conf"))
-	var log strings.Builder
-	cmd.Stderr = &log
-	lifeline, err := cmd.StdinPipe()
-	must(h.t, err)
-	must(h.t, h.network.Wrap(cmd, h.id))
-	must(h.t, cmd.Start())
-	h.t.Cleanup(func() {
-		_, _ = h.try("podman unpause --all")
+// removeContainers logs their output if the test has failed, and removes them with their control groups.
+func (h *host) removeContainers() {
+	_, _ = h.try("docker unpause $(docker ps --quiet --filter status=paused)")
+	if h.t.Failed() {
 		logs, _ := h.try("docker compose logs --tail 40")
-		_, _ = h.try("podman rm --all --force --time 0") // removes their control groups
-		lifeline.Close()
-		_ = cmd.Wait()
-		if h.t.Failed() {
-			h.t.Logf("host %d:\n%s%s", h.id, logs, &log)
-		}
-	})
-	h.await("podman version")
+		h.t.Logf("host %d:\n%s", h.id, logs)
+	}
+	_, _ = h.try("docker " + strings.Join(forcedRemoval(), " ") + " $(docker ps --all --quiet)")
 }
 
 // shell returns the command that runs a script in the project's directory.
 func (h *host) shell(script string) []string {
-	return []string{"sh", "-e", "testdata/shell.sh", h.path("."), h.dir, absolute(h.t, composeProgram), script}
+	return []string{"sh", "-e", "testdata/shell.sh", h.path("."), h.daemon.dir, absolute(h.t, composeProgram), script, dockerRoot()}
 }
 
 func (h *host) try(script string) (string, error) { return execute(h.shell(script)...) }
@@ -117,7 +103,7 @@ func (h *host) await(script string) (out string) {
 }
 
 // path returns the path of a file of the project.
-func (h *host) path(name string) string { return filepath.Join(h.dir, project, name) }
+func (h *host) path(name string) string { return filepath.Join(h.daemon.dir, project, name) }
 
 func (h *host) write(name, text string) { must(h.t, os.WriteFile(h.path(name), []byte(text), 0o644)) }
 

@@ -58,11 +58,11 @@ func TestLargeReadsInSmallContainers(t *testing.T) {
 		for mix := range uint64(harness.Sized(1, 5)) {
 			t.Run(fmt.Sprint(mib, "MiB/", mix), func(t *testing.T) {
 				limit := fmt.Sprint(mib, "m")
-				c := machine{t, m.network, m.id}.run(redisImage,
+				c := machine{t, m.network, m.id, m.daemon}.run(redisImage,
 					[]string{"--memory", limit, "--memory-swap", limit}, "--protected-mode", "no")
 				conn := c.dial(client.Options{})
 				loadLargeValues(t, conn)
-				stop := watchMemory(c.inspect(".State.Pid"))
+				stop := watchMemory(c.procDir())
 				runMix(t, c.address(6379), rand.New(rand.NewPCG(require.Seed(t), mix)))
 				peak := stop()
 				if c.inspect(".State.Running") != "true" {
@@ -76,7 +76,7 @@ func TestLargeReadsInSmallContainers(t *testing.T) {
 }
 
 // watchMemory samples the memory of a process that the kernel cannot reclaim. stop returns the peak in KiB.
-func watchMemory(pid string) (stop func() int) {
+func watchMemory(procDir string) (stop func() int) {
 	result := make(chan int)
 	go func() {
 		for peak, now := 0, 0; ; peak = max(peak, now) {
@@ -85,7 +85,7 @@ func watchMemory(pid string) (stop func() int) {
 				return
 			case <-time.After(20 * time.Millisecond): // real time: sampling
 			}
-			status, _ := os.ReadFile("/proc/" + pid + "/status") // the test notices if the process has ended
+			status, _ := os.ReadFile(procDir + "/status") // the test notices if the process has ended
 			_, size, _ := strings.Cut(string(status), "RssAnon:")
 			_, _ = fmt.Sscan(size, &now)
 		}

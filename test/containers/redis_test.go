@@ -54,7 +54,7 @@ func (c *container) wantUser(id int) {
 // wantUserAndGroup checks that process 1 is the server, and that all its threads have these ids and no capabilities.
 func (c *container) wantUserAndGroup(user, group int) {
 	c.t.Helper()
-	threads, err := filepath.Glob("/proc/" + c.inspect(".State.Pid") + "/task/*/status")
+	threads, err := filepath.Glob(c.procDir() + "/task/*/status")
 	if err != nil || len(threads) < 2 {
 		c.t.Fatalf("process 1 is not the server: it has the threads %q (%v)", threads, err)
 	}
@@ -137,7 +137,7 @@ func TestGroupOfAlpineImage(t *testing.T) {
 
 	c := m.run(redisImage, volume, command...)
 	m.dial(client.Options{})
-	out := c.podman("exec", "--user", "33:1000", c.name, "redis-cli", "-s", "socket", "get", "session")
+	out := c.engine("exec", "--user", "33:1000", c.name, "redis-cli", "-s", "socket", "get", "session")
 	if out != "value\n" {
 		t.Errorf("over the socket: got %q, want the value", out)
 	}
@@ -182,7 +182,7 @@ func TestEntrypoint(t *testing.T) {
 		"--env", "VALKEY_EXTRA_FLAGS=--requirepass *",
 	}, "/etc/my.conf")
 	wantReply(t, server.dial(client.Options{Password: "*"}), "OK", "SET", "key", "value")
-	overSocket := server.podman("exec", "--user", "redis", "--env", "VALKEYCLI_AUTH=*", server.name,
+	overSocket := server.engine("exec", "--user", "redis", "--env", "VALKEYCLI_AUTH=*", server.name,
 		"sh", "-c", "echo get key | valkey-cli -s redis.sock")
 	if overSocket != "value\n" {
 		t.Errorf("over the socket: got %q", overSocket)
@@ -258,7 +258,7 @@ func TestMemoryLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newMachine(t).run(redisImage, []string{"--memory", "256m", "--memory-swap", "256m"}, strings.Fields(command)...)
 			conn := c.dial(client.Options{})
-			// Podman only warns if it cannot set the limit. The files are those of both versions of control groups.
+			// The engine only warns if it cannot set the limit. The files are those of both versions of control groups.
 			c.exec("grep", "-qs", fmt.Sprint(256<<20), "/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
 			_, err := execute(require.Tool(t, "redis-benchmark"), "-u", "redis://"+c.address(6379), "-q", "-t", "set,get",
 				"-d", "8192", "-r", "1000000", "-n", fmt.Sprint(harness.Sized(40_000, 400_000)), "-c", "20", "-P", "8")

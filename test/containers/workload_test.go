@@ -130,7 +130,7 @@ func startApplication(h *host, programs ...program) *application {
 	node, _ := nodeProgram()
 	source, packages := absolute(h.t, "testdata/application"), engineDir+"/npm/node_modules"
 	command := []string{
-		"podman run --detach --pull=never --name application --network", project + "_default",
+		"docker run --detach --pull=never --name application --network", project + "_default",
 		"--env REDIS_URL=redis://:secret@redis:6379 --env C_FORCE_ROOT=1", "--volume '" + celery + ":/celery:ro'",
 		fmt.Sprintf("--env NODE=%q --env NODE_PATH=%q --workdir %q", node, packages, source),
 	}
@@ -154,7 +154,7 @@ func startApplication(h *host, programs ...program) *application {
 func (a *application) start(what program) {
 	p := &process{program: what}
 	a.processes = append(a.processes, p)
-	command := a.shell("podman exec application sh -c 'exec " + p.command + "'")
+	command := a.shell("docker exec application sh -c 'exec " + p.command + "'")
 	cmd := exec.Command(command[0], command[1:]...)
 	out, err := cmd.StdoutPipe()
 	must(a.t, err)
@@ -192,7 +192,7 @@ func (a *application) awaitProgress() {
 // ask repeats a redis-cli command until the server replies without an error.
 func (a *application) ask(server, command string) string {
 	a.t.Helper()
-	return a.await("podman exec application " + cli + "-e -h " + server + " " + command)
+	return a.await("docker exec application " + cli + "-e -h " + server + " " + command)
 }
 
 // lost returns the acknowledged writes whose keys a server does not have.
