@@ -110,15 +110,19 @@ func (r *Retention) leads() bool {
 }
 
 // updateCommon computes common on a leader, and drops the retained entries that no member can use. The leader sends
-// common in the Index field of its heartbeats, which Raft leaves unused and early releases ignore.
-func (r *Retention) updateCommon() {
+// common in the Index field of its heartbeats, which Raft leaves unused and early releases ignore. coversAll is false
+// if a member is left out.
+func (r *Retention) updateCommon() (coversAll bool) {
 	w, oldest := &r.raft.window, r.oldestPosition()
+	coversAll = true
 	if r.leads() {
 		w.common = w.last()
 		r.eachFollower(func(_ katakv.ReplicaID, p tracker.Progress) {
 			position := r.position(&p)
 			if position >= oldest {
 				w.common = min(w.common, position)
+			} else {
+				coversAll = false
 			}
 		})
 	}
@@ -126,6 +130,7 @@ func (r *Retention) updateCommon() {
 		w.retained.Clear()
 	}
 	w.retained.Release(w.common)
+	return coversAll
 }
 
 // maintain keeps the window within its budget at the end of a pass, and starts the next job. Entries that all members
@@ -134,8 +139,12 @@ func (r *Retention) maintain(out *Output) {
 	w, applied := &r.raft.window, uint64(r.raft.applied())
 	commonBudget := min(r.cfg.WindowBytes/commonShare, maxCommonBytes)
 	if w.bytes > commonBudget || !w.retained.Empty() {
-		r.updateCommon()
-		w.trimCommon(applied, commonBudget)
+		// A member that is left out may yet acknowledge appends that are on their way, and then fit in the window
+		// again.
+		coversAll := r.updateCommon()
+		if coversAll {
+			w.trimCommon(applied, commonBudget)
+		}
 	}
 	add := r.trim(applied)
 	if !w.retained.Running() {
