@@ -216,3 +216,17 @@ func firstError(log string) string {
 	}
 	return ""
 }
+
+// The copy has started first, at the address of another member. The log must not advise to delete the original.
+func TestOriginalBesideItsCopyIsKept(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 1})
+	harness.KillAll(t, c)
+	original, other := c.Nodes[2], c.Nodes[0]
+	other.Data = copyOf(t, original.Data)
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	harness.WaitForLog(t, other, "the cluster has no quorum")
+	wantComplaint(t, original.Args(), "may be the original", "Keep both directories")
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -207,11 +208,25 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 		// The other node continues. The mark keeps this directory from being used once that node has stopped. If the
 		// mark cannot be written, this start fails all the same.
 		_ = a.cfg.Dir.MarkOldCopy(fmt.Sprintf("node %v ran at %s when this copy was started", me.Self, address), false)
+		if a.isAtRecordedAddress() {
+			return fmt.Errorf("node %v is already running at %s, but its address is %s, so %s may be the original and "+
+				"the other a copy. Keep both directories. If the cluster does not become available, stop all nodes, "+
+				"and run 'katakv recover plan' with the directories that you have",
+				me.Self, address, a.cfg.Advertised.Peer, a.cfg.Dir.Path())
+		}
 		return fmt.Errorf("node %v is already running at %s, and %s is a copy of its data directory, started at %s: "+
 			"delete the copy; to add a node, start it with an empty directory and --join %s, or with a peer list",
 			me.Self, address, a.cfg.Dir.Path(), a.cfg.Advertised.Peer, address)
 	}
 	return nil
+}
+
+// isAtRecordedAddress reports whether this node has the address that its cluster map has for it.
+func (a *Admission) isAtRecordedAddress() bool {
+	t := a.cfg.Host.Topology()
+	return slices.ContainsFunc(t.Map.Nodes, func(n placement.Node) bool {
+		return n.ID == t.Self && n.Addresses.Peer == a.cfg.Advertised.Peer
+	})
 }
 
 // bothAlone reports whether this copy of a data directory and its original, which runs at address, are each the only
