@@ -113,7 +113,7 @@ func summarize(w io.Writer, audits []*auditResult) error {
 	}
 	if partial > 0 {
 		_, _ = fmt.Fprintf(w, "\nThe audit is incomplete for %d of %d shards: "+
-			"start the unreachable nodes, then audit again.\n",
+			"start the unreachable nodes, then audit again. A large shard also needs a longer --patience.\n",
 			partial, len(audits))
 	}
 	if differ+partial+damaged > 0 {

@@ -179,7 +179,7 @@ func (n *Node) measure() {
 		n.backend.Load().indexes.LimitMemory()
 		now.Copies = n.copyLags()
 		now.CopyRate = n.sender.Progress(now.Copies)
-		catchUps.Update(clock.Monotonic(), now.Copies)
+		catchUps.Update(clock.Monotonic(), now.Copies, n.isFollower)
 		if n.Topology().Map.FeatureLevel < feature.CopyEstimates {
 			for i := range now.Copies {
 				now.Copies[i].Node, now.Copies[i].LogBytes, now.Copies[i].Seconds = 0, 0, 0
@@ -294,6 +294,18 @@ func (n *Node) copyLags() []wire.Copy {
 	}
 	slices.SortFunc(copies, func(a, b wire.Copy) int { return int(a.Shard) - int(b.Shard) })
 	return copies
+}
+
+// isFollower reports whether a reachable node has a replica of a shard that this node leads.
+func (n *Node) isFollower(shard katakv.ShardID, node katakv.NodeID) bool {
+	s := n.Topology().Map.Shard(shard)
+	if s == nil {
+		return false
+	}
+	_, hasReplica := s.ReplicaOn(node)
+	leads := slices.ContainsFunc(host{n}.Leading(), func(l wire.Leading) bool { return l.Shard == shard })
+	suspects, _ := n.machine.PeerStates()
+	return hasReplica && leads && !slices.Contains(suspects, node)
 }
 
 // measureLoad passes this node's cumulative client operations, CPU time and cache misses to package steering, which

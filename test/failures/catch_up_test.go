@@ -312,6 +312,33 @@ func (b *busyCluster) checkPeakMemory(n *localcluster.Node) {
 	}
 }
 
+// A voter that receives a snapshot keeps its leader in office, but acknowledges no write.
+func TestQuorumThatAwaitsASnapshotIsReported(t *testing.T) {
+	t.Parallel()
+	b, _ := startBusyCluster(t, 16<<20, "--memory", "96MiB", "--copy-rate", "1MiB")
+	behind := b.Nodes[2]
+	b.must(behind.Kill())
+	stop := b.keepWriting(8e6)
+	b.awaitWritten(8e6) // several memtables, so that a start does not recover them from the log
+	stop()
+	for _, n := range b.Nodes[:2] { // they forget the entries that it lacks
+		b.must(n.Terminate())
+	}
+	harness.StartAll(t, b.Cluster)
+	b.must(b.entry.Load().WaitAnswering(t.Context()))
+	b.awaitCopy()
+	leader := b.nodeOfShard(true)
+	other := b.Nodes[slices.IndexFunc(b.Nodes, func(n *localcluster.Node) bool { return n != leader && n != behind })]
+	b.must(other.Kill())
+	harness.Eventually(t, func() error {
+		status := harness.RunKatakv(t, "status", "--addr", leader.HTTP)
+		if status.Code != 1 || !strings.Contains(status.Stdout, "still receiving its snapshot") {
+			return fmt.Errorf("got %+v", status)
+		}
+		return nil
+	})
+}
+
 // TestCatchUpSpeed rebuilds a member with 2 GB, idle and under 5 MB/s of writes, and stops one for 30 s.
 func TestCatchUpSpeed(t *testing.T) {
 	require.Measurement(t)

@@ -32,6 +32,7 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 		s := &v.Shards[i]
 		facts.Shards[i] = problems.Shard{
 			ID: s.ID, Replicas: s.Replicas, Unavailable: s.Down, Diverged: s.Undecided, LockedSince: s.LockedSince,
+			IsCopying: s.Copy != nil && s.Copy.SentBytes > 0,
 		}
 	}
 	return problems.Find(facts)

@@ -59,6 +59,8 @@ type Shard struct {
 	Replicas []placement.Replica
 	// Unavailable is set while the shard accepts no writes, and Diverged while no majority of its replicas is equal.
 	Unavailable, Diverged bool
+	// IsCopying is set while one of its replicas receives a snapshot.
+	IsCopying bool
 	// LockedSince is set if a transaction has held locks for unusually long.
 	LockedSince time.Time
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // shardsUnavailable reports the shards that accept no writes, or returns nil. It names the most likely cause: a lost
-// quorum, otherwise full disks, otherwise a missing leader.
+// quorum, otherwise full disks, otherwise an unfinished copy, otherwise a missing leader.
 func shardsUnavailable(c *cluster) *Problem {
 	shards := c.shards(func(s *Shard) bool { return s.Unavailable })
 	if len(shards) == 0 {
@@ -35,6 +35,9 @@ func shardsUnavailable(c *cluster) *Problem {
 		p.Action = "Restart the nodes or repair the network. If their disks are lost, see 'katakv recover --help'."
 	case len(c.shards(lacksSpace)) > 0:
 		p.Cause, p.Risk, p.Action = "Too few replicas have disk space.", "Only deletions succeed.", freeDiskSpace
+	case len(c.shards(func(s *Shard) bool { return s.Unavailable && s.IsCopying })) > 0:
+		p.Cause = "The quorum needs a replica that is still receiving its snapshot."
+		p.Action = "Restart the node that is down, or wait for the copy."
 	}
 	return p
 }

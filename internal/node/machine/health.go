@@ -65,6 +65,7 @@ func (m *Machine) Health() Health {
 	h := Health{Map: t.Map, Reindexing: make(map[katakv.NodeID]int)}
 	h.Suspects, _ = m.PeerStates()
 	leaders, hasSpace := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
+	receivers := make(map[katakv.ShardID]katakv.NodeID) // of snapshots
 	take := func(node katakv.NodeID, g *wire.Gossip) {
 		hasSpace[node] = !g.DiskNearlyFull
 		if len(g.Reindexing) > 0 {
@@ -83,6 +84,11 @@ func (m *Machine) Health() Health {
 			leaders[l.Shard] = true
 		}
 		h.Lagging, h.Locked = append(h.Lagging, g.Lagging...), append(h.Locked, g.Locked...)
+		for _, c := range g.Measured.Copies {
+			if c.Sent > 0 {
+				receivers[c.Shard] = c.Node
+			}
+		}
 	}
 	own := m.host.Own()
 	defer panics.Fatal() // recovery from a panic would leave the router locked
@@ -112,11 +118,26 @@ func (m *Machine) Health() Health {
 			}
 		}
 		// A full disk never refuses changes of the cluster map, so the meta shard is down only without a leader.
-		if !led || full && withSpace <= len(voters)/2 && s.ID != katakv.MetaShard {
+		lacksSpace := full && withSpace <= len(voters)/2 && s.ID != katakv.MetaShard
+		if !led || lacksSpace || quorumAwaits(voters, receivers[s.ID], h.Suspects) {
 			h.Down = append(h.Down, s.ID)
 		}
 	}
 	return h
+}
+
+// quorumAwaits reports whether the reachable voters are a majority only with the receiver of a snapshot. That answers
+// heartbeats, so the shard keeps its leader, but it acknowledges no write until the snapshot has arrived.
+func quorumAwaits(voters []placement.Replica, receiver katakv.NodeID, suspects []katakv.NodeID) bool {
+	others, isVoter := 0, false
+	for _, r := range voters {
+		if r.Node == receiver {
+			isVoter = true
+		} else if !slices.Contains(suspects, r.Node) {
+			others++
+		}
+	}
+	return isVoter && others <= len(voters)/2
 }
 
 // Problem returns an error that names the shards that take no writes, or nil.

@@ -43,8 +43,9 @@ type sample struct {
 // NewCatchUps returns a tracker without replicas.
 func NewCatchUps(log *slog.Logger) *CatchUps { return &CatchUps{log: log} }
 
-// Update takes all present copies, about once a second, and sets their Seconds.
-func (u *CatchUps) Update(now time.Duration, copies []wire.Copy) {
+// Update takes all present copies, about once a second, and sets their Seconds. isFollower reports whether a node still
+// has a reachable replica of a shard that this node leads, so that a copy which has ended has succeeded.
+func (u *CatchUps) Update(now time.Duration, copies []wire.Copy, isFollower func(katakv.ShardID, katakv.NodeID) bool) {
 	previous := u.running
 	u.running = make(map[katakv.ShardID]*catchUp, len(copies))
 	for i := range copies {
@@ -62,9 +63,14 @@ func (u *CatchUps) Update(now time.Duration, copies []wire.Copy) {
 		}
 	}
 	for shard, c := range previous {
-		if c.reported { // the leader or the replica may also have changed, so this claims no success
-			u.log.Info("stopped copying to a replica", "shard", shard, "node", c.node,
-				"after", (now - c.began).Round(time.Second))
+		if !c.reported {
+			continue
+		}
+		log := u.log.With("shard", shard, "node", c.node, "after", (now - c.began).Round(time.Second))
+		if isFollower(shard, c.node) {
+			log.Info("a replica has caught up")
+		} else {
+			log.Info("stopped copying to a replica: it is unreachable or removed, or the shard has another leader")
 		}
 	}
 }

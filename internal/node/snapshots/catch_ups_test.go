@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
+
+func isFollower(katakv.ShardID, katakv.NodeID) bool { return true }
 
 func TestRemainingTime(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -24,7 +27,7 @@ func TestRemainingTime(t *testing.T) {
 		u, copies := NewCatchUps(slog.New(slog.DiscardHandler)), []wire.Copy{{Shard: 1, Node: 2}}
 		for second, left := range test.left {
 			copies[0].Left, copies[0].LogBytes = left/2, left/2
-			u.Update(time.Duration(second)*time.Second, copies)
+			u.Update(time.Duration(second)*time.Second, copies, isFollower)
 		}
 		if got := copies[0].Seconds; got != test.want {
 			t.Errorf("%s: got %d s, want %d", name, got, test.want)
@@ -37,9 +40,9 @@ func TestOnlyLongCopiesAreLogged(t *testing.T) {
 		var log strings.Builder
 		u := NewCatchUps(slog.New(slog.NewTextHandler(&log, nil)))
 		for second := range seconds {
-			u.Update(time.Duration(second)*time.Second, []wire.Copy{{Shard: 1, Node: 2}})
+			u.Update(time.Duration(second)*time.Second, []wire.Copy{{Shard: 1, Node: 2}}, isFollower)
 		}
-		u.Update(time.Duration(seconds)*time.Second, nil)
+		u.Update(time.Duration(seconds)*time.Second, nil, isFollower)
 		if got := strings.Count(log.String(), "\n"); got != want {
 			t.Errorf("a copy of %d s: got %d lines, want %d:\n%s", seconds, got, want, &log)
 		}
