@@ -83,7 +83,7 @@ func TestLoadSplitsOnDemandNeedTheirLevel(t *testing.T) {
 		{feature.ShardsOnDemand, placement.Usage{WritesPerSecond: 1e6}, 0},
 	} {
 		m := newSingleModel(t, 1).m
-		m.FeatureLevel = test.level
+		m.FeatureLevel, m.Settings.SplitBytes = test.level, placement.DefaultSplitBytes
 		got := placement.PlanSplits(m, map[katakv.ShardID]placement.Usage{1: test.usage}, placement.SplitLimits{})
 		if len(got) != test.splits || len(got) > 0 && (got[0].Reason != "") != (test.level == feature.ShardsOnDemand) {
 			t.Errorf("level %d, %+v: got %+v, want %d splits", test.level, test.usage, got, test.splits)
