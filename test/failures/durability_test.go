@@ -1,6 +1,7 @@
 package failures
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -93,7 +94,7 @@ func TestAllNodesKilled(t *testing.T) {
 }
 
 // TestLaggingNodeCatchesUp stops one node while many writes pass. Small values leave the missing entries in
-// memory, and the node gets them; large ones do not, and the node gets snapshots.
+// memory, and large ones on disk, and the node gets them. If the others have restarted, it gets snapshots.
 func TestLaggingNodeCatchesUp(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -104,7 +105,8 @@ func TestLaggingNodeCatchesUp(t *testing.T) {
 		stop, back func(*localcluster.Node) error
 	}{
 		{"killed", 128, false, nil, (*localcluster.Node).Kill, (*localcluster.Node).Start},
-		{"paused", harness.Sized(4096, 1024), true, []string{"--memory", "384MiB"}, (*localcluster.Node).Pause, (*localcluster.Node).Resume},
+		{"paused", harness.Sized(4096, 1024), false, []string{"--memory", "384MiB"}, (*localcluster.Node).Pause, (*localcluster.Node).Resume},
+		{"paused while the others restart", 1024, true, []string{"--memory", "96MiB"}, (*localcluster.Node).Pause, (*localcluster.Node).Resume},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -115,6 +117,13 @@ func TestLaggingNodeCatchesUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			all.Write(t, c.Nodes[0], c.Nodes[1])
+			if test.bySnapshot {
+				for _, n := range c.Nodes[:2] {
+					if err := errors.Join(n.Restart(), n.WaitAnswering(t.Context())); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
 			began := time.Now()
 			if err := test.back(lagging); err != nil {
 				t.Fatal(err)
