@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,7 +110,9 @@ func (c *cluster) rollBackMajority() {
 		})
 	}
 	c.write(majority, "lost", 100)
-	for _, n := range c.nodes {
+	// The third node stops first. If it took over all shards, its logs would end in the term that the copies elect next,
+	// and only an audit finds a divergence within one term.
+	for _, n := range slices.Backward(c.nodes) {
 		n.Stop()
 	}
 	for i := range majority {

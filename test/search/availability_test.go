@@ -92,8 +92,8 @@ func wantNoRebuilds(t *testing.T, c *localcluster.Cluster) {
 }
 
 func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
-	// This memory keeps 32 MiB of log entries.
-	const ballastMiB = 40
+	// This memory keeps 32 MiB of log entries, and the disk 256 MiB more. Beyond that a node gets a snapshot.
+	const ballastMiB = 310
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: harness.Sized(2, 0), ServeArgs: []string{"--memory", "384MiB"}})
 	s := &steadySearches{t: t, documents: harness.Sized(16_000, 200_000)}
 	fillDocuments(t, c.Nodes[0], s.documents)
