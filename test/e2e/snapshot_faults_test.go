@@ -42,6 +42,13 @@ func mountCuttable(t *testing.T) *powercut.Disk {
 	return disk
 }
 
+func freeBytesOf(t *testing.T, disk *powercut.Disk) int64 {
+	t.Helper()
+	free, err := disk.FreeBytes()
+	check(t, err)
+	return free
+}
+
 // wantSnapshotsOf checks that Redis loads one of two values of the key k, from the RDB file and from the AOF.
 func wantSnapshotsOf(t *testing.T, dir, previous, next string) {
 	t.Helper()
@@ -174,18 +181,28 @@ func TestRestoreSurvivesCrashes(t *testing.T) {
 func TestSnapshotsOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := mountCuttable(t)
+	capacity := freeBytesOf(t, disk)
 	v := volume{t, disk.Dir(), appendOnly}
-	a := v.start()
+	a := v.start("KATAKV_MEMORY=96MiB") // small memtables keep the log short
 	conn := harness.Dial(t, a.addr)
 	harness.Do(t, conn, "SET", "k", "saved")
 	harness.Do(t, conn, "SAVE")
-	// The node must not be able to free enough space for a snapshot. So these values are more than it can trim from its
-	// log, and a compaction cannot compress them.
-	large, random := make([]byte, 4<<20), rand.NewChaCha8([32]byte{})
-	for i := range 25 {
+	// The node frees space whenever it trims its log or ends a compaction. A snapshot must be larger than the spare
+	// space and all that the node occupies beyond these values, which it cannot compress.
+	const values, valueBytes, spareBytes = 32, 4 << 20, 32 << 20
+	large, random := make([]byte, valueBytes), rand.NewChaCha8([32]byte{})
+	for i := range values {
 		_, _ = random.Read(large) // never fails
 		harness.Do(t, conn, "SET", i, large)
 	}
+	harness.Eventually(t, func() error {
+		const snapshotBytes = values * valueBytes
+		freeable := capacity - freeBytesOf(t, disk) - snapshotBytes
+		if freeable+spareBytes >= snapshotBytes {
+			return fmt.Errorf("the node can still free %d bytes", freeable)
+		}
+		return nil
+	})
 	check(t, disk.Fill(150<<20)) // the reserve is about 120 MiB
 	wantRejection(t, conn, "the disk space that the node needs", "SAVE")
 	if got := syncAnswer(t, a.addr); got[0] != '-' || !strings.Contains(got, "the disk space that the node needs") {
@@ -197,6 +214,12 @@ func TestSnapshotsOnAFullDisk(t *testing.T) {
 	check(t, disk.Free())
 	wantSnapshotsOf(t, v.dir, "saved", "saved")
 
+	a = v.start()
+	conn = harness.Dial(t, a.addr)
+	for i := range values { // so that the next snapshot has enough space
+		harness.Do(t, conn, "DEL", i)
+	}
+	a.stop(os.Kill)
 	v.serves("unsaved", "kept", syscall.SIGTERM)
 	v.put(rdbOf(t, "k", "restored"))
 	check(t, disk.Fill(1<<20))
