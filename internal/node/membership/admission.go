@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -224,9 +223,8 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 // isAtRecordedAddress reports whether this node has the address that its cluster map has for it.
 func (a *Admission) isAtRecordedAddress() bool {
 	t := a.cfg.Host.Topology()
-	return slices.ContainsFunc(t.Map.Nodes, func(n placement.Node) bool {
-		return n.ID == t.Self && n.Addresses.Peer == a.cfg.Advertised.Peer
-	})
+	self := t.Map.Node(t.Self)
+	return self != nil && self.Addresses.Peer == a.cfg.Advertised.Peer
 }
 
 // bothAlone reports whether this copy of a data directory and its original, which runs at address, are each the only

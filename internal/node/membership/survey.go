@@ -29,13 +29,7 @@ func (s *surveyor) within(timeout time.Duration) bootstrap.Ask {
 	return func(ctx context.Context, peers []string, requests []wire.Message) ([]wire.Message, []error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		answers, errs := make([]wire.Message, len(peers)), make([]error, len(peers))
-		var asked sync.WaitGroup
-		for i := range peers {
-			asked.Go(func() { answers[i], errs[i] = s.ask(ctx, peers[i], requests[i]) })
-		}
-		asked.Wait()
-		return answers, errs
+		return transport.AskEach(ctx, peers, requests, s.ask)
 	}
 }
 

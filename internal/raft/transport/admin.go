@@ -82,13 +82,21 @@ func askError(ctx context.Context, address string, err error) error {
 	return fmt.Errorf("ask node at %s: %w", address, err)
 }
 
-// maxAsked is how many nodes AskAll asks at a time.
+// maxAsked is how many nodes AskEach asks at a time.
 const maxAsked = 64
 
-// AskAll sends requests[i] to addresses[i] as [DialFunc.Ask] does, at most maxAsked at a time. It returns the answers
-// and errors in the same order.
+// AskAll is [AskEach] with [DialFunc.Ask].
 func (dial DialFunc) AskAll(
 	ctx context.Context, addresses []string, requests []wire.Message,
+) (answers []wire.Message, errs []error) {
+	return AskEach(ctx, addresses, requests, dial.Ask)
+}
+
+// AskEach sends requests[i] to addresses[i] with ask, at most maxAsked at a time. It returns the answers and errors in
+// the same order.
+func AskEach(
+	ctx context.Context, addresses []string, requests []wire.Message,
+	ask func(ctx context.Context, address string, request wire.Message) (wire.Message, error),
 ) (answers []wire.Message, errs []error) {
 	answers, errs = make([]wire.Message, len(addresses)), make([]error, len(addresses))
 	var asked sync.WaitGroup
@@ -96,7 +104,7 @@ func (dial DialFunc) AskAll(
 	for i := range addresses {
 		slots <- struct{}{}
 		asked.Go(func() {
-			answers[i], errs[i] = dial.Ask(ctx, addresses[i], requests[i])
+			answers[i], errs[i] = ask(ctx, addresses[i], requests[i])
 			<-slots
 		})
 	}
