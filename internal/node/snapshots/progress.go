@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
@@ -69,8 +70,8 @@ func (s *Sender) updateLeft(o *outgoing, all []engine.Span, reader *snapshot.Rea
 		return
 	}
 	o.estimateAt = now + progressInterval
-	total, totalErr := s.diskUsage(all)
-	left, leftErr := s.diskUsage(reader.Left())
+	total, totalErr := inventory.SpansUsage(s.host.Engine(), all)
+	left, leftErr := inventory.SpansUsage(s.host.Engine(), reader.Left())
 	if totalErr != nil || leftErr != nil {
 		return // the snapshot's reader will report the error
 	}
@@ -81,17 +82,6 @@ func (s *Sender) updateLeft(o *outgoing, all []engine.Span, reader *snapshot.Rea
 	if o.sent >= minRateBytes && total > left {
 		o.left = uint64(float64(left) * float64(o.sent) / float64(total-left))
 	}
-}
-
-func (s *Sender) diskUsage(spans []engine.Span) (total int64, err error) {
-	for _, span := range spans {
-		bytes, err := s.host.Engine().DiskUsage(span)
-		if err != nil {
-			return 0, err
-		}
-		total += bytes
-	}
-	return total, nil
 }
 
 // Progress fills in the sent and remaining bytes of each of the replica copies for whose shard this node is sending a

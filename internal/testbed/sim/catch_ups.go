@@ -7,12 +7,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/retained"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
-
-// entryOverheadBytes is what an entry counts in a leader's window besides its data.
-const entryOverheadBytes = 160
 
 // catchUps passes what leaders send, and the responses that they receive, to [simcheck.CatchUps].
 type catchUps struct {
@@ -60,7 +58,7 @@ func (u *catchUps) passed(n *Node, fx *core.Effects) {
 		for i := range fx.Log.Updates {
 			update := &fx.Log.Updates[i]
 			for _, e := range update.Entries {
-				u.checker.Logged(update.Shard, katakv.Index(e.GetIndex()), len(e.GetData())+entryOverheadBytes)
+				u.checker.Logged(update.Shard, katakv.Index(e.GetIndex()), len(e.GetData())+retained.EntryOverheadBytes)
 			}
 		}
 	}

@@ -14,11 +14,19 @@ import (
 // DiskUsage returns the approximate size on disk of a replica of shard, in bytes, which decides whether the shard is
 // split. It leaves out the history of changes, because a split would not shrink it. slots is nil for the meta shard.
 func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64, error) {
-	total := int64(0)
-	for _, span := range layout.WithoutHistory(layout.ShardSpans(shard, slots)) {
+	total, err := SpansUsage(e, layout.WithoutHistory(layout.ShardSpans(shard, slots)))
+	if err != nil {
+		return 0, fmt.Errorf("size of %v: %w", shard, err)
+	}
+	return total, nil
+}
+
+// SpansUsage returns the approximate size on disk of several spans together, in bytes.
+func SpansUsage(e engine.Engine, spans []engine.Span) (total int64, err error) {
+	for _, span := range spans {
 		bytes, err := e.DiskUsage(span)
 		if err != nil {
-			return 0, fmt.Errorf("size of %v: %w", shard, err)
+			return 0, err
 		}
 		total += bytes
 	}
