@@ -57,8 +57,8 @@ or could not be compared.`,
 		},
 	}
 	node.add(cmd)
-	cmd.Flags().DurationVar(&patience, "patience", 30*time.Second,
-		"timeout for one shard's checksums; nodes read 32 MiB/s")
+	cmd.Flags().DurationVar(&patience, "patience", 0,
+		"timeout for one shard's checksums (default 30s, and 1s for each 4 MiB of the shard)")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }

@@ -26,8 +26,21 @@ type auditResult struct {
 	Problem string `json:"problem,omitempty"`
 }
 
+// auditPatience returns how long the checksums of a shard may take. Nodes read 32 MiB/s of records, which take much
+// less on the disk if they compress well.
+func auditPatience(view *adminapi.ClusterView, shard katakv.ShardID) time.Duration {
+	const least, bytesPerSecond = 30 * time.Second, 4 << 20
+	for _, s := range view.Shards {
+		if s.ID == shard && s.Usage != nil {
+			return least + time.Duration(s.Usage.Bytes/bytesPerSecond)*time.Second
+		}
+	}
+	return least
+}
+
 // auditShard starts the audit of a shard, and waits until every voter on a node that answers has reported its checksum,
-// but no longer than patience. address is the HTTP port of any node, and timeout bounds each request to it.
+// but no longer than patience, or auditPatience if that is zero. address is the HTTP port of any node, and timeout
+// bounds each request to it.
 func auditShard(
 	ctx context.Context, address string, shard katakv.ShardID, timeout, patience time.Duration,
 ) (*auditResult, error) {
@@ -60,6 +73,7 @@ func auditShard(
 	for _, r := range audit.Replicas {
 		nodes[r.Replica] = r.Node
 	}
+	patience = cmp.Or(patience, auditPatience(view, shard))
 	began, looked := time.Now(), time.Now()
 	for (!auditAnswered(audit, view) || audit.Index < begun) && time.Since(began) < patience {
 		if err := clock.Sleep(ctx, auditPollInterval); err != nil {
