@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -146,13 +147,14 @@ func Leads(t *testing.T, asked *localcluster.Node, id int) int {
 	return view.Nodes[id-1].Leads
 }
 
-// SameChecksums waits until all replicas of each shard, on the nodes that run, have the same checksum at the same applied
-// index, and fails when two differ at the same one.
+// SameChecksums waits until all replicas of each shard, on the nodes that run, have the same checksum at the same
+// applied index, and fails when two differ at the same one.
 func SameChecksums(t *testing.T, c *localcluster.Cluster) {
 	t.Helper()
 	type position struct{ shard, applied uint64 }
 	seen := map[position]string{}
-	Eventually(t, func() error {
+	// With gigabytes, one attempt takes minutes, and a moved leader meanwhile changes the meta shard's index.
+	require.Eventually(t, Patience*time.Duration(Sized(1, 15)), func() error {
 		applied := map[uint64]uint64{}
 		var behind []string
 		for _, n := range c.Nodes {
