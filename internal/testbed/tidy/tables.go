@@ -74,6 +74,7 @@ var Packages = map[string]Rule{
 	"internal/base/slot":         {Pure: true},
 	"internal/base/subcode":      {Pure: true},
 	"internal/base/strictjson":   {Pure: true},
+	"internal/base/workers":      {Goroutines: true},
 	"internal/base/group": {Goroutines: true, OnlyFrom: []string{
 		"internal/node", "internal/node/backups", "internal/node/membership", "internal/node/snapshots",
 		"internal/node/steering", "internal/raft/transport",
@@ -126,28 +127,29 @@ var Packages = map[string]Rule{
 	"internal/store/quota":                     {Pure: true},
 	"internal/store/syntax":                    {Pure: true},
 	// any goroutine may read the in-memory engine, as it may read one on disk
-	"internal/store/engine":                 {Pure: true, Except: []string{"sync"}},
-	"internal/store/engine/enginetest":      {TestHelp: true, Goroutines: true},
-	"internal/store/engine/pebble":          {Goroutines: true},
-	"internal/store/engine/pebble/tablemap": {Goroutines: true},
-	"internal/store/disk":                   {Goroutines: true},
-	"internal/store/geo":                    {Pure: true},
-	"internal/store/hyperloglog":            {Pure: true},
-	"internal/store/kv":                     {Pure: true},
-	"internal/store/kv/history":             {Pure: true},
-	"internal/store/kv/inventory":           {Pure: true},
-	"internal/store/kv/kvtest":              {TestHelp: true},
-	"internal/store/kv/layout":              {Pure: true},
-	"internal/store/kv/locks":               {Pure: true},
-	"internal/store/kv/logical":             {Pure: true},
-	"internal/store/kv/dirtykeys":           {Pure: true},
-	"internal/store/kv/subkeycache":         {Pure: true},
-	"internal/store/kv/subkeytree":          {Pure: true},
-	"internal/store/kv/snapshot":            {Pure: true},
-	"internal/store/kv/workspace":           {Pure: true},
-	"internal/store/lcs":                    {Pure: true},
-	"internal/store/lua":                    {Pure: true},
-	"internal/store/rdb":                    {Pure: true},
+	"internal/store/engine":                  {Pure: true, Except: []string{"sync"}},
+	"internal/store/engine/enginetest":       {TestHelp: true, Goroutines: true},
+	"internal/store/engine/pebble":           {Goroutines: true},
+	"internal/store/engine/pebble/tablemap":  {Goroutines: true},
+	"internal/store/engine/pebble/spancache": {Goroutines: true},
+	"internal/store/disk":                    {Goroutines: true},
+	"internal/store/geo":                     {Pure: true},
+	"internal/store/hyperloglog":             {Pure: true},
+	"internal/store/kv":                      {Pure: true},
+	"internal/store/kv/history":              {Pure: true},
+	"internal/store/kv/inventory":            {Pure: true},
+	"internal/store/kv/kvtest":               {TestHelp: true},
+	"internal/store/kv/layout":               {Pure: true},
+	"internal/store/kv/locks":                {Pure: true},
+	"internal/store/kv/logical":              {Pure: true},
+	"internal/store/kv/dirtykeys":            {Pure: true},
+	"internal/store/kv/subkeycache":          {Pure: true},
+	"internal/store/kv/subkeytree":           {Pure: true},
+	"internal/store/kv/snapshot":             {Pure: true},
+	"internal/store/kv/workspace":            {Pure: true},
+	"internal/store/lcs":                     {Pure: true},
+	"internal/store/lua":                     {Pure: true},
+	"internal/store/rdb":                     {Pure: true},
 	// a cache of compiled scripts, which does not affect results
 	"internal/store/script": {Pure: true, Except: []string{"sync"}},
 
@@ -247,6 +249,7 @@ var Packages = map[string]Rule{
 	"internal/testbed/commandtest": {TestHelp: true, Goroutines: true},
 
 	"internal/testbed/crashfs":    {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
+	"internal/testbed/forgetful":  {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
 	"internal/testbed/manual":     {TestHelp: true},
 	"internal/testbed/searchload": {Pure: true},
 	"internal/testbed/sim":        {OnlyFrom: []string{"cmd/katasim"}},
@@ -320,7 +323,10 @@ var kernelOwners = []string{
 // Owners are the owners of dependencies. A third-party import without an owner is a finding. Of the standard library
 // only these parts have owners.
 var Owners = []Owner{
-	{pebblePath, []string{"internal/store/engine/pebble", "internal/store/engine/pebble/tablemap"}},
+	{pebblePath, []string{
+		"internal/store/engine/pebble", "internal/store/engine/pebble/tablemap",
+		"internal/store/engine/pebble/spancache",
+	}},
 	{pebbleV2Path + "/vfs", []string{
 		"internal/store/disk", "internal/store/engine/pebble", "internal/store/engine/pebble/tablemap",
 		"internal/store/raftlog", "internal/testbed/crashfs", "internal/testbed/sim",
@@ -344,7 +350,7 @@ var Owners = []Owner{
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
 		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/subkeytree",
-		"internal/store/collection/collectiontest",
+		"internal/store/collection/collectiontest", "internal/store/engine/pebble/spancache",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
 	{"github.com/blevesearch/snowballstem", []string{"internal/store/search/text"}},

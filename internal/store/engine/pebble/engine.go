@@ -10,29 +10,33 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/base/workers"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
+	"github.com/katakv/katakv/internal/store/engine/pebble/spancache"
 	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 	"github.com/katakv/katakv/internal/store/engine/valuecache"
 )
 
 // Engine is an engine.Engine on disk.
 type Engine struct {
-	db         *pebble.DB
-	fs         vfs.FS
-	options    *pebble.Options
-	memtables  *memtable.Tables // commits that Pebble does not have yet
-	writer     *tableWriter
-	reads      *tableReads
-	helpers    helpers
-	values     *valuecache.Cache
-	tables     *tablemap.Map
-	swept      atomic.Uint64 // values.Deletions when sweepValues was last called
-	staging    string
-	lastStaged atomic.Uint64     // numbers the files in staging
-	removals   *deferredRemovals // nil, except with ManualCompaction
-	counters   counters
+	db           *pebble.DB
+	fs           vfs.FS
+	options      *pebble.Options
+	memtables    *memtable.Tables // commits that Pebble does not have yet
+	writer       *tableWriter
+	reads        *tableReads
+	helpers      *workers.Pool // of ReadAhead
+	aheadCallers atomic.Int32
+	values       *valuecache.Cache
+	tables       *tablemap.Map
+	spans        *spancache.Cache
+	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
+	staging      string
+	lastStaged   atomic.Uint64     // numbers the files in staging
+	removals     *deferredRemovals // nil, except with ManualCompaction
+	counters     counters
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -54,7 +58,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		longGap = longGapManual
 	}
 	e := &Engine{memtables: memtable.New(longGap), writer: newTableWriter(&opts), reads: reads}
-	e.helpers.calls = make(chan *aheadCall)
+	e.helpers = workers.New(maxHelpers)
 	if opts.ManualCompaction {
 		e.removals = newDeferredRemovals(opts.FS)
 		opts.FS = e.removals
@@ -67,6 +71,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	cache, values := opts.caches()
 	defer cache.Unref()
 	e.values, e.tables = values, opts.tableMap(values)
+	e.spans = spancache.New(int(orDefault(opts.CacheBytes, DefaultCacheBytes) / spansShare))
 	e.options = opts.pebbleOptions(&e.counters, e.writer, e.tables)
 	e.options.Cache = cache
 	db, err := pebble.Open(dir, e.options)
@@ -99,7 +104,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) { return e.AppendValue([]byte{}
 // throttling of flushes and compactions.
 func (e *Engine) AppendValue(dst, key []byte) ([]byte, error) {
 	e.writer.pace.usage.countRead()
-	if value, state := e.memtables.Get(key); state != memtable.Unknown {
+	if value, state := e.getInMemory(key); state != memtable.Unknown {
 		return result(append(dst, value...), state)
 	}
 	e.writer.pace.usage.fileReads.Add(1)
@@ -128,19 +133,19 @@ func (e *Engine) getCached(key []byte) ([]byte, valuecache.Place) {
 // getUncached reads a key that missed the value cache, from the memtables or else from disk, and caches the value.
 // place comes from the cache miss: with it, the cache rejects the value if a commit has changed the key since.
 func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error) {
-	switch value, state := e.memtables.Get(key); state {
+	switch value, state := e.getInMemory(key); state {
 	case memtable.Present:
 		return e.values.Add(place, key, value), nil
 	case memtable.Deleted:
 		return nil, engine.ErrNotFound
 	}
-	return e.getToCache(key, func(value []byte) []byte { return e.values.Add(place, key, value) })
+	return e.getFromTables(key, func(value []byte) []byte { return e.values.Add(place, key, value) })
 }
 
-// getToCache reads from disk a key that the memtables lack. add puts the value into the value cache and returns the
-// copy for the caller. Since the value is cached, its block need not be, so the read first tries the table map: a
-// faster path to Pebble's files that bypasses the block cache. If the table map cannot answer, Pebble does.
-func (e *Engine) getToCache(key []byte, add func([]byte) []byte) ([]byte, error) {
+// getFromTables reads from disk a key that the memtables lack. add returns the copy of the value for the caller, who
+// caches it. So its block need not be cached, and the read first tries the table map: a faster path to Pebble's files
+// that bypasses the block cache. If the table map cannot answer, Pebble does.
+func (e *Engine) getFromTables(key []byte, add func([]byte) []byte) ([]byte, error) {
 	e.writer.pace.usage.fileReads.Add(1)
 	if value, state := e.tables.Get(key, add); state != memtable.Unknown {
 		return result(value, state)
@@ -290,6 +295,8 @@ func (e *Engine) Metrics() engine.Metrics {
 		CacheBytes:    m.BlockCache.Size,
 		TableMapBytes: e.tables.Bytes(),
 		DirectReads:   e.reads.queue.Reads(),
+		DiskWaits:     e.reads.waits.Load(),
+		UrgentWaits:   e.reads.urgentWaits.Load(),
 		Flushes:       m.Flush.Count,
 		Compactions:   m.Compact.Count,
 		WriteStalls:   e.counters.writeStalls.Load(),
@@ -302,7 +309,7 @@ func (e *Engine) Close() error {
 	e.writer.budget.unlimited.Store(true)
 	defer e.writer.pace.unthrottle()()
 	e.writer.background.Wait()
-	e.helpers.stop()
+	e.helpers.Close()
 	e.tables.Close()
 	err := e.db.Close()
 	e.reads.queue.Close()

@@ -188,6 +188,7 @@ func (in *ingestion) stage() error {
 // dropCached invalidates the value cache for the replaced spans, including data derived from their records. An
 // ingestion bypasses Engine.Commit, which otherwise keeps the cache current.
 func (in *ingestion) dropCached() {
+	in.engine.spans.Reset() // first, or a reader could move an old value from there to the cache of values
 	for _, span := range in.spans {
 		in.engine.values.DeleteRange(span)
 		in.engine.values.DeleteRange(derivedSpan(span))

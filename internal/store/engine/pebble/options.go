@@ -218,6 +218,10 @@ func (o *Options) caches() (*pebble.Cache, *valuecache.Cache) {
 // a seventieth of the data, and each read that the cache cannot answer needs them.
 const tableMapShare = 3
 
+// spansShare sizes the cache of spans, as a divisor of the cache memory. It holds the data of some hundred requests
+// until their core has read it, and takes no memory while reads do not wait for the disk.
+const spansShare = 16
+
 func (o *Options) tableMap(values *valuecache.Cache) *tablemap.Map {
 	bytes := orDefault(o.CacheBytes, DefaultCacheBytes) / tableMapShare
 	return tablemap.New(tablemap.Limits{Tables: openTables(), Bytes: bytes, OnBytes: values.Reserve})

@@ -42,24 +42,39 @@ func result(value []byte, state memtable.State) ([]byte, error) {
 	return value, nil
 }
 
+// iterator is Pebble's iterator, or one of package spancache.
+type iterator interface {
+	First() bool
+	Last() bool
+	Next() bool
+	Prev() bool
+	SeekGE(key []byte) bool
+	SeekLT(key []byte) bool
+	Key() []byte
+	ValueAndErr() ([]byte, error)
+	Stats() pebble.IteratorStats
+	Error() error
+	Close() error
+}
+
 // direction has the functions of an ascending or a descending scan.
 type direction struct {
-	first, next func(*pebble.Iterator) bool
+	first, next func(iterator) bool
 	// seekPast moves the iterator past the rest of a range.
-	seekPast func(*pebble.Iterator, engine.Span) bool
+	seekPast func(iterator, engine.Span) bool
 	cursor   func(*memtable.View, engine.Span) *memtable.Cursor
 	sign     int // of bytes.Compare(a, b) if a scan visits a before b
 }
 
 var (
 	ascending = &direction{
-		(*pebble.Iterator).First, (*pebble.Iterator).Next,
-		func(it *pebble.Iterator, over engine.Span) bool { return it.SeekGE(over.End) },
+		iterator.First, iterator.Next,
+		func(it iterator, over engine.Span) bool { return it.SeekGE(over.End) },
 		(*memtable.View).Cursor, -1,
 	}
 	descending = &direction{
-		(*pebble.Iterator).Last, (*pebble.Iterator).Prev,
-		func(it *pebble.Iterator, over engine.Span) bool { return it.SeekLT(over.Start) },
+		iterator.Last, iterator.Prev,
+		func(it iterator, over engine.Span) bool { return it.SeekLT(over.Start) },
 		(*memtable.View).CursorDown, 1,
 	}
 )
@@ -69,13 +84,13 @@ const maxSteps = 16
 
 // visibleIterator iterates over Pebble's keys that are not hidden by a range deletion in the memtables.
 type visibleIterator struct {
-	*pebble.Iterator
+	iterator
 	view *memtable.View
 	dir  *direction
 }
 
-func (b *visibleIterator) first() bool { return b.skipHidden(b.dir.first(b.Iterator)) }
-func (b *visibleIterator) next() bool  { return b.skipHidden(b.dir.next(b.Iterator)) }
+func (b *visibleIterator) first() bool { return b.skipHidden(b.dir.first(b.iterator)) }
+func (b *visibleIterator) next() bool  { return b.skipHidden(b.dir.next(b.iterator)) }
 
 // skipHidden advances Pebble's iterator past hidden keys: those covered by a range deletion that is still in our
 // memtables, and so unknown to Pebble. more says whether the iterator is at a key, and the result says the same
@@ -87,9 +102,9 @@ func (b *visibleIterator) skipHidden(more bool) bool {
 		case !ok:
 			return true
 		case steps < maxSteps:
-			more = b.dir.next(b.Iterator)
+			more = b.dir.next(b.iterator)
 		default:
-			more, steps = b.dir.seekPast(b.Iterator, hidden), 0
+			more, steps = b.dir.seekPast(b.iterator, hidden), 0
 		}
 	}
 	return false
@@ -106,7 +121,7 @@ func (b *visibleIterator) skippedDeleted() int {
 // deleted keys to the memtables' cursor, which prunes long runs of tombstones so that later scans skip them. skip
 // lets the caller jump ahead, and is nil in a descending scan.
 func visitMerged(
-	view *memtable.View, span engine.Span, it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool,
+	view *memtable.View, span engine.Span, it iterator, dir *direction, visit func(key, value []byte) bool,
 	skip engine.Skip,
 ) (err error) {
 	if view.Empty() && skip == nil {
@@ -125,7 +140,8 @@ func visitMerged(
 			to = skip(key)
 		}
 	}
-	for goOn && (more || state != memtable.Unknown) {
+	// After an error nothing is known of Pebble's further keys, so the scan must not go on with the memtables alone.
+	for goOn && (more || state != memtable.Unknown && it.Error() == nil) {
 		if to != nil { // both sides have read one key ahead, which may be far enough
 			recent.SkipTo(to)
 			if state != memtable.Unknown && string(key) < string(to) {
@@ -149,7 +165,7 @@ func visitMerged(
 			} else {
 				recent.FoundDeleted(order == 0)
 			}
-			if order == 0 {
+			if order == 0 && goOn {
 				more = old.next()
 			}
 			key, value, state = recent.Next()
@@ -160,7 +176,7 @@ func visitMerged(
 			return err
 		}
 		take(old.Key(), value)
-		more = old.next()
+		more = goOn && old.next()
 	}
 	// Only a complete scan proves that there is no live key between the last one visited and the end of the span.
 	if goOn && it.Error() == nil {
@@ -180,7 +196,7 @@ func bounds(span engine.Span) *pebble.IterOptions {
 
 // closeScan closes an iterator and adds its errors to err. Callers defer it, because a node survives a panic in a
 // scan's callback, and a leaked iterator would keep Pebble from deleting obsolete files.
-func closeScan(it *pebble.Iterator, err *error) {
+func closeScan(it iterator, err *error) {
 	if all := errors.Join(*err, it.Error(), it.Close()); all != nil {
 		*err = fmt.Errorf("scan state engine: %w", all)
 	}
@@ -188,7 +204,7 @@ func closeScan(it *pebble.Iterator, err *error) {
 
 // visitAll calls visit for the keys of Pebble's iterator until visit returns false, and closes the iterator. It is
 // the scan for cases in which no memtable has to be merged in.
-func visitAll(it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool) (err error) {
+func visitAll(it iterator, dir *direction, visit func(key, value []byte) bool) (err error) {
 	defer closeScan(it, &err)
 	for ok := dir.first(it); ok; ok = dir.next(it) {
 		value, err := it.ValueAndErr()

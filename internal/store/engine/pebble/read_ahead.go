@@ -6,28 +6,28 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/prefetch"
-	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
 const (
 	// usualReaders is how many goroutines read ahead, callers and their helpers together: enough to keep a fast SSD
 	// busy. A caller gets its share by the number of callers at that moment, and at most readersPerCall. Those who came
-	// first keep a larger share, so there may be up to four times as many helpers.
-	usualReaders, readersPerCall = 128, 32
+	// first keep a larger share, so there may be up to maxHelpers.
+	usualReaders, readersPerCall, maxHelpers = 128, 32, 4 * usualReaders
 
 	// maxAheadBytes is how much one call reads at most, so that the cache of values still has it when it is used.
 	maxAheadBytes = 1 << 20
 
-	// Reading ahead pays only if reads wait for the disk. Each one that does earns waitCredit, up to maxAheadCredit. A
-	// key or an empty call costs 1, and asking the tables lookupCost. So keys in memory or absent waste little time.
-	waitCredit, maxAheadCredit, lookupCost = 256, 16 * waitCredit, 32
+	// Reading ahead and loading pay only if reads wait for the disk. Each one that does earns waitCredit, up to
+	// maxAheadCredit. A key or an empty call costs 1, and asking the tables lookupCost. So both go on while one read in
+	// about a hundred waits, and a core meets no more waits than that.
+	waitCredit, maxAheadCredit, lookupCost = 256, 16 * waitCredit, 2
 )
 
 // aheadCredit decides whether keys are read ahead. Goroutines use it without a lock, so it may be off by a few reads.
 type aheadCredit struct{ atomic.Int64 }
 
-// recordWait is called when a read is about to wait for the disk.
-func (c *aheadCredit) recordWait() {
+// earn is called when a read is about to wait for the disk.
+func (c *aheadCredit) earn() {
 	if c.Load() < maxAheadCredit {
 		c.Add(waitCredit)
 	}
@@ -40,7 +40,7 @@ func (c *aheadCredit) spend(cost int) {
 	}
 }
 
-// WaitsForDisk reports whether reads have lately waited for the disk, so that [Engine.ReadAhead] is worth calling.
+// WaitsForDisk implements engine.Loader. It also says whether [Engine.ReadAhead] is worth calling.
 func (e *Engine) WaitsForDisk() bool { return e.reads.ahead.Load() > 0 }
 
 // ReadAhead loads the values of keys into the value cache before a batch of commands runs, so that GetShared need not
@@ -54,14 +54,18 @@ func (e *Engine) ReadAhead(keys [][]byte) {
 		return
 	}
 	call := &aheadCall{engine: e, keys: slices.DeleteFunc(keys, func(key []byte) bool {
-		_, lacks := e.values.Lacks(key)
-		return !lacks
+		value, _ := e.values.Peek(key)
+		return value != nil
 	})}
 	// Concurrent calls divide the readers among them. The caller is one of its own readers, hence one helper fewer.
-	share := usualReaders / int(e.helpers.callers.Add(1))
-	defer e.helpers.callers.Add(-1)
+	share := usualReaders / int(e.aheadCallers.Add(1))
+	defer e.aheadCallers.Add(-1)
 	for range min(len(call.keys), share, readersPerCall) - 1 {
-		e.helpers.recruit(call)
+		call.helping.Add(1)
+		e.helpers.Go(func() {
+			defer call.helping.Done()
+			call.work()
+		})
 	}
 	call.work()
 	call.helping.Wait()
@@ -91,58 +95,7 @@ func (c *aheadCall) work() {
 		if next >= int64(len(c.keys)) {
 			return
 		}
-		c.read(c.keys[next])
+		value, _ := c.engine.Loading().GetShared(c.keys[next]) // the real read will meet an error too
+		c.bytes.Add(int64(len(c.keys[next]) + len(value)))
 	}
-}
-
-// read loads the value of one key from disk into the value cache, for ReadAhead. It skips a key that is cached or in
-// a memtable: reading it needs no disk, and the memtable's record is newer than the one on disk. Errors are ignored,
-// because the real read will meet and report them.
-func (c *aheadCall) read(key []byte) {
-	e := c.engine
-	place, lacks := e.values.Lacks(key)
-	if !lacks {
-		return
-	}
-	if _, state := e.memtables.Get(key); state != memtable.Unknown {
-		return
-	}
-	_, _ = e.getToCache(key, func(value []byte) []byte {
-		e.values.AddAhead(place, key, value)
-		c.bytes.Add(int64(len(key) + len(value)))
-		return nil
-	})
-	// Lookups use up credit and waits for the disk earn it, so read-ahead stops if the lookups do not have to wait.
-	e.reads.ahead.spend(lookupCost)
-}
-
-// helpers are the goroutines that read ahead. They start when they are needed and stay until the engine is closed,
-// because a new goroutine would have to grow its stack for each read of Pebble.
-type helpers struct {
-	calls   chan *aheadCall // unbuffered: a send succeeds only if a helper is idle
-	callers atomic.Int32    // of ReadAhead
-	running sync.WaitGroup
-}
-
-// recruit adds one helper goroutine to a call of ReadAhead, so that more of its keys are read in parallel. The
-// channel is unbuffered, so the send succeeds only if a helper is idle. Otherwise a new helper starts, which stays
-// for later calls until the channel is closed.
-func (h *helpers) recruit(call *aheadCall) {
-	call.helping.Add(1)
-	select {
-	case h.calls <- call:
-	default:
-		h.running.Go(func() {
-			for next := call; next != nil; next = <-h.calls {
-				next.work()
-				next.helping.Done()
-			}
-		})
-	}
-}
-
-// stop ends the helpers. No call may be under way, or follow.
-func (h *helpers) stop() {
-	close(h.calls)
-	h.running.Wait()
 }

@@ -40,6 +40,7 @@ func (e *Engine) write(m memtable.Sealed) error {
 	} else if err := e.writeAsBatch(m, sample); err != nil {
 		return fmt.Errorf("write to state engine: %w", err)
 	}
+	e.spans.Reset() // before the memtable is dropped, which hides what has changed until then
 	e.writer.bulk.addSample(sample)
 	return nil
 }

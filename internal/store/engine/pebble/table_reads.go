@@ -15,14 +15,22 @@ import (
 
 // tableReads is what the reads of all tables share.
 type tableReads struct {
-	yields    bool         // see Options.ReadsYield
-	urgent    atomic.Int32 // reads under way that must not yield
-	ahead     aheadCredit
-	pageCache pageCache
-	queue     disk.ReadQueue
+	yields      bool         // see Options.ReadsYield
+	urgent      atomic.Int32 // reads under way that must not yield
+	ahead       aheadCredit
+	waits       atomic.Int64 // reads that have waited for the disk
+	urgentWaits atomic.Int64 // urgent reads during which waits has risen
+	pageCache   pageCache
+	queue       disk.ReadQueue
 
 	mu   sync.Mutex
 	open map[string]int // how often each table is open
+}
+
+// recordWait is called when a read is about to wait for the disk.
+func (r *tableReads) recordWait() {
+	r.waits.Add(1)
+	r.ahead.earn()
 }
 
 // countOpen records that a table file was opened (by is 1) or closed (by is -1). It maintains the total size of the
@@ -105,7 +113,7 @@ func (t *yieldingTable) tryDirectRead(p []byte, offset int64) bool {
 	if t.queued == nil {
 		return false
 	}
-	t.reads.ahead.recordWait()
+	t.reads.recordWait()
 	return t.queued.TryReadAt(p, offset)
 }
 
@@ -122,7 +130,7 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool
 		return true
 	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
 		t.reads.pageCache.recordMiss()
-		t.reads.ahead.recordWait()
+		t.reads.recordWait()
 		if mayYield {
 			startRead(t.fd, offset, len(p))
 			runtime.Gosched()

@@ -11,13 +11,23 @@ func (e *Engine) Urgent() engine.Engine { return urgent{e} }
 
 type urgent struct{ *Engine }
 
-func (u urgent) begin() { u.reads.urgent.Add(1) }
-func (u urgent) end()   { u.reads.urgent.Add(-1) }
+// begin returns the argument for end.
+func (u urgent) begin() (waits int64) {
+	u.reads.urgent.Add(1)
+	return u.reads.waits.Load()
+}
+
+// end counts the read if any read has waited for the disk meanwhile, which may have been another goroutine's.
+func (u urgent) end(waitsBefore int64) {
+	u.reads.urgent.Add(-1)
+	if u.reads.waits.Load() != waitsBefore {
+		u.reads.urgentWaits.Add(1)
+	}
+}
 
 // Get implements engine.Reader.
 func (u urgent) Get(key []byte) ([]byte, error) {
-	u.begin()
-	defer u.end()
+	defer u.end(u.begin())
 	return u.Engine.Get(key)
 }
 
@@ -28,28 +38,24 @@ func (u urgent) GetShared(key []byte) ([]byte, error) {
 	if value != nil {
 		return value, nil
 	}
-	u.begin()
-	defer u.end()
+	defer u.end(u.begin())
 	return u.getUncached(key, place)
 }
 
 // Scan implements engine.Reader.
 func (u urgent) Scan(span engine.Span, visit func(key, value []byte) bool) error {
-	u.begin()
-	defer u.end()
+	defer u.end(u.begin())
 	return u.Engine.Scan(span, visit)
 }
 
 // ScanSkipping implements engine.Skipper.
 func (u urgent) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
-	u.begin()
-	defer u.end()
+	defer u.end(u.begin())
 	return u.Engine.ScanSkipping(span, visit, skip)
 }
 
 // ScanDown implements engine.Reader.
 func (u urgent) ScanDown(span engine.Span, visit func(key, value []byte) bool) error {
-	u.begin()
-	defer u.end()
+	defer u.end(u.begin())
 	return u.Engine.ScanDown(span, visit)
 }

@@ -105,21 +105,19 @@ func (c *Cache) Add(p Place, key, value []byte) []byte {
 	return append(make([]byte, 0, len(value)), value...)
 }
 
-// Lacks reports whether the cache has no value for a key. It does not count as a read. The caller may read the engine
-// and pass the result to AddAhead with the place.
-func (c *Cache) Lacks(key []byte) (p Place, lacks bool) {
+// Peek is Get, but does not count as a read. After a miss, the caller may read the engine and pass the result to
+// AddAhead with the place.
+func (c *Cache) Peek(key []byte) (value []byte, p Place) {
 	c.areas.add(key)
 	p = c.place(key)
-	lacks, p.version = p.segment.lacks(p.hash, key)
-	return p, lacks
+	value, p.version = p.segment.peek(p.hash, key)
+	return value, p
 }
 
-// AddAhead is Add for a value that was read ahead of its use. The first Get returns the value but counts as a miss, so
-// that values that are read once do not displace those that are read often.
-func (c *Cache) AddAhead(p Place, key, value []byte) {
-	if entryBytes(key, value) <= c.maxEntryBytes {
-		p.segment.add(p.hash, p.version, ahead, key, value)
-	}
+// AddAhead is Add for a value that was read ahead of its use, and reports whether the value is cached. The first Get
+// returns the value but counts as a miss, so that values that are read once do not displace those that are read often.
+func (c *Cache) AddAhead(p Place, key, value []byte) bool {
+	return entryBytes(key, value) <= c.maxEntryBytes && p.segment.add(p.hash, p.version, ahead, key, value) != nil
 }
 
 // Set informs the cache that the engine has a new value for a key. The cache keeps the value if the old one was read

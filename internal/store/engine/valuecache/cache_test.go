@@ -174,19 +174,21 @@ func TestCacheKeepsWhatIsRead(t *testing.T) {
 // TestReadingAheadIsNoSecondRead: else values that are read once would displace those that are read often.
 func TestReadingAheadIsNoSecondRead(t *testing.T) {
 	c, key := valuecache.New(1<<20), []byte("key")
-	place, lacks := c.Lacks(key)
-	c.AddAhead(place, key, []byte("old"))
-	if _, still := c.Lacks(key); !lacks || still || !has(c, "key") {
-		t.Fatalf("the cache lacks the key: %v before it is added, %v after", lacks, still)
+	before, place := c.Peek(key)
+	added := c.AddAhead(place, key, []byte("old"))
+	after, _ := c.Peek(key)
+	if before != nil || !added || string(after) != "old" || !has(c, "key") {
+		t.Fatalf("the cache has %q before the value is added, and %q after; added: %v", before, after, added)
 	}
 	if got := c.Stats(); got.Hits != 0 || got.Misses != 1 {
 		t.Errorf("got %+v, want one miss", got)
 	}
-	place, _ = c.Lacks(key)
+	_, place = c.Peek(key)
 	if c.Set(key, []byte("new"), false); has(c, "key") {
 		t.Error("the new value is kept, as if the old one had been read twice")
 	}
-	if c.AddAhead(place, key, []byte("old")); has(c, "key") {
+	added = c.AddAhead(place, key, []byte("old"))
+	if added || has(c, "key") {
 		t.Error("a value is kept that was read before the key changed")
 	}
 }

@@ -167,11 +167,15 @@ func (s *segment) get(hash uint32, key []byte) (value []byte, version uint32) {
 	return e.value(), s.version
 }
 
-// lacks is get without an effect on the entry or the counts.
-func (s *segment) lacks(hash uint32, key []byte) (lacks bool, version uint32) {
+// peek is get without an effect on the entry or the counts.
+func (s *segment) peek(hash uint32, key []byte) (value []byte, version uint32) {
 	s.lock()
 	defer s.mu.Unlock()
-	return s.find(hash, key) == nil, s.version
+	p := s.find(hash, key)
+	if p == nil {
+		return nil, s.version
+	}
+	return s.at(*p).value(), s.version
 }
 
 // add caches a value that a reader has fetched from the engine after a miss, sets flags on the entry, and returns the
