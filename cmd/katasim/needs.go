@@ -25,6 +25,7 @@ var planFeatures = map[string]func(*sim.Plan) bool{
 	"no-pipelines":    func(p *sim.Plan) bool { return p.Workload.Pipeline == 1 },
 	"pebble":          func(p *sim.Plan) bool { return p.Options.Pebble },
 	"pipelines":       func(p *sim.Plan) bool { return p.Workload.Pipeline > 1 },
+	"cold-reads":      func(p *sim.Plan) bool { return p.Options.Misses > 0 },
 	"read-index":      func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsIndex },
 	"read-levels":     func(p *sim.Plan) bool { return p.Workload.Levels > 0 },
 	"request-ids":     func(p *sim.Plan) bool { return p.Workload.Idempotent > 0 },

@@ -11,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/workers"
 	"github.com/katakv/katakv/internal/node/feeds"
 	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
@@ -36,6 +37,7 @@ type backend struct {
 	writers    []*logWriter
 	flusher    *flusher
 	readLeases *readLeases
+	loaders    *workers.Pool // for warm-ups
 	indexes    *indexing.Service
 
 	halted   chan struct{} // closed when the first loop has ended
@@ -67,7 +69,7 @@ func (n *Node) assemble() error {
 	}
 	n.boot = boot
 	quietUntil := clock.Boot() + earlierGrant
-	m := &backend{readLeases: &readLeases{}, halted: make(chan struct{})}
+	m := &backend{readLeases: &readLeases{}, loaders: workers.New(maxLoaders), halted: make(chan struct{})}
 	// The peers' last known starts reveal a peer that connects from an old copy of its data directory.
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
@@ -186,6 +188,7 @@ func (n *Node) buildCore(
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	// Reads through the urgent view of the engine do not yield the CPU while they wait for the disk.
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
+	cfg.Loader = m.engine
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	cfg.Retention = retentionDisk{dir: n.dir.Path(), watch: &n.disk}
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
@@ -293,6 +296,7 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	case <-engineFailed:
 	default:
 		m.readLeases.close()
+		m.loaders.Close()
 		if m.indexes != nil {
 			m.indexes.Close()
 		}

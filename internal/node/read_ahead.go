@@ -3,15 +3,26 @@ package node
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// readAhead brings the records that a batch will read on this node from the disk into memory, many at a time. Commands
-// are executed one after the other, so each would otherwise wait for the disk, and a write would hold up its core.
-func (n *Node) readAhead(m *backend, batch *router.Batch) {
-	if m.engine.WaitsForDisk() && !m.readLeases.closed.Load() {
-		m.engine.ReadAhead(recordsRead(batch, n.Topology()))
+// readerFor returns what a batch reads under leases. While reads wait for the disk, it first loads the batch's records,
+// many at a time. If several commands then need more, a miss sends them to the core, whose warm-up loads that in
+// parallel too. So does any miss of a peer's batch, which would hold up the peer's connection.
+func (m *backend) readerFor(batch *router.Batch, t *router.Topology) engine.Reader {
+	if !m.engine.WaitsForDisk() || m.readLeases.closed.Load() {
+		return m.engine
 	}
+	if batch.FromPeer() {
+		return m.engine.Cached()
+	}
+	m.engine.ReadAhead(recordsRead(batch, t))
+	if len(batch.Calls) > 1 {
+		return m.engine.Cached()
+	}
+	return m.engine
 }
 
 // With fewer keys than leastPrefetched there is little to overlap. With more than mostPrefetched, the first records
@@ -30,35 +41,34 @@ func (w *waiter) prefetch(m *backend, calls []router.Call) {
 	}
 	w.keys = w.keys[:0]
 	for i := range calls {
-		w.keys = kv.AppendRecordsRead(w.keys, &calls[i].Operation, func(katakv.Slot) bool { return true })
+		w.keys = kv.AppendRecordsRead(w.keys, &calls[i].Operation)
 	}
 	m.engine.Prefetch(w.keys)
 }
 
-// recordsRead returns the engine keys that [Node.readAhead] should load from the disk for a batch. It includes only
-// keys that this node will read itself: those of shards that it leads, and of its other replicas if the consistency
-// level lets any replica answer.
+// recordsRead returns the engine keys of the records that a batch names, if it may be answered under leases and there
+// are several. The batch must only have strong reads, of shards that this node leads.
 func recordsRead(batch *router.Batch, t *router.Topology) (keys [][]byte) {
-	if t.Map == nil || batch.Meta || isOneRead(batch) {
+	isOneKey := len(batch.Calls) == 1 && batch.Calls[0].Operation.NumKeys() == 1
+	if t.Map == nil || batch.Meta || batch.Read != (katakv.Consistency{}) || isOneKey {
 		return nil
 	}
 	for i := range batch.Calls {
 		op := &batch.Calls[i].Operation
-		anyReplica := !op.Writes() && batch.Read.Anywhere()
-		keys = kv.AppendRecordsRead(keys, op, func(slot katakv.Slot) bool {
-			shard, leader := t.ShardAt(slot)
-			_, hasReplica := shard.ReplicaOn(t.Self)
-			return leader == t.Self || anyReplica && hasReplica
-		})
+		if op.Writes() || !leadsKeysOf(op, t) {
+			return nil
+		}
+		keys = kv.AppendRecordsRead(keys, op)
 	}
 	return keys
 }
 
-// isOneRead reports whether a batch is a strong read of one key, which its own goroutine answers anyway.
-func isOneRead(batch *router.Batch) bool {
-	if len(batch.Calls) != 1 || batch.Read != (katakv.Consistency{}) {
-		return false
+func leadsKeysOf(op *command.Operation, t *router.Topology) bool {
+	for i := range op.NumKeys() {
+		_, leader := t.ShardAt(op.KeySlot(i))
+		if leader != t.Self {
+			return false
+		}
 	}
-	op := &batch.Calls[0].Operation
-	return !op.Writes() && op.NumKeys() == 1
+	return true
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-func TestOnlyWhatThisNodeWillReadIsReadAhead(t *testing.T) {
+func TestOnlyReadsUnderLeasesAreReadAhead(t *testing.T) {
 	const self, other = 1, 2
 	both := []placement.Replica{{Node: self}, {Node: other}}
 	shardOf := func(id katakv.ShardID, key string, leader katakv.NodeID, replicas []placement.Replica) placement.Shard {
@@ -31,11 +31,12 @@ func TestOnlyWhatThisNodeWillReadIsReadAhead(t *testing.T) {
 		want     []string
 	}{
 		{"get led", strong, nil},
-		{"get led", eventual, []string{"led"}},
-		{"incr led", strong, []string{"led"}},
-		{"get led, get followed, get elsewhere", strong, []string{"led"}},
-		{"mget led followed elsewhere", eventual, []string{"led", "followed"}},
-		{"incr followed, set led 1", eventual, nil},
+		{"mget led led", strong, []string{"led", "led"}},
+		{"get led, strlen led", strong, []string{"led", "led"}},
+		{"get led, strlen led", eventual, nil},
+		{"get led, incr led", strong, nil},
+		{"get led, get followed", strong, nil},
+		{"mget led elsewhere", strong, nil},
 	} {
 		batch := &router.Batch{Read: test.read}
 		for text := range strings.SplitSeq(test.commands, ",") {

@@ -48,8 +48,7 @@ func (t *readLeases) close() {
 
 // read is the fast path of strong reads: it answers a batch from the engine on the caller's goroutine, without the
 // router and the cores. That needs an unexpired read lease for the shard of every call, so this node must lead them
-// all. Otherwise, or if a call writes, read returns false and leaves the batch unchanged for the router. It runs
-// [Node.readAhead] in both cases, so that a core need not wait for the disk.
+// all. Otherwise, or if a call writes, read returns false and leaves the batch unchanged for the router.
 //
 // wall is the wall clock, read after the batch arrived. w provides reusable buffers.
 func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bool) {
@@ -65,7 +64,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	// The lock keeps the engine open. It does not exclude the cores, which keep applying entries during the read.
 	m.readLeases.reading.RLock()
 	defer m.readLeases.reading.RUnlock()
-	n.readAhead(m, batch)
+	reader := m.readerFor(batch, n.Topology())
 	// Leases expire by the boot clock, which BootAt derives from the reading that the caller has made anyway. Any time
 	// after the batch's arrival will do: a lease that was valid then proves that no other leader had acknowledged a
 	// write before the batch arrived. A time from before the arrival would not.
@@ -84,7 +83,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	w.prefetch(m, batch.Calls)
 	w.loan.from, r.Lender = &n.readMemory, &w.loan
 	defer w.loan.repay()
-	r.Read(m.engine, now)
+	r.Read(reader, now)
 	if !r.End(n.Topology().Self, m.readLeases) {
 		return false
 	}

@@ -36,15 +36,14 @@ var submissions = sync.Pool{New: func() any { return new(submission) }}
 // TrySubmit is [Node.Run] without waiting, for a batch that writes and has a Client. It calls done once all calls have
 // their replies. done runs on a goroutine that many clients share, and must not block.
 //
-// TrySubmit returns false if it would have to wait, for example for the disk or for a script's source, or if the batch
-// needs a transaction or several stages. Nothing was executed then, and the caller passes the batch to Run.
+// TrySubmit returns false if it would have to wait, for example for a script's source, or if the batch needs
+// a transaction or several stages. Nothing was executed then, and the caller passes the batch to Run.
 //
 // A lone write on a single node is not started. The caller must call run instead, which executes it without hand-offs
 // and may wait for the disk. In a cluster, a client must not depend on one node's disk.
 func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
 	m := n.backend.Load()
-	if m == nil || m.engine.WaitsForDisk() || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) ||
-		n.fence.Needed(&batch) {
+	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) || n.fence.Needed(&batch) {
 		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)

@@ -95,6 +95,8 @@ type Core interface {
 	Retain(job replica.RetentionJob)
 	// RunLongRead answers a read outside the core, because it may take long.
 	RunLongRead(c *replica.LongRead)
+	// WarmUp loads the data of a request outside the core, and then submits the request again.
+	WarmUp(w replica.WarmUp)
 	// Measure counts what databases hold for [core.Core.Measured].
 	Measure(m *kv.Measure)
 	// Audit computes a checksum for [core.Core.Audited].

@@ -125,6 +125,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	for _, read := range fx.LongReads {
 		c.RunLongRead(read)
 	}
+	for _, w := range fx.WarmUps {
+		c.WarmUp(w)
+	}
 	for _, measure := range fx.Measures {
 		c.Measure(measure)
 	}

@@ -181,6 +181,9 @@ func ForwardedReads(f *wire.Forward) *Batch {
 	return b
 }
 
+// FromPeer reports whether [ForwardedReads] has made the batch.
+func (b *Batch) FromPeer() bool { return b.brief }
+
 // AnswerForward returns the answer to a peer's forward from the batch that a [LocalRead] has filled in. It returns
 // false if the peer has another map and meant another shard: then the router must refuse the forward.
 func AnswerForward(from katakv.NodeID, f *wire.Forward, b *Batch) (Frame, bool) {

@@ -63,7 +63,7 @@ func (w *watchedShard) read(name string, args ...string) command.Reply {
 	for _, arg := range args {
 		op.Args = append(op.Args, []byte(arg))
 	}
-	return w.shard.machines[0].ReadAll(w.shard.engine, []command.Operation{op}, 1000, true)[0]
+	return w.shard.machines[0].ReadAll(w.shard.engine, []command.Operation{op}, 1000, true, 0)[0]
 }
 
 // fields returns the number of visible fields, and fails the test if the hash is partial.

@@ -48,6 +48,8 @@ const (
 type Config struct {
 	Self   katakv.NodeID
 	Engine engine.Engine
+	// Loader is [replica.Config.Loader].
+	Loader engine.Loader
 	// ElectionTicks and HeartbeatTicks are Raft's timers in ticks; zero means the default.
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes bounds the log entries kept in memory for followers; zero means the default.
@@ -283,6 +285,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	}
 	r, err := replica.New(replica.Config{
 		Engine:         c.cfg.Engine,
+		Loader:         c.cfg.Loader,
 		ElectionTicks:  c.cfg.ElectionTicks,
 		HeartbeatTicks: c.cfg.HeartbeatTicks,
 		WindowBytes:    c.windowBytes(),

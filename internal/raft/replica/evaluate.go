@@ -50,6 +50,8 @@ type writePath struct {
 	throttle  throttle
 	// answered are the completions that the next Finish hands out, after the engine has committed.
 	answered []Completion
+	// warmUps leave the core with the next Finish.
+	warmUps []WarmUp
 }
 
 // refuse answers a request with an error.
@@ -166,7 +168,7 @@ func (w *writePath) propose() error {
 			// effects.
 			w.raft.refusing = true
 			w.waits.undo()
-			w.blocked.tried = nil
+			w.blocked.tried, w.blocked.cold = nil, nil
 			return nil
 		default:
 			// From here on, later commands see these effects although they are not committed. That is safe because
@@ -208,10 +210,11 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		// operations once the pass's budget of work is exhausted.
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
 		e.DefersLongReads = req.deferrals < maxDeferrals
+		e.Cached, e.Seed = w.cfg.cachedFor(req), req.seed
 		e.StopLongReads(w.answersProvisionally(req) && !req.Writes())
 		replies, err := e.Execute(req.Operations)
 		e.StopLongReads(false)
-		e.WriteRefusal, e.Yields = nil, false
+		e.WriteRefusal, e.Yields, e.Cached, e.Seed = nil, false, nil, 0
 		if err != nil {
 			return nil, 0, nil, err
 		}

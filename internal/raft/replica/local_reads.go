@@ -161,8 +161,12 @@ func (r *readPath) answerRead(q read, out *Output) {
 		}
 		done.Replies = []command.Reply{reply}
 	} else {
-		done.Replies = r.raft.state.ReadAll(
-			r.cfg.Engine, q.Operations, r.clocks.keys.highest(r.cfg.now()), q.Read.Level == katakv.LevelStrong)
+		latest, strong := r.clocks.keys.highest(r.cfg.now()), q.Read.Level == katakv.LevelStrong
+		done.Replies = r.raft.state.ReadAll(r.cfg.readerFor(q), q.Operations, latest, strong, q.seed)
+		if slices.ContainsFunc(done.Replies, needsWarmUp) {
+			out.WarmUps = append(out.WarmUps, newWarmUp(q.Request, r.raft.state.WarmUpReads(q.Operations, latest)))
+			return
+		}
 		if slices.ContainsFunc(done.Replies, needsLeader) {
 			r.evaluateRead(q, out)
 			return

@@ -17,6 +17,8 @@ type blocked struct {
 	// tried are those that have met a lock while the present entry is evaluated. They stay in the queue until the entry
 	// is accepted.
 	tried []*Request
+	// cold are those that have lacked data in memory instead.
+	cold []*Request
 	// releases is the number of [kv.Evaluator.Releases] at which all requests were blocked.
 	releases int
 	// allKeys is set while one of the requests waits for all prepared participants.
@@ -28,6 +30,10 @@ type blocked struct {
 // block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
 // is prepared until it was executed: it could starve otherwise.
 func (w *writePath) block(req *Request) {
+	if w.evaluator.BlockedByDisk() {
+		w.blocked.cold = append(w.blocked.cold, req)
+		return
+	}
 	w.blocked.tried = append(w.blocked.tried, req) // see settleBlocked
 	if req.indexed = w.evaluator.BlockedByBacklog(); req.indexed {
 		return
@@ -66,6 +72,9 @@ func (w *writePath) settleBlocked() {
 		}
 	}
 	b.tried = nil
+	for _, req := range takeAll(&b.cold) {
+		w.warmUps = append(w.warmUps, newWarmUp(req, w.evaluator.WarmUp(req.Operations)))
+	}
 	if releases := w.evaluator.Releases(); releases != b.releases {
 		b.releases = releases
 		w.unblock()

@@ -45,6 +45,8 @@ type Effects struct {
 	ClockStep *layout.ClockStep
 	// LongReads are requests to answer outside the core, because they take long.
 	LongReads []*LongRead
+	// WarmUps are requests whose data must be loaded outside the core.
+	WarmUps []WarmUp
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
 	Measures []*kv.Measure
 	// Sizes are the sizes of such databases.

@@ -39,6 +39,8 @@ const (
 // Config holds the settings of a replica.
 type Config struct {
 	Engine engine.Engine
+	// Loader, unless nil, lets requests wait for the disk outside the core: see [WarmUp].
+	Loader engine.Loader
 	// ElectionTicks and HeartbeatTicks are Raft's timers in ticks.
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes is the budget for log entries in memory. Only entries that are not applied yet, or are being written
@@ -252,7 +254,11 @@ func (r *Replica) Submit(req *Request, out *Output) {
 	invariant.Check(req.Shard == r.raft.shard, "request for %v submitted to %v", req.Shard, r.raft.shard)
 	writes := req.Writes()
 	r.trace.taken(req)
+	abandoned := req.warming && req.cancelled
+	req.warming = false
 	switch {
+	case abandoned:
+		out.refuse(req, errDisconnected)
 	case r.Empty(), r.raft.quarantined:
 		out.refuse(req, r.raft.notLeader())
 	case req.Read.Anywhere() && !writes:

@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Request is a sequence of operations from one caller for one shard. They are executed in order, and accepted or
@@ -43,6 +44,10 @@ type Request struct {
 	needsLeader bool
 	// deferrals counts how often such a read was evaluated, and then continued as a long read.
 	deferrals uint8
+	// warmUps counts how often the request has left the core as a [WarmUp]. warming is set until it is back.
+	warmUps uint8
+	warming bool
+	seed    kv.Seed
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
 	// indexed is set once a write has had to wait for search indexes.

@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
+var errDisconnected = katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
+
 // timedOut reports whether a request's deadline has passed, or its client no longer waits.
 func (w *writePath) timedOut(req *Request) bool {
 	return req.cancelled || req.Until != 0 && w.cfg.now().Monotonic >= req.Until
@@ -69,8 +71,9 @@ func (r *Replica) Cancel(req *Request) {
 	}
 	switch {
 	case found:
-		r.writes.refuse(req, katakv.Errorf(katakv.CodeClusterDown,
-			"the client disconnected; nothing was changed"))
+		r.writes.refuse(req, errDisconnected)
+	case req.warming:
+		req.cancelled = true
 	case req.waits() && !req.Operations[0].Wait.Takes:
 		req.cancelled = true // a blocking read that is on the read path: it must not begin to wait again
 	}

@@ -37,7 +37,7 @@ type AccessReporter interface {
 // recordAccess updates the LRU and LFU statistics of a command's keys. As in Redis, TOUCH counts as an access even for
 // a client in NO-TOUCH mode.
 func (t *tx) recordAccess(op *command.Operation) {
-	if !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
+	if !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" || t.refusal == errNotCached {
 		return
 	}
 	for i := range op.NumKeys() {

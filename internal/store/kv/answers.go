@@ -113,8 +113,11 @@ func (m *ShardState) Read(r engine.Reader, op *command.Operation) command.Reply 
 // ReadAll executes several reads whose replies are sent together. latest is the highest time that the shard's leader
 // may have reached by now. All reads compute TTLs from it. A strong read that meets a key which expires by then is
 // referred to the leader: see [Answers.SetLatestTime]. Long reads of collections are stopped, so that they do not block
-// the core: see [Answers.StopLongReads].
-func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest int64, strong bool) []command.Reply {
+// the core: see [Answers.StopLongReads]. A reply of which [NeedsWarmUp] is true is the last one. seed is that
+// of the last warm-up, or zero.
+func (m *ShardState) ReadAll(
+	r engine.Reader, ops []command.Operation, latest int64, strong bool, seed Seed,
+) []command.Reply {
 	replies := make([]command.Reply, len(ops))
 	a := NewAnswers(r)
 	a.tx.random, a.tx.clock.present = m.newRandom(), latest
@@ -123,7 +126,11 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 		a.SetLatestTime(latest)
 	}
 	for i := range ops {
+		seed.apply(&a.tx, i)
 		replies[i] = a.Read(m, &ops[i])
+		if NeedsWarmUp(&replies[i]) {
+			return replies[:i+1]
+		}
 	}
 	return replies
 }
@@ -132,13 +139,13 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 func NoCapacity() command.Reply { return command.ErrorReply(errNoCapacity) }
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, so that the caller
-// can prefetch them. It includes only slots that are wanted, and no elements of collections or chunks of long strings.
+// can prefetch them. It includes no elements of collections or chunks of long strings.
 // To avoid allocations, it reuses the key buffers between the length of keys and its capacity.
-func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
+func AppendRecordsRead(keys [][]byte, op *command.Operation) [][]byte {
 	if t := txn.Of(op); t != nil {
 		for _, inner := range t.Commands {
 			inner.DB = op.DB
-			keys = AppendRecordsRead(keys, &inner, wanted)
+			keys = AppendRecordsRead(keys, &inner)
 		}
 		return keys
 	}
@@ -146,12 +153,10 @@ func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.
 		return keys
 	}
 	for i := range op.NumKeys() {
-		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
-			n := len(keys)
-			keys = slices.Grow(keys, 1)[:n+1]
-			buf := slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key))
-			keys[n] = layout.AppendRecordKeyAt(buf, op.DB, s, key)
-		}
+		n, key := len(keys), op.Key(i)
+		keys = slices.Grow(keys, 1)[:n+1]
+		buf := slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key))
+		keys[n] = layout.AppendRecordKeyAt(buf, op.DB, op.KeySlot(i), key)
 	}
 	return keys
 }

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -45,8 +46,15 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 	}
 	var packed []byte
 	if reads >= g.Reads {
-		if packed, reads = c.pack(g), 0; packed == nil && t.refusal == nil {
+		var cached bool
+		packed, cached = c.pack(g)
+		switch {
+		case !cached: // the command needs fewer subkeys, and the next warm-up packs the group
+			reads = g.Reads
+		case packed == nil && t.refusal == nil:
 			reads = unpackable
+		default:
+			reads = 0
 		}
 	}
 	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupSubkeysAt+len(packed)), uint64(r.Revision))
@@ -56,20 +64,24 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 
 // pack reads the subkeys of a group from the engine and returns them packed into one value for the cache, or
 // nil. They count as one subkey toward the read limits. That one check comes after the scan, and also verifies that the
-// shard's state has not changed meanwhile.
-func (c *elements) pack(g collection.Group) []byte {
+// shard's state has not changed meanwhile. cached is false if the subkeys would have to be read from the disk.
+func (c *elements) pack(g collection.Group) (packed []byte, cached bool) {
 	span, prefixBytes := c.spanOf(g.Bounds())
 	if string(span.Start) >= string(span.End) {
-		return nil
+		return nil, true
 	}
-	packed := g.Pack(func(yield func(name, value []byte) bool) {
-		err := c.tx.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
-		c.tx.fail(err, "read a collection")
+	var err error
+	packed = g.Pack(func(yield func(name, value []byte) bool) {
+		err = c.tx.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
 	})
-	if !c.tx.meter.mayPass(len(packed)) {
-		return nil
+	if errors.Is(err, engine.ErrNotCached) {
+		return nil, false
 	}
-	return packed
+	c.tx.fail(err, "read a collection")
+	if !c.tx.meter.mayPass(len(packed)) {
+		return nil, true
+	}
+	return packed, true
 }
 
 // MayRead implements [collection.Store].

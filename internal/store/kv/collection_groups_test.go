@@ -176,7 +176,7 @@ func TestKeptElementsCountAsRead(t *testing.T) {
 		}
 		read(l.machine, k, op)
 	}
-	if replies := l.machine.ReadAll(k, []command.Operation{op}, noon, true); !kv.TakesTooLong(&replies[0]) {
+	if replies := l.machine.ReadAll(k, []command.Operation{op}, noon, true, 0); !kv.TakesTooLong(&replies[0]) {
 		t.Error("a long read holds up others")
 	}
 }

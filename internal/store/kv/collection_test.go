@@ -437,7 +437,7 @@ func TestLongReadsOfCollections(t *testing.T) {
 	l := newLeader(t)
 	data, _ := l.propose(t, noon, fill(subkeys))
 	l.apply(t, data)
-	if replies := l.machine.ReadAll(l.engine, []command.Operation{get("k"), count()}, noon, true); kv.TakesTooLong(&replies[0]) || !kv.TakesTooLong(&replies[1]) {
+	if replies := l.machine.ReadAll(l.engine, []command.Operation{get("k"), count()}, noon, true, 0); kv.TakesTooLong(&replies[0]) || !kv.TakesTooLong(&replies[1]) {
 		t.Errorf("beside others: got %s", texts(replies))
 	}
 	if got := text(read(l.machine, l.engine, count())); got != fmt.Sprint(subkeys) {

@@ -27,7 +27,9 @@ func (t *tx) call(op *command.Operation) command.Reply {
 			return
 		}
 		if cause := recover(); cause != nil {
-			panics.Report(op.Spec.FullName(), cause)
+			if !t.view.warmsUp { // it may have read parts of several states
+				panics.Report(op.Spec.FullName(), cause)
+			}
 			t.refuse(errAbandoned)
 			t.encoder = nil // it may hold a part of the reply
 		}

@@ -70,6 +70,11 @@ type Evaluator struct {
 	Yields bool
 	// DefersLongReads lets Execute stop at a large read, with the reply [command.ErrLongRead].
 	DefersLongReads bool
+	// Cached, unless nil, is what clients' commands read instead of the engine. At a miss Execute stops: see
+	// [Evaluator.BlockedByDisk].
+	Cached engine.Reader
+	// Seed is that of the request's last warm-up, or zero.
+	Seed Seed
 	// MaxValueBytes is the cluster's limit on the size of values.
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
@@ -171,7 +176,7 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	}
 	d.clear()
 	d.expired.Clear()
-	e.expiries.visited = nil
+	e.expiries.visited, e.records.searchFailed = nil, false
 	if e.limited != nil {
 		e.limited.beginEntry()
 	}
@@ -212,6 +217,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		if i > 0 && (e.Full() || e.pending.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
+		e.Seed.apply(&e.tx, i)
 		var reply command.Reply
 		if ops[i].Idempotent != nil {
 			reply = e.executeIdempotent(&ops[i])
@@ -227,11 +233,13 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		if e.tx.failure != nil {
 			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
 		}
-		// These two refusals are not replies: the operation has changed nothing, and is executed again later. The rest
-		// of the request must wait with it, or a pipeline would take effect out of order.
-		if reply.Kind == command.ReplyError && (reply.Err == errNoCapacity || reply.Err == errLocked) {
-			e.blocked = reply.Err == errLocked
-			break
+		// These refusals are not replies: the operation has changed nothing, and is executed again later. The rest of
+		// the request must wait with it, or a pipeline would take effect out of order.
+		if reply.Kind == command.ReplyError {
+			e.blocked = reply.Err == errLocked || reply.Err == errNotCached
+			if e.blocked || reply.Err == errNoCapacity {
+				break
+			}
 		}
 		replies = append(replies, reply)
 		e.pending.operations++

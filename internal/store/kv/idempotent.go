@@ -59,14 +59,15 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 		return command.ErrorReply(errManySlots)
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
-	seq := t.sequenceOf(id.ID)
+	seq, known, found := t.lookUpRequest(op, id)
+	if t.refusal == errNotCached {
+		return command.ErrorReply(errNotCached)
+	}
 	// A later request of the sequence has overwritten the reply to this one. This may be a delayed duplicate of a
 	// request that was executed, so it must not run.
 	if seq.released() {
 		return command.ErrorReply(command.ErrReleasedRequest)
 	}
-	// The look-up includes pending and proposed entries, so it also finds a first attempt that is not committed yet.
-	known, found := t.view.recall(&seq, id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
@@ -123,6 +124,21 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	}
 	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), &kept))
 	return reply
+}
+
+// lookUpRequest returns the sequence of an operation's request id, and what is stored about the request. That includes
+// pending and proposed entries, so it also finds a first attempt that is not committed yet.
+func (t *tx) lookUpRequest(op *command.Operation, id layout.RequestID) (seq sequence, r layout.Request, found bool) {
+	lookUp := func() {
+		seq = t.sequenceOf(id.ID)
+		r, found = t.view.recall(&seq, id)
+	}
+	if t.readsCached(op) {
+		t.withCached(lookUp)
+	} else {
+		lookUp()
+	}
+	return seq, r, found
 }
 
 func slotReply(id layout.RequestID, fingerprint uint64, reply *command.Reply) layout.SlotReply {

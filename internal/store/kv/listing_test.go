@@ -133,7 +133,7 @@ func TestListingsOnAShard(t *testing.T) {
 	p := newPlace(t)
 	p.do(numberedKeys(0, "k", 5000)...)
 	count := anySlot(do("eval_ro", "return #redis.call('keys', '*')", "0"))
-	if reply := p.m.ReadAll(p.e, []command.Operation{count}, 0, false)[0]; !kv.TakesTooLong(&reply) {
+	if reply := p.m.ReadAll(p.e, []command.Operation{count}, 0, false, 0)[0]; !kv.TakesTooLong(&reply) {
 		t.Errorf("a long walk stays on the core: got %s", text(reply))
 	}
 

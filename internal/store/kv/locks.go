@@ -171,7 +171,8 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 func AskLeader() command.Reply { return command.ErrorReply(errLocked) }
 
 // Blocked reports whether the last call of Execute has stopped before an operation because that uses a key that a
-// transaction has locked. Execute it again once [Evaluator.Releases] returns another number.
+// transaction has locked. Execute it again once [Evaluator.Releases] returns another number. The other possible reason
+// is [Evaluator.BlockedByDisk].
 func (e *Evaluator) Blocked() bool { return e.blocked }
 
 // BlockedOnAllKeys reports whether the reason for [Evaluator.Blocked] is a command, such as SCAN in a script, that

@@ -375,7 +375,7 @@ func (w *world) check() {
 				}
 				now.time = w.later(state.time)
 				now.find(modelKey{database, key})
-				if replies := m.ReadAll(w.engine, []command.Operation{op}, now.time, true); kv.NeedsLeader(&replies[0]) != now.expired {
+				if replies := m.ReadAll(w.engine, []command.Operation{op}, now.time, true, 0); kv.NeedsLeader(&replies[0]) != now.expired {
 					w.t.Fatalf("shard %d at %d: %d %q may have expired: %v, and got %s", i, m.Meta().Applied, database, key, now.expired, texts(replies))
 				}
 			}

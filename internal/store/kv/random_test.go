@@ -27,9 +27,9 @@ func TestRandomNumbers(t *testing.T) {
 		name string
 		draw func(i int) command.Reply
 	}{
-		{"the core", func(int) command.Reply { return l.machine.ReadAll(l.engine, []command.Operation{op}, noon, true)[0] }},
+		{"the core", func(int) command.Reply { return l.machine.ReadAll(l.engine, []command.Operation{op}, noon, true, 0)[0] }},
 		{"the core of another replica", func(int) command.Reply {
-			return follower.machine.ReadAll(follower.engine, []command.Operation{op}, noon, false)[0]
+			return follower.machine.ReadAll(follower.engine, []command.Operation{op}, noon, false, 0)[0]
 		}},
 		{"beside the core", func(int) command.Reply { return read(l.machine.Frozen(), l.engine, op) }},
 		{"one reader with a ticket", func(int) command.Reply {
@@ -54,7 +54,7 @@ func TestRandomNumbers(t *testing.T) {
 				applyEntry(t, l.writer, l.machine, nil)
 				l.machine = openState(t, l.engine, 1)
 			}
-			return l.machine.ReadAll(l.engine, []command.Operation{op}, noon, true)[0]
+			return l.machine.ReadAll(l.engine, []command.Operation{op}, noon, true, 0)[0]
 		}},
 	} {
 		var members [3]int

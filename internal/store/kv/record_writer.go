@@ -16,6 +16,9 @@ type recordWriter struct {
 	// extraKeys caches for each slot whether there may be subkeys or expiry markers, which have to be deleted with
 	// their records. In other slots, a record is replaced without reading the old one.
 	extraKeys []uint8
+	// searchFailed is set if a search for them has failed in the pending entry, so that a warm-up must repeat it.
+	// assumesExtraKeys spares other warm-ups the search, whose result they would forget.
+	searchFailed, assumesExtraKeys bool
 }
 
 const (
@@ -31,18 +34,21 @@ const extraKeysBlock = 64
 
 // mayHaveExtraKeys reports whether a slot may have subkeys or expiry markers. If it has none, SET can overwrite a
 // record without reading the old one. The answer is cached. Searches are expensive, so the first one covers a block of
-// adjacent slots, and a single slot is searched only if its block has such keys.
+// adjacent slots, and a single slot is searched only if its block has such keys, and the core may wait for the disk.
 func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
+	if w.assumesExtraKeys {
+		return true
+	}
 	at := w.extraKeysAt(s)
 	if *at == extraKeysUnknown {
 		first, owned := s-s%extraKeysBlock, w.meta.Slots
 		block := slot.Range{First: max(first, owned.First), Last: min(first+extraKeysBlock-1, owned.Last)}
 		w.searchExtraKeys(block, extraKeysNearby)
 	}
-	if *at == extraKeysNearby {
+	if *at == extraKeysNearby && w.waiting == nil {
 		w.searchExtraKeys(slot.Range{First: s, Last: s}, extraKeysSome)
 	}
-	return *at == extraKeysSome
+	return *at != extraKeysNone
 }
 
 // searchExtraKeys searches the engine for subkeys and expiry markers in a range of slots, in all databases, and caches
@@ -55,6 +61,10 @@ func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 			break
 		}
 	}
+	if w.failure != nil {
+		w.searchFailed = true
+		return
+	}
 	for s := slots.First; s <= slots.Last; s++ {
 		if at := w.extraKeysAt(s); *at != extraKeysSome { // keep it: the engine lacks unapplied writes
 			*at = result
@@ -63,7 +73,11 @@ func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 }
 
 // addsExtraKeys must be called when a subkey or expiry marker is written in a slot.
-func (w *recordWriter) addsExtraKeys(s katakv.Slot) { *w.extraKeysAt(s) = extraKeysSome }
+func (w *recordWriter) addsExtraKeys(s katakv.Slot) {
+	if !w.assumesExtraKeys {
+		*w.extraKeysAt(s) = extraKeysSome
+	}
+}
 
 func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
 	if w.extraKeys == nil {

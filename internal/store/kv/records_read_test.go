@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -52,7 +51,7 @@ func TestRecordsRead(t *testing.T) {
 			} else {
 				read(m, e, op)
 			}
-			expected = kv.AppendRecordsRead(expected[:0], &op, func(katakv.Slot) bool { return true })
+			expected = kv.AppendRecordsRead(expected[:0], &op)
 			if names(expected) != names(e.read) {
 				t.Errorf("%s in database %d: expected to read %s, but reads %s", text, database, names(expected), names(e.read))
 			}

@@ -147,7 +147,7 @@ func TestScriptMovesMostOfAnEntryOutOfASortedSet(t *testing.T) {
 func TestLongReadOnlyScriptLeavesTheCore(t *testing.T) {
 	p := newPlace(t)
 	for source, leaves := range map[string]bool{`while true do end`: true, `return #('x'):rep(1e7)`: true, `return 1`: false} {
-		replies := p.m.ReadAll(p.e, []command.Operation{do("eval_ro", source, "0")}, noon, true)
+		replies := p.m.ReadAll(p.e, []command.Operation{do("eval_ro", source, "0")}, noon, true, 0)
 		if kv.TakesTooLong(&replies[0]) != leaves {
 			t.Errorf("%s: got %s", source, text(replies[0]))
 		}

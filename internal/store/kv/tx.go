@@ -138,6 +138,9 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	case reply.Err != nil:
 	case t.spooler != nil:
 		reply = t.callSpooled(op)
+	case t.readsCached(op):
+		t.allowRollback()
+		t.withCached(func() { reply = t.call(op) })
 	default:
 		reply = t.call(op)
 	}
@@ -395,7 +398,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	}
 	// The old record is read only to delete its subkeys and its expiry marker. A marker that stayed would delete the
 	// new value at the old expiry time. In a slot without either, the write is blind.
-	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {
+	if t.sandbox == nil && e.readsOverwritten(s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
 	t.addNewEvent(key)

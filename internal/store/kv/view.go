@@ -32,9 +32,15 @@ func (v *verdict) Refuse(err *katakv.Error) { v.refuse(err) }
 
 // fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
 // counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
-// only reply with it, and continue with the next read.
+// only reply with it, and continue with the next read. The exception is [engine.ErrNotCached], after which the command
+// is repeated.
 func (v *verdict) fail(err error, doing string) {
-	if err != nil && v.failure == nil {
+	switch {
+	case err == nil || v.failure != nil:
+	case errors.Is(err, engine.ErrNotCached):
+		v.failure = engine.ErrNotCached
+		v.refuse(errNotCached)
+	default:
 		v.failure = fmt.Errorf("%s: %w", doing, err)
 		v.refuse(katakv.Errorf(katakv.CodeInternal, "%v", v.failure))
 	}
@@ -46,7 +52,11 @@ type view struct {
 	pending *pendingEntry // nil outside an evaluator, like overlay
 	overlay *overlay
 	reader  engine.Reader
+	// waiting is the usual reader while [Evaluator.Cached] has replaced it, and else nil.
+	waiting engine.Reader
 	meta    *layout.Meta // of the applied state
+	// warmsUp is set if the results are discarded: see [WarmUp].
+	warmsUp bool
 }
 
 // storesAny reports whether the engine holds a key in a span.

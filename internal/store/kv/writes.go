@@ -192,7 +192,7 @@ func (w *writes) endSavepoint(before savepoint, keep bool) {
 		w.replaced = w.replaced[:before.replacements]
 		// The cache reads the old values through the view, so this must come after the list is restored.
 		for i := range undone {
-			w.cache.Undo(&undone[i], w.view.raw)
+			w.cache.Undo(&undone[i], w.view.rawWaiting)
 		}
 		w.subkeys.clear() // which writes are merged must not depend on the cache's look-ups
 	case w.kept > 0: // it is zero if clearRanges has copied the list

@@ -75,6 +75,24 @@ func (t *blockingOrder) received(n *Node, r *replica.Request) {
 	}
 }
 
+// left is called when a request leaves the core for a warm-up. It has not begun to wait, so others may overtake it.
+func (t *blockingOrder) left(n *Node, r *replica.Request) {
+	at := nodeLife{n.id, n.life}
+	i := slices.Index(t.waiting[at], r)
+	if i >= 0 {
+		t.waiting[at] = slices.Delete(t.waiting[at], i, i+1)
+		delete(t.overtaken, r)
+	}
+}
+
+// returned is called when that request arrives again.
+func (t *blockingOrder) returned(n *Node, r *replica.Request) {
+	if len(r.Operations) == 1 && r.Operations[0].Wait != nil {
+		at := nodeLife{n.id, n.life}
+		t.waiting[at] = append(t.waiting[at], r)
+	}
+}
+
 // requestIDOf returns the request id of a blocking command, "" if it has none.
 func requestIDOf(r *replica.Request) []byte {
 	if idempotent := r.Operations[0].Idempotent; idempotent != nil {

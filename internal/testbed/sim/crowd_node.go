@@ -172,6 +172,7 @@ func (n *crowdNode) Stream(core.SnapshotSend)      { n.unexpected("a snapshot is
 func (n *crowdNode) Do(*machine.Work)              { n.unexpected("a replica was installed or destroyed") }
 func (n *crowdNode) Measure(*kv.Measure)           { n.unexpected("a database has a limit") }
 func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
+func (n *crowdNode) WarmUp(replica.WarmUp)         { n.unexpected("a read misses") }
 func (n *crowdNode) Retain(replica.RetentionJob)   { n.unexpected("log entries are retained") }
 func (n *crowdNode) Audit(*replica.Audit)          { n.unexpected("an audit runs") }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -62,6 +63,7 @@ type Node struct {
 	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
 	readLeases  *readLeases
 	retention   *retentionDisk
+	loader      engine.Loader
 	passing     bool // a pass is scheduled
 	observeSoon bool // the witness inspects the replicas after the next pass
 
@@ -197,11 +199,12 @@ func (n *Node) recover() error {
 		return err
 	}
 	leases := n.savedMap.Settings.Leases()
-	n.readLeases, n.retention = newReadLeases(n), &retentionDisk{node: n}
+	n.readLeases, n.retention, n.loader = newReadLeases(n), &retentionDisk{node: n}, newLoader(n, e)
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitClocks: true,
 		Leases: leases, OldGrantsUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
 		Retention:        n.retention,
+		Loader:           n.loader,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.longestGrant = max(n.longestGrant, liveness.LongestFirm(leases))

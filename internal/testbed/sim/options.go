@@ -22,6 +22,8 @@ type Options struct {
 	WindowBytes int
 	// RetainedBytes is each node's disk space for older log entries that a member lacks; zero: there is none.
 	RetainedBytes int64
+	// Misses is the share of the reads of commands that find their data not in memory.
+	Misses float64
 	// SegmentBytes is the size of log segments. Small values make the log move records often.
 	SegmentBytes int64
 	// ChunkBytes is the size of snapshot chunks, and ChunkInterval the time to read and send one.

@@ -83,6 +83,10 @@ func Draw(seed uint64) Plan {
 	}
 	// With little space, members that were away still need snapshots.
 	p.Options.RetainedBytes = pick[int64](newRand(seed, "retained entries"), 0, 16<<10, 16<<10, 128<<10, 8<<20)
+	cold := newRand(seed, "cold reads")
+	if chance(cold, coldShare) {
+		p.Options.Misses = pick(cold, 0.003, 0.03, 0.2)
+	}
 	p.Options.History = chance(newRand(seed, "history of changes"), historyShare)
 	if rng := newRand(seed, "idle shards"); chance(rng, idleShare) {
 		p.makeIdle(rng)
@@ -402,6 +406,9 @@ func (p Plan) String() string {
 	s += "; strong reads by " + string(cmp.Or(o.StrongReads, placement.StrongReadsLease))
 	if o.RetainedBytes > 0 {
 		s += fmt.Sprintf("; retains %d", o.RetainedBytes)
+	}
+	if o.Misses > 0 {
+		s += fmt.Sprintf("; %v of reads miss", o.Misses)
 	}
 	if o.Loads != nil {
 		s += fmt.Sprintf("; loads %v", o.Loads)

@@ -33,6 +33,7 @@ const (
 	kindMeasure
 	kindTask
 	kindRetain
+	kindWarmUp
 )
 
 // event is a function that runs at a simulated time. Events of the same time run in the order in which they were

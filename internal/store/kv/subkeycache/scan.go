@@ -2,9 +2,11 @@ package subkeycache
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -50,7 +52,8 @@ func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) e
 	for less(r.From, r.To) {
 		i, p := locate(c.pagesOf(of), r.start(), r.Down)
 		if p == nil && c.credit >= loadCost && len(r.From)+len(r.To) <= maxSubkeyBytes {
-			if err := c.load(of, i, r, source); err != nil {
+			err := c.load(of, i, r, source)
+			if err != nil && !errors.Is(err, engine.ErrNotCached) { // the scan itself needs less
 				return err
 			}
 			_, p = locate(c.pagesOf(of), r.start(), r.Down)

@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// maxWarmUps is how often a request may leave the core for its data. It needs a second time if the engine has emptied
+// its cache meanwhile, or if it now reads other keys. After the last time the core waits for the disk, so nothing
+// starves.
+const maxWarmUps = 3
+
+// WarmUp is a request that needs data from the disk, and has had no effect. Other goroutines load the data, and then
+// submit the request again. Meanwhile other requests overtake it, as they overtake one that waits for a locked key.
+type WarmUp struct {
+	Request *Request
+	*kv.WarmUp
+}
+
+func newWarmUp(req *Request, run *kv.WarmUp) WarmUp {
+	req.warmUps++
+	req.warming, req.seed = true, run.Seed
+	return WarmUp{Request: req, WarmUp: run}
+}
+
+// cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine. A
+// blocked client would lose its place by leaving the core, and the trace of a request belongs to one goroutine.
+func (c *Config) cachedFor(req *Request) engine.Reader {
+	if c.Loader == nil || !c.Loader.WaitsForDisk() {
+		return nil
+	}
+	mayLeave := req.warmUps < maxWarmUps && req.wait == nil && req.Leg == nil
+	if !mayLeave {
+		return nil
+	}
+	return c.Loader.Cached()
+}
+
+// readerFor returns what the core reads for a request that is not evaluated.
+func (c *Config) readerFor(q read) engine.Reader {
+	cached := c.cachedFor(q.Request)
+	if cached == nil || q.waited {
+		return c.Engine
+	}
+	return cached
+}
+
+func needsWarmUp(reply command.Reply) bool { return kv.NeedsWarmUp(&reply) }

@@ -1,0 +1,179 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+const (
+	// maxWarmedOperations is how many operations of a pipeline one warm-up runs, so that their data is still cached
+	// when the core executes them.
+	maxWarmedOperations = 512
+	// maxWarmedSubkeys limits what a write reads in a warm-up, as maxBriefSubkeys does for a read. It also gives
+	// scripts the small budget of those that run under a lease.
+	maxWarmedSubkeys = 4 * maxBriefSubkeys
+)
+
+// WarmUp executes operations outside the core and discards the results, so that the engine caches what they read. It
+// reads the engine while that changes, and lacks the entries that are not applied yet. So it may read other keys than
+// the core will, or fail, which costs only time.
+type WarmUp struct {
+	Seed  Seed
+	state ShardState
+	ops   []command.Operation
+	// chosen are the indexes of the operations to run.
+	chosen []int
+	stamp  layout.Stamp
+	// evaluation is nil for reads that the core answers without an evaluator, which takes other paths to the engine.
+	evaluation *evaluation
+}
+
+// Seed makes a request repeat the random choices of its warm-up, which has loaded only the elements that it has chosen.
+type Seed uint64
+
+// apply prepares t for the request's operation with an index, unless s is zero.
+func (s Seed) apply(t *tx, index int) {
+	if s != 0 {
+		t.random = seeded(uint64(s), uint64(index))
+	}
+}
+
+// evaluation has the settings of an evaluator that decide what commands read.
+type evaluation struct {
+	maxValueBytes int
+	level         katakv.FeatureLevel
+	events        keyevent.Classes
+	journals      bool
+	// searches is set if the core must also know which slots have subkeys or expiry markers.
+	searches bool
+}
+
+// WarmUpReads returns the warm-up for a call of [ShardState.ReadAll].
+func (m *ShardState) WarmUpReads(ops []command.Operation, latest int64) *WarmUp {
+	return m.newWarmUp(ops, layout.Stamp{Time: latest}, func(*command.Operation) bool { return true })
+}
+
+// WarmUp returns the warm-up for a call of [Evaluator.Execute].
+func (e *Evaluator) WarmUp(ops []command.Operation) *WarmUp {
+	w := e.shard.newWarmUp(ops, e.pending.state.Stamp, func(op *command.Operation) bool {
+		return mayAwaitWarmUp(op) && !e.writesBlindly(op)
+	})
+	w.evaluation = &evaluation{
+		maxValueBytes: e.MaxValueBytes, level: e.FeatureLevel, events: e.Events, journals: e.Journals,
+		searches: e.records.searchFailed,
+	}
+	return w
+}
+
+// newWarmUp copies the shard's state without its locks, and so that commands record no accesses.
+func (m *ShardState) newWarmUp(ops []command.Operation, stamp layout.Stamp, runs func(*command.Operation) bool) *WarmUp {
+	w := &WarmUp{
+		Seed: Seed(m.newRandom()), state: ShardState{shard: m.shard, meta: m.meta, Memory: m.Memory},
+		ops: ops, stamp: stamp,
+	}
+	for i := range min(len(ops), maxWarmedOperations) {
+		if runs(&ops[i]) {
+			w.chosen = append(w.chosen, i)
+		}
+	}
+	return w
+}
+
+// writesBlindly reports whether an operation is known to read nothing.
+func (e *Evaluator) writesBlindly(op *command.Operation) bool {
+	if !op.OnlyOverwrites() || op.Idempotent != nil || e.limited != nil {
+		return false
+	}
+	for i := range op.NumKeys() {
+		s := op.KeySlot(i)
+		if e.shard.checkSlot(s) != nil || *e.records.extraKeysAt(s) != extraKeysNone {
+			return false
+		}
+	}
+	return true
+}
+
+// WarmUpPart is a part of a [WarmUp] that can run in parallel with the others.
+type WarmUpPart struct {
+	of     *WarmUp
+	chosen []int
+}
+
+// Parts groups the operations by their first key, since a command's reads depend on the earlier writes of its key.
+func (w *WarmUp) Parts() []WarmUpPart {
+	if len(w.chosen) == 1 {
+		return []WarmUpPart{{of: w, chosen: w.chosen}}
+	}
+	var parts []WarmUpPart
+	partOf := map[UsedKey]int{}
+	for _, i := range w.chosen {
+		op := &w.ops[i]
+		key := UsedKey{DB: op.DB}
+		if op.NumKeys() > 0 {
+			key.Key = string(op.Key(0))
+		}
+		at, known := partOf[key]
+		if !known {
+			at, partOf[key] = len(parts), len(parts)
+			parts = append(parts, WarmUpPart{of: w})
+		}
+		parts[at].chosen = append(parts[at].chosen, i)
+	}
+	return parts
+}
+
+// Records returns the engine keys of the records that the part names, if there are several. Run would read them one
+// after the other.
+func (p WarmUpPart) Records() (keys [][]byte) {
+	for _, i := range p.chosen {
+		op := &p.of.ops[i]
+		if op.NumKeys() > 1 || op.Spec.IsTransaction {
+			keys = AppendRecordsRead(keys, op)
+		}
+	}
+	return keys
+}
+
+// Run executes the part on any goroutine. r is [engine.Loader.Loading].
+func (p WarmUpPart) Run(r engine.Reader) {
+	state := p.of.state // commands change its random generator
+	if p.of.evaluation == nil {
+		p.read(r, &state)
+	} else {
+		p.evaluate(r, &state)
+	}
+}
+
+func (p WarmUpPart) read(r engine.Reader, state *ShardState) {
+	a := NewAnswers(r)
+	a.tx.view.warmsUp = true
+	a.SetPresentTime(p.of.stamp.Time)
+	a.StopLongReads()
+	for _, i := range p.chosen {
+		p.of.Seed.apply(&a.tx, i)
+		a.Read(state, &p.of.ops[i])
+	}
+}
+
+func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
+	e, settings := NewEvaluator(r, state), p.of.evaluation
+	e.MaxValueBytes, e.FeatureLevel = settings.maxValueBytes, settings.level
+	e.Events, e.Journals, e.Cached = settings.events, settings.journals, r
+	e.tx.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
+	e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = maxWarmedSubkeys, true
+	e.Begin(state.meta.Applied+1, p.of.stamp)
+	for _, i := range p.chosen {
+		if e.Bytes() >= smallEntryBytes {
+			return
+		}
+		op := &p.of.ops[i]
+		if op.Idempotent != nil {
+			e.tx.lookUpRequest(op, layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID})
+		}
+		p.of.Seed.apply(&e.tx, i)
+		e.tx.execute(op)
+	}
+}

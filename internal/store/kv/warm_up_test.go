@@ -1,0 +1,168 @@
+package kv_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
+	"github.com/katakv/katakv/internal/testbed/forgetful"
+)
+
+// drawOtherWords returns a command of a type that [cacheTwins.drawWords] lacks.
+func drawOtherWords(rng *rand.Rand) []string {
+	n := func(most int) string { return fmt.Sprint(rng.IntN(most)) }
+	text := strings.Repeat("v", 100+rng.IntN(400))
+	all := [][]string{
+		{"hset", "{b}h", n(300), text, n(300), text},
+		{"hdel", "{b}h", n(300), n(300)},
+		{"hmget", "{b}h", n(300), n(300)},
+		{"hexpire", "{b}h", "1", "fields", "1", n(300)},
+		{"xadd", "{b}x", "maxlen", "200", "*", "f", text},
+		{"xrange", "{b}x", "-", "+", "count", "3"},
+		{"setrange", "{b}long", n(200_000), text},
+		{"getrange", "{b}long", n(100), n(900)},
+		{"set", "k" + n(50), text, "px", "1" + n(5000)},
+		{"set", "k" + n(50), text},
+		{"pttl", "k" + n(50)},
+		{"del", "k" + n(50)},
+		{"incr", "{b}n"},
+		{"copy", "{b}s", "{b}copy", "replace"},
+		{"scard", "{b}copy"},
+	}
+	return all[rng.IntN(len(all))]
+}
+
+// drawDeterministic returns commands without random results, which a miss would draw again.
+func (c *cacheTwins) drawDeterministic(count int) (ops []command.Operation) {
+	for len(ops) < count {
+		words := c.drawWords()
+		if c.rng.IntN(2) == 0 {
+			words = drawOtherWords(c.rng)
+		}
+		if words[0] != "spop" {
+			ops = append(ops, do(words[0], words[1:]...))
+		}
+	}
+	return ops
+}
+
+// proposeCold executes operations in one entry, and repeats each that misses after a warm-up, as a replica does.
+func (l *leader) proposeCold(
+	t *testing.T, cached engine.Reader, now int64, ops []command.Operation,
+) (data []byte, replies string, misses int) {
+	t.Helper()
+	e := l.evaluator
+	e.Begin(l.next, layout.Stamp{Clock: now, Time: now})
+	for attempts := 0; len(ops) > 0; attempts++ {
+		e.Cached = cached
+		if attempts == 3 {
+			e.Cached = nil
+		}
+		done, err := e.Execute(ops)
+		if err != nil || len(done) < len(ops) && !e.BlockedByDisk() {
+			t.Fatalf("%d of %d operations were executed: %v", len(done), len(ops), err)
+		}
+		if len(done) > 0 {
+			attempts = 0
+		}
+		replies, ops = replies+texts(done), ops[len(done):]
+		if len(ops) > 0 {
+			misses++
+			for _, part := range e.WarmUp(ops[:1]).Parts() {
+				part.Run(l.engine)
+			}
+		}
+	}
+	data, err := e.Entry()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if data != nil {
+		e.Proposed(data)
+		l.next++
+	}
+	return data, replies, misses
+}
+
+// A leader whose reads miss at random gives the same replies as one that has all data in memory.
+func TestRepliesDoNotDependOnMisses(t *testing.T) {
+	for seed, missOneIn := range []int{3, 20, 200} {
+		c := newCacheTwins(t, uint64(seed), 8<<20)
+		cold, warm := c.leaders[0], c.leaders[1]
+		cold.evaluator.CacheSubkeys(subkeycache.NewPool(1 << 20))
+		cached := forgetful.Reader{Reader: cold.engine, Misses: func() bool { return c.rng.IntN(missOneIn) == 0 }}
+		misses := 0
+		for round := range uint64(100) {
+			c.now += 100
+			participant := participantOf(attempt(round), "b", do("hgetall", "{b}h"), do("rpush", "{b}l", "x"))
+			ops := append(c.drawDeterministic(12), c.failingScript(""),
+				transaction(0, nil, do("lpop", "{b}l"), do("zcard", "{b}z"), do("hgetall", "{b}h")),
+				participant.Operation(), txn.StepOf(attempt(round), participant.Slot, txn.StepApply))
+			coldData, got, missed := cold.proposeCold(t, cached, c.now, ops)
+			warmData, want := warm.propose(t, c.now, ops...)
+			if got != want {
+				t.Fatalf("seed %d, round %d:\ngot  %.3000s\nwant %.3000s", seed, round, got, want)
+			}
+			cold.apply(t, coldData)
+			warm.apply(t, warmData)
+			misses += missed
+		}
+		if misses < 20 {
+			t.Errorf("seed %d: only %d misses", seed, misses)
+		}
+	}
+}
+
+// A miss in the search for expiry markers must not be taken for their absence: a SET would leave the old marker.
+func TestOverwriteAfterAMissKeepsNoExpiry(t *testing.T) {
+	l := newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
+	applyAt(t, l.writer, l.machine, noon, do("set", "k", "old", "px", "1000"))
+	l.evaluator, l.next = kv.NewEvaluator(l.engine, l.machine), l.next+1
+	cached := forgetful.Reader{Reader: l.engine, Misses: func() bool { return true }}
+	data, _, misses := l.proposeCold(t, cached, noon, []command.Operation{set("k", "new")})
+	l.apply(t, data)
+	l.expire(t, noon+60_000)
+	if got := text(read(l.machine, l.engine, get("k"))); misses == 0 || got != quoted("new") {
+		t.Errorf("got %s after %d misses, want the new value", got, misses)
+	}
+}
+
+// scanLog records where scans begin.
+type scanLog struct {
+	engine.Reader
+	starts []string
+}
+
+func (l *scanLog) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	l.starts = append(l.starts, string(span.Start))
+	return l.Reader.Scan(span, visit)
+}
+
+// Other random choices than the warm-up's would miss again, until the core had to read the disk.
+func TestRequestRepeatsTheRandomChoicesOfItsWarmUp(t *testing.T) {
+	l := newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
+	members := []string{"s"}
+	for i := range 5000 {
+		members = append(members, fmt.Sprint("member", i))
+	}
+	applyAt(t, l.writer, l.machine, noon, do("sadd", members...))
+	ops := []command.Operation{do("srandmember", "s"), do("srandmember", "s")}
+	loaded, needed := &scanLog{Reader: l.engine}, &scanLog{Reader: l.engine}
+	warmUp := l.machine.WarmUpReads(ops, noon)
+	for _, part := range warmUp.Parts() {
+		part.Run(loaded)
+	}
+	l.machine.ReadAll(needed, ops, noon, true, warmUp.Seed)
+	if len(needed.starts) < len(ops) || !slices.Equal(loaded.starts, needed.starts) {
+		t.Errorf("the warm-up scans from %q, and the request from %q", loaded.starts, needed.starts)
+	}
+}

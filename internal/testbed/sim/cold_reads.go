@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/testbed/forgetful"
+)
+
+// coldShare is the share of plans whose data exceeds memory.
+const coldShare = 0.2
+
+// loader implements [engine.Loader] for one life of a node. Reads miss at random, and on Pebble also when its own
+// caches lack the data.
+type loader struct {
+	cached, loading engine.Reader
+	rng             *rand.Rand
+}
+
+// newLoader returns nil if all data is in memory.
+func newLoader(n *Node, e engine.Engine) engine.Loader {
+	o := &n.cluster.opts
+	if o.Misses == 0 {
+		return nil
+	}
+	l := &loader{cached: e, loading: e, rng: newRand(o.Seed, fmt.Sprintf("misses of %v in life %d", n.id, n.life))}
+	onDisk, ok := e.(engine.Loader)
+	if ok {
+		l.cached, l.loading = onDisk.Cached(), onDisk.Loading()
+	}
+	l.cached = forgetful.Reader{Reader: l.cached, Misses: func() bool { return chance(l.rng, o.Misses) }}
+	return l
+}
+
+// WaitsForDisk implements [engine.Loader]. Some requests read the engine itself, between those that do not.
+func (l *loader) WaitsForDisk() bool { return chance(l.rng, 0.9) }
+
+// Cached implements [engine.Loader].
+func (l *loader) Cached() engine.Reader { return l.cached }
+
+// Loading implements [engine.Loader].
+func (l *loader) Loading() engine.Reader { return l.loading }
+
+// WarmUp loads a request's data after a random delay, so that writes come between, and submits it after another.
+func (h host) WarmUp(w replica.WarmUp) {
+	c := h.cluster
+	c.witness.blocked.left(h.Node, w.Request)
+	h.after(between(c.rng, 0, c.opts.Disk.MinSync), kindWarmUp, func() {
+		for _, part := range w.Parts() {
+			part.Run(h.loader.Loading())
+		}
+		h.after(between(c.rng, 0, c.opts.Disk.MaxSync), kindWarmUp, func() {
+			c.witness.blocked.returned(h.Node, w.Request)
+			h.Put(machine.Event{Request: w.Request})
+		})
+	})
+}

@@ -1,0 +1,161 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// coldKeys is how many keys of each type there are. Each takes about a block, and is used once.
+const coldKeys, coldClients = 1200, 8
+
+// evictionKeys is how many keys are used between two evictions of the page cache.
+const evictionKeys = 100
+
+// coldCase has a command that creates a key, and commands that read it from the disk. In their words, K is the key, V
+// a value that does not compress, and N a number that rises within a command.
+type coldCase struct {
+	name, create string
+	commands     []string
+}
+
+var coldCases = []coldCase{
+	// The tag keeps the TTLs in one slot. A new leader's search for them reads each such slot, on the core.
+	{"{string}", "SET K VVVVVVVV EX 100000", []string{"SET K V", "APPEND K V", "EXPIRE K 200000", "GET K"}},
+	{"hash", "HSET K" + strings.Repeat(" N V", 8), []string{"HSET K 3 V", "HDEL K 5", "HGETALL K", "DEL K"}},
+	{"list", "RPUSH K" + strings.Repeat(" V", 8), []string{"LPOP K", "LSET K 3 V", "LRANGE K 0 -1", "LTRIM K 2 4"}},
+	{"set", "SADD K" + strings.Repeat(" V", 8), []string{"SADD K V", "SPOP K", "SMEMBERS K"}},
+	{"zset", "ZADD K" + strings.Repeat(" N V", 8), []string{"ZADD K 3 V", "ZREMRANGEBYRANK K 0 1", "ZRANGE K 2 5"}},
+	{"stream", "XADD K 1 f VVVVVVVV", []string{"XADD K MAXLEN 1 2 f V", "XRANGE K - +", "XDEL K 1"}},
+	{"json", `JSON.SET K $ {"a":"VVVV","b":"VVVV","n":1}`, []string{"JSON.NUMINCRBY K $.n 1", "JSON.GET K $.b"}},
+	{"script", "HSET K" + strings.Repeat(" N V", 8), []string{"EVAL return(redis.call('hset',ARGV[1],3,4)) 0 K"}},
+	{"transaction", "HSET K" + strings.Repeat(" N V", 8), []string{"MULTI;HGET K 3;HSET K 4 V;EXEC"}},
+}
+
+// send runs one of the commands for each key of the case, in turn. Meanwhile it keeps evicting the tables of some nodes,
+// since compactions bring them back into the page cache.
+func (c coldCase) send(t *testing.T, addr string, commands []string, evicted ...*localcluster.Node) {
+	t.Helper()
+	var clients sync.WaitGroup
+	for first := range coldClients {
+		conn := harness.Dial(t, addr)
+		clients.Go(func() {
+			for i := first; i < coldKeys && !t.Failed(); i += coldClients {
+				if i%evictionKeys == 0 {
+					evictTables(t, evicted)
+				}
+				for command := range strings.SplitSeq(commands[i/coldClients%len(commands)], ";") {
+					sendCold(t, conn, command, fmt.Sprint(c.name, i))
+				}
+			}
+		})
+	}
+	clients.Wait()
+}
+
+func sendCold(t *testing.T, conn *client.Conn, command, key string) {
+	t.Helper()
+	words := strings.Fields(command)
+	args := []any{words[0]}
+	for i, word := range words[1:] {
+		switch word {
+		case "K":
+			word = key
+		case "N":
+			word = fmt.Sprint(i)
+		}
+		isLua := strings.HasPrefix(word, "return")
+		for !isLua && strings.Contains(word, "V") {
+			word = strings.Replace(word, "V", randomHex(400), 1)
+		}
+		args = append(args, word)
+	}
+	_, err := conn.Do(t.Context(), args...)
+	if err != nil {
+		t.Errorf("%s of %s: %v", words[0], key, err)
+	}
+}
+
+func randomHex(length int) string {
+	var text strings.Builder
+	for text.Len() < length {
+		fmt.Fprintf(&text, "%016x", rand.Uint64())
+	}
+	return text.String()
+}
+
+// evictTables removes the tables of nodes from the kernel's page cache.
+func evictTables(t *testing.T, nodes []*localcluster.Node) {
+	t.Helper()
+	evict := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".sst" {
+			return nil //nolint:nilerr // a compaction has removed the file
+		}
+		file, err := os.Open(path)
+		if err != nil {
+			return nil //nolint:nilerr // the same
+		}
+		defer func() { _ = file.Close() }()
+		return unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
+	}
+	for _, n := range nodes {
+		err := filepath.WalkDir(n.Data, evict)
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestCoresDoNotWaitForColdData uses keys of each type that are only on the disk, on one node and through a follower.
+func TestCoresDoNotWaitForColdData(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		c := harness.Start(t, localcluster.Options{Nodes: nodes, Shards: 1, ServeArgs: []string{"--memory", "96MiB"}})
+		harness.SpreadLeaders(t, c) // or the follower would become the leader
+		for _, test := range coldCases {
+			test.send(t, c.Nodes[0].Plain, []string{test.create})
+		}
+		for _, n := range c.Nodes { // empties the node's own caches
+			check(t, n.Terminate())
+		}
+		harness.StartAll(t, c)
+		harness.WaitReady(t, c)
+		entry := c.Nodes[0]
+		if nodes > 1 && harness.View(t, entry).Shards[1].Leader == 1 {
+			entry = c.Nodes[1]
+		}
+		total := func(metric string) (sum float64) {
+			for _, n := range c.Nodes {
+				sum += harness.Metric(t, n, metric)
+			}
+			return sum
+		}
+		for _, test := range coldCases {
+			all, onCores := total("katakv_state_disk_reads_total"), total("katakv_state_core_disk_reads_total")
+			test.send(t, entry.Plain, test.commands, c.Nodes...)
+			all, onCores = total("katakv_state_disk_reads_total")-all, total("katakv_state_core_disk_reads_total")-onCores
+			t.Logf("%d nodes, %s: %v reads of the disk, %v of them on a core", nodes, test.name, all, onCores)
+			if all == 0 && test.name == coldCases[0].name {
+				t.Skip("the file system is in memory, or cannot tell which reads wait")
+			}
+			if all < coldKeys/10 || onCores >= coldKeys/100 {
+				t.Errorf("%d nodes, %s: of %d commands, %v have read the disk and %v on a core, want under 1 %% there",
+					nodes, test.name, coldKeys, all, onCores)
+			}
+		}
+		harness.KillAll(t, c)
+	}
+}
