@@ -4,15 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv/internal/base/filelock"
+	"github.com/katakv/katakv/internal/lab/loopdev"
 )
 
 const (
@@ -55,21 +53,7 @@ type Disk struct {
 }
 
 // Available returns nil if disks can be created on this machine, and otherwise the reason.
-func Available() error {
-	if runtime.GOOS != "linux" {
-		return errors.New("mounting a loop device needs Linux")
-	}
-	if os.Geteuid() != 0 {
-		return errors.New("mounting requires root: run with sudo")
-	}
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		return errors.New("mkfs.ext4 is not installed")
-	}
-	if _, err := os.Stat(loopControl); err != nil {
-		return fmt.Errorf("the kernel has no loop devices: %w", err)
-	}
-	return nil
-}
+func Available() error { return loopdev.Available() }
 
 // Create creates an empty disk and mounts it at dir, which it creates if absent. The root of the disk contains ext4's
 // lost+found, so programs should keep their data in a directory of their own.
@@ -115,12 +99,7 @@ func (d *Disk) format(sizeMiB int) error {
 		err = lock.Truncate(int64(sizeMiB) << 20)
 	}
 	if err == nil {
-		// Reserves no space for root, and leaves nothing to initialize in the background.
-		cmd := exec.Command("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
-		var out []byte
-		if out, err = cmd.CombinedOutput(); err != nil {
-			err = fmt.Errorf("mkfs.ext4: %w: %s", err, strings.TrimSpace(string(out)))
-		}
+		err = loopdev.Format(d.image)
 	}
 	if err != nil {
 		return errors.Join(err, d.removeLocked())

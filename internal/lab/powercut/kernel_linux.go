@@ -1,17 +1,16 @@
 package powercut
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/internal/lab/loopdev"
 )
 
 // mountLocked attaches the image to a loop device and mounts it.
 func (d *Disk) mountLocked() error {
-	device, f, err := attach(d.image)
+	device, f, err := loopdev.Attach(d.image, loopdev.Buffered)
 	if err != nil {
 		return fmt.Errorf("attach %s: %w", d.image, err)
 	}
@@ -23,42 +22,6 @@ func (d *Disk) mountLocked() error {
 	}
 	d.mu.device = device
 	return nil
-}
-
-// attach attaches an image to a free loop device. The device is freed when f is closed and nothing else uses it.
-func attach(image string) (device string, f *os.File, err error) {
-	backing, err := os.OpenFile(image, os.O_RDWR, 0)
-	if err != nil {
-		return "", nil, err
-	}
-	defer backing.Close() // the device has its own reference
-	control, err := os.OpenFile(loopControl, os.O_RDWR, 0)
-	if err != nil {
-		return "", nil, err
-	}
-	defer control.Close()
-	// Finding a free device does not reserve it. If another process configures it first, EBUSY causes a retry.
-	for range attachAttempts {
-		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
-		if err != nil {
-			return "", nil, err
-		}
-		device = fmt.Sprintf("loop%d", number)
-		f, err = os.OpenFile(filepath.Join("/dev", device), os.O_RDWR, 0)
-		if err != nil {
-			return "", nil, err
-		}
-		config := unix.LoopConfig{Fd: uint32(backing.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}}
-		copy(config.Info.File_name[:len(config.Info.File_name)-1], image)
-		err = unix.IoctlLoopConfigure(int(f.Fd()), &config)
-		if err == nil {
-			return device, f, nil
-		}
-		if err := errors.Join(err, f.Close()); !errors.Is(err, unix.EBUSY) {
-			return "", nil, err
-		}
-	}
-	return "", nil, unix.EBUSY
 }
 
 // detach removes a mount even if it is in use.

@@ -11,15 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv/internal/base/filelock"
+	"github.com/katakv/katakv/internal/lab/loopdev"
 )
 
 const (
-	// loopControl is the device that assigns loop devices.
-	loopControl = "/dev/loop-control"
-
-	// attachAttempts bounds how often another process may take a free device first.
-	attachAttempts = 20
-
 	// releaseTimeout is how long the kernel may keep a disk in use after its users have ended.
 	releaseTimeout = 2 * time.Second
 	releaseRetry   = 10 * time.Millisecond
@@ -75,7 +70,7 @@ func LeaveToOthers(keep string) string {
 
 // attached reports whether a loop device belongs to an image.
 func attached(device, image string) bool {
-	return backingFile(device) == image
+	return loopdev.BackingFile(device) == image
 }
 
 // onDevice returns an error unless f is in the file system on the given loop device. It keeps faults from being
@@ -95,15 +90,6 @@ func onDevice(f *os.File, device string) error {
 		return fmt.Errorf("it is not mounted there: %w", unix.ENODEV)
 	}
 	return nil
-}
-
-// backingFile returns the file of a loop device, "" if there is none.
-func backingFile(device string) string {
-	name, err := os.ReadFile(filepath.Join("/sys/block", device, "loop/backing_file"))
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSuffix(strings.TrimSuffix(string(name), "\n"), " (deleted)")
 }
 
 // SweepStale unmounts and removes the disks at or below dir whose process has ended. It keeps the directories.

@@ -306,7 +306,7 @@ var osOwners = []string{
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/testbed/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexing",
-	"internal/ops/redisfiles",
+	"internal/ops/redisfiles", "internal/lab/loopdev",
 	"cmd/katakv/privileges", "cmd/katakv/contact",
 	"cmd/katakv/redisconf",
 }
