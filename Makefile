@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-beyond-quick bench-cold-gets kvrocks bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -232,8 +232,22 @@ bench-scale: build peer-servers
 bench-after-load: build
 	$(GO) run ./bench/compare -after-load 10000000 -katakv bin/katakv -duration 10m
 
-## bench-beyond: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
-bench-beyond: build
+KVROCKS ?= $(BIN)/servers/kvrocks/bin/kvrocks
+BEYOND = $(GO) build -o $(BIN)/ ./bench/beyond && PATH="$$PATH:/usr/sbin:/sbin" exec $(BIN)/beyond -kvrocks $(KVROCKS)
+kvrocks:
+	test -e $(KVROCKS) || micromamba create -y -q -p $(BIN)/servers/kvrocks -c conda-forge kvrocks
+
+## bench-beyond: five data sets of 2 GB in 512 MiB, compared with Kvrocks, on this disk and with 1 ms per read; needs root, micromamba,
+## 35 GB of disk and several hours. ARGS selects, as in ARGS='-sets hashes -rows HSET -disks slow -servers bin/katakv,kvrocks -rounds 3'
+bench-beyond: build kvrocks
+	$(BEYOND) $(ARGS)
+
+## bench-beyond-quick: the same on the slow disk, with 400 MB in 256 MiB, one Kvrocks configuration and no settling; a few minutes
+bench-beyond-quick: build kvrocks
+	$(BEYOND) -servers bin/katakv,kvrocks -disks slow -data 400MB -memory 256MiB -pause 2s -duration 3s -ttl 4s -settle off $(ARGS)
+
+## bench-cold-gets: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
+bench-cold-gets: build
 	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 9 -warmup 2s -duration 3s
 
 ## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; ten minutes

@@ -20,7 +20,8 @@
 // [MeasureCollections] does that with commands on single hashes, lists, sets and sorted sets, for KataKV and the durable Redis; `make bench-collections`
 // runs it.
 //
-// [MeasureBeyondMemory] compares a node that has more data than memory with its disk; `make bench-beyond` runs it.
+// [MeasureBeyondMemory] compares a node that has more data than memory with its disk; `make bench-cold-gets` runs it.
+// The command bench/beyond compares such a node with Kvrocks; `make bench-beyond` runs it.
 //
 // [MeasureCaches] compares caches with a limit; `make bench-caches` runs it.
 //

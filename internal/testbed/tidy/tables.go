@@ -269,6 +269,11 @@ var Packages = map[string]Rule{
 
 	"cmd/katasim": {Goroutines: true},
 
+	"bench/beyond":            {TestHelp: true},
+	"bench/internal/beyond":   {Goroutines: true, TestHelp: true},
+	"bench/internal/memgroup": {TestHelp: true},
+	"bench/internal/slowdisk": {TestHelp: true},
+
 	"bench":              {Goroutines: true, TestHelp: true, OnlyFrom: []string{"bench/compare"}},
 	"bench/compare":      {TestHelp: true},
 	"test/chaos":         {Goroutines: true, TestHelp: true},
@@ -362,7 +367,7 @@ var Owners = []Owner{
 	{"github.com/minio/minio-go", []string{"internal/ops/archive"}},
 	{"gopkg.in/ini.v1", []string{"internal/ops/archive"}}, // the parser that minio-go uses for the same file
 	{"github.com/anishathalye/porcupine", []string{"internal/lab/check"}},
-	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs"}},
+	{"github.com/hanwen/go-fuse", []string{"internal/lab/faultfs", "bench/internal/slowdisk"}},
 	{"github.com/zeebo/xxh3", []string{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
 		"internal/store/kv/workspace", "internal/store/datatype/json/document", "internal/store/datatype/json/value",
@@ -393,7 +398,7 @@ var Owners = []Owner{
 		"internal/node/spool",
 	}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
-	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
+	{"golang.org/x/sys", append(append(kernelOwners, osOwners...), "bench/internal/slowdisk")},
 	{"testing", []string{"internal/testbed/require"}},
 	// These pass pointers to system calls, or to an instruction of the processor, or overwrite the command line.
 	{"unsafe", []string{

@@ -1,0 +1,96 @@
+// Command beyond compares KataKV with Kvrocks on data that exceeds memory, on a fast and a slow disk. It needs Linux
+// and root. `make bench-beyond` runs it, and package bench/internal/beyond explains the method and the columns.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/katakv/katakv/bench/internal/beyond"
+	"github.com/katakv/katakv/bench/internal/slowdisk"
+	"github.com/katakv/katakv/internal/base/bytesize"
+)
+
+func main() {
+	slowdisk.RunIfHelper()
+	ctx, stop := signal.NotifyContext(context.Background(),
+		syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	stop()
+	os.Exit(code)
+}
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := flag.NewFlagSet("beyond", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	options := bindOptions(flags)
+	if err := flags.Parse(args); err != nil {
+		return 2
+	}
+	if flags.NArg() > 0 {
+		_, _ = fmt.Fprintf(stderr, "beyond: unexpected argument %q\n", flags.Arg(0))
+		return 2
+	}
+	if err := beyond.Run(ctx, *options, stdout, stderr); err != nil {
+		_, _ = fmt.Fprintln(stderr, "beyond:", err)
+		return 1
+	}
+	return 0
+}
+
+func bindOptions(flags *flag.FlagSet) *beyond.Options {
+	o := new(beyond.Options)
+	bind := func(name, initial, usage string, set func(string) error) {
+		_ = set(initial) // the defaults are valid
+		flags.Func(name, usage+" (default "+initial+")", set)
+	}
+	bind("servers", "bin/katakv,kvrocks,kvrocks-workers,kvrocks-blob", "`list` of katakv binaries and Kvrocks "+
+		"configurations; :NAME=VALUE after one adds an environment variable or a directive", setList(&o.Servers))
+	bind("disks", "fast,slow", "`list` of fast, slow and undelayed", setList(&o.Disks))
+	bind("data", "2GB", "`size` of the keys and values of each data set", setSize(&o.DataBytes))
+	bind("memory", "512MiB", "`size` of each server's memory, including the page cache", setSize(&o.MemoryBytes))
+	bind("settle", "on", "repeat the workloads once compactions have settled: `on` or off", setSwitch(&o.Settle))
+	flags.StringVar(&o.Kvrocks, "kvrocks", "kvrocks", "`path` of the Kvrocks binary")
+	flags.StringVar(&o.Sets, "sets", "", "`regexp` for the data sets: small, large, hashes, timelines, expiring")
+	flags.StringVar(&o.Rows, "rows", "", "`regexp` for the workloads; ^load$ runs only the loads")
+	flags.StringVar(&o.Dir, "dir", ".", "`directory` on the disk to measure")
+	flags.DurationVar(&o.Delay, "delay", time.Millisecond, "delay of each read of the slow disk")
+	flags.BoolVar(&o.DelayLoad, "delay-load", false, "delay the slow disk's reads during the load, too")
+	flags.DurationVar(&o.Pause, "pause", 20*time.Second, "time between the load and the first workload")
+	flags.DurationVar(&o.Duration, "duration", 15*time.Second, "time for each workload")
+	flags.DurationVar(&o.TTL, "ttl", time.Minute, "TTL of the expiring keys, whose workload takes 2.25 times as long")
+	flags.IntVar(&o.Rounds, "rounds", 1, "repetitions, each with a new load")
+	return o
+}
+
+func setList(list *[]string) func(string) error {
+	return func(text string) error {
+		*list = strings.Split(text, ",")
+		return nil
+	}
+}
+
+func setSize(size *int64) func(string) error {
+	return func(text string) (err error) {
+		*size, err = bytesize.Parse(text)
+		return err
+	}
+}
+
+func setSwitch(on *bool) func(string) error {
+	return func(text string) error {
+		if text != "on" && text != "off" {
+			return errors.New("want on or off")
+		}
+		*on = text == "on"
+		return nil
+	}
+}

@@ -1,0 +1,89 @@
+package beyond
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+)
+
+const (
+	// replyTimeout is far above any write stall. It ends a trial whose server hangs.
+	replyTimeout = 2 * time.Minute
+
+	readBufferBytes = 64 << 10
+
+	// missingData is the failure of a null or empty reply.
+	missingData = "loaded data is missing"
+)
+
+// conn is a RESP2 connection that checks replies and discards them, without allocating.
+type conn struct {
+	socket net.Conn
+	reader *bufio.Reader
+	detach func() bool
+}
+
+// dial connects to a server. The end of ctx interrupts the connection's I/O.
+func dial(ctx context.Context, addr string) (*conn, error) {
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	detach := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	return &conn{socket: socket, reader: bufio.NewReaderSize(socket, readBufferBytes), detach: detach}, nil
+}
+
+func (c *conn) close() {
+	c.detach()
+	_ = c.socket.Close()
+}
+
+// send writes a pipeline, and returns when it began.
+func (c *conn) send(commands []byte) (time.Time, error) {
+	now := time.Now()
+	if err := c.socket.SetDeadline(now.Add(replyTimeout)); err != nil {
+		return now, err
+	}
+	_, err := c.socket.Write(commands)
+	return now, err
+}
+
+// receive consumes count replies. failure describes the first one that is or contains an error, a null or an empty
+// array. After an err the connection is unusable.
+func (c *conn) receive(count int) (failure string, err error) {
+	for ; count > 0; count-- {
+		line, err := c.reader.ReadSlice('\n')
+		if err != nil {
+			return "", err
+		}
+		if len(line) < len("+\r\n") {
+			return "", fmt.Errorf("invalid reply %q", line)
+		}
+		kind, text := line[0], line[1:len(line)-2]
+		if kind == '+' || kind == ':' {
+			continue
+		}
+		if kind == '-' {
+			failure = cmp.Or(failure, string(text))
+			continue
+		}
+		length, err := strconv.Atoi(string(text))
+		switch {
+		case err != nil || kind != '$' && kind != '*':
+			return "", fmt.Errorf("invalid reply %q", line)
+		case kind == '*' && length > 0:
+			count += length
+		case kind == '$' && length >= 0:
+			if _, err := c.reader.Discard(length + len("\r\n")); err != nil {
+				return "", err
+			}
+		default:
+			failure = cmp.Or(failure, missingData)
+		}
+	}
+	return failure, nil
+}

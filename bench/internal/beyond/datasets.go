@@ -1,0 +1,152 @@
+package beyond
+
+import (
+	"math"
+	"time"
+)
+
+// fullDataBytes is the size of the keys and values of a data set that has all its dataSet.fullKeys.
+const fullDataBytes = 2_000_000_000
+
+const (
+	// The small and the expiring values have the sizes of clusters 52 and 12 of twitter/cache-trace.
+	smallBytes, largeBytes, expiringBytes = 273, 4096, 1030
+
+	hashFields, fieldBytes       = 40, 200
+	timelineMembers, memberBytes = 100, 100
+
+	// longTTLSeconds outlasts any trial, so that loaded keys never expire.
+	longTTLSeconds = 7 * 24 * 3600
+
+	// connections is the number of clients without pipelining, and pipeliningConnections the number with it.
+	connections, pipeliningConnections = 50, 8
+
+	scriptKeys = 10
+	script     = "local n = 0 for _, key in ipairs(KEYS) do n = n + #redis.call('GET', key) end return n"
+)
+
+// dataSet is a kind of data with its workloads, in the order in which they run.
+type dataSet struct {
+	name     string
+	fullKeys int64
+	// load writes the next key. A set without keys has none.
+	load      workload
+	workloads []workload
+}
+
+// workload is an operation that clients repeat in a closed loop.
+type workload struct {
+	name string
+	// depth is the number of operations in a pipeline, or 0 without pipelining.
+	depth     int
+	operation func(g *generator)
+	// prepare, if set, first runs on a few keys, so that the workload does not depend on earlier ones being selected.
+	prepare func(g *generator)
+	// expires marks a workload whose keys expire while it runs. It runs once, for a multiple of Options.TTL.
+	expires bool
+}
+
+var dataSets = []dataSet{
+	{"small", 7_000_000, loader(100, func(g *generator) { set(g, g.nextKey(), smallBytes) }), []workload{
+		{name: "GET", operation: getUniform},
+		{name: "skewed, 7 % SET EX", operation: skewed},
+		{name: "EXPIRE", operation: expire},
+		{name: "script of 10 GETs", operation: evalGets},
+		{name: "half GET, half SET", operation: mixed(smallBytes), prepare: expire},
+	}},
+	{"large", 487_000, loader(16, func(g *generator) { set(g, g.nextKey(), largeBytes) }), []workload{
+		{name: "GET", operation: getUniform},
+		{name: "SET", operation: func(g *generator) { set(g, g.uniformKey(), largeBytes) }},
+		{name: "half GET, half SET", operation: mixed(largeBytes)},
+	}},
+	{"hashes", 240_000, loader(8, addHash), []workload{
+		{name: "HGET", operation: func(g *generator) { g.read("HGET", 2).key(g.uniformKey()).anyField() }},
+		{name: "20 HMGETs of 10 fields", depth: 20, operation: getFields},
+		{name: "HGETALL", operation: func(g *generator) { g.read("HGETALL", 1).key(g.uniformKey()) }},
+		{name: "HSET", operation: setField},
+	}},
+	{"timelines", 185_000, loader(4, addTimeline), []workload{
+		{name: "ZREVRANGE of 20", operation: readTimeline},
+		{name: "ZADD and trim", operation: appendAndTrim},
+	}},
+	{name: "expiring", workloads: []workload{
+		{name: "SET EX", depth: 32, operation: addExpiring, expires: true},
+	}},
+}
+
+func loader(depth int, operation func(*generator)) workload {
+	return workload{name: "load", depth: depth, operation: operation}
+}
+
+// keys returns the number of keys that hold about dataBytes.
+func (s *dataSet) keys(dataBytes int64) int64 {
+	return int64(math.Ceil(float64(s.fullKeys) * float64(dataBytes) / fullDataBytes))
+}
+
+func set(g *generator, key int64, valueBytes int) { g.write("SET", 2).key(key).hex(valueBytes) }
+
+func getUniform(g *generator) { g.read("GET", 1).key(g.uniformKey()) }
+
+func expire(g *generator) { g.write("EXPIRE", 2).key(g.uniformKey()).number(longTTLSeconds) }
+
+func mixed(valueBytes int) func(*generator) {
+	return func(g *generator) {
+		if g.random.IntN(2) == 0 {
+			getUniform(g)
+		} else {
+			set(g, g.uniformKey(), valueBytes)
+		}
+	}
+}
+
+func skewed(g *generator) {
+	if g.random.IntN(100) < 7 {
+		g.write("SET", 4).key(g.skewedKey()).hex(smallBytes).text("EX").number(longTTLSeconds)
+	} else {
+		g.read("GET", 1).key(g.skewedKey())
+	}
+}
+
+func evalGets(g *generator) {
+	g.read("EVAL", 2+scriptKeys).text(script).number(scriptKeys)
+	for range scriptKeys {
+		g.key(g.uniformKey())
+	}
+}
+
+func addHash(g *generator) {
+	g.write("HSET", 1+2*hashFields).key(g.nextKey())
+	for field := range hashFields {
+		g.field(field).hex(fieldBytes)
+	}
+}
+
+func getFields(g *generator) {
+	const fields = 10
+	g.read("HMGET", 1+fields).key(g.uniformKey())
+	first := g.random.IntN(hashFields)
+	for i := range fields {
+		g.field((first + i*hashFields/fields) % hashFields)
+	}
+}
+
+func setField(g *generator) { g.write("HSET", 3).key(g.uniformKey()).anyField().hex(fieldBytes) }
+
+func addTimeline(g *generator) {
+	g.write("ZADD", 1+2*timelineMembers).key(g.nextKey())
+	for score := range int64(timelineMembers) {
+		g.number(score).hex(memberBytes)
+	}
+}
+
+func readTimeline(g *generator) { g.read("ZREVRANGE", 3).key(g.uniformKey()).number(0).number(19) }
+
+func appendAndTrim(g *generator) {
+	key := g.uniformKey()
+	g.write("ZADD", 3).key(key).number(time.Now().UnixMilli()).hex(memberBytes)
+	g.write("ZREMRANGEBYRANK", 3).key(key).number(0).number(-timelineMembers - 1)
+}
+
+func addExpiring(g *generator) {
+	g.write("SET", 4).key(g.nextKey()).hex(expiringBytes).text("EX").number(g.space.ttlSeconds)
+}

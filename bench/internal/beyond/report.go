@@ -1,0 +1,132 @@
+package beyond
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// report compares the samples of all servers and rounds.
+type report struct {
+	servers []serverSpec
+	disks   []string
+	samples []sample
+}
+
+// String returns a Markdown table with a summary for each disk and phase.
+func (r *report) String() string {
+	var out strings.Builder
+	for _, disk := range []string{fastDisk, slowDisk, undelayedDisk} {
+		for _, phase := range []string{loadedPhase, settledPhase} {
+			rows := r.rows(disk, phase)
+			if len(rows) == 0 {
+				continue
+			}
+			fmt.Fprintf(&out, "\n## %s disk, %s\n\n%s\n", disk, phase, r.table(rows))
+			for _, server := range r.servers {
+				// The load for the slow disk is reported under the undelayed disk, even if that is not selected.
+				if !server.kvrocks && slices.Contains(r.disks, disk) {
+					out.WriteString(r.summary(rows, server.name))
+				}
+			}
+		}
+	}
+	return out.String()
+}
+
+// rows returns the rows of a table, in the order in which they ran.
+func (r *report) rows(disk, phase string) []row {
+	var rows []row
+	for _, s := range r.samples {
+		if s.disk == disk && s.phase == phase && !slices.Contains(rows, s.row) {
+			rows = append(rows, s.row)
+		}
+	}
+	return rows
+}
+
+func (r *report) table(rows []row) string {
+	var out strings.Builder
+	writeLine := func(cells []string) { out.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
+	titles := []string{"data set", "workload", "server"}
+	for _, c := range columns {
+		titles = append(titles, c.title)
+	}
+	writeLine(titles)
+	writeLine(slices.Repeat([]string{"---"}, len(titles)))
+	for _, row := range rows {
+		for _, server := range r.servers {
+			cells := []string{row.set, row.workload, server.name}
+			samples := r.compared(row, server.name)
+			for i, c := range columns {
+				cells = append(cells, c.cell(sortedValues(samples, i)))
+			}
+			writeLine(cells)
+		}
+	}
+	return out.String()
+}
+
+// summary returns a line with the geometric mean and the worst of a server's median ratios.
+func (r *report) summary(rows []row, server string) string {
+	var worst row
+	count, logSum, worstRatio := 0, 0.0, math.Inf(1)
+	for _, row := range rows {
+		ratio := median(sortedValues(r.compared(row, server), ratioColumn))
+		if math.IsNaN(ratio) {
+			continue
+		}
+		count++
+		logSum += math.Log(ratio)
+		if ratio < worstRatio {
+			worst, worstRatio = row, ratio
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("- %s: geometric mean %.2fx (rows: %d), worst %.2fx (%s: %s)\n",
+		server, math.Exp(logSum/float64(count)), count, worstRatio, worst.set, worst.workload)
+}
+
+// compared returns copies of a server's samples of a row, with their ratios to the baseline in the same round.
+func (r *report) compared(row row, server string) []sample {
+	samples := r.find(row, server)
+	for _, base := range r.baseline(row) {
+		for i, s := range samples {
+			if s.round == base.round && base.values[throughputColumn] > 0 {
+				samples[i].values[ratioColumn] = s.values[throughputColumn] / base.values[throughputColumn]
+			}
+		}
+	}
+	return samples
+}
+
+// baseline returns the samples of the Kvrocks configuration with the highest median throughput in a row. In a run
+// without Kvrocks it returns those of the first server.
+func (r *report) baseline(row row) []sample {
+	if !slices.ContainsFunc(r.servers, func(s serverSpec) bool { return s.kvrocks }) {
+		return r.find(row, r.servers[0].name)
+	}
+	var best []sample
+	bestThroughput := 0.0
+	for _, server := range r.servers {
+		samples := r.find(row, server.name)
+		throughput := median(sortedValues(samples, throughputColumn))
+		if server.kvrocks && throughput > bestThroughput {
+			best, bestThroughput = samples, throughput
+		}
+	}
+	return best
+}
+
+func (r *report) find(row row, server string) []sample {
+	var found []sample
+	for _, s := range r.samples {
+		if s.row == row && s.server == server {
+			found = append(found, s)
+		}
+	}
+	return found
+}

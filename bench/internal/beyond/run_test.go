@@ -1,0 +1,59 @@
+package beyond
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/bench/internal/memgroup"
+	"github.com/katakv/katakv/internal/testbed/require"
+)
+
+func TestAllWorkloadsSucceed(t *testing.T) {
+	require.Root(t)
+	require.Available(t, memgroup.Available())
+	options := Options{
+		Servers: []string{require.Binary(t)}, Disks: []string{fastDisk}, Dir: t.TempDir(),
+		DataBytes: 500_000, MemoryBytes: 512 << 20, Duration: 50 * time.Millisecond, TTL: time.Minute, Rounds: 1,
+	}
+	servers, err := options.servers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sets, err := options.dataSets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, trial := range planTrials(&options, servers, sets) {
+		t.Run(trial.set.name, func(t *testing.T) { checkTrial(t, trial) })
+	}
+	left, err := os.ReadDir(options.Dir)
+	if err != nil || len(left) > 0 {
+		t.Errorf("got %v, %v; want an empty directory", left, err)
+	}
+}
+
+func checkTrial(t *testing.T, trial *trial) {
+	var want, got []string
+	if trial.set.fullKeys > 0 {
+		want = append(want, trial.set.load.name)
+	}
+	for i, w := range trial.set.workloads {
+		want = append(want, w.name)
+		trial.set.workloads[i].expires = false // do not wait for the TTL
+	}
+	trial.emit = func(s sample) {
+		got = append(got, s.workload)
+		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 && s.values[stallsColumn] >= 0
+		if !measured || s.values[throughputColumn] == 0 || s.values[errorsColumn] != 0 {
+			t.Errorf("want throughput, resource use and no errors: %v", s)
+		}
+	}
+	if err := trial.run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Join(got, "; ") != strings.Join(want, "; ") {
+		t.Errorf("got the rows %q, want %q", got, want)
+	}
+}
