@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"errors"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
@@ -173,7 +175,20 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
 		if op.Idempotent != nil {
 			e.tx.lookUpRequest(op, layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID})
 		}
+		if len(p.chosen) == 1 && !settings.searches && usesOnlyAbsentKey(r, op) {
+			return // as in a bulk load, where a filter often fails to rule out a new key
+		}
 		p.of.Seed.apply(&e.tx, i)
 		e.tx.execute(op)
 	}
+}
+
+// usesOnlyAbsentKey reports whether an operation has one key, which r lacks, and so reads nothing else.
+func usesOnlyAbsentKey(r engine.Reader, op *command.Operation) bool {
+	runsCommands := op.Spec.HasCommands || op.Spec.Flags&command.SpecScript != 0
+	if runsCommands || op.NumKeys() != 1 {
+		return false
+	}
+	_, err := r.GetShared(layout.AppendRecordKeyAt(nil, op.DB, op.KeySlot(0), op.Key(0)))
+	return errors.Is(err, engine.ErrNotFound)
 }
