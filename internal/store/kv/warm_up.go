@@ -71,7 +71,9 @@ func (e *Evaluator) WarmUp(ops []command.Operation) *WarmUp {
 }
 
 // newWarmUp copies the shard's state without its locks, and so that commands record no accesses.
-func (m *ShardState) newWarmUp(ops []command.Operation, stamp layout.Stamp, runs func(*command.Operation) bool) *WarmUp {
+func (m *ShardState) newWarmUp(
+	ops []command.Operation, stamp layout.Stamp, runs func(*command.Operation) bool,
+) *WarmUp {
 	w := &WarmUp{
 		Seed: Seed(m.newRandom()), state: ShardState{shard: m.shard, meta: m.meta, Memory: m.Memory},
 		ops: ops, stamp: stamp,
