@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/katakv/katakv/bench/internal/memgroup"
 )
 
 // beyondFactor is how many times the memory limit the data takes, with storedKeyBytes for each key.
@@ -33,8 +35,7 @@ func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string
 		return "", err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	const enter = `echo $$ > "$0/cgroup.procs" && exec "$@"`
-	s, err := startUp(ctx, exec.Command("sh", "-c", enter, group, options.Binary, "up", "--nodes", "1"), dir)
+	s, err := startUp(ctx, memgroup.At(group).Command(options.Binary, "up", "--nodes", "1"), dir)
 	if err != nil {
 		return "", err
 	}
