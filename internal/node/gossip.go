@@ -7,23 +7,29 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // Own returns the fields of this node's gossip message that come from its components, such as the disk status, the
 // archive lag and the replicas' sizes. [machine.Machine.Gossip] adds the rest and sends the message.
 func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
-	disk := h.disk.status()
+	disk, m := h.disk.status(), h.Topology().Map
+	pressure := engine.Pressure(0)
+	if m != nil && len(m.Nodes) > 1 && m.FeatureLevel >= feature.PressureGossip {
+		pressure = h.enginePressure()
+	}
 	return wire.Gossip{
 		Peer: h.cfg.Advertised.Peer, Stopping: h.stopping.Load(), Measured: *h.survey.own.Load(),
 		Reindexing: h.reindexing(), DiskReserve: disk.Reserve, Refusals: h.refusalGossip(),
 		Version: h.cfg.Version, DiskNearlyFull: disk.NearlyFull, ArchivedUntil: archivedUntil,
 		ArchiveProblem: archiveProblem, Clients: h.Steering.Gossip(), CertificateExpiry: h.certificateExpiry(),
-		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(h.Topology().Map), Indexes: h.Search.Gossip(),
-		HistoryBudget: disk.HistoryBudget,
+		FullDatabases: h.fullDatabases.bits(), Epoch: h.Changes.Confirmed(m), Indexes: h.Search.Gossip(),
+		HistoryBudget: disk.HistoryBudget, Pressure: pressure,
 	}
 }
 

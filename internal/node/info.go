@@ -41,7 +41,10 @@ type Metrics struct {
 	Replicas int
 	Applied  uint64 // the sum of the replicas' applied indexes
 	Engine   engine.Metrics
-	Logs     []raftlog.Stats
+	// WritePressure delays the writes of this node's clients, and WriteDelay is the sum of those delays.
+	WritePressure engine.Pressure
+	WriteDelay    time.Duration
+	Logs          []raftlog.Stats
 	// Writes has, for each log, how long batches took until they were written and synced.
 	Writes []Latencies
 	Times  []CoreTimes // by core
@@ -100,6 +103,7 @@ func (n *Node) Metrics() Metrics {
 	out.Refused, out.Transactions = n.machine.Refused(), n.machine.Transactions()
 	out.Databases, out.Evicted = n.limited.databases(), n.limited.evicted.Load()
 	out.Engine, out.Copied = m.engine.Metrics(), n.sender.Sent()
+	out.WritePressure, out.WriteDelay = n.writePressure(), time.Duration(n.writePacer.delayed.Load())
 	out.Audits, out.ArchiveAge = n.auditor.counts(), n.Archive.Age()
 	out.Peers, out.Probes = n.transport.Stats(), n.machine.Probes()
 	for _, w := range m.writers {

@@ -29,6 +29,7 @@ type Node struct {
 	Doze *doze.Gate
 
 	inflight       inflight
+	writePacer     writePacer
 	readingScripts chan struct{} // has a token for each running script that only reads
 	replyLoops     replyLoops
 	loneWrites     loneWrites
@@ -101,6 +102,7 @@ func Open(cfg Config) (*Node, error) {
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
 	n.syncs.waiters = make(chan struct{}, maxSyncWaiters)
+	n.writePacer.pressure = n.writePressure
 	n.measureDisk()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())

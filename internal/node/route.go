@@ -55,9 +55,9 @@ func (w *waiter) answered() { w.done <- struct{}{} }
 func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 
 // Run executes a client's batch and fills in its replies. It returns when every call has one, which takes at most the
-// request timeout, except for blocking commands and long reads. When ctx ends, writes that still wait for capacity or
-// for a leader are dropped. The batch's session is used until Run returns. The caller must not change the operations
-// afterwards either: one with an unknown outcome may still be in a queue.
+// request timeout after any delay for back pressure, except for blocking commands and long reads. When ctx ends, writes
+// that still wait for capacity or for a leader are dropped. The batch's session is used until Run returns. The caller
+// must not change the operations afterwards either: one with an unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
 		n.execute(ctx, batch)
@@ -76,6 +76,9 @@ func (n *Node) runClientBatch(ctx context.Context, batch router.Batch) channels.
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
 		return nil
+	}
+	if !batch.Waits() {
+		n.writePacer.wait(ctx, batch.Calls)
 	}
 	// A semaphore limits the read-only scripts that run at a time, because each may take much memory.
 	if reading {

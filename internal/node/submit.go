@@ -47,7 +47,7 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (
 		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)
-	if !ok {
+	if !ok || !n.writePacer.tryPass(batch.Calls) {
 		return nil, false
 	}
 	share := n.inflight.shareOf(batch.Calls, m.indexes.Filter())

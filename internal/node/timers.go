@@ -22,6 +22,7 @@ func (n *Node) runClock() {
 	defer routes.Stop()
 	tick := func() {
 		n.machine.Tick(n.cfg.TickInterval)
+		n.writePacer.ofPeers.Store(uint32(n.machine.PeerPressure()))
 		n.executor.Tick()
 	}
 	for {

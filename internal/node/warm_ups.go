@@ -11,10 +11,14 @@ import (
 // maxLoaders is how many goroutines run warm-ups: enough reads under way to keep a fast SSD busy.
 const maxLoaders = 128
 
-// WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one submits the request.
+// WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one submits any request.
 func (l *coreLoop) WarmUp(w replica.WarmUp) {
 	m, parts := l.node.backend.Load(), w.Parts()
-	resubmit := func() { l.Submit([]*replica.Request{w.Request}) }
+	resubmit := func() {
+		if w.Request != nil {
+			l.Submit([]*replica.Request{w.Request})
+		}
+	}
 	if len(parts) == 0 {
 		resubmit()
 		return

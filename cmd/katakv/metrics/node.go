@@ -59,6 +59,10 @@ func (s *Source) Metrics() []admin.Metric {
 			"Audits led by this node that found a diverged replica.", m.Audits.Differences),
 		counter("katakv_audits_undecided_total",
 			"Audits led by this node in which no majority agreed.", m.Audits.Undecided),
+		gauge("katakv_write_pressure", "Back pressure from the state engines: 0 is none, and at 1 they would stall.",
+			float64(m.WritePressure)/float64(engine.MaxPressure)),
+		counter("katakv_write_delay_seconds_total",
+			"Time for which back pressure has delayed writes, summed over all clients.", m.WriteDelay.Seconds()),
 	}
 	for command, count := range s.Node.Refusals.Counts() {
 		rows = append(rows, counter("katakv_limit_refusals_total",

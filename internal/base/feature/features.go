@@ -255,6 +255,8 @@ const (
 const (
 	// CopyEstimates adds the target node and the remaining time of each copy to a node's gossip.
 	CopyEstimates katakv.FeatureLevel = 15
+	// PressureGossip adds to a node's gossip how far its state engine lags behind the writes.
+	PressureGossip katakv.FeatureLevel = 15
 	// ValkeyScripts adds the global variable server to scripts and function libraries. An older node could neither
 	// execute such a script again in a participant, nor load such a library.
 	ValkeyScripts katakv.FeatureLevel = 15

@@ -73,15 +73,16 @@ func (m *Machine) GossipSoon() {
 	m.gossip.due = true
 }
 
-// checkGossip schedules gossip if this node's search indexes, full databases or certificate, in own, differ from what
-// was last sent. Comparing with the previous sample instead would miss a brief state that gossip has carried in
-// between, and peers would then keep that state.
+// checkGossip schedules gossip if this node's search indexes, full databases, certificate or pressure, in own, differ
+// from what was last sent. Comparing with the previous sample instead would miss a brief state that gossip has carried
+// in between, and peers would then keep that state.
 func (m *Machine) checkGossip(own *wire.Gossip) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	sent := &m.gossip.latest
 	m.gossip.due = m.gossip.due || own.Indexes != sent.Indexes || !slices.Equal(own.Reindexing, sent.Reindexing) ||
-		own.FullDatabases != sent.FullDatabases || own.CertificateExpiry != sent.CertificateExpiry
+		own.FullDatabases != sent.FullDatabases || own.CertificateExpiry != sent.CertificateExpiry ||
+		own.Pressure != sent.Pressure
 }
 
 // LeadsLagging reports whether this node's latest gossip names a lagging voter.

@@ -95,7 +95,7 @@ type Core interface {
 	Retain(job replica.RetentionJob)
 	// RunLongRead answers a read outside the core, because it may take long.
 	RunLongRead(c *replica.LongRead)
-	// WarmUp loads the data of a request outside the core, and then submits the request again.
+	// WarmUp loads data outside the core, and then submits the request that needs it, if there is one.
 	WarmUp(w replica.WarmUp)
 	// Measure counts what databases hold for [core.Core.Measured].
 	Measure(m *kv.Measure)

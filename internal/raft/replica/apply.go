@@ -150,6 +150,7 @@ func (r *Replica) Finish(out *Output) {
 	clear(r.writes.answered)
 	r.writes.answered = r.writes.answered[:0]
 	out.Events = append(out.Events, takeAll(&r.events)...)
+	r.writes.warmUpSweeps()
 	out.WarmUps = append(out.WarmUps, takeAll(&r.writes.warmUps)...)
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()

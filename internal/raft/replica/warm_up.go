@@ -13,6 +13,8 @@ const maxWarmUps = 3
 
 // WarmUp is a request that needs data from the disk, and has had no effect. Other goroutines load the data, and then
 // submit the request again. Meanwhile other requests overtake it, as they overtake one that waits for a locked key.
+//
+// The warm-up of a leader's sweeps has no request.
 type WarmUp struct {
 	Request *Request
 	*kv.WarmUp
@@ -22,6 +24,17 @@ func newWarmUp(req *Request, run *kv.WarmUp) WarmUp {
 	req.warmUps++
 	req.warming, req.seed = true, run.Seed
 	return WarmUp{Request: req, WarmUp: run}
+}
+
+// warmUpSweeps starts reading ahead for the evaluator's sweeps, if that is due.
+func (w *writePath) warmUpSweeps() {
+	if !w.evaluable || w.cfg.Loader == nil || !w.cfg.Loader.WaitsForDisk() {
+		return
+	}
+	run := w.evaluator.WarmUpSweeps(w.clocks.keys.next(w.cfg.now()))
+	if run != nil {
+		w.warmUps = append(w.warmUps, WarmUp{WarmUp: run})
+	}
 }
 
 // cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine. A

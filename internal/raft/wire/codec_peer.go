@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // appendTo encodes a request that is forwarded to another node's replica:
@@ -174,7 +175,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasEstimates := slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Node != 0 })
+	hasEstimates := m.Pressure > 0 ||
+		slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Node != 0 })
 	hasBudget := m.HistoryBudget > 0 || hasEstimates
 	hasRefusals := len(m.Refusals) > 0 || hasBudget
 	hasUsages := len(m.Usages) > 0 || hasRefusals
@@ -205,6 +207,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 		for _, c := range m.Measured.Copies {
 			dst = appendUvarints(dst, uint64(c.Node), c.LogBytes, c.Seconds)
 		}
+	}
+	if m.Pressure > 0 {
+		dst = binary.AppendUvarint(dst, uint64(m.Pressure))
 	}
 	return dst
 }
@@ -270,6 +275,9 @@ func decodeGossip(d *decoder) Message {
 			c := &m.Measured.Copies[i]
 			c.Node, c.LogBytes, c.Seconds = katakv.NodeID(d.uvarint()), d.uvarint(), d.uvarint()
 		}
+	}
+	if d.more() {
+		m.Pressure = engine.Pressure(min(d.uvarint(), uint64(engine.MaxPressure)))
 	}
 	return m
 }

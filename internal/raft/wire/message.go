@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/space"
 )
@@ -178,6 +179,8 @@ type Gossip struct {
 	Refusals []string
 	// HistoryBudget is how much change history the sender's disk has space for. It needs feature level 14.
 	HistoryBudget int64
+	// Pressure is that of the sender's state engine. It needs feature level 15.
+	Pressure engine.Pressure
 }
 
 // MaxRefusals bounds [Gossip.Refusals] to what a status can show for one node.

@@ -17,8 +17,9 @@ const (
 	// maxBatchReads is how many reads are submitted together at most. The disk would be idle while more are collected.
 	maxBatchReads = 16
 
-	// maxQueuedBytes is the size of each read's buffer. A larger read takes little CPU time per byte anyway.
-	maxQueuedBytes = 4 * blockBytes
+	// smallQueuedBytes is the size of most buffers. largeReads of them have maxQueuedBytes, for a whole collection. A
+	// larger read takes little CPU time per byte anyway.
+	smallQueuedBytes, maxQueuedBytes, largeReads = 4 * blockBytes, 16 * blockBytes, 32
 )
 
 // ReadQueue does the small reads of many goroutines with direct I/O, bypassing the page cache. It submits concurrent
@@ -26,12 +27,13 @@ const (
 //
 // The zero value is ready for use, and allocates no kernel resources before its first read.
 type ReadQueue struct {
-	starting   sync.Once
-	aio        *aioQueue // nil if the kernel gives none
-	reads      []queuedRead
-	free       chan *queuedRead
-	delivering sync.WaitGroup
-	submitted  atomic.Int64
+	starting sync.Once
+	aio      *aioQueue // nil if the kernel gives none
+	reads    []queuedRead
+	// small and large have the reads that are not under way, by the size of their buffers.
+	small, large chan *queuedRead
+	delivering   sync.WaitGroup
+	submitted    atomic.Int64
 
 	mu      sync.Mutex
 	batch   [maxBatchReads]*request // not submitted yet
@@ -53,13 +55,18 @@ func (q *ReadQueue) start() {
 	if q.aio = newAIOQueue(queuedReads); q.aio == nil {
 		return
 	}
-	q.reads, q.free = make([]queuedRead, queuedReads), make(chan *queuedRead, queuedReads)
-	buffers := alignedBuffer(queuedReads * maxQueuedBytes)
+	q.reads = make([]queuedRead, queuedReads)
+	q.small, q.large = make(chan *queuedRead, queuedReads-largeReads), make(chan *queuedRead, largeReads)
+	buffers := alignedBuffer((queuedReads-largeReads)*smallQueuedBytes + largeReads*maxQueuedBytes)
 	for i := range q.reads {
+		free, bytes := q.small, smallQueuedBytes
+		if i < largeReads {
+			free, bytes = q.large, maxQueuedBytes
+		}
 		r := &q.reads[i]
 		r.request, r.result = q.aio.newRequest(opcodeRead), make(chan int64, 1)
-		r.request.number, r.buffer = uint64(i), buffers[i*maxQueuedBytes:][:maxQueuedBytes]
-		q.free <- r
+		r.request.number, r.buffer, buffers = uint64(i), buffers[:bytes], buffers[bytes:]
+		free <- r
 	}
 	q.delivering.Go(q.deliver)
 }
@@ -155,8 +162,12 @@ func (f *QueuedFile) TryReadAt(p []byte, offset int64) bool {
 	if len(p) == 0 || end > maxQueuedBytes {
 		return false
 	}
-	r := <-f.queue.free
-	defer func() { f.queue.free <- r }()
+	free := f.queue.small
+	if end > smallQueuedBytes {
+		free = f.queue.large
+	}
+	r := <-free
+	defer func() { free <- r }()
 	r.request.setTarget(f.fd, r.buffer[:(end+blockBytes-1)/blockBytes*blockBytes], offset-int64(before))
 	f.queue.submit(r.request)
 	if <-r.result < int64(end) {

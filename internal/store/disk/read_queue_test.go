@@ -95,7 +95,8 @@ func TestRefusedReadLeavesNobodyWaiting(t *testing.T) {
 		})
 	}
 	group.Wait()
-	if !f.TryReadAt(make([]byte, 1), 0) || len(f.queue.free) != queuedReads {
-		t.Errorf("afterwards a read fails, or only %d places are free", len(f.queue.free))
+	free := len(f.queue.small) + len(f.queue.large)
+	if !f.TryReadAt(make([]byte, 1), 0) || free != queuedReads {
+		t.Errorf("afterwards a read fails, or only %d places are free", free)
 	}
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // ErrNotFound is returned by Get for a key that is absent.
 var ErrNotFound = errors.New("key not found")
@@ -50,6 +53,9 @@ type Span struct {
 func (s Span) Contains(key []byte) bool {
 	return string(key) >= string(s.Start) && string(key) < string(s.End)
 }
+
+// Successor returns a new slice with the lowest key that is above key.
+func Successor(key []byte) []byte { return slices.Concat(key, []byte{0}) }
 
 // Partitions is the number of partitions.
 const Partitions = 1 << 16

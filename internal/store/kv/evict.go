@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/lrustats"
 )
@@ -46,6 +47,7 @@ type evictionCursor struct {
 	retryAt          int64
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.
 	credit float64
+	lead   sweepLead
 }
 
 // candidate is a key that may be evicted. The highest rank goes first.
@@ -211,17 +213,10 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 // group, and advances the cursor, which wraps around at the end. It subtracts the work from *steps, and stops when none
 // are left. For a volatile policy it scans the expiry markers, which exist only for keys with a TTL.
 func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, steps *int) []candidate {
-	l, slots := e.limited, *e.shard.meta.Slots
+	l := e.limited
 	h, expiring := &l.cursors[database], l.limits[database].Eviction.OnlyExpiring()
-	prefix := byte(layout.PrefixRecord)
-	if expiring {
-		prefix = layout.PrefixExpiry
-	}
-	span := layout.DatabaseIn(slots, prefix, database)
-	if h.at != nil {
-		span.Start = h.at
-	}
-	ended, read, before := true, 0, len(group)
+	ended, read, before, stepsBefore := true, 0, len(group), *steps
+	span, _ := e.evictionSpans(database)
 	err := e.tx.view.reader.Scan(span, func(key, value []byte) bool {
 		if len(group) == before+count || *steps <= 0 {
 			h.at, ended = bytes.Clone(key), false
@@ -236,6 +231,7 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 		return true
 	})
 	e.tx.fail(err, "look for keys to evict")
+	h.lead.steps += stepsBefore - *steps
 	h.found = h.found || len(group) > before
 	if ended {
 		// If a whole cycle has found no candidate, sampling pauses. Otherwise every entry would scan in vain.
@@ -245,6 +241,20 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 		h.noVictims = false
 	}
 	return group
+}
+
+// evictionSpans returns the engine keys that sampling has left in its current cycle over a database, and all of them.
+func (e *Evaluator) evictionSpans(database uint8) (left, all engine.Span) {
+	prefix := byte(layout.PrefixRecord)
+	if e.limited.limits[database].Eviction.OnlyExpiring() {
+		prefix = layout.PrefixExpiry
+	}
+	all = layout.DatabaseIn(*e.shard.meta.Slots, prefix, database)
+	at := e.limited.cursors[database].at
+	if at == nil {
+		return all, all
+	}
+	return engine.Span{Start: at, End: all.End}, all
 }
 
 // readBytesPerStep is how much of values is read in the time of one step.

@@ -62,6 +62,9 @@ type expiries struct {
 	next, rest, alone, last int64
 	// busy is set if there were requests since the last batch.
 	busy bool
+	// warmed is set once the next batch has its warm-up. batchPlaces is how many places it will probably visit.
+	warmed      bool
+	batchPlaces int
 	// visited are the new states of the places that the pending entry has looked into. They count once the entry is
 	// proposed.
 	visited []visited
@@ -71,7 +74,10 @@ type expiries struct {
 
 // place is what a leader knows about the expiry markers of one slot of database 0, or of one other database. No marker
 // is earlier than first, and there are none if first is zero. The place is not scanned before rest.
-type place struct{ first, rest int64 }
+type place struct {
+	first, rest int64
+	warmed      bool // a warm-up has read it since the last scan
+}
 
 // due returns when to look for expired records in the place.
 func (p *place) due() int64 {
@@ -158,6 +164,7 @@ func (e *Evaluator) expire() {
 		return
 	}
 	if e.IsFollowing() {
+		x.warmed = true // a standby scans no places
 		e.hideExpired()
 		return
 	}
@@ -170,12 +177,16 @@ func (e *Evaluator) expire() {
 			if left <= 0 {
 				break
 			}
-			e.expireIn(x.nextPlace, &left)
+			e.expireIn(x.nextPlace, p.first, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
 			e.pending.logsTime = true
 		}
 		x.nextPlace = (x.nextPlace + 1) % len(x.places)
+	}
+	x.warmed, x.batchPlaces = false, expireSteps/placeSteps
+	if left <= 0 {
+		x.batchPlaces = len(x.visited)
 	}
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 }
@@ -265,11 +276,12 @@ func (e *Evaluator) findExpiries(left *int) {
 }
 
 // expireIn deletes the expired keys of one place, the expiry index of a slot or database, in the order of their expiry
-// times and within the work budget *left. It records the time of the first marker that remains, and when to scan the
-// place again. Keys that a cross-shard transaction has locked are skipped, and so are the fields of reserved hashes.
-func (e *Evaluator) expireIn(at int, left *int) {
+// times, beginning at from, and within the work budget *left. It records the time of the first marker that remains, and
+// when to scan the place again. Keys that a cross-shard transaction has locked are skipped, and so are the fields of
+// reserved hashes.
+func (e *Evaluator) expireIn(at int, from int64, left *int) {
 	t, x, now := &e.tx, &e.expiries, e.pending.state.Time
-	from, before := x.places[at].first, *left
+	before := *left
 	next := visited{at: at}
 	var locked int64 // expiry time of the first skipped key, at which the next scan must start
 	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {

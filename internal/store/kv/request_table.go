@@ -15,6 +15,7 @@ type requestTable struct {
 	*view
 	shard  katakv.ShardID
 	budget RequestBudget
+	lead   sweepLead
 }
 
 // discard forgets what is stored under an id, if anything, so that the id can be used again.
@@ -94,6 +95,7 @@ func (q *requestTable) sweepDue() bool {
 // slots at SweepSlot, which is replicated with the entry. At the end of a round it schedules the next one.
 func (q *requestTable) sweep(steps int) {
 	s := &q.pending.state
+	q.lead.steps += steps
 	for steps > 0 && q.failure == nil && q.pending.bytes <= maxSweptBytes {
 		if !q.sweepFrom(&steps) {
 			continue

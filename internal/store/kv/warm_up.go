@@ -28,6 +28,8 @@ type WarmUp struct {
 	ops   []command.Operation
 	// chosen are the indexes of the operations to run.
 	chosen []int
+	// sweeps run instead of operations, each on an evaluator of its own.
+	sweeps []func(*Evaluator)
 	stamp  layout.Stamp
 	// evaluation is nil for reads that the core answers without an evaluator, which takes other paths to the engine.
 	evaluation *evaluation
@@ -104,6 +106,7 @@ func (e *Evaluator) writesBlindly(op *command.Operation) bool {
 type WarmUpPart struct {
 	of     *WarmUp
 	chosen []int
+	sweep  func(*Evaluator) // or nil
 }
 
 // Parts groups the operations by their first key, since a command's reads depend on the earlier writes of its key.
@@ -112,6 +115,9 @@ func (w *WarmUp) Parts() []WarmUpPart {
 		return []WarmUpPart{{of: w, chosen: w.chosen}}
 	}
 	var parts []WarmUpPart
+	for _, sweep := range w.sweeps {
+		parts = append(parts, WarmUpPart{of: w, sweep: sweep})
+	}
 	partOf := map[UsedKey]int{}
 	for _, i := range w.chosen {
 		op := &w.ops[i]
@@ -169,6 +175,9 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
 	e.tx.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
 	e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = maxWarmedSubkeys, true
 	e.Begin(state.meta.Applied+1, p.of.stamp)
+	if p.sweep != nil {
+		p.sweep(e)
+	}
 	for _, i := range p.chosen {
 		if e.Bytes() >= smallEntryBytes {
 			return

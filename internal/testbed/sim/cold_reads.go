@@ -47,10 +47,15 @@ func (l *loader) Loading() engine.Reader { return l.loading }
 // WarmUp loads a request's data after a random delay, so that writes come between, and submits it after another.
 func (h host) WarmUp(w replica.WarmUp) {
 	c := h.cluster
-	c.witness.blocked.left(h.Node, w.Request)
+	if w.Request != nil {
+		c.witness.blocked.left(h.Node, w.Request)
+	}
 	h.after(between(c.rng, 0, c.opts.Disk.MinSync), kindWarmUp, func() {
 		for _, part := range w.Parts() {
 			part.Run(h.loader.Loading())
+		}
+		if w.Request == nil {
+			return
 		}
 		h.after(between(c.rng, 0, c.opts.Disk.MaxSync), kindWarmUp, func() {
 			c.witness.blocked.returned(h.Node, w.Request)

@@ -212,6 +212,7 @@ var Packages = map[string]Rule{
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
 	"internal/node/machine":     {Pure: true},
+	"internal/node/pacing":      {Pure: true},
 	"internal/node/pipeline":    {Pure: true},
 	"internal/node/router":      {Pure: true},
 

@@ -20,7 +20,8 @@ import (
 type cpuShare float64
 
 const (
-	// memoryReadShare applies while clients only read from memory, and gain nothing from compactions.
+	// memoryReadShare applies while clients only read from memory or through the map of tables, and gain little from
+	// compactions.
 	memoryReadShare cpuShare = 0.04
 
 	// busyShare applies to any other load. fileReadShare is added while many reads pass through level 0.
@@ -78,8 +79,7 @@ func compactionShare(r rates, processors, layers int) cpuShare {
 // budget makes compactions sleep so that together they stay within compactionShare.
 type budget struct {
 	pace      *pace
-	db        atomic.Pointer[pebble.DB] // nil until it is open
-	layers    periods[int]              // of level 0
+	layers    atomic.Int32 // of level 0, after the last flush or compaction
 	unlimited atomic.Bool
 
 	mu        sync.Mutex
@@ -93,17 +93,6 @@ func (b *budget) admits(running int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.share >= compactionsShare*cpuShare(running)
-}
-
-// depth returns the number of sublevels in level 0. Asking Pebble takes Pebble's lock, so the result is cached for
-// bulkPeriod.
-func (b *budget) depth() int {
-	return b.layers.conclude(&b.pace.usage, bulkPeriod, func(rates) int {
-		if db := b.db.Load(); db != nil {
-			return int(db.Metrics().Levels[0].Sublevels)
-		}
-		return 0
-	})
 }
 
 // charge throttles a compaction: it accounts for a slice of work that has just ended, and sleeps until the CPU budget
@@ -123,7 +112,7 @@ func (b *budget) book(work time.Duration) time.Duration {
 	if b.unlimited.Load() {
 		return 0
 	}
-	share := compactionShare(b.pace.rates(), runtime.GOMAXPROCS(0), b.depth())
+	share := compactionShare(b.pace.rates(), runtime.GOMAXPROCS(0), int(b.layers.Load()))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := clock.Wall()

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	library "github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
+
+	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 )
 
 func TestCompactionShare(t *testing.T) {
@@ -49,7 +50,7 @@ func TestCompactionsShareOneBudget(t *testing.T) {
 		began := time.Now()
 		for range compactions {
 			running.Go(func() {
-				w := budgetedPolicy{bloom.FilterPolicy(bloomBitsPerKey), b}.NewWriter(library.TableFilter)
+				w := budgetedPolicy{tablemap.NewFilterPolicy(), b}.NewWriter(library.TableFilter)
 				for range keys {
 					b.pace.usage.reads.Store(idleReads)
 					time.Sleep(perKey)

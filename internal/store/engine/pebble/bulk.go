@@ -23,6 +23,9 @@ const (
 	// read through a deep level 0 costs as much as is saved on about a quarter of that.
 	bulkBytes, bulkBytesPerRead = 1 << 20, 4 << 10
 
+	// mapReadShare is how many reads of the map of tables count as one of Pebble: they only ask each layer's filter.
+	mapReadShare = 8
+
 	// bulkWaste limits the bytes in level 0 that overwrite or delete records to a multiple of all others.
 	bulkWaste = 2
 
@@ -72,7 +75,8 @@ func (b *bulk) updateMayGrow(s sizes) {
 // slow.
 func (b *bulk) postponesCompactions() bool {
 	loading := b.loading.conclude(b.usage, bulkPeriod, func(r rates) bool {
-		return r.committed >= bulkBytes && r.committed >= r.fileReads*bulkBytesPerRead
+		reads := r.fileReads + r.mapReads/mapReadShare
+		return r.committed >= bulkBytes && r.committed >= reads*bulkBytesPerRead
 	})
 	return loading && b.mayGrow.Load()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 const (
@@ -58,7 +59,12 @@ func (c *Collector) Collect(ctx context.Context, o CollectOptions) error {
 	if changes == c.settled || m.Snapshots.Count > 0 || m.Compact.NumInProgress > 0 {
 		return nil
 	}
-	chosen, err := c.choose(o.MinBytes)
+	t, err := c.engine.tree()
+	if err != nil {
+		return err
+	}
+	candidates := t.compactions()
+	chosen, err := c.choose(t.sum(), candidates, o.MinBytes)
 	if err != nil {
 		return err
 	}
@@ -67,7 +73,7 @@ func (c *Collector) Collect(ctx context.Context, o CollectOptions) error {
 		c.restUntil = now + min(restFactor*(now-began), longestRest)
 	}
 	for i := range chosen {
-		if err := c.compact(ctx, &chosen[i], o.SpareBytes()); err != nil {
+		if err := c.compact(ctx, chosen[i].seed, candidates, o.SpareBytes()); err != nil {
 			return err
 		}
 		if c.yields(o) {
@@ -83,13 +89,8 @@ func (c *Collector) yields(o CollectOptions) bool {
 	return c.writing.conclude(&c.engine.writer.pace.usage, measurePeriod, heavy) && !o.UnderLoad
 }
 
-// choose returns the compactions that reach garbage, or none if the engine has too little of it.
-func (c *Collector) choose(minBytes int64) ([]compaction, error) {
-	t, err := c.engine.tree()
-	if err != nil {
-		return nil, err
-	}
-	all, candidates := t.sum(), t.compactions()
+// choose returns the candidates that reach garbage, or none if all tables together have too little of it.
+func (c *Collector) choose(all table, candidates []compaction, minBytes int64) ([]compaction, error) {
 	if len(candidates) == 0 || all.bytes < minBytes {
 		return nil, nil
 	}
@@ -104,15 +105,24 @@ func (c *Collector) choose(minBytes int64) ([]compaction, error) {
 	if garbageBytes(&all, samples) < max(float64(minBytes), share*float64(all.bytes)) {
 		return nil, nil
 	}
-	return slices.DeleteFunc(candidates, func(c compaction) bool { return !c.reachesGarbage(samples) }), nil
+	lacksGarbage := func(c compaction) bool { return !c.reachesGarbage(samples) }
+	return slices.DeleteFunc(slices.Clone(candidates), lacksGarbage), nil
 }
 
-// compact runs a compaction if its output fits into spareBytes.
-func (c *Collector) compact(ctx context.Context, chosen *compaction, spareBytes int64) error {
-	if fits, err := c.engine.fits(chosen, spareBytes); !fits {
-		return err
+// compact compacts the tables that contain the key seed. Pebble does that on every level in turn, so the output of each
+// of those candidates must fit into spareBytes.
+func (c *Collector) compact(ctx context.Context, seed []byte, candidates []compaction, spareBytes int64) error {
+	for i := range candidates {
+		step := &candidates[i]
+		if !step.isReachedBy(seed) {
+			continue
+		}
+		fits, err := c.engine.fits(step, spareBytes)
+		if !fits {
+			return err
+		}
 	}
-	err := c.engine.db.Compact(ctx, chosen.seed, successor(chosen.seed), false)
+	err := c.engine.db.Compact(ctx, seed, engine.Successor(seed), false)
 	if err != nil && !errors.Is(err, errNoSpace) {
 		return fmt.Errorf("compact the state engine: %w", err)
 	}

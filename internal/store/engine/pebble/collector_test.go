@@ -2,6 +2,7 @@ package pebble
 
 import (
 	"encoding/binary"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -65,5 +66,26 @@ func TestCollector(t *testing.T) {
 				t.Errorf("got %d%% of the bytes, want %d%%; compacted: %v", left, test.left, compacted)
 			}
 		})
+	}
+}
+
+// A manual compaction of a key also takes the tables of other levels that contain it, so those must fit too.
+func TestCollectorChecksEveryLevel(t *testing.T) {
+	e, err := Open("state", Options{FS: vfs.NewMem(), ManualCompaction: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = e.Close() }()
+	for range 2 {
+		handOver(t, e, spread(e, 'a', 1))
+	}
+	seed := []byte{'a', 1}
+	small := table{first: seed, last: seed, bytes: 10}
+	levels := tree{{{first: []byte("a"), last: []byte("z"), bytes: 1000}}, {small}, {small}}
+	for _, spareBytes := range []int64{100, 2000} {
+		err := errors.Join(e.Flush(), e.NewCollector().compact(t.Context(), seed, levels.compactions(), spareBytes))
+		if compacted := e.Metrics().Compactions > 0; err != nil || compacted != (spareBytes > 1000) {
+			t.Errorf("with %d spare bytes: compacted %t, error %v", spareBytes, compacted, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -52,7 +53,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		opts.MemTableBytes = min(orDefault(opts.MemTableBytes, DefaultMemTableBytes), opts.StepBytes/tablesShare)
 	}
 	reads := &tableReads{yields: opts.ReadsYield, pageCache: pageCache{machineBytes: opts.MachineBytes}}
-	opts.FS = &tableFiles{FS: disk.New(opts.FS), reads: reads}
+	opts.FS = &tableFiles{FS: disk.New(opts.FS), reads: reads, log: opts.logger()}
 	longGap := memtable.LongGap
 	if opts.ManualCompaction {
 		longGap = longGapManual
@@ -86,7 +87,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, fmt.Errorf("open state engine in %s: %w", dir, err)
 	}
 	e.db = db
-	e.writer.budget.db.Store(db)
+	e.writer.follow(db)
 	if !opts.ManualCompaction {
 		e.tables.Start(db, dir, e.options)
 	}
@@ -107,12 +108,18 @@ func (e *Engine) AppendValue(dst, key []byte) ([]byte, error) {
 	if value, state := e.getInMemory(key); state != memtable.Unknown {
 		return result(append(dst, value...), state)
 	}
-	e.writer.pace.usage.fileReads.Add(1)
+	clone := func(value []byte) []byte { return append(dst, value...) }
+	if e.WaitsForDisk() && engine.CollectionOf(key) != nil {
+		return e.getFromTables(key, clone)
+	}
+	usage := &e.writer.pace.usage
 	// A key that may exist is left to Pebble, whose cache of blocks also serves the neighboring elements.
 	if e.tables.Lacks(key) {
+		usage.mapReads.Add(1)
 		return nil, engine.ErrNotFound
 	}
-	return getCopy(e.db, key, func(value []byte) []byte { return append(dst, value...) })
+	usage.fileReads.Add(1)
+	return getCopy(e.db, key, clone)
 }
 
 // GetShared implements engine.Reader.
@@ -146,10 +153,11 @@ func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error)
 // caches it. So its block need not be cached, and the read first tries the table map: a faster path to Pebble's files
 // that bypasses the block cache. If the table map cannot answer, Pebble does.
 func (e *Engine) getFromTables(key []byte, add func([]byte) []byte) ([]byte, error) {
-	e.writer.pace.usage.fileReads.Add(1)
 	if value, state := e.tables.Get(key, add); state != memtable.Unknown {
+		e.writer.pace.usage.mapReads.Add(1)
 		return result(value, state)
 	}
+	e.writer.pace.usage.fileReads.Add(1)
 	return getCopy(e.db, key, add)
 }
 
@@ -174,15 +182,52 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
-	e.writer.pace.usage.fileReads.Add(1)
+	view, iter, err := e.openScan(span)
+	if err != nil {
+		return err
+	}
+	return e.confirm(span, visitMerged(&view, span, iter, dir, visit, skip))
+}
+
+// openScan returns the memtables and an iterator over Pebble's keys in a span. It opens both while commits are blocked,
+// so that they show the state between the same commits.
+//
+// While reads wait for the disk, the map of tables scans collections: it reads only the tables that have the
+// collection. Otherwise Pebble is faster, which has the blocks in its cache.
+func (e *Engine) openScan(span engine.Span) (memtable.View, iterator, error) {
+	usage := &e.writer.pace.usage
+	if e.WaitsForDisk() && span.Collection() != nil {
+		var mapped *tablemap.Iterator
+		view := e.memtables.ViewOf(span, func() { mapped = e.tables.NewIterator(span) })
+		if mapped != nil && mapped.Open() {
+			usage.mapReads.Add(1)
+			return view, mapped, nil
+		}
+		if mapped != nil {
+			_ = mapped.Close() // it returns no error
+		}
+	}
+	usage.fileReads.Add(1)
 	var iter *pebble.Iterator
 	var err error
-	// The iterator is opened while commits are blocked, so that both sources show the state between the same commits.
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
 	if err != nil {
-		return fmt.Errorf("scan state engine: %w", err)
+		return view, nil, fmt.Errorf("scan state engine: %w", err)
 	}
-	return visitMerged(&view, span, iter, dir, visit, skip)
+	return view, iter, nil
+}
+
+// confirm returns the result of a scan. If the map of tables has failed, Pebble first reads the span too, since only it
+// can report a corrupt file.
+func (e *Engine) confirm(span engine.Span, scanErr error) error {
+	if !errors.Is(scanErr, tablemap.ErrRead) {
+		return scanErr
+	}
+	iter, err := e.db.NewIter(bounds(span))
+	if err == nil {
+		err = visitAll(iter, ascending, func(_, _ []byte) bool { return true })
+	}
+	return cmp.Or(err, scanErr)
 }
 
 // NewBatch implements engine.Engine.
@@ -311,6 +356,7 @@ func (e *Engine) Close() error {
 	e.writer.background.Wait()
 	e.helpers.Close()
 	e.tables.Close()
+	e.writer.follow(nil)
 	err := e.db.Close()
 	e.reads.queue.Close()
 	if e.removals != nil {

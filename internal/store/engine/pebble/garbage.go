@@ -6,6 +6,8 @@ import (
 	"math/big"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // Pebble does not know how much garbage it has. It assumes that a deletion frees a value of average size, and that an
@@ -88,7 +90,7 @@ func (s *sampler) usage(first, last []byte) int64 {
 
 // scan returns the share of a range that is garbage.
 func (s *sampler) scan(of *table) float64 {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: of.first, UpperBound: successor(of.last)})
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: of.first, UpperBound: engine.Successor(of.last)})
 	if err != nil {
 		s.err = cmp.Or(s.err, err)
 		return 0

@@ -169,7 +169,7 @@ func (in *ingestion) Commit() error {
 			return fmt.Errorf("ingest: %w", err)
 		}
 		defer in.dropCached() // also without tables: something may be derived from deleted records
-		return in.tables.ingest()
+		return in.engine.tables.Change(in.tables.ingest)
 	})
 }
 

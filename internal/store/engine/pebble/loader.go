@@ -3,9 +3,6 @@ package pebble
 import (
 	"bytes"
 	"errors"
-	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
@@ -104,6 +101,7 @@ func (e *Engine) getWithoutDisk(key []byte) ([]byte, error) {
 		return result(value, state)
 	}
 	if e.tables.Lacks(key) {
+		e.writer.pace.usage.mapReads.Add(1)
 		return nil, engine.ErrNotFound
 	}
 	return nil, engine.ErrNotCached
@@ -166,16 +164,13 @@ func (l loadingReader) scan(
 		return nil
 	}
 	e := l.engine
-	e.writer.pace.usage.fileReads.Add(1)
 	defer e.reads.ahead.spend(lookupCost)
 	spans := e.spans.Current()
-	var iter *pebble.Iterator
-	var err error
-	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
+	view, iter, err := e.openScan(span)
 	if err != nil {
-		return fmt.Errorf("scan state engine: %w", err)
+		return err
 	}
-	return visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip)
+	return e.confirm(span, visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip))
 }
 
 // Derived implements engine.Keeper.

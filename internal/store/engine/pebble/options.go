@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/katakv/katakv/internal/store/disk"
@@ -51,14 +50,12 @@ const (
 	maxOpenFiles   = 10_000
 	openFilesShare = 20
 
-	// bloomBitsPerKey makes one in a hundred reads of an absent key read a block needlessly.
-	bloomBitsPerKey = 10
-
 	// blockBytes is a compromise between the size of the index and the bytes that a read of one key must decompress.
 	blockBytes = 4 << 10
 
-	// indexBlockBytes is the size above which an index gets a second level.
-	indexBlockBytes = 256 << 10
+	// indexBlockBytes is the size above which an index gets a second level. A read that the map of tables leaves to
+	// Pebble may have to load such a block, and the block cache keeps none that exceeds one of its shards.
+	indexBlockBytes = 32 << 10
 
 	// l0CompactionThreshold is the read amplification of level 0 that starts a compaction.
 	l0CompactionThreshold = 4
@@ -86,6 +83,10 @@ const (
 	// processorsPerCompaction is how many CPUs a node needs for each compaction that may run at a time. Two
 	// always may. Further ones run only while the first cannot keep up.
 	processorsPerCompaction, leastCompactions = 2, 2
+
+	// deletedBytesPerSecond spreads the removal of a large compaction's inputs over time: where the file system
+	// discards freed blocks, a burst of removals delays the log's syncs. Pebble goes faster when space is short.
+	deletedBytesPerSecond = 256 << 20
 
 	// stagedTableBytes is about the size, uncompressed, of one table of an ingestion.
 	stagedTableBytes = 32 << 20
@@ -167,7 +168,8 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	p.Experimental.SpanPolicyFunc = w.fences.spanPolicy
 	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
-		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction)
+		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction, w.countLayers)
+		p.TargetByteDeletionRate = deletedBytesPerSecond
 		// Our own memtables buffer the commits, so Pebble's can be small. More of them may wait, for the same total.
 		p.MemTableSize /= pebbleShare
 		p.MemTableStopWritesThreshold *= pebbleShare
@@ -178,9 +180,10 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
 		p.Levels[i].IndexBlockSize = indexBlockBytes
-		p.Levels[i].FilterPolicy = budgetedPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.budget}
+		p.Levels[i].FilterPolicy = budgetedPolicy{tablemap.NewFilterPolicy(), &w.budget}
 	}
-	p.Levels[0].FilterPolicy = throttledPolicy{bloom.FilterPolicy(bloomBitsPerKey), &w.pace}
+	p.Levels[0].FilterPolicy = throttledPolicy{tablemap.NewPreciseFilterPolicy(), &w.pace}
+	p.BlockPropertyCollectors = []func() pebble.BlockPropertyCollector{tablemap.NewFilterMark}
 	p.ApplyCompressionSettings(compression)
 	if o.tune != nil {
 		o.tune(p)
@@ -214,17 +217,19 @@ func (o *Options) caches() (*pebble.Cache, *valuecache.Cache) {
 		valuecache.New(bytes - bytes/blocksShare)
 }
 
-// tableMapShare lets the map of tables take up to a third of the cache memory from the values. Filters and indexes are
-// a seventieth of the data, and each read that the cache cannot answer needs them.
-const tableMapShare = 3
+// The map of tables takes its memory from the values. Each read that the cache cannot answer needs its indexes, so it
+// may take up to mostTableMapEighths of the cache memory. Beyond usualTableMapEighths it drops the largest filters.
+const usualTableMapEighths, mostTableMapEighths = 2, 5
 
 // spansShare sizes the cache of spans, as a divisor of the cache memory. It holds the data of some hundred requests
 // until their core has read it, and takes no memory while reads do not wait for the disk.
 const spansShare = 16
 
 func (o *Options) tableMap(values *valuecache.Cache) *tablemap.Map {
-	bytes := orDefault(o.CacheBytes, DefaultCacheBytes) / tableMapShare
-	return tablemap.New(tablemap.Limits{Tables: openTables(), Bytes: bytes, OnBytes: values.Reserve})
+	eighth := orDefault(o.CacheBytes, DefaultCacheBytes) / 8
+	return tablemap.New(tablemap.Limits{
+		Tables: openTables(), Bytes: mostTableMapEighths * eighth, ComfortBytes: usualTableMapEighths * eighth,
+	}, values)
 }
 
 func openTables() int { return min(maxOpenFiles, disk.MaxOpenFiles()/openFilesShare) }
@@ -271,9 +276,6 @@ func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventLis
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			c.writeStalls.Add(1)
 			log.Warn("write stall: waiting for flushes or compactions", "reason", info.Reason)
-		},
-		DiskSlow: func(info pebble.DiskSlowInfo) {
-			log.Warn("disk is slow", "path", info.Path, "duration", info.Duration)
 		},
 	}
 }

@@ -65,7 +65,7 @@ type activity uint8
 
 const (
 	busy          activity = iota // many commits, or many reads of Pebble
-	readingMemory                 // few of those, and many reads from memory
+	readingMemory                 // few of those, and many reads from memory or the map of tables
 	idle                          // few of all
 )
 

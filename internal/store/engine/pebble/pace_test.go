@@ -8,12 +8,13 @@ import (
 	"time"
 
 	library "github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
+
+	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 )
 
 // TestPacedFiltersAreAlike: tables hold the filters that they held before others got their turns.
 func TestPacedFiltersAreAlike(t *testing.T) {
-	plain := bloom.FilterPolicy(bloomBitsPerKey)
+	plain := tablemap.NewFilterPolicy()
 	if got := (throttledPolicy{plain, &pace{}}).Name(); got != plain.Name() {
 		t.Errorf("got name %q, want %q", got, plain.Name())
 	}

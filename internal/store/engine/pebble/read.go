@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
+	"github.com/katakv/katakv/internal/store/engine/pebble/spancache"
 )
 
 // get reads one key from the database or a snapshot.
@@ -42,20 +43,8 @@ func result(value []byte, state memtable.State) ([]byte, error) {
 	return value, nil
 }
 
-// iterator is Pebble's iterator, or one of package spancache.
-type iterator interface {
-	First() bool
-	Last() bool
-	Next() bool
-	Prev() bool
-	SeekGE(key []byte) bool
-	SeekLT(key []byte) bool
-	Key() []byte
-	ValueAndErr() ([]byte, error)
-	Stats() pebble.IteratorStats
-	Error() error
-	Close() error
-}
+// iterator is Pebble's iterator, or one of package tablemap or spancache.
+type iterator = spancache.Source
 
 // direction has the functions of an ascending or a descending scan.
 type direction struct {

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // Pebble compacts to keep reads fast, not to free space: deleted data may stay on disk for as long as nothing else is
@@ -60,10 +62,15 @@ func (e *Engine) tree() (tree, error) {
 // has any. It has the bounds and sums of them all.
 type compaction struct {
 	table
-	// seed is a key of the upper tables, and upperBytes their size.
-	seed       []byte
-	upperBytes int64
-	level0     bool
+	// seed is the first key of the upper tables, upperLast their last key, and upperBytes their size.
+	seed, upperLast []byte
+	upperBytes      int64
+	level0          bool
+}
+
+// isReachedBy reports whether a manual compaction of a key includes this one.
+func (c *compaction) isReachedBy(key []byte) bool {
+	return bytes.Compare(c.seed, key) <= 0 && bytes.Compare(key, c.upperLast) <= 0
 }
 
 func (t *table) overlaps(other *table) bool {
@@ -93,7 +100,8 @@ func (t tree) compactions() (all []compaction) {
 			below = t[level+1+at]
 		}
 		for _, upper := range joinOverlapping(t[level], level == 0) {
-			c := compaction{table: upper, seed: upper.first, upperBytes: upper.bytes, level0: level == 0}
+			c := compaction{table: upper, seed: upper.first, upperLast: upper.last, upperBytes: upper.bytes}
+			c.level0 = level == 0
 			at, _ := slices.BinarySearchFunc(below, upper.first, func(t table, key []byte) int {
 				return bytes.Compare(t.last, key)
 			})
@@ -215,7 +223,7 @@ func (e *Engine) fits(c *compaction, limit int64) (bool, error) {
 	if c.bytes <= limit || !c.deletes {
 		return c.bytes <= limit, nil
 	}
-	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: c.first, UpperBound: successor(c.last)})
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: c.first, UpperBound: engine.Successor(c.last)})
 	if err != nil {
 		return false, fmt.Errorf("measure a compaction: %w", err)
 	}
@@ -241,7 +249,7 @@ func (e *Engine) compact(ctx context.Context, c *compaction) (bool, error) {
 	// meanwhile.
 	suspended := w.suspended.Swap(false)
 	defer w.budget.unlimited.Store(w.budget.unlimited.Swap(true)) // no CPU limit: writes wait for the space
-	err := e.db.Compact(ctx, c.seed, successor(c.seed), false)
+	err := e.db.Compact(ctx, c.seed, engine.Successor(c.seed), false)
 	if errors.Is(err, errNoSpace) || errors.Is(context.Cause(ctx), errNoSpace) {
 		return false, nil
 	}
@@ -253,6 +261,3 @@ func (e *Engine) compact(ctx context.Context, c *compaction) (bool, error) {
 	}
 	return true, e.removeObsolete()
 }
-
-// successor returns the smallest key above key.
-func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }

@@ -14,7 +14,9 @@ import (
 // that the engine can postpone compactions for a bulk load, a full disk or the CPU budget.
 type scheduler struct {
 	admits func(running int) bool
-	db     pebble.DBForCompaction
+	// changed is called on the scheduler's goroutine after a compaction has ended, and at some other times.
+	changed func()
+	db      pebble.DBForCompaction
 
 	running atomic.Int32
 	// wake makes grant look for compactions, and stop ends it.
@@ -27,8 +29,8 @@ var (
 	_ pebble.CompactionGrantHandle = (*scheduler)(nil)
 )
 
-func newScheduler(admits func(running int) bool) *scheduler {
-	return &scheduler{admits: admits, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+func newScheduler(admits func(running int) bool, changed func()) *scheduler {
+	return &scheduler{admits: admits, changed: changed, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
 // Register implements pebble.CompactionScheduler.
@@ -87,6 +89,7 @@ func (s *scheduler) grant() {
 		case <-s.stop:
 			return
 		case <-s.wake:
+			s.changed()
 		case <-again:
 		}
 		if again = nil; !s.startWaiting() {

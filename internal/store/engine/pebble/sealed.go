@@ -53,12 +53,18 @@ func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 }
 
 // writeAsBatch copies a sealed memtable into one batch of Pebble, throttled, and applies the batch. The change is
-// announced to the table map, which reads Pebble's files directly and must not answer until the batch is in them.
+// announced to the table map, which reads Pebble's files directly and must not answer for keys that are not in them
+// yet.
 func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
 	b := e.db.NewBatchWithSize(m.Bytes() + batchSlack) // growing the batch would copy all of it without a pause
 	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: sample}, m)
-	if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
+	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
+	err := e.db.Apply(b, pebble.NoSync)
+	if err != nil {
 		return err
+	}
+	if records > 0 {
+		e.tables.Applied(data, batchrepr.ReadSeqNum(data)+records-1)
 	}
 	return b.Close()
 }
@@ -68,6 +74,7 @@ func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
 func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 	w := &stripes{tables: stagedTables{engine: e, paced: true}, sample: sample}
 	e.copyRecords(w, m)
+	tables := len(w.tables.names)
 	// Earlier batches must reach the disk first, or a crash would not leave a prefix of the commits. Flush also waits
 	// while level 0 is too deep, which Ingest does not.
 	for _, step := range []func() error{w.tables.finish, e.db.Flush, w.tables.ingest} {
@@ -80,6 +87,7 @@ func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 		e.writer.fatal(fmt.Errorf("state engine: %w", w.err))
 	}
 	e.writer.onFlush()
+	e.tables.Ingested(tables)
 }
 
 // stripes is a memtable.Writer that writes a memtable to staged table files. It ends files at the boundaries of
@@ -129,16 +137,6 @@ func (w *stripes) ensureTable(key []byte) bool {
 	}
 	w.stripe = stripe
 	return w.err == nil
-}
-
-// apply commits a batch to Pebble, and returns the sequence number of its last record, or 0 if it is empty. The table
-// map uses that number to tell when the batch has been flushed.
-func (e *Engine) apply(b *pebble.Batch) (pebble.SeqNum, error) {
-	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
-	if err := e.db.Apply(b, pebble.NoSync); err != nil || records == 0 {
-		return 0, err
-	}
-	return batchrepr.ReadSeqNum(data) + records - 1, nil
 }
 
 // batch is a memtable.Writer that fills one of Pebble's batches. It ignores the errors of Pebble's methods, which only

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -89,14 +88,14 @@ func (s *stagedTables) withName(err error) error {
 	return fmt.Errorf("write %s: %w", s.names[len(s.names)-1], err)
 }
 
-// ingest adds the finished table files to Pebble in one atomic step, which is durable on return. The change is
-// announced to the table map, which reads Pebble's files directly and would otherwise return old values.
+// ingest adds the finished table files to Pebble in one atomic step, which is durable on return. The caller
+// tells the table map, which reads Pebble's files directly and would otherwise return old values.
 func (s *stagedTables) ingest() error {
 	if len(s.names) == 0 {
 		return nil
 	}
 	e := s.engine
-	err := e.tables.Change(func() (pebble.SeqNum, error) { return 0, e.db.Ingest(context.Background(), s.names) })
+	err := e.db.Ingest(context.Background(), s.names)
 	if err != nil {
 		return fmt.Errorf("ingest %d tables: %w", len(s.names), err)
 	}

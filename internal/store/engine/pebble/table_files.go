@@ -3,6 +3,7 @@ package pebble
 import (
 	"bufio"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ const tableWriteBytes = 256 << 10
 type tableFiles struct {
 	vfs.FS
 	reads *tableReads
+	log   *slog.Logger
 }
 
 // Unwrap implements vfs.FS.
@@ -30,6 +32,7 @@ func (fs *tableFiles) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return f, err
 	}
+	f = &timedFile{File: f, name: name, log: fs.log}
 	return &bufferedTable{File: f, buffer: bufio.NewWriterSize(f, tableWriteBytes)}, nil
 }
 

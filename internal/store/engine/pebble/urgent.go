@@ -1,6 +1,10 @@
 package pebble
 
-import "github.com/katakv/katakv/internal/store/engine"
+import (
+	"errors"
+
+	"github.com/katakv/katakv/internal/store/engine"
+)
 
 // Urgent returns the engine for a latency-critical goroutine, such as a core. Its reads never yield the CPU while
 // they wait for the disk: such a goroutine reads one key after the other, and would queue behind all other readers
@@ -42,10 +46,31 @@ func (u urgent) GetShared(key []byte) ([]byte, error) {
 	return u.getUncached(key, place)
 }
 
-// Scan implements engine.Reader.
+// Scan implements engine.Reader. It takes as many keys as it can from what [Engine.Loading] has read. The rest may show
+// later commits, so only the goroutine that commits the span's keys may call it.
 func (u urgent) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	if u.WaitsForDisk() {
+		var err error
+		span, err = u.scanCached(span, visit)
+		if !errors.Is(err, engine.ErrNotCached) {
+			return err
+		}
+	}
 	defer u.end(u.begin())
 	return u.Engine.Scan(span, visit)
+}
+
+// scanCached is a scan of [Engine.Cached]. After a miss it returns what is left of the span.
+func (u urgent) scanCached(span engine.Span, visit func(key, value []byte) bool) (rest engine.Span, err error) {
+	var next []byte
+	err = u.Cached().Scan(span, func(key, value []byte) bool {
+		next = append(append(next[:0], key...), 0)
+		return visit(key, value)
+	})
+	if next != nil {
+		span.Start = next
+	}
+	return span, err
 }
 
 // ScanSkipping implements engine.Skipper.

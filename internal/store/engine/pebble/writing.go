@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
@@ -44,6 +46,10 @@ type tableWriter struct {
 	fatal      func(error)
 	onFlush    func()
 	barrier    func() error
+
+	// counting guards db, which is nil unless it is open. It also keeps an older count from replacing a newer one.
+	counting sync.Mutex
+	db       *pebble.DB
 
 	pace   pace
 	budget budget
@@ -86,6 +92,23 @@ func newTableWriter(o *Options) *tableWriter {
 // admitsCompaction reports whether a compaction may start while so many run.
 func (w *tableWriter) admitsCompaction(running int) bool {
 	return !w.suspended.Load() && !w.bulk.postponesCompactions() && w.budget.admits(running)
+}
+
+// countLayers records the depth of level 0. It takes Pebble's lock.
+func (w *tableWriter) countLayers() {
+	w.counting.Lock()
+	defer w.counting.Unlock()
+	if w.db != nil {
+		w.budget.layers.Store(w.db.Metrics().Levels[0].Sublevels)
+	}
+}
+
+// follow makes countLayers ask a database, or with nil none.
+func (w *tableWriter) follow(db *pebble.DB) {
+	w.counting.Lock()
+	w.db = db
+	w.counting.Unlock()
+	w.countLayers()
 }
 
 // sealIfFull runs after each commit. If the newest memtable is full, it seals the memtable: a new one takes the
@@ -168,6 +191,7 @@ func (e *Engine) updatePacing() {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
 	w.bulk.updateMayGrow(s)
+	w.countLayers()
 	w.pace.backlog.Store(len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables)
 }
 

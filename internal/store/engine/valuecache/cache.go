@@ -47,11 +47,11 @@ func New(bytes int64) *Cache {
 	return c
 }
 
-// Reserve lowers the cache's memory budget by bytes, but at most by half, to leave that memory to another user such as
-// the table map. It replaces any earlier reservation. Nothing is evicted at once: the cache shrinks as values are
-// added.
+// Reserve lowers the cache's memory budget by bytes, but at most to a quarter, to leave that memory to another user
+// such as the table map. It replaces any earlier reservation. Nothing is evicted at once: the cache shrinks as values
+// are added.
 func (c *Cache) Reserve(bytes int64) {
-	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/2)
+	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/4)
 	for i := range c.segments {
 		s := &c.segments[i]
 		s.mu.Lock()

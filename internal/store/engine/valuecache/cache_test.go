@@ -201,7 +201,7 @@ func TestReserve(t *testing.T) {
 		for i := range 2 * size / 1000 {
 			add(c, fmt.Sprint(reserved, " ", i), string(make([]byte, 1000)))
 		}
-		if got, want := c.Stats().Bytes, max(size-reserved, size/2); got > want*21/20 || got < want*9/10 {
+		if got, want := c.Stats().Bytes, max(size-reserved, size/4); got > want*21/20 || got < want*9/10 {
 			t.Errorf("%d bytes are reserved: the cache takes %d, want about %d", reserved, got, want)
 		}
 	}

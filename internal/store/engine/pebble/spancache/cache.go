@@ -66,13 +66,13 @@ func (s *Spans) Get(key []byte) (value []byte, present, known bool) {
 func (s *Spans) AddPresent(key, value []byte) {
 	r := newRecord(key, value)
 	if r.bytes() <= s.maxBytes/scanShare {
-		s.add(run{span: engine.Span{Start: r.key, End: successor(key)}, records: []record{r}}, r.bytes())
+		s.add(run{span: engine.Span{Start: r.key, End: engine.Successor(key)}, records: []record{r}}, r.bytes())
 	}
 }
 
 // AddAbsent records that Pebble lacks a key.
 func (s *Spans) AddAbsent(key []byte) {
-	end := successor(key)
+	end := engine.Successor(key)
 	s.add(run{span: engine.Span{Start: end[:len(key)], End: end}}, 0)
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Iterator has the methods of Pebble's iterator that a scan in one direction needs. At the first key of which the cache
-// knows nothing it ends with [engine.ErrNotCached].
+// Iterator is a [Source] over the cached keys. At the first key of which the cache knows nothing it ends with
+// [engine.ErrNotCached].
 type Iterator struct {
 	spans  *Spans
 	bounds engine.Span

@@ -13,9 +13,24 @@ import (
 // have removed its first few records. More would often cost another block.
 const furtherBytes = 512
 
-// Recorder is Pebble's iterator for a scan in one direction. It adds what it has passed to the cache.
+// Source has the methods of Pebble's iterator that a scan in one direction needs.
+type Source interface {
+	First() bool
+	Last() bool
+	Next() bool
+	Prev() bool
+	SeekGE(key []byte) bool
+	SeekLT(key []byte) bool
+	Key() []byte
+	ValueAndErr() ([]byte, error)
+	Stats() pebble.IteratorStats
+	Error() error
+	Close() error
+}
+
+// Recorder is a [Source] over Pebble's keys that adds what it has passed to the cache.
 type Recorder struct {
-	*pebble.Iterator
+	Source
 	spans  *Spans
 	bounds engine.Span
 	// left is how many more bytes may be recorded.
@@ -29,41 +44,41 @@ type Recorder struct {
 }
 
 // NewRecorder wraps an iterator that has the given bounds, and was created after s.
-func (s *Spans) NewRecorder(it *pebble.Iterator, bounds engine.Span) *Recorder {
-	return &Recorder{Iterator: it, spans: s, bounds: bounds, left: s.maxBytes / scanShare}
+func (s *Spans) NewRecorder(it Source, bounds engine.Span) *Recorder {
+	return &Recorder{Source: it, spans: s, bounds: bounds, left: s.maxBytes / scanShare}
 }
 
 // First moves to the first key.
 func (r *Recorder) First() bool {
 	r.begin(r.bounds.Start, false)
-	return r.arrived(r.Iterator.First())
+	return r.arrived(r.Source.First())
 }
 
 // Last moves to the last key.
 func (r *Recorder) Last() bool {
 	r.begin(r.bounds.End, true)
-	return r.arrived(r.Iterator.Last())
+	return r.arrived(r.Source.Last())
 }
 
 // SeekGE moves to the first key that is not below key, which must not be below the bounds.
 func (r *Recorder) SeekGE(key []byte) bool {
 	r.begin(key, false)
-	return r.arrived(r.Iterator.SeekGE(key))
+	return r.arrived(r.Source.SeekGE(key))
 }
 
 // SeekLT moves to the last key that is below key, which must not be above the bounds.
 func (r *Recorder) SeekLT(key []byte) bool {
 	r.begin(key, true)
-	return r.arrived(r.Iterator.SeekLT(key))
+	return r.arrived(r.Source.SeekLT(key))
 }
 
 // Next moves to the next key.
-func (r *Recorder) Next() bool { return r.arrived(r.Iterator.Next()) }
+func (r *Recorder) Next() bool { return r.arrived(r.Source.Next()) }
 
 // Prev moves to the previous key.
-func (r *Recorder) Prev() bool { return r.arrived(r.Iterator.Prev()) }
+func (r *Recorder) Prev() bool { return r.arrived(r.Source.Prev()) }
 
-// Close adds the last run to the cache, with up to furtherBytes more, and closes Pebble's iterator.
+// Close adds the last run to the cache, with up to furtherBytes more, and closes the source.
 func (r *Recorder) Close() error {
 	step := r.Next
 	if r.down {
@@ -74,7 +89,7 @@ func (r *Recorder) Close() error {
 		step()
 	}
 	r.end(false)
-	return r.Iterator.Close()
+	return r.Source.Close()
 }
 
 func (r *Recorder) begin(from []byte, down bool) {
@@ -119,7 +134,7 @@ func (r *Recorder) end(atBound bool) {
 	case atBound:
 		span.End = bytes.Clone(r.bounds.End)
 	default:
-		span.End = successor(r.records[len(r.records)-1].key)
+		span.End = engine.Successor(r.records[len(r.records)-1].key)
 	}
 	if r.down {
 		slices.Reverse(r.records)

@@ -26,9 +26,6 @@ func newRecord(key, value []byte) record {
 
 func (r record) bytes() int { return recordBytes + len(r.key) + len(r.value) }
 
-// successor returns a new slice with the lowest key that is above key.
-func successor(key []byte) []byte { return slices.Concat(key, []byte{0}) }
-
 // startingAt returns a run for searches in a tree.
 func startingAt(key []byte) run { return run{span: engine.Span{Start: key}} }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -13,20 +14,32 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
+	"github.com/katakv/katakv/internal/store/engine/valuecache"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-const testKeys = 400
+// The first half of the keys are in collections of collectionKeys each.
+const testKeys, collectionKeys = 800, 50
 
 // keyOf returns a key. The second of each two is the lowest key above the first.
-func keyOf(i int) []byte { return append(fmt.Appendf(nil, "k%03d", i/2), make([]byte, i%2)...) }
+func keyOf(i int) []byte {
+	key := fmt.Appendf(nil, "k%03d", i/2)
+	if i < testKeys/2 {
+		key = fmt.Appendf(nil, "c%010d%03d", i/collectionKeys, i/2)
+	}
+	return append(key, make([]byte, i%2)...)
+}
 
 // mapped is a database with a map that is refreshed by the test, not by a goroutine.
 type mapped struct {
 	*Map
-	t      *testing.T
-	random *rand.Rand
+	t       *testing.T
+	db      *pebble.DB
+	options *pebble.Options
+	reads   atomic.Int64 // of the files that the map has open
+	random  *rand.Rand
 }
 
 // silent drops Pebble's messages.
@@ -36,24 +49,31 @@ func (silent) Infof(string, ...any) {}
 
 func newMapped(t *testing.T, seed uint64, limits Limits) *mapped {
 	t.Helper()
-	limits.OnBytes = func(int64) {}
-	m := &mapped{Map: New(limits), t: t, random: rand.New(rand.NewPCG(seed, 1))}
-	m.dir, m.options = t.TempDir(), &pebble.Options{
-		FS: vfs.NewMem(), DisableWAL: true, DisableAutomaticCompactions: true, L0StopWritesThreshold: 1 << 20,
+	m := &mapped{Map: New(limits, valuecache.New(1<<20)), t: t, random: rand.New(rand.NewPCG(seed, 1))}
+	m.options = &pebble.Options{
+		FS: &countingFS{FS: vfs.NewMem(), reads: &m.reads}, DisableWAL: true, DisableAutomaticCompactions: true, L0StopWritesThreshold: 1 << 20,
 		FormatMajorVersion: pebble.FormatTableFormatV6, Logger: silent{pebble.DefaultLogger},
 		EventListener: &pebble.EventListener{FlushEnd: m.Flushed},
 	}
 	for i := range m.options.Levels { // many blocks, indexes of two levels, and many tables
 		m.options.Levels[i].BlockSize, m.options.Levels[i].IndexBlockSize = 256, 128
 		m.options.TargetFileSizes[i] = 4 << 10
-		if seed%2 == 0 {
+		switch seed % 4 {
+		case 0, 2:
+			m.options.Levels[i].FilterPolicy = NewFilterPolicy()
+			if i == 0 {
+				m.options.Levels[i].FilterPolicy = NewPreciseFilterPolicy()
+			}
+			m.options.BlockPropertyCollectors = []func() pebble.BlockPropertyCollector{NewFilterMark}
+		case 1: // as in earlier releases
 			m.options.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		}
 	}
 	m.options.EnsureDefaults()
 	var err error
-	m.db, err = pebble.Open(m.dir, m.options)
+	m.db, err = pebble.Open(testDir, m.options)
 	m.must(err)
+	m.attach(m.db, testDir, m.options)
 	t.Cleanup(func() {
 		m.Close()
 		m.must(m.db.Close())
@@ -61,7 +81,33 @@ func newMapped(t *testing.T, seed uint64, limits Limits) *mapped {
 	return m
 }
 
-var noLimits = Limits{Tables: 1 << 20, Bytes: 1 << 30}
+const testDir = "state"
+
+var noLimits = Limits{Tables: 1 << 20, Bytes: 1 << 30, ComfortBytes: 1 << 30}
+
+// countingFS counts the reads of files that are opened for random access.
+type countingFS struct {
+	vfs.FS
+	reads *atomic.Int64
+}
+
+func (fs *countingFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, options...)
+	if err != nil || len(options) == 0 {
+		return f, err
+	}
+	return countingFile{f, fs.reads}, nil
+}
+
+type countingFile struct {
+	vfs.File
+	reads *atomic.Int64
+}
+
+func (f countingFile) ReadAt(p []byte, offset int64) (int, error) {
+	f.reads.Add(1)
+	return f.File.ReadAt(p, offset)
+}
 
 func (m *mapped) must(err error) {
 	if m.t.Helper(); err != nil {
@@ -97,24 +143,33 @@ func (m *mapped) write() {
 			m.must(b.Set(key, m.value(), nil))
 		}
 	}
-	m.must(m.Change(func() (pebble.SeqNum, error) {
-		err := b.Commit(pebble.NoSync)
-		return b.SeqNum() + pebble.SeqNum(b.Count()) - 1, err
-	}))
+	m.apply(b)
+}
+
+func (m *mapped) apply(b *pebble.Batch) {
+	m.must(b.Commit(pebble.NoSync))
+	m.Applied(b.Repr(), b.SeqNum()+pebble.SeqNum(b.Count())-1)
 }
 
 // ingest replaces a span, as the engine does it.
 func (m *mapped) ingest() {
+	m.ingestTable(func(w *sstable.Writer) {
+		from, to := m.span()
+		for i := from; i < to; i += 1 + m.random.IntN(5) {
+			m.must(w.Set(keyOf(i), m.value()))
+		}
+		m.must(w.DeleteRange(keyOf(from), keyOf(to)))
+	})
+}
+
+func (m *mapped) ingestTable(fill func(*sstable.Writer)) {
 	m.must(m.db.Flush())
 	file, err := m.options.FS.Create("staged", vfs.WriteCategoryUnspecified)
 	m.must(err)
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), m.options.MakeWriterOptions(0, m.db.TableFormat()))
-	from, to := m.span()
-	for i := from; i < to; i += 1 + m.random.IntN(5) {
-		m.must(w.Set(keyOf(i), m.value()))
-	}
-	m.must(errors.Join(w.DeleteRange(keyOf(from), keyOf(to)), w.Close()))
-	m.must(m.Change(func() (pebble.SeqNum, error) { return 0, m.db.Ingest(m.t.Context(), []string{"staged"}) }))
+	fill(w)
+	m.must(w.Close())
+	m.must(m.Change(func() error { return m.db.Ingest(m.t.Context(), []string{"staged"}) }))
 }
 
 // compare looks up all keys, and returns for how many the map had an answer.
@@ -139,8 +194,19 @@ func (m *mapped) compare() (answered int) {
 
 // openAll opens as many tables as the limits allow.
 func (m *mapped) openAll() {
-	for m.allOpen.Store(false); !m.allOpen.Load(); m.refresh() {
-		m.lookups.Store(worthLookups)
+	m.lookups.Store(worthLookups)
+	for more := true; more; {
+		m.refresh(tablesAtOnce)
+		more = m.refreshIsDue()
+	}
+}
+
+func (m *mapped) refreshIsDue() bool {
+	select {
+	case <-m.wake:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -162,7 +228,7 @@ func TestSameAsPebble(t *testing.T) {
 					from, to := m.span()
 					m.must(m.db.Compact(t.Context(), keyOf(from), keyOf(to), false))
 				case 6, 7:
-					m.refresh()
+					m.refresh(tablesAtOnce)
 				default:
 					m.must(m.db.Flush())
 					if m.openAll(); m.compare() != testKeys {
@@ -170,6 +236,7 @@ func TestSameAsPebble(t *testing.T) {
 					}
 				}
 				m.compare()
+				m.compareScans()
 			}
 		})
 	}
@@ -189,12 +256,12 @@ func TestTablesAreOpenedOnlyForManyLookups(t *testing.T) {
 	m := newMapped(t, 0, noLimits)
 	m.fill()
 	for range worthLookups {
-		if m.refresh(); m.Bytes() != 0 {
+		if m.refresh(tablesAtOnce); m.Bytes() != 0 {
 			t.Fatalf("%d bytes after %d lookups", m.Bytes(), m.lookups.Load())
 		}
 		m.Get(keyOf(0), bytes.Clone)
 	}
-	if m.refresh(); m.Bytes() == 0 || m.compare() != testKeys {
+	if m.refresh(tablesAtOnce); m.Bytes() == 0 || m.compare() != testKeys {
 		t.Errorf("%d bytes, and answers for %d of %d keys", m.Bytes(), m.compare(), testKeys)
 	}
 }
@@ -203,8 +270,8 @@ func TestLimits(t *testing.T) {
 	for _, limits := range []Limits{{Tables: 1, Bytes: noLimits.Bytes}, {Tables: noLimits.Tables, Bytes: 1}} {
 		m := newMapped(t, 0, limits)
 		m.fill()
-		if m.openAll(); len(m.open) != 1 || m.compare() == 0 || m.compare() == testKeys {
-			t.Errorf("%+v: %d tables are open, and answer for %d of %d keys", limits, len(m.open), m.compare(), testKeys)
+		if m.openAll(); len(m.tables.open) != 1 || m.compare() == 0 || m.compare() == testKeys {
+			t.Errorf("%+v: %d tables are open, and answer for %d of %d keys", limits, len(m.tables.open), m.compare(), testKeys)
 		}
 	}
 }
@@ -215,13 +282,10 @@ func TestTablesThatCannotBeOpened(t *testing.T) {
 	for range tablesAtOnce + 1 {
 		m.must(errors.Join(m.db.Set(keyOf(0), nil, pebble.NoSync), m.db.Flush()))
 	}
-	m.dir = "elsewhere"
-	for range 2 {
-		m.lookups.Store(worthLookups)
-		m.refresh()
-	}
-	if _, state := m.Get(keyOf(0), bytes.Clone); !m.allOpen.Load() || state != memtable.Unknown {
-		t.Errorf("all tables were tried: %v; the state of their key is %d", m.allOpen.Load(), state)
+	m.tables.dir = "elsewhere"
+	m.openAll()
+	if _, state := m.Get(keyOf(0), bytes.Clone); state != memtable.Unknown {
+		t.Errorf("the state of their key is %d", state)
 	}
 }
 
@@ -230,10 +294,10 @@ func TestDeletedTablesAreClosed(t *testing.T) {
 	m := newMapped(t, 0, noLimits)
 	m.fill()
 	m.openAll()
-	m.must(m.db.DeleteRange(keyOf(0), keyOf(2*testKeys), pebble.NoSync))
-	m.must(m.db.Compact(t.Context(), keyOf(0), keyOf(2*testKeys), false))
-	if m.refresh(); len(m.open) != 0 || m.Bytes() != 0 {
-		t.Errorf("%d tables are open, with %d bytes", len(m.open), m.Bytes())
+	m.must(m.db.DeleteRange(keyOf(0), []byte("z"), pebble.NoSync))
+	m.must(m.db.Compact(t.Context(), keyOf(0), []byte("z"), false))
+	if m.refresh(tablesAtOnce); len(m.tables.open) != 0 || m.Bytes() != 0 {
+		t.Errorf("%d tables are open, with %d bytes", len(m.tables.open), m.Bytes())
 	}
 }
 
@@ -245,13 +309,48 @@ func TestDamagedBlock(t *testing.T) {
 	}
 	levels, err := m.db.SSTables()
 	m.must(err)
-	name := m.options.FS.PathJoin(m.dir, fmt.Sprintf("%s.sst", levels[0][1].BackingSSTNum))
+	name := m.options.FS.PathJoin(testDir, fmt.Sprintf("%s.sst", levels[0][1].BackingSSTNum))
 	file, err := m.options.FS.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	m.must(err)
 	_, err = file.WriteAt([]byte("damage"), 10)
 	m.must(errors.Join(err, file.Close()))
 	m.openAll()
-	if value, state := m.Get(keyOf(0), bytes.Clone); len(m.open) != 2 || state != memtable.Unknown {
-		t.Errorf("%d tables are open; got %q (state %d)", len(m.open), value, state)
+	if value, state := m.Get(keyOf(0), bytes.Clone); len(m.tables.open) != 2 || state != memtable.Unknown {
+		t.Errorf("%d tables are open; got %q (state %d)", len(m.tables.open), value, state)
+	}
+	it := m.NewIterator(engine.Span{Start: keyOf(0), End: keyOf(2)})
+	found := it.Open() && it.First()
+	m.must(it.Close())
+	if found || !errors.Is(it.Error(), ErrRead) {
+		t.Errorf("a scan found a key: %t, and has the error %v", found, it.Error())
+	}
+}
+
+func TestUnflushedBatchesHideOnlyTheirKeys(t *testing.T) {
+	m := newMapped(t, 0, noLimits)
+	m.fill()
+	m.openAll()
+	b := m.db.NewBatch()
+	collection := engine.CollectionOf(keyOf(0))
+	m.must(errors.Join(
+		b.DeleteRange(collection, engine.AppendPrefixEnd(nil, collection), nil), b.Set(keyOf(testKeys-1), nil, nil),
+	))
+	m.apply(b)
+	if got, want := m.compare(), testKeys-collectionKeys-1; got != want {
+		t.Errorf("the map answers for %d keys, want %d", got, want)
+	}
+}
+
+func TestLastLevelLosesItsFiltersFirst(t *testing.T) {
+	m := newMapped(t, 0, noLimits)
+	m.fill()
+	m.openAll()
+	withFilters := m.Bytes()
+
+	m = newMapped(t, 0, Limits{Tables: noLimits.Tables, Bytes: withFilters * 9 / 10, ComfortBytes: 1})
+	m.fill()
+	m.openAll()
+	if answered := m.compare(); answered != testKeys || m.Bytes() >= withFilters*9/10 {
+		t.Errorf("answers for %d of %d keys, in %d of %d bytes", answered, testKeys, m.Bytes(), withFilters)
 	}
 }

@@ -5,33 +5,27 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/katakv/katakv/internal/store/engine/memtable"
+	"github.com/katakv/katakv/internal/store/engine"
 )
 
 // table is an open SSTable of Pebble, with its Bloom filter, index and range deletions in memory. It is immutable.
 type table struct {
-	file     vfs.File
-	checksum block.ChecksumType
-	schema   *colblk.KeySchema
-	filter   []byte // nil: the table has none
-	// blocks are the data blocks in order. separators has a key for each, one after the other: it is not below any key
-	// of its block, and below the new keys of the next.
-	blocks     []dataBlock
-	separators []byte
-	deletions  []deletion // in order, without overlap
+	number    pebble.TableNum
+	file      vfs.File
+	checksum  block.ChecksumType
+	schema    *colblk.KeySchema
+	filter    filter
+	index     index
+	deletions []deletion // in order, without overlap
 }
-
-type dataBlock struct{ offset, length, separatorEnd uint32 }
 
 // deletion deletes the keys from start up to end that are older than it, or in an older table.
 type deletion struct {
@@ -39,20 +33,26 @@ type deletion struct {
 	number     pebble.SeqNum
 }
 
-// dataBlockBytes and deletionBytes are the sizes of these structs in memory.
-const dataBlockBytes, deletionBytes = 12, 56
-
-// filters reads the engine's Bloom filters. The argument, bits per key, is unused for reading: each filter stores its
-// own parameters.
-const filters = bloom.FilterPolicy(0)
+// deletionBytes is the size of that struct in memory.
+const deletionBytes = 56
 
 var errForm = errors.New("the table has a form that only Pebble reads")
 
-// openTable reads what a table keeps in memory. It closes the file after an error.
-func openTable(file vfs.File, options *pebble.Options) (*table, error) {
-	t := &table{file: file, schema: options.KeySchemas[options.KeySchema]}
-	if err := t.load(options); err != nil {
-		return nil, errors.Join(err, file.Close())
+// openTable opens an SSTable, and reads what the map keeps in memory.
+func openTable(name string, number pebble.TableNum, options *pebble.Options) (*table, error) {
+	t := &table{number: number, schema: options.KeySchemas[options.KeySchema]}
+	// The filter and the index lie in a row, and the kernel reads ahead in a file that is opened without options.
+	sequential, err := options.FS.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(t.load(sequential, options), sequential.Close())
+	if err != nil {
+		return nil, err
+	}
+	t.file, err = options.FS.Open(name, vfs.RandomReadsOption)
+	if err != nil {
+		return nil, err
 	}
 	return t, nil
 }
@@ -64,9 +64,9 @@ func (borrowed) Close() error { return nil }
 
 // load reads the table's Bloom filter, index and range deletions into memory, with a temporary Pebble reader that
 // leaves the file open. It returns errForm for a table that this package cannot read.
-func (t *table) load(options *pebble.Options) (err error) {
+func (t *table) load(file vfs.File, options *pebble.Options) (err error) {
 	ctx := context.Background()
-	readable, err := sstable.NewSimpleReadable(borrowed{t.file})
+	readable, err := sstable.NewSimpleReadable(borrowed{file})
 	if err != nil {
 		return err
 	}
@@ -84,28 +84,27 @@ func (t *table) load(options *pebble.Options) (err error) {
 		return errForm
 	}
 	t.checksum = reader.BlockReader().ChecksumType()
-	return errors.Join(t.loadFilter(layout), t.loadIndex(layout), t.loadDeletions(ctx, reader))
+	_, extended := reader.UserProperties[extendedProperty]
+	return errors.Join(t.loadFilter(file, layout, extended), t.loadIndex(file, layout), t.loadDeletions(ctx, reader))
 }
 
 // loadFilter reads the table's Bloom filter into memory, if the table has one.
-func (t *table) loadFilter(layout *sstable.Layout) error {
-	at, found := layout.FilterByName("fullfilter." + filters.Name())
+func (t *table) loadFilter(file vfs.File, layout *sstable.Layout, extended bool) error {
+	at, found := layout.FilterByName("fullfilter." + bloomFilters.Name())
 	if !found {
 		return nil
 	}
-	var r blockReader // not from the pool, because the filter keeps its buffer
-	var err error
-	t.filter, err = r.read(t.file, t.checksum, at)
+	data, err := readBlock(file, t.checksum, at)
+	t.filter = newFilter(data, extended)
 	return err
 }
 
 // loadIndex flattens the table's index blocks into one compact in-memory index, with the position and the separator key
 // of each data block. A lookup then finds its block by binary search, without reading the file.
-func (t *table) loadIndex(layout *sstable.Layout) error {
-	var r blockReader
-	t.blocks = make([]dataBlock, 0, len(layout.Data))
+func (t *table) loadIndex(file vfs.File, layout *sstable.Layout) error {
+	var builder indexBuilder
 	for _, at := range layout.Index {
-		data, err := r.read(t.file, t.checksum, at)
+		data, err := readBlock(file, t.checksum, at)
 		if err != nil {
 			return err
 		}
@@ -115,12 +114,13 @@ func (t *table) loadIndex(layout *sstable.Layout) error {
 		}
 		for more := index.First(); more; more = index.Next() {
 			// Index entries and data blocks are in the same order.
-			at := layout.Data[len(t.blocks)]
-			t.separators = append(t.separators, index.Separator()...)
-			t.blocks = append(t.blocks, dataBlock{uint32(at.Offset), uint32(at.Length), uint32(len(t.separators))})
+			at := layout.Data[builder.index.blocks()]
+			if !builder.add(index.Separator(), uint32(at.Offset), uint32(at.Offset+at.Length+block.TrailerLen)) {
+				return errForm
+			}
 		}
 	}
-	t.separators = slices.Clone(t.separators) // without spare capacity
+	t.index = builder.finish()
 	return nil
 }
 
@@ -144,75 +144,61 @@ func (t *table) bytes() int64 {
 	if t == nil {
 		return 0
 	}
-	size := cap(t.filter) + dataBlockBytes*len(t.blocks) + len(t.separators)
+	size := cap(t.filter.data) + t.index.bytes()
 	for _, d := range t.deletions {
 		size += deletionBytes + len(d.start) + len(d.end)
 	}
 	return int64(size)
 }
 
-// get returns the newest state of a key in this table, and reads at most one block. Unknown without an error means that
-// the table has nothing on the key, so older tables must be searched. The value lies in r's buffers.
-func (t *table) get(key []byte, r *blockReader) ([]byte, memtable.State, error) {
-	// A range deletion hides the key in older tables. In this table it hides only records with lower sequence numbers.
-	state, deletedBefore := memtable.Unknown, pebble.SeqNum(0)
-	if d := t.deletionOf(key); d != nil {
-		state, deletedBefore = memtable.Deleted, d.number
-	}
-	at, found := t.blockOf(key)
-	if !found {
-		return nil, state, nil
-	}
-	data, err := r.read(t.file, t.checksum, at)
-	if err != nil {
-		return nil, memtable.Unknown, err
-	}
-	r.decoder.Init(t.schema, data)
-	// The nil argument is the fetcher of values that are stored outside the block. Only older versions of a key have
-	// such values, and the seek finds the newest version.
-	r.records.InitOnce(t.schema, pebble.DefaultComparer, nil)
-	if err := r.records.Init(&r.decoder, sstable.NoTransforms); err != nil {
-		return nil, memtable.Unknown, err
-	}
-	record := r.records.SeekGE(key, 0)
-	if record == nil || !bytes.Equal(record.K.UserKey, key) || record.SeqNum() < deletedBefore {
-		return nil, state, nil
-	}
-	switch record.Kind() {
-	case pebble.InternalKeyKindSet, pebble.InternalKeyKindSetWithDelete:
-		return record.InPlaceValue(), memtable.Present, nil
-	case pebble.InternalKeyKindDelete:
-		return nil, memtable.Deleted, nil
-	default:
-		return nil, memtable.Unknown, errForm
-	}
+// withoutFilter returns a copy that shares the table's file.
+func (t *table) withoutFilter() *table {
+	lean := *t
+	lean.filter = filter{}
+	return &lean
 }
 
 // deletionOf returns the range deletion that covers a key, or nil.
 func (t *table) deletionOf(key []byte) *deletion {
+	d := t.deletionAfter(key)
+	if d == nil || string(key) < string(d.start) {
+		return nil
+	}
+	return d
+}
+
+// deletesIn reports whether a range deletion overlaps a span.
+func (t *table) deletesIn(span engine.Span) bool {
+	d := t.deletionAfter(span.Start)
+	return d != nil && string(d.start) < string(span.End)
+}
+
+// deletionAfter returns the first range deletion that ends after a key, or nil.
+func (t *table) deletionAfter(key []byte) *deletion {
 	i := sort.Search(len(t.deletions), func(i int) bool { return string(key) < string(t.deletions[i].end) })
-	if i == len(t.deletions) || string(key) < string(t.deletions[i].start) {
+	if i == len(t.deletions) {
 		return nil
 	}
 	return &t.deletions[i]
 }
 
 // blockOf returns the block that may have the newest version of a key. It returns false if the table lacks the key.
-func (t *table) blockOf(key []byte) (block.Handle, bool) {
-	if t.filter != nil && !filters.MayContain(pebble.TableFilter, t.filter, key) {
-		return block.Handle{}, false
+func (t *table) blockOf(key []byte) (int, bool) {
+	if !t.filter.mayHaveKey(key) {
+		return 0, false
 	}
-	i := sort.Search(len(t.blocks), func(i int) bool { return string(key) <= string(t.separator(i)) })
-	if i == len(t.blocks) {
-		return block.Handle{}, false
-	}
-	return block.Handle{Offset: uint64(t.blocks[i].offset), Length: uint64(t.blocks[i].length)}, true
+	block := t.index.search(key)
+	return block, block < t.index.blocks()
 }
 
-func (t *table) separator(i int) []byte {
-	start := uint32(0)
-	if i > 0 {
-		start = t.blocks[i-1].separatorEnd
-	}
-	return t.separators[start:t.blocks[i].separatorEnd]
+// blocksOf returns the blocks that may have keys of a span.
+func (t *table) blocksOf(span engine.Span) blockRange {
+	return blockRange{t.index.search(span.Start), min(t.index.search(span.End), t.index.blocks()-1)}
 }
+
+// storedBytes returns the size of some blocks in the file.
+func (t *table) storedBytes(blocks blockRange) int {
+	return int(t.index.offsets[blocks.last+1] - t.index.offsets[blocks.first])
+}
+
+func (t *table) blockID(block int) blockID { return blockID(t.number)<<32 | blockID(block) }

@@ -1,0 +1,32 @@
+package pebble
+
+import (
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/engine/memtable"
+)
+
+// Commits stall when maxSealed memtables wait and the newest is full too, or when level 0 has l0StopWrites layers. A
+// core that stalls serves nobody, so the engine reports how near it is to either limit, and the node slows writers.
+
+// Between these depths of level 0 the pressure rises to its maximum. Below the first, compactions may still be waiting
+// for a bulk load. The second leaves room for the memtables that are not written yet.
+const pressedLayers, blockedLayers = urgentLayers, l0StopWrites - 8
+
+// Pressure returns how near commits are to a stall. It takes no lock.
+func (e *Engine) Pressure() engine.Pressure {
+	w := e.writer
+	pressure := layersPressure(int(w.budget.layers.Load()))
+	if len(w.sealTokens) < maxSealed {
+		return pressure
+	}
+	return max(pressure, memtablePressure(e.memtables.Newest(), w.tableBytes))
+}
+
+func layersPressure(layers int) engine.Pressure {
+	return engine.PressureOf(int64(layers-pressedLayers), blockedLayers-pressedLayers)
+}
+
+// memtablePressure is the pressure while no further memtable can be sealed.
+func memtablePressure(newest memtable.Fill, tableBytes int64) engine.Pressure {
+	return engine.PressureOf(max(newest.Bytes, newest.Committed/maxCommitted), tableBytes)
+}

@@ -1,0 +1,108 @@
+package kv
+
+import (
+	"math"
+
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// The sweeps for expiry, eviction and remembered requests each follow a cursor, so what they will read is known. Their
+// warm-ups run ahead of the cursors. A sweep never waits for one: it reads the disk itself if it has caught up.
+
+const (
+	// expiryLead is how long before a batch of the expiry sweep its warm-up starts, in milliseconds.
+	expiryLead = 300
+	// warmedSteps is how far a warm-up runs ahead of the other sweeps. The next one starts when half of that is used.
+	warmedSteps = 2048
+)
+
+// sweepLead counts the steps that a sweep has taken since its last warm-up.
+type sweepLead struct {
+	steps int
+	begun bool // there was a warm-up
+}
+
+// takeDue reports whether another warm-up should start.
+func (l *sweepLead) takeDue() bool {
+	due := l.steps >= warmedSteps/2 || l.steps > 0 && !l.begun
+	if due {
+		*l = sweepLead{begun: true}
+	}
+	return due
+}
+
+// WarmUpSweeps returns the warm-up for the next batches of the sweeps, or nil if none is due. now is the shard's time.
+// Call it between entries, while reads wait for the disk.
+func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
+	if e.shard.meta.Slots == nil {
+		return nil
+	}
+	sweeps := e.appendEvictionWarmUps(e.expiryWarmUps(now))
+	if e.requests.lead.takeDue() {
+		sweeps = append(sweeps, sweepRequestsAhead)
+	}
+	if len(sweeps) == 0 {
+		return nil
+	}
+	w := e.WarmUp(nil)
+	w.sweeps, w.stamp.Time = sweeps, max(w.stamp.Time, now+expiryLead)
+	return w
+}
+
+// expiryWarmUps returns one function for each place that the next two batches will probably visit.
+func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
+	x, soon := &e.expiries, now+expiryLead
+	due := x.places != nil && !e.shard.meta.Step.Pending && e.expiryDue(soon)
+	if !due || x.warmed {
+		return nil
+	}
+	x.warmed = true
+	for at := x.unseen; at < min(x.unseen+expireSteps/placeSteps, e.shard.meta.Slots.Len()); at++ {
+		span := e.shard.expirySpan(at, 0)
+		sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, 1, span) })
+	}
+	wanted := 2 * x.batchPlaces
+	for i := 0; i < len(x.places) && wanted > 0; i++ {
+		at := (x.nextPlace + i) % len(x.places)
+		p := &x.places[at]
+		if p.due() > soon {
+			continue
+		}
+		wanted--
+		if !p.warmed {
+			from, left := p.first, 2*expireSteps
+			p.warmed = true
+			sweeps = append(sweeps, func(scratch *Evaluator) { scratch.expireIn(at, from, &left) })
+		}
+	}
+	return sweeps
+}
+
+func (e *Evaluator) appendEvictionWarmUps(sweeps []func(*Evaluator)) []func(*Evaluator) {
+	if e.limited == nil {
+		return sweeps
+	}
+	for database := range layout.Databases {
+		if e.limited.cursors[database].lead.takeDue() {
+			left, all := e.evictionSpans(uint8(database))
+			sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, warmedSteps, left, all) })
+		}
+	}
+	return sweeps
+}
+
+func sweepRequestsAhead(scratch *Evaluator) {
+	scratch.pending.state.Remembered = math.MaxInt64 // the engine may already have more than the copied state counts
+	scratch.requests.sweep(warmedSteps)
+}
+
+// scanSteps reads spans, one after the other, for so many steps. The real sweep will meet any error too.
+func scanSteps(r engine.Reader, steps int, spans ...engine.Span) {
+	for i := 0; i < len(spans) && steps > 0; i++ {
+		_ = r.Scan(spans[i], func(_, value []byte) bool {
+			steps -= 1 + len(value)/readBytesPerStep
+			return steps > 0
+		})
+	}
+}

@@ -1,0 +1,80 @@
+package kv_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// watchedReader reports each key that a read finds.
+type watchedReader struct {
+	engine.Reader
+	found func(key []byte)
+}
+
+func (w watchedReader) GetShared(key []byte) ([]byte, error) {
+	value, err := w.Reader.GetShared(key)
+	if err == nil {
+		w.found(key)
+	}
+	return value, err
+}
+
+func (w watchedReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	return w.Reader.Scan(span, func(key, value []byte) bool {
+		w.found(key)
+		return visit(key, value)
+	})
+}
+
+// Each case fills a shard, and then has a new leader sweep it, with a write in each entry.
+func TestSweepsReadWhatWarmUpsHaveLoaded(t *testing.T) {
+	const keys = 6000
+	value := strings.Repeat("v", 300)
+	for name, test := range map[string]struct {
+		create func(key string) []command.Operation
+		limits *placement.DatabaseLimits
+	}{
+		"expiry": {create: func(key string) []command.Operation {
+			return []command.Operation{do("rpush", key, value, value, value, value, value), do("expire", key, "10")}
+		}},
+		"eviction": {
+			create: func(key string) []command.Operation { return []command.Operation{set(key, value)} },
+			limits: limit(mebibyte, placement.AllKeysLRU, 0),
+		},
+	} {
+		c := &cache{newLeader(t), noon}
+		for _, key := range names("key", keys) {
+			c.do(t, test.create(key)...)
+		}
+		loaded, reads, cold := map[string]bool{}, 0, 0
+		loading := watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }}
+		c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
+			reads++
+			isFirstBatch := len(loaded) == 0 // it has no warm-up
+			if !isFirstBatch && !loaded[string(key)] && !strings.HasSuffix(string(key), "hot") {
+				cold++
+			}
+		}}, c.machine)
+		if test.limits != nil {
+			c.evaluator.SetLimits(test.limits)
+			c.measure(t)
+		}
+		for range 1500 {
+			c.now += 200
+			c.do(t, set("hot", "v"))
+			if w := c.evaluator.WarmUpSweeps(c.now); w != nil {
+				for _, part := range w.Parts() {
+					part.Run(loading)
+				}
+			}
+		}
+		if reads < keys || cold > reads/100 {
+			t.Errorf("%s: %d of %d keys that the sweep has read were not loaded", name, cold, reads)
+		}
+	}
+}
