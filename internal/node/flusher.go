@@ -63,6 +63,9 @@ func (f *flusher) run(stop <-chan struct{}) error {
 	}
 }
 
+// StateBytes returns the recent size of the state engine's files.
+func (n *Node) StateBytes() int64 { return n.disk.dataBytes.Load() }
+
 // Routed returns how many batches of clients the node has routed: all writes, but no reads under a lease.
 func (n *Node) Routed() uint64 { return n.machine.Routed() }
 

@@ -174,6 +174,9 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		cfg.reportReady()
 	})
 	go releaseIdleMemory(ctx, n, memory.Small)
+	if !memory.Small { // the program would take most of the page cache
+		go keepProgramCached(ctx, n, memory.GoLimitBytes)
+	}
 	var group sync.WaitGroup
 	if password != "" {
 		resetting, done := context.WithCancel(ctx)

@@ -58,9 +58,8 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 		return nil
 	}
 	x.warmed = true
-	for at := x.unseen; at < min(x.unseen+expireSteps/placeSteps, e.shard.meta.Slots.Len()); at++ {
-		span := e.shard.expirySpan(at, 0)
-		sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, 1, span) })
+	if unseen := x.unseen; unseen < e.shard.meta.Slots.Len() {
+		sweeps = append(sweeps, func(scratch *Evaluator) { scratch.expireUnseen(unseen) })
 	}
 	wanted := 2 * x.batchPlaces
 	for i := 0; i < len(x.places) && wanted > 0; i++ {
@@ -79,6 +78,18 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 	return sweeps
 }
 
+// expireUnseen does what the next batch of a new leader does, which searches the slots from unseen on.
+func (e *Evaluator) expireUnseen(unseen int) {
+	x, searchSteps, left := &e.expiries, expireSteps, 2*expireSteps
+	x.unseen = unseen
+	e.findExpiries(&searchSteps)
+	for at := unseen; at < x.unseen && x.places != nil; at++ {
+		if p := x.places[at]; p.first != 0 {
+			e.expireIn(at, p.first, &left)
+		}
+	}
+}
+
 func (e *Evaluator) appendEvictionWarmUps(sweeps []func(*Evaluator)) []func(*Evaluator) {
 	if e.limited == nil {
 		return sweeps
@@ -86,7 +97,7 @@ func (e *Evaluator) appendEvictionWarmUps(sweeps []func(*Evaluator)) []func(*Eva
 	for database := range layout.Databases {
 		if e.limited.cursors[database].lead.takeDue() {
 			left, all := e.evictionSpans(uint8(database))
-			sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, warmedSteps, left, all) })
+			sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, left, all) })
 		}
 	}
 	return sweeps
@@ -97,8 +108,9 @@ func sweepRequestsAhead(scratch *Evaluator) {
 	scratch.requests.sweep(warmedSteps)
 }
 
-// scanSteps reads spans, one after the other, for so many steps. The real sweep will meet any error too.
-func scanSteps(r engine.Reader, steps int, spans ...engine.Span) {
+// scanSteps reads spans, one after the other, for warmedSteps. The real sweep will meet any error too.
+func scanSteps(r engine.Reader, spans ...engine.Span) {
+	steps := warmedSteps
 	for i := 0; i < len(spans) && steps > 0; i++ {
 		_ = r.Scan(spans[i], func(_, value []byte) bool {
 			steps -= 1 + len(value)/readBytesPerStep
