@@ -8,6 +8,7 @@
 //
 // GetShared asks the cache of values (package valuecache), our memtables, the map of tables (package tablemap) and
 // Pebble, in that order. Other reads ask the memtables and Pebble, and Get also uses the map to rule out absent keys.
+// While reads wait for the disk, the map serves all reads of collections.
 // [Engine.Loading] keeps what it reads of Pebble in package spancache, where [Engine.Cached] and point reads find it.
 //
 // An ingestion writes sorted tables to a staging directory as records arrive, so its size is not limited by memory.
