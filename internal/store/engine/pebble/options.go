@@ -44,11 +44,14 @@ const (
 	// flushed.
 	usualMemTables = 2
 
-	// maxOpenFiles bounds the tables that Pebble has open, and those that the map of tables has. Each may be opened a
-	// second time to bypass the page cache. So that all these take at most a fifth of the files that the process may
-	// open, the bound is at most a twentieth (openFilesShare) of them. Pebble itself needs 64.
-	maxOpenFiles   = 10_000
-	openFilesShare = 20
+	// maxOpenFiles bounds the tables that Pebble and the map of tables have open together. Each may be opened a second
+	// time to bypass the page cache. So that all these take at most a fifth of the files that the process may open, the
+	// bound is at most a tenth (openFilesShare) of them. Pebble itself needs 64.
+	maxOpenFiles   = 20_000
+	openFilesShare = 10
+
+	// scannedFiles is enough for a few of Pebble's scans through a deep level 0.
+	scannedFiles = 500
 
 	// blockBytes is a compromise between the size of the index and the bytes that a read of one key must decompress.
 	blockBytes = 4 << 10
@@ -146,6 +149,7 @@ type counters struct {
 func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Map) *pebble.Options {
 	compactions := max(runtime.GOMAXPROCS(0)/processorsPerCompaction, leastCompactions)
 	events := listener(c, w, tables)
+	openFiles, _ := openTables()
 	p := &pebble.Options{
 		FS:                          &fatalDirs{FS: o.FS, fatal: w.fatal},
 		ErrorIfNotExists:            o.MustExist,
@@ -154,7 +158,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 		FormatMajorVersion:          formatVersion,
 		MemTableSize:                uint64(orDefault(o.MemTableBytes, DefaultMemTableBytes)),
 		MemTableStopWritesThreshold: memTables,
-		MaxOpenFiles:                openTables(),
+		MaxOpenFiles:                openFiles,
 		L0CompactionThreshold:       l0CompactionThreshold,
 		L0StopWritesThreshold:       l0StopWrites,
 		LBaseMaxBytes:               lBaseMaxBytes,
@@ -227,12 +231,18 @@ const spansShare = 16
 
 func (o *Options) tableMap(values *valuecache.Cache) *tablemap.Map {
 	eighth := orDefault(o.CacheBytes, DefaultCacheBytes) / 8
+	_, tables := openTables()
 	return tablemap.New(tablemap.Limits{
-		Tables: openTables(), Bytes: mostTableMapEighths * eighth, ComfortBytes: usualTableMapEighths * eighth,
+		Tables: tables, Bytes: mostTableMapEighths * eighth, ComfortBytes: usualTableMapEighths * eighth,
 	}, values)
 }
 
-func openTables() int { return min(maxOpenFiles, disk.MaxOpenFiles()/openFilesShare) }
+// openTables divides the open tables. The map gets most, since it needs all tables, and Pebble only those in use.
+func openTables() (inPebble, inMap int) {
+	all := min(maxOpenFiles, disk.MaxOpenFiles()/openFilesShare)
+	inPebble = max(all/4, min(all/2, scannedFiles))
+	return inPebble, all - inPebble
+}
 
 // BlockBytes returns how much memory Pebble's block cache takes. A program with cgo allocates it outside Go's heap.
 func BlockBytes(cacheBytes, memTableBytes int64) int64 {
