@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 )
@@ -51,6 +52,14 @@ func (w *idleWatch) step(cpu time.Duration, routed uint64, resident func() int64
 func heldBytes() int64 {
 	return cmp.Or(residentBytes(),
 		runtimeBytes("/memory/classes/total:bytes")-runtimeBytes("/memory/classes/heap/released:bytes"))
+}
+
+// manageMemory starts the goroutines that adapt the process's memory to the node's load. They end with ctx.
+func manageMemory(ctx context.Context, n *node.Node, memory *config.Memory) {
+	go releaseIdleMemory(ctx, n, memory.Small)
+	if !memory.Small { // the program would take most of the page cache
+		go keepProgramCached(ctx, n, memory.GoLimitBytes)
+	}
 }
 
 // releaseIdleMemory returns memory to the system whenever the node has become idle, until ctx ends. A small node also

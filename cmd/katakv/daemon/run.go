@@ -173,10 +173,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		cfg.reportAnswering() // the process that launched a daemon may exit now
 		cfg.reportReady()
 	})
-	go releaseIdleMemory(ctx, n, memory.Small)
-	if !memory.Small { // the program would take most of the page cache
-		go keepProgramCached(ctx, n, memory.GoLimitBytes)
-	}
+	manageMemory(ctx, n, &memory)
 	var group sync.WaitGroup
 	if password != "" {
 		resetting, done := context.WithCancel(ctx)
