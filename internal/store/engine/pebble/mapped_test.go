@@ -60,14 +60,18 @@ func changeCollection(random *rand.Rand, step int, batches ...engine.Batch) {
 
 // Collections are read right while flushes and compactions run, whether the map of tables answers or Pebble.
 func TestCollectionsThroughTheMap(t *testing.T) {
-	for _, seed := range require.Seeds(t, 2) {
+	seeds, steps := 2, 3000
+	if testing.Short() { // the race detector makes Pebble many times slower
+		seeds, steps = 1, 1000
+	}
+	for _, seed := range require.Seeds(t, seeds) {
 		e, err := Open("state", Options{FS: vfs.NewMem(), MemTableBytes: 128 << 10})
 		if err != nil {
 			t.Fatal(err)
 		}
 		model, random := engine.NewMemory(), rand.New(rand.NewPCG(seed, 0))
 		b, modelBatch := e.NewBatch(), model.NewBatch()
-		for step := range 3000 {
+		for step := range steps {
 			changeCollection(random, step, b, modelBatch)
 			err := errors.Join(e.Commit(b), model.Commit(modelBatch))
 			if err != nil {

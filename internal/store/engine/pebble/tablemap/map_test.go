@@ -212,10 +212,14 @@ func (m *mapped) refreshIsDue() bool {
 
 // TestSameAsPebble: the map may be refreshed at any time or never, and answers as Pebble does or not at all.
 func TestSameAsPebble(t *testing.T) {
-	for _, seed := range require.Seeds(t, 8) {
+	seeds, steps := 8, 100
+	if testing.Short() { // the race detector makes Pebble many times slower
+		seeds, steps = 1, 30
+	}
+	for _, seed := range require.Seeds(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newMapped(t, seed, noLimits)
-			for range 100 {
+			for range steps {
 				switch m.random.IntN(10) {
 				case 0, 1, 2:
 					m.write()
