@@ -58,6 +58,7 @@ func bindOptions(flags *flag.FlagSet) *beyond.Options {
 	bind("data", "2GB", "`size` of the keys and values of each data set", setSize(&o.DataBytes))
 	bind("memory", "512MiB", "`size` of each server's memory, including the page cache", setSize(&o.MemoryBytes))
 	bind("settle", "on", "repeat the workloads once compactions have settled: `on` or off", setSwitch(&o.Settle))
+	flags.IntVar(&o.Nodes, "nodes", 1, "size of each KataKV cluster; all nodes share the disk")
 	flags.StringVar(&o.Kvrocks, "kvrocks", "kvrocks", "`path` of the Kvrocks binary")
 	flags.StringVar(&o.Sets, "sets", "", "`regexp` for the data sets: small, large, hashes, timelines, expiring")
 	flags.StringVar(&o.Rows, "rows", "", "`regexp` for the workloads; ^load$ runs only the loads")

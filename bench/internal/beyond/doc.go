@@ -1,6 +1,6 @@
 // Package beyond compares KataKV with Kvrocks on data that exceeds memory. `make bench-beyond` runs it.
 //
-// A trial starts one server in a memory control group, loads one data set, and runs the set's workloads in up to two
+// A trial starts one server or cluster, each process in a memory control group. It loads one data set, and runs the set's workloads in up to two
 // phases. The phase "loaded" begins shortly after the load. In the phase "settled", each workload first waits until
 // the server's compactions have ended. Each round repeats all trials, in another order of the servers.
 //
@@ -25,6 +25,10 @@
 //	peak RSS     the largest resident set during the row; the page cache fills the rest of the limit
 //	stalls       the increase of katakv_state_write_stalls_total
 //	core reads   the increase of katakv_state_core_disk_reads_total
+//	elections    the increase of katakv_replica_elections_total
+//
+// With [Options.Nodes] above one, disk and peak RSS are those of the largest node, write amp. is the mean, and the
+// last three columns are sums.
 //
 // The row "total" covers a whole trial, and is taken after its last compactions. It has the settled disk use, and a
 // write amplification that includes deferred work.

@@ -22,6 +22,8 @@ type Options struct {
 	// Servers are paths of katakv binaries, and the Kvrocks configurations "kvrocks", "kvrocks-workers" and
 	// "kvrocks-blob". Each ":NAME=VALUE" after one adds an environment variable or a Kvrocks directive.
 	Servers []string
+	// Nodes is the size of each KataKV cluster. Clients use its first node.
+	Nodes int
 	// Kvrocks is the path of its binary.
 	Kvrocks string
 
@@ -40,7 +42,7 @@ type Options struct {
 
 	// DataBytes is the size of the keys and values of each data set.
 	DataBytes int64
-	// MemoryBytes limits each server, including its page cache.
+	// MemoryBytes limits each node, including its page cache.
 	MemoryBytes int64
 
 	// Pause is the time between the load and the first workload.
@@ -58,8 +60,8 @@ type Options struct {
 // check rejects invalid options, and machines that cannot run them.
 func (o *Options) check() error {
 	switch {
-	case o.DataBytes < 1 || o.Duration <= 0 || o.Rounds < 1:
-		return errors.New("the data size, the duration and the number of rounds must be positive")
+	case o.DataBytes < 1 || o.Duration <= 0 || o.Rounds < 1 || o.Nodes < 1:
+		return errors.New("the data size, the duration, and the numbers of rounds and nodes must be positive")
 	case o.MemoryBytes < minMemoryBytes:
 		return fmt.Errorf("the memory must be at least %d MiB", minMemoryBytes>>20)
 	case o.TTL < time.Second:

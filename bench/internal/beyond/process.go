@@ -37,8 +37,8 @@ type process struct {
 	exited chan struct{}
 }
 
-// startProcess starts a server with its data in dir, and waits until it accepts writes.
-func startProcess(ctx context.Context, spec serverSpec, dir, logName string, memoryBytes int64) (*process, error) {
+// startProcess starts a server with its data in dir. variables are added to the environment of a KataKV node.
+func startProcess(spec serverSpec, variables []string, dir, logName string, memoryBytes int64) (*process, error) {
 	ports, err := freeport.Reserve(2)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func startProcess(ctx context.Context, spec serverSpec, dir, logName string, mem
 		return nil, err
 	}
 	p.cmd = p.group.Command(spec.program, spec.arguments(dir, ports[0], memoryBytes)...)
-	p.cmd.Env = spec.environment(os.Environ(), p.httpAddr)
+	p.cmd.Env = spec.environment(os.Environ(), append(variables, "KATAKV_HTTP_LISTEN="+p.httpAddr))
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	release, err := system.StartChild(p.cmd)
 	if err != nil {
@@ -72,9 +72,6 @@ func startProcess(ctx context.Context, spec serverSpec, dir, logName string, mem
 		defer release()
 		_ = p.cmd.Wait() // explain reports the exit status
 	}()
-	if err := p.awaitWrites(ctx); err != nil {
-		return nil, errors.Join(p.explain(ctx, err), p.stop())
-	}
 	return p, nil
 }
 

@@ -13,8 +13,13 @@ import (
 func TestAllWorkloadsSucceed(t *testing.T) {
 	require.Root(t)
 	require.Available(t, memgroup.Available())
+	t.Run("one node", func(t *testing.T) { checkTrials(t, 1, "") })
+	t.Run("three nodes", func(t *testing.T) { checkTrials(t, 3, "hashes") })
+}
+
+func checkTrials(t *testing.T, nodes int, setNames string) {
 	options := Options{
-		Servers: []string{require.Binary(t)}, Disks: []string{fastDisk}, Dir: t.TempDir(),
+		Servers: []string{require.Binary(t)}, Nodes: nodes, Disks: []string{fastDisk}, Dir: t.TempDir(), Sets: setNames,
 		DataBytes: 500_000, MemoryBytes: 512 << 20, Duration: 50 * time.Millisecond, TTL: time.Minute, Rounds: 1,
 	}
 	servers, err := options.servers()
@@ -45,7 +50,7 @@ func checkTrial(t *testing.T, trial *trial) {
 	}
 	trial.emit = func(s sample) {
 		got = append(got, s.workload)
-		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 && s.values[stallsColumn] >= 0
+		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 && s.values[electionsColumn] >= 0
 		if !measured || s.values[throughputColumn] == 0 || s.values[errorsColumn] != 0 {
 			t.Errorf("want throughput, resource use and no errors: %v", s)
 		}

@@ -19,6 +19,7 @@ const (
 	peakColumn
 	stallsColumn
 	coreReadsColumn
+	electionsColumn
 	columnCount
 )
 
@@ -40,6 +41,7 @@ var columns = [columnCount]column{
 	peakColumn:          {"peak RSS MiB", 1 << 20, 0},
 	stallsColumn:        {"stalls", 1, 0},
 	coreReadsColumn:     {"core reads", 1, 0},
+	electionsColumn:     {"elections", 1, 0},
 }
 
 // row identifies the samples that are compared with each other.

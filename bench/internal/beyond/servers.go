@@ -42,7 +42,7 @@ func parseServer(text, kvrocksProgram string) (serverSpec, error) {
 	return spec, nil
 }
 
-// arguments returns the command line. Neither server syncs each write. KataKV sizes its caches by the limit of its
+// arguments returns the command line. Neither server syncs each write, but a cluster does. KataKV sizes its caches by the limit of its
 // control group, and Kvrocks gets fixed shares of that limit.
 func (s serverSpec) arguments(dir string, port int, memoryBytes int64) []string {
 	args := []string{"--bind", loopback, "--port", strconv.Itoa(port), "--dir", dir}
@@ -66,11 +66,12 @@ func (s serverSpec) arguments(dir string, port int, memoryBytes int64) []string 
 	return args
 }
 
-// environment returns the server's variables. It inherits no KataKV setting, so that its name describes it fully.
-func (s serverSpec) environment(inherited []string, httpAddr string) []string {
+// environment returns the server's variables, with a node's own. It inherits no KataKV setting, so that its name
+// describes it fully.
+func (s serverSpec) environment(inherited, own []string) []string {
 	env := slices.DeleteFunc(inherited, func(variable string) bool { return strings.HasPrefix(variable, "KATAKV_") })
 	if s.kvrocks {
 		return env
 	}
-	return slices.Concat(env, []string{"KATAKV_SYNC=everysec", "KATAKV_HTTP_LISTEN=" + httpAddr}, s.settings)
+	return slices.Concat(env, own, s.settings)
 }

@@ -35,7 +35,7 @@ type trial struct {
 	emit    func(sample)
 
 	slow    *slowdisk.Disk // nil on the fast disk
-	process *process
+	nodes   cluster
 	clients clients
 
 	// These cover all workloads so far.
@@ -54,22 +54,22 @@ func (t *trial) run(ctx context.Context) (err error) {
 		return err
 	}
 	if t.disks[0] != fastDisk {
-		t.slow, err = slowdisk.Create(filepath.Join(dir, "disk"), diskFactor*t.options.DataBytes+diskExtraBytes)
+		diskBytes := int64(t.options.Nodes) * (diskFactor*t.options.DataBytes + diskExtraBytes)
+		t.slow, err = slowdisk.Create(filepath.Join(dir, "disk"), diskBytes)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, t.slow.Close()) }()
 		volume = t.slow.Dir()
 	}
-	dataDir, logName := filepath.Join(volume, "data"), filepath.Join(dir, "log")
-	t.process, err = startProcess(ctx, t.server, dataDir, logName, t.options.MemoryBytes)
+	t.nodes, err = startCluster(ctx, t.server, t.options, volume, dir)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.process.stop()) }()
+	defer func() { err = errors.Join(err, t.nodes.stop()) }()
 	space := &keySpace{keys: t.set.keys(t.options.DataBytes), ttlSeconds: int64(t.options.TTL / time.Second)}
-	t.clients = clients{addr: t.process.addr, space: space, seed: uint64(t.round) << 32}
-	return t.process.explain(ctx, t.runPhases(ctx))
+	t.clients = clients{addr: t.nodes[0].addr, space: space, seed: uint64(t.round) << 32}
+	return t.nodes[0].explain(ctx, t.runPhases(ctx))
 }
 
 func (t *trial) runPhases(ctx context.Context) error {
@@ -113,7 +113,7 @@ func (t *trial) load(ctx context.Context) error {
 	if len(t.set.workloads) == 0 {
 		return nil
 	}
-	return t.process.wait(ctx, t.options.Pause)
+	return t.nodes[0].wait(ctx, t.options.Pause)
 }
 
 // runWorkload measures a workload on each disk of the trial.
@@ -163,12 +163,12 @@ func (t *trial) settle(ctx context.Context) error {
 	if err := t.switchTo(undelayedDisk); err != nil {
 		return err
 	}
-	return t.process.settle(ctx)
+	return t.nodes.each(func(p *process) error { return p.settle(ctx) })
 }
 
 // measure runs a workload and emits its row.
 func (t *trial) measure(ctx context.Context, disk, phase string, w workload, allowed quota) error {
-	before, countersErr := t.process.counters(ctx)
+	before, countersErr := t.nodes.counters(ctx)
 	_, peakErr := t.takePeakBytes()
 	if err := errors.Join(countersErr, peakErr); err != nil {
 		return err
@@ -212,14 +212,15 @@ func (t *trial) measureTotal(ctx context.Context) error {
 
 // sampleSince returns a sample with the server's use of resources.
 func (t *trial) sampleSince(ctx context.Context, before counters, argumentBytes int64) (sample, error) {
-	after, countersErr := t.process.counters(ctx)
+	after, countersErr := t.nodes.counters(ctx)
 	peakBytes, peakErr := t.takePeakBytes()
-	diskBytes, diskErr := t.process.diskBytes()
+	diskBytes, diskErr := t.nodes.largest((*process).diskBytes)
 	s := newSample(t.server.name, t.round)
 	s.values[diskColumn] = diskBytes
 	s.values[peakColumn] = peakBytes
 	s.values[stallsColumn] = after.stalls - before.stalls
 	s.values[coreReadsColumn] = after.coreReads - before.coreReads
+	s.values[electionsColumn] = after.elections - before.elections
 	if argumentBytes > 0 {
 		s.values[amplificationColumn] = (after.writtenBytes - before.writtenBytes) / float64(argumentBytes)
 	}
@@ -227,7 +228,7 @@ func (t *trial) sampleSince(ctx context.Context, before counters, argumentBytes 
 }
 
 func (t *trial) takePeakBytes() (float64, error) {
-	peakBytes, err := t.process.takePeakBytes()
+	peakBytes, err := t.nodes.largest((*process).takePeakBytes)
 	t.peakBytes = math.Max(t.peakBytes, peakBytes)
 	return peakBytes, err
 }

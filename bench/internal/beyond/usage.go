@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ import (
 const (
 	stallsMetric    = "katakv_state_write_stalls_total"
 	coreReadsMetric = "katakv_state_core_disk_reads_total"
+	electionsMetric = "katakv_replica_elections_total"
 	metricsTimeout  = 10 * time.Second
 
 	// statBlockBytes is the unit of st_blocks in stat(2).
@@ -36,12 +38,28 @@ const (
 )
 
 // counters are the cumulative counters of a server. A metric that it lacks is NaN.
-type counters struct{ writtenBytes, stalls, coreReads float64 }
+type counters struct{ writtenBytes, stalls, coreReads, elections float64 }
 
 func (p *process) counters(ctx context.Context) (counters, error) {
 	written, err := p.procNumber("io", "write_bytes:")
 	metrics := p.metrics(ctx)
-	return counters{written, numberAfter(metrics, stallsMetric+" "), numberAfter(metrics, coreReadsMetric+" ")}, err
+	return counters{
+		writtenBytes: written, stalls: sumOfSeries(metrics, stallsMetric),
+		coreReads: sumOfSeries(metrics, coreReadsMetric), elections: sumOfSeries(metrics, electionsMetric),
+	}, err
+}
+
+// sumOfSeries returns the sum of a metric's series, or NaN if it has none.
+func sumOfSeries(metrics, name string) float64 {
+	series := regexp.MustCompile(`(?m)^` + name + `(?:\{.*\})? (.+)$`).FindAllStringSubmatch(metrics, -1)
+	if len(series) == 0 {
+		return math.NaN()
+	}
+	sum := 0.0
+	for _, match := range series {
+		sum += numberAfter(match[1], "")
+	}
+	return sum
 }
 
 // metrics returns KataKV's Prometheus metrics, or nothing if they are unavailable.

@@ -130,6 +130,10 @@ func sendReplicas(send func(Metric), rows []core.Status) {
 		shard := []string{"shard", strconv.FormatUint(uint64(r.Shard), 10)}
 		send(gauge("katakv_replica_applied_index", "Applied index of the node's replica.", r.Applied, shard...))
 		send(gauge("katakv_replica_term", "Raft term of the node's replica.", r.Term, shard...))
+		elections := gauge("katakv_replica_elections_total",
+			"Elections that the node's replica has started because the shard had no leader.", r.Elections, shard...)
+		elections.Counter = true
+		send(elections)
 	}
 	send(gauge("katakv_replicas", "Replicas on this node.", len(rows)))
 	send(gauge("katakv_shards_led", "Shards that this node leads.", leads))

@@ -178,6 +178,7 @@ func (r *Replica) Finish(out *Output) {
 		// then. That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the
 		// same term again by the same votes, with another log. So requests for votes wait for the disk.
 		if m.GetType() == raftpb.MsgVote {
+			r.Election.countRequest(m)
 			r.await([]*raftpb.Message{m}, out)
 			continue
 		}

@@ -20,6 +20,9 @@ type Election struct {
 	// revoking is the term in which this replica led until it stepped down. It is zero again once there is another
 	// leader.
 	revoking katakv.Term
+	// started counts the terms in which this replica has asked for votes, apart from transfers. The last is startedIn.
+	started   uint64
+	startedIn katakv.Term
 }
 
 // followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's lease grant to that
@@ -267,6 +270,15 @@ func (e *Election) Campaign() {
 			e.request(raftpb.MsgPreVote, uint64(id), s.GetTerm()+1)
 		}
 	}
+}
+
+// countRequest counts the election to which a request for a vote belongs.
+func (e *Election) countRequest(m *raftpb.Message) {
+	term := katakv.Term(m.GetTerm())
+	if term > e.startedIn && string(m.GetContext()) != campaignTransfer {
+		e.started++
+	}
+	e.startedIn = max(e.startedIn, term)
 }
 
 // IsCandidate reports whether this replica is a candidate whose votes may still arrive. A majority has already said, in

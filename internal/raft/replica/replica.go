@@ -232,6 +232,8 @@ type Status struct {
 	Pending      int  // entries proposed here whose fate is not known yet
 	Installing   bool // the engine installs a snapshot: state and log are between two positions
 	Quiesced     bool // leads, and has stopped Raft's timers because the shard is idle
+	// Elections counts those that the replica has started since it was loaded, without transfers of leadership.
+	Elections uint64
 	// Age is an upper bound of the state's age, as far as the replica knows by itself; see [katakv.Served].
 	Age time.Duration
 }
@@ -243,7 +245,7 @@ func (r *Replica) Status() Status {
 		Vote:   katakv.ReplicaID(s.GetVote()),
 		Commit: katakv.Index(s.GetCommit()), Last: katakv.Index(r.raft.window.last()),
 		WindowBytes: r.raft.window.bytes, Pending: len(r.writes.proposals.numbered), Installing: r.Snapshots.installing,
-		Quiesced: r.Quiesced(), Age: r.reads.pending.fresh.age(r.cfg.now().Monotonic),
+		Quiesced: r.Quiesced(), Elections: r.Election.started, Age: r.reads.pending.fresh.age(r.cfg.now().Monotonic),
 	}
 }
 
