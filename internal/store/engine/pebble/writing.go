@@ -95,12 +95,18 @@ func (w *tableWriter) admitsCompaction(running int) bool {
 }
 
 // countLayers records the depth of level 0. It takes Pebble's lock.
-func (w *tableWriter) countLayers() {
+func (w *tableWriter) countLayers() { w.measureLayers() }
+
+// measureLayers is countLayers, and returns Pebble's metrics. They are empty while Pebble is not open.
+func (w *tableWriter) measureLayers() *pebble.Metrics {
 	w.counting.Lock()
 	defer w.counting.Unlock()
-	if w.db != nil {
-		w.budget.layers.Store(w.db.Metrics().Levels[0].Sublevels)
+	if w.db == nil {
+		return new(pebble.Metrics)
 	}
+	m := w.db.Metrics()
+	w.budget.layers.Store(m.Levels[0].Sublevels)
+	return m
 }
 
 // follow makes countLayers ask a database, or with nil none.
@@ -181,7 +187,8 @@ func (e *Engine) seal(minBytes int64) error {
 // One is whether level 0 may grow further, so that a bulk load may postpone compactions. The other is whether flushes
 // have a backlog, in which case a busy engine stops throttling them so that commits do not stall.
 func (e *Engine) updatePacing() {
-	w, m := e.writer, e.db.Metrics()
+	w := e.writer
+	m := w.measureLayers()
 	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
 	s := sizes{
 		layers: int(m.Levels[0].Sublevels), level0Bytes: m.Levels[0].TablesSize + int64(m.MemTable.Size),
@@ -191,7 +198,6 @@ func (e *Engine) updatePacing() {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
 	w.bulk.updateMayGrow(s)
-	w.countLayers()
 	w.pace.backlog.Store(len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables)
 }
 

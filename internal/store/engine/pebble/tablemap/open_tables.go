@@ -54,16 +54,17 @@ func (o *openTables) arrange(flushed pebble.SeqNum, mayOpen int) (arrangement, e
 	}
 	slices.Reverse(levels[0]) // Pebble lists the oldest first
 	all := slices.Concat(levels...)
-	lastLevel := all[len(all)-len(levels[len(levels)-1]):]
+	upperTables := len(all) - len(levels[len(levels)-1])
+	unfiltered := upperTables // the tables of the last level before this one have been offered to dropFilters
 	next := arrangement{layers: &layers{flushed: flushed}, open: map[pebble.TableNum]*table{}, allOpen: true}
 	for i := range all {
 		o.include(&next, &all[i], mayOpen)
-		inLastLevel := len(all)-i <= len(lastLevel)
-		if inLastLevel && next.bytes >= o.limits.Bytes {
-			next.dropFilters(lastLevel, o.limits.ComfortBytes)
+		if i >= upperTables && next.bytes >= o.limits.Bytes {
+			next.dropFilters(all[unfiltered:i+1], o.limits.ComfortBytes)
+			unfiltered = i + 1
 		}
 	}
-	next.dropFilters(lastLevel, o.limits.ComfortBytes)
+	next.dropFilters(all[upperTables:], o.limits.ComfortBytes)
 	for i := range all {
 		next.layers.add(placeOf(&all[i], next.open[all[i].FileNum]))
 	}
