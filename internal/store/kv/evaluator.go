@@ -73,6 +73,9 @@ type Evaluator struct {
 	// Cached, unless nil, is what clients' commands read instead of the engine. At a miss Execute stops: see
 	// [Evaluator.BlockedByDisk].
 	Cached engine.Reader
+	// CachedVictims, unless nil, tells whether the eviction of a key would wait for the disk. The caller must then run
+	// [Evaluator.WarmUpSweeps].
+	CachedVictims engine.Reader
 	// Seed is that of the request's last warm-up, or zero.
 	Seed Seed
 	// MaxValueBytes is the cluster's limit on the size of values.
@@ -425,6 +428,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	var subkeys [][]byte
 	size := 0
 	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
+	e.dropTemporary(s, r)
 	switch {
 	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return

@@ -74,7 +74,7 @@ func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Re
 		t.meter.addToReply(overheadBytes(&reply))
 	}
 	if t.eval != nil {
-		t.mustFit(errLargeTransaction)
+		t.mustFitSoFar()
 	}
 	return reply, t.refusal == nil
 }

@@ -108,7 +108,7 @@ func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katak
 	s.e.pending.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
 	t.allowRollback()
 	do()
-	t.endSavepoint()
+	t.endSavepoint(errLargeTransaction)
 	if t.op = nil; t.refusal != nil {
 		s.Demands = demands
 	}

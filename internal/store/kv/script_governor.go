@@ -125,7 +125,7 @@ func (g *scriptGovernor) endCommand() {
 		return
 	}
 	now, before := &g.tx.eval.pending, &g.tx.eval.before
-	changed := now.bytes - before.bytes + (len(now.list)-len(before.list))*writeOverheadBytes
+	changed := now.memorySince(before)
 	if g.memory.ChangeBytes > 0 && changed > g.memory.ChangeBytes ||
 		(len(now.events)-len(before.events)+len(now.changed))*eventBytes > g.memory.HeldBytes {
 		g.tx.refuse(errScriptChanges)

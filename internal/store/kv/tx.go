@@ -154,7 +154,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 		t.refuse(errLargeReply)
 	}
 	if t.eval != nil && t.eval.undoable {
-		t.endSavepoint()
+		t.endSavepoint(tooLargeError(op))
 	}
 	t.meter.used += t.meter.own
 	if t.refusal != nil {
@@ -176,9 +176,10 @@ func (t *tx) allowRollback() {
 }
 
 // endSavepoint ends the current command's savepoint: its writes are kept, or rolled back if it was refused.
-func (t *tx) endSavepoint() {
+// tooLarge is its refusal if they exceed an entry.
+func (t *tx) endSavepoint(tooLarge *katakv.Error) {
 	e := t.eval
-	t.mustFit(errLargeChange)
+	t.mustFit(tooLarge)
 	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
 	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {

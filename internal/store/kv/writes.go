@@ -126,13 +126,24 @@ func (w *writes) clearRanges(spans []engine.Span) {
 			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
 		}
 	}
-	w.subkeys.clear()
-	w.others.clear()
+	w.positionsChanged()
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
-	w.bytes, w.unapplied, w.afterRanges = 0, nil, min(w.afterRanges, len(w.list))
+	w.bytes = 0
 	for i := range w.list {
 		w.bytes += w.list[i].Size()
 	}
+}
+
+// positionsChanged resets the indexes of the list after writes were removed from it.
+func (w *writes) positionsChanged() {
+	w.subkeys.clear()
+	w.others.clear()
+	w.unapplied, w.afterRanges = nil, min(w.afterRanges, len(w.list))
+}
+
+// memorySince returns the memory of the writes since a savepoint.
+func (w *writes) memorySince(before *savepoint) int {
+	return w.bytes - before.bytes + (len(w.list)-len(before.list))*writeOverheadBytes
 }
 
 // within reports whether any of the spans contains the key.
