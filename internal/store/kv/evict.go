@@ -64,7 +64,7 @@ func (e *Evaluator) DeletionDue(now int64) bool { return e.ExpiryDue(now) || e.e
 // evictionDue reports whether the shard must evict keys, because a database exceeds its own size limit or all databases
 // together exceed the shared one.
 func (e *Evaluator) evictionDue(now int64) bool {
-	if e.limited == nil {
+	if e.limited == nil || now < e.limited.victims.retryAt {
 		return false
 	}
 	for database := range layout.Databases {
@@ -133,6 +133,10 @@ func (e *Evaluator) evict() {
 	if e.countGrowth(); l.recount { // the entry frees more than was counted
 		return
 	}
+	e.evictWaiting()
+	if len(l.victims.queue) >= maxWaitingVictims {
+		return
+	}
 	// The budget grows with the entry's own writes, so that eviction keeps up with the writers.
 	steps := evictionSteps + evictionStepsPerWrite*len(d.list) + d.bytes/evictionBytesPerStep
 	steps = min(steps, maxEvictionSteps)
@@ -184,8 +188,7 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 		if e.limited.size(int(database)) <= goal || e.pending.bytes >= maxSweptBytes {
 			return
 		}
-		e.evictKey(c.database, c.key)
-		e.countGrowth()
+		e.evictOrQueue(victim{candidate: c, limited: int(database), goal: goal, chosenAt: e.pending.state.Time})
 	}
 }
 
@@ -201,6 +204,10 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	f := t.lookupEvenDamaged(key)
 	if !f.stored && f.damage == nil {
 		return // an entry that is not applied yet deletes it
+	}
+	persisted := f.stored && f.record.ExpireAt == 0
+	if persisted && e.limited.limits[database].Eviction.OnlyExpiring() {
+		return // it has lost its TTL since it was sampled
 	}
 	if f.present || f.damage != nil {
 		t.Event(keyevent.Evicted, "evicted", key)

@@ -43,6 +43,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.limited = l
 	}
 	l.limits, l.cursors, l.shedTo = limits, [layout.Databases]evictionCursor{}, [layout.Databases]int64{}
+	l.victims = waitingVictims{}
 	if e.shard.accessStats == nil {
 		e.shard.accessStats = &AccessStats{Table: lrustats.New(0, e.shard.meta.Time)}
 	}
@@ -111,6 +112,7 @@ type limited struct {
 	// untracked is the last proposed entry whose growth is not known. The first count must come after it.
 	untracked katakv.Index
 	cursors   [layout.Databases]evictionCursor
+	victims   waitingVictims
 	// shedTo is the size to which a database is being evicted for disk space; zero: it is not.
 	shedTo [layout.Databases]int64
 }

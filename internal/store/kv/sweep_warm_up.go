@@ -100,7 +100,7 @@ func (e *Evaluator) appendEvictionWarmUps(sweeps []func(*Evaluator)) []func(*Eva
 			sweeps = append(sweeps, func(scratch *Evaluator) { scanSteps(scratch.tx.view.reader, left, all) })
 		}
 	}
-	return sweeps
+	return e.limited.victims.appendWarmUps(sweeps)
 }
 
 func sweepRequestsAhead(scratch *Evaluator) {

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // watchedReader reports each key that a read finds.
@@ -76,5 +77,66 @@ func TestSweepsReadWhatWarmUpsHaveLoaded(t *testing.T) {
 		if reads < keys || cold > reads/100 {
 			t.Errorf("%s: %d of %d keys that the sweep has read were not loaded", name, cold, reads)
 		}
+	}
+}
+
+// loadedReader fails for records that were not loaded.
+type loadedReader struct {
+	engine.Reader
+	loaded map[string]bool
+}
+
+func (r loadedReader) GetShared(key []byte) ([]byte, error) {
+	value, err := r.Reader.GetShared(key)
+	if err == nil && !r.loaded[string(key)] {
+		return nil, engine.ErrNotCached
+	}
+	return value, err
+}
+
+// A cache with a volatile policy is full of cold lists, and gets new keys. The first victim loses its TTL while it waits.
+func TestColdVictimsWaitForWarmUps(t *testing.T) {
+	const lists, writes = 3000, 1500
+	c, value := &cache{newLeader(t), noon}, strings.Repeat("v", 300)
+	for _, key := range names("list", lists) {
+		c.do(t, do("rpush", key, value, value, value, value, value), do("expire", key, "100000"))
+	}
+	loaded, reads, cold := map[string]bool{}, 0, 0
+	c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
+		if layout.PrefixOf(key) == layout.PrefixExpiry {
+			return
+		}
+		reads++
+		if !loaded[string(key)] {
+			cold++
+		}
+	}}, c.machine)
+	c.evaluator.Cached, c.evaluator.CachedVictims = c.engine, loadedReader{c.engine, loaded}
+	c.evaluator.SetLimits(limit(6*mebibyte, placement.VolatileLRU, 0))
+	c.measure(t)
+	persisted := ""
+	loading := watchedReader{c.engine, func(key []byte) {
+		loaded[string(key)] = true
+		if persisted == "" && layout.IsRecordKey(key) {
+			persisted = string(layout.ClientKey(key))
+			c.evaluator.CachedVictims = loadedReader{c.engine, nil} // the warm-up has not finished
+			c.do(t, do("persist", persisted))
+			c.evaluator.CachedVictims = loadedReader{c.engine, loaded}
+		}
+	}}
+	for _, key := range names("new", writes) {
+		c.now += 10
+		c.do(t, set(key, strings.Repeat(value, 6)))
+		if w := c.evaluator.WarmUpSweeps(c.now); w != nil {
+			for _, part := range w.Parts() {
+				part.Run(loading)
+			}
+		}
+	}
+	if reads < writes || cold > reads/100 {
+		t.Errorf("%d of %d keys that eviction has read were not loaded", cold, reads)
+	}
+	if got := c.do(t, do("llen", persisted)); got != "5; " {
+		t.Errorf("%s has lost its TTL, and has %s elements, want 5", persisted, got)
 	}
 }
