@@ -9,8 +9,12 @@ type Registers [numRegisters]byte
 // false if s is corrupt, that is, if its sparse runs do not cover exactly all registers.
 func (r *Registers) Merge(s Sketch) bool {
 	if s.Dense() {
-		for i := range r {
-			r[i] = max(r[i], s.register(i))
+		for i := 0; i < numRegisters; i += groupRegisters {
+			group, into := s.group(i), r[i:i+groupRegisters]
+			for j := range into {
+				into[j] = max(into[j], byte(group)&registerMask)
+				group >>= registerBits
+			}
 		}
 		return true
 	}
@@ -30,14 +34,57 @@ func (r *Registers) Merge(s Sketch) bool {
 	return i == numRegisters
 }
 
-// Estimate estimates the number of different elements. Source: Otmar Ertl, "New cardinality estimation
-// algorithms for HyperLogLog sketches", arXiv:1702.01284, algorithm 6. Each product is rounded separately, so that all
-// CPUs get the same result: the float64 conversions prevent fused multiply-add instructions.
+// Estimate estimates the number of different elements.
 func (r *Registers) Estimate() int64 {
-	var counts [1 << registerBits]int
+	var counts histogram
 	for _, value := range r {
 		counts[value]++
 	}
+	return counts.estimate()
+}
+
+// histogram has the number of registers with each value.
+type histogram [1 << registerBits]int
+
+// denseHistogram counts the registers of a dense sketch.
+func denseHistogram(s Sketch) (counts histogram) {
+	// Most registers have one of a few values. With a single table, each increment would wait for the previous one.
+	var parts [4][1 << registerBits]uint16
+	for i := 0; i < numRegisters; i += groupRegisters {
+		group := s.group(i)
+		parts[0][group&registerMask]++
+		parts[1][group>>(1*registerBits)&registerMask]++
+		parts[2][group>>(2*registerBits)&registerMask]++
+		parts[3][group>>(3*registerBits)&registerMask]++
+		parts[0][group>>(4*registerBits)&registerMask]++
+		parts[1][group>>(5*registerBits)&registerMask]++
+		parts[2][group>>(6*registerBits)&registerMask]++
+		parts[3][group>>(7*registerBits)&registerMask]++
+	}
+	for value := range counts {
+		for i := range parts {
+			counts[value] += int(parts[i][value])
+		}
+	}
+	return counts
+}
+
+// sparseHistogram counts the registers of a sparse sketch. ok is false if its runs do not cover exactly all registers.
+func sparseHistogram(s Sketch) (counts histogram, ok bool) {
+	covered := 0
+	for at := headerBytes; at < len(s); {
+		run := s.run(at)
+		counts[run.value] += run.length
+		covered += run.length
+		at += run.bytes
+	}
+	return counts, covered == numRegisters
+}
+
+// estimate estimates the number of different elements. Source: Otmar Ertl, "New cardinality estimation
+// algorithms for HyperLogLog sketches", arXiv:1702.01284, algorithm 6. Each product is rounded separately, so that all
+// CPUs get the same result: the float64 conversions prevent fused multiply-add instructions.
+func (counts *histogram) estimate() int64 {
 	const m = float64(numRegisters)
 	z := float64(m * tau((m-float64(counts[maxZeros+1]))/m))
 	for k := maxZeros; k >= 1; k-- {

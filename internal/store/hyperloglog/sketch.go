@@ -24,6 +24,8 @@ const (
 	numRegisters    = 1 << 14
 	maxZeros        = 64 - 14
 	registerBits    = 6
+	registerMask    = 1<<registerBits - 1
+	groupRegisters  = 8 // fill six bytes
 	denseBytes      = headerBytes + numRegisters*registerBits/8
 	encodingDense   = 0
 	encodingSparse  = 1
@@ -58,9 +60,19 @@ func (s Sketch) Dense() bool { return s[encodingAt] == encodingDense }
 // Outdate marks the estimate in the header as outdated.
 func (s Sketch) Outdate() { s[headerBytes-1] |= outdated }
 
-// Estimate returns the estimate in the header, and false if it is outdated. [Registers.Estimate] computes a new one.
-func (s Sketch) Estimate() (int64, bool) {
-	return int64(binary.LittleEndian.Uint64(s[estimateAt:])), s[headerBytes-1]&outdated == 0
+// Estimate estimates the number of different elements. It uses the estimate in the header unless that is outdated.
+func (s Sketch) Estimate() (n int64, ok bool) {
+	if s[headerBytes-1]&outdated == 0 {
+		return int64(binary.LittleEndian.Uint64(s[estimateAt:])), true
+	}
+	if s.Dense() {
+		return new(denseHistogram(s)).estimate(), true
+	}
+	counts, ok := sparseHistogram(s)
+	if !ok {
+		return 0, false
+	}
+	return counts.estimate(), true
 }
 
 // Add adds an element. changed reports whether that has changed a register. The result may be another slice than s.
@@ -111,6 +123,13 @@ func (s Sketch) register(i int) byte {
 		pair |= uint16(s[at+1]) << 8
 	}
 	return byte(pair >> shift & (1<<registerBits - 1))
+}
+
+// group returns groupRegisters registers of the dense encoding, lowest bits first. i is a multiple of that number.
+func (s Sketch) group(i int) uint64 {
+	// Eight bytes are read at once. They end with the group, since the header precedes the first one.
+	end := headerBytes + (i+groupRegisters)*registerBits/8
+	return binary.LittleEndian.Uint64(s[end-8:]) >> (64 - groupRegisters*registerBits)
 }
 
 // setRegister sets register i of the dense encoding. Registers have six bits, so one may span two bytes.

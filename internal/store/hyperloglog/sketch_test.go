@@ -34,6 +34,10 @@ func TestEstimates(t *testing.T) {
 		if got := whole.Estimate(); math.Abs(float64(got)/float64(n)-1) > 0.03 {
 			t.Errorf("%d elements: got the estimate %d", n, got)
 		}
+		sketches[0].Outdate()
+		if got, ok := sketches[0].Estimate(); !ok || got != whole.Estimate() {
+			t.Errorf("%d elements: the sketch estimates %d, and its registers %d", n, got, whole.Estimate())
+		}
 		raised, ok := hyperloglog.New().Raise(&whole, sketches[0].Dense())
 		if !ok || !raised.Dense() && string(raised[16:]) != string(sketches[0][16:]) {
 			t.Errorf("%d elements: a new sketch with the same registers differs", n)

@@ -117,6 +117,7 @@ func pfCount(tx command.Tx, args [][]byte) command.Reply {
 			if n, ok := h.Estimate(); ok {
 				return command.IntReply(n)
 			}
+			return command.ErrorReply(errDamagedHyperLogLog)
 		}
 	}
 	registers, _, err := mergeHyperLogLogs(tx, args[1:])
