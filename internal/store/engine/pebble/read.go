@@ -235,11 +235,11 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 }
 
 // seek reads a key with an iterator, and keeps that for the next read if keep is set. Pebble's own Get builds one each
-// time, and skips the filters of the last level, so that each absent key costs it a block.
+// time. Neither uses the filters of the last level: one that is too large for the block cache is read for each key.
 func (s *snapshot) seek(key []byte, keep bool) (value []byte, err error) {
 	it := s.seeker.Swap(nil)
 	if it == nil {
-		if it, err = s.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
+		if it, err = s.db.NewIter(nil); err != nil {
 			return nil, fmt.Errorf("read state engine: %w", err)
 		}
 	}
