@@ -265,4 +265,6 @@ const (
 	ClusterClients katakv.FeatureLevel = 15
 	// ScriptCacheQueries lets a node fetch a script from the caches of other nodes, and empty those.
 	ScriptCacheQueries katakv.FeatureLevel = 15
+	// LongScriptKeys lets an entry of a script's KEYS be longer than a key. An older node rejects such an operation.
+	LongScriptKeys katakv.FeatureLevel = 15
 )

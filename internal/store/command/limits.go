@@ -25,7 +25,7 @@ func (l Limits) Check(op *Operation) *katakv.Error {
 	keys := s.keyPositions(op.Args)
 	for i := s.NameArgs(); i < len(op.Args); i++ {
 		switch arg := op.Args[i]; {
-		case keys.contains(i):
+		case keys.contains(i) && !s.Flags.Has(SpecScript): // a script's keys are checked when it uses them
 			if err := l.CheckKey(arg); err != nil {
 				return err
 			}

@@ -144,13 +144,22 @@ func (op *Operation) countKeys() int {
 	return p.count()
 }
 
-// Key returns the i-th key, from zero.
+// Key returns the i-th key, from zero. Applications also pass data in the KEYS of a script. An entry that is too long
+// for a key is cut off here: the script gets all of it, and is refused if it uses it as a key.
 func (op *Operation) Key(i int) []byte {
 	if at := op.Spec.onlyKey; at > 0 {
 		return op.Args[at+i]
 	}
 	p := op.Spec.keyPositions(op.Args)
-	return op.Args[p.at(i)]
+	return op.keyAt(p.at(i))
+}
+
+func (op *Operation) keyAt(position int) []byte {
+	key := op.Args[position]
+	if len(key) > katakv.MaxKeyBytes && op.Spec.Flags.Has(SpecScript) {
+		return key[:katakv.MaxKeyBytes]
+	}
+	return key
 }
 
 // Fragment returns the same command for a subset of its keys, such as one shard's share of an MSET. keys are positions
@@ -198,9 +207,9 @@ func (op *Operation) OneSlot() bool {
 	if n < 2 {
 		return true
 	}
-	first := slot.In(op.DB, op.Args[p.at(0)])
+	first := slot.In(op.DB, op.keyAt(p.at(0)))
 	for i := 1; i < n; i++ {
-		if slot.In(op.DB, op.Args[p.at(i)]) != first {
+		if slot.In(op.DB, op.keyAt(p.at(i))) != first {
 			return false
 		}
 	}

@@ -99,12 +99,23 @@ func scriptSpec(name, source, since, summary string, flags command.SpecFlags, ch
 		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Scripts,
 		Complexity: "that of the script", ACL: "@slow @scripting",
 		Info: "-write noscript skip_monitor no_mandatory_keys", Exec: exec, Options: check,
-		Summary: summary,
+		Summary: summary, OptionsFeatureLevel: keysLevel,
 	}
 	if source == "script" { // a hash or a function's name is replaced by the source before a shard looks at flags
 		s.Declares = declaredFlags
 	}
 	return s
+}
+
+// keysLevel returns the feature level that a script's KEYS need.
+func keysLevel(args [][]byte) katakv.FeatureLevel {
+	n, _ := syntax.ParseInt(args[scriptCount])
+	for _, key := range args[scriptKeys:][:min(max(n, 0), int64(len(args)-scriptKeys))] {
+		if len(key) > katakv.MaxKeyBytes {
+			return feature.LongScriptKeys
+		}
+	}
+	return 0
 }
 
 // declaredFlags returns the flags that the script or function of an EVAL declares, or none if it does not compile.
