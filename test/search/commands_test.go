@@ -153,6 +153,7 @@ func TestCursorsThroughAnyNode(t *testing.T) {
 		FT.CURSOR READ items %[1]d COUNT 2 => ((7 (n 5) (n 6)) 0)
 		FT.CURSOR READ items %[1]d => -Cursor not found...
 		FT.CURSOR READ items -1 => -Cursor not found...
+		FT.CURSOR GC items 0 => 0
 		FT.CURSOR DEL items %[2]d
 		FT.CURSOR DEL items %[2]d => -Cursor does not exist`, first[1].Int, d.do(open, 300_000).Elems[1].Int)
 

@@ -114,6 +114,8 @@ func TestHighlightAndSummarize(t *testing.T) {
 		FT.SEARCH h @title:river RETURN 2 title g HIGHLIGHT => (1 h:2 (title <b>River</b> g river))
 		FT.SEARCH h @title:river RETURN 1 title HIGHLIGHT FIELDS 1 b => (1 h:2 (title River))
 		FT.SEARCH h haus LANGUAGE german RETURN 1 b HIGHLIGHT FIELDS 1 b => (1 h:3 (b zwei <b>Häuser</b>))
+		FT.SEARCH h haus LANGUAGE german => (1 h:3 (body zwei Häuser))
+		FT.AGGREGATE h zwei LOAD * => (1 (body zwei Häuser))
 		FT.SEARCH h river HIGHLIGHT FIELDS 1 none => -Property ... is not in schema
 		FT.SEARCH h river SUMMARIZE LEN x => -Bad arguments for SUMMARIZE...
 		FT.CREATE j ON JSON SCHEMA $.t AS t TEXT

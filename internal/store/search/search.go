@@ -235,7 +235,8 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 		}
 	}
 	for i := 0; s.wholeHash && i < len(content.Pairs); i += 2 {
-		if !slices.ContainsFunc(s.columns, func(c column) bool { return bytes.Equal(c.name, content.Pairs[i]) }) {
+		isColumn := slices.ContainsFunc(s.columns, func(c column) bool { return bytes.Equal(c.name, content.Pairs[i]) })
+		if !isColumn && !s.index.IsAttribute(content.Pairs[i]) {
 			value, err := s.highlight.apply(string(content.Pairs[i]), content.Pairs[i+1], content)
 			if err != nil {
 				return err

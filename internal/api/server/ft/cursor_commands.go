@@ -122,6 +122,9 @@ func (x execution) deleteCursor(ix *schema.Index) (command.Reply, error) {
 	return command.OKReply(), err
 }
 
+// collectCursors answers FT.CURSOR GC with the number of cursors that it has deleted. Their timers leave it none.
+func (execution) collectCursors() (command.Reply, error) { return command.IntReply(0), nil }
+
 // sendCursorRead executes FT.CURSOR READ or DEL on the node that holds the cursor. That node's id is in the high bits
 // of the cursor id, because a client may reconnect to another node between pages. sendCursorRead fills in the cursor id
 // and the owner of read. A cursor of another user, or of a node that has left the cluster, is reported as not found.

@@ -102,6 +102,7 @@ var handlers = map[string]handler{
 	"ft.explaincli":  onIndex(1, execution.explain),
 	"ft.cursor|read": onIndex(2, execution.readCursor),
 	"ft.cursor|del":  onIndex(2, execution.deleteCursor),
+	"ft.cursor|gc":   execution.collectCursors,
 	"ft.config|get":  execution.getConfig,
 	"ft.config|set":  execution.setConfig,
 }

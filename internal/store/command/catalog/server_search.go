@@ -57,6 +57,8 @@ var _ = searchCommands.Add(
 	command.ServerSpec("ft.cursor|read", -4, command.SpecReadOnly, "index cursor [COUNT count]", "1.1.0",
 		"O(N) for N rows", "Returns the next rows of a cursor"),
 	command.ServerSpec("ft.cursor|del", 4, command.SpecReadOnly, "index cursor", "1.1.0", "O(1)", "Deletes a cursor"),
+	command.ServerSpec("ft.cursor|gc", -3, command.SpecReadOnly, "index [cursor]", "1.1.0", "O(1)",
+		"Returns 0, because idle cursors are deleted as soon as they time out"),
 	command.ServerSpec("ft.cursor|help", 2, 0, "", "1.1.0", "O(1)", "Lists the subcommands"),
 	command.ContainerSpec("ft.config", 0, "1.0.0", "Shows the search settings"),
 	command.ServerSpec("ft.config|get", 3, command.SpecAdmin, "pattern", "1.0.0", "O(1)", "Returns search settings"),

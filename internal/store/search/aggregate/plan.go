@@ -115,7 +115,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	}
 	// LOAD * needs a column with all fields of the hash.
 	if p.allFields && !p.grouped {
-		p.plan.pairs = p.place(&binding{source: pairsSource})
+		p.plan.pairs = p.place(&binding{source: pairsSource(p.ix)})
 	}
 	return &p.plan, p.err
 }

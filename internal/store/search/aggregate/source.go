@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"math"
+	"slices"
 
 	json "github.com/katakv/katakv/internal/store/datatype/json/value"
 	"github.com/katakv/katakv/internal/store/search/expression"
@@ -39,16 +40,21 @@ func distanceSource(i int) source {
 	}
 }
 
-// pairsSource returns all field names and values of the current document's hash, in turn, as one list. It is the column
-// from which the reply of LOAD * is built.
-func pairsSource(r *run) value {
-	return expression.List(func(yield func(value) bool) {
-		for _, part := range r.readContent().Pairs {
-			if !yield(expression.String(string(part))) {
-				return
+// pairsSource returns the source of the field names and values of the current document's hash, in turn, as one list. It
+// is the column from which the reply of LOAD * is built.
+func pairsSource(ix *schema.Index) source {
+	return func(r *run) value {
+		return expression.List(func(yield func(value) bool) {
+			for pair := range slices.Chunk(r.readContent().Pairs, 2) {
+				if ix.IsAttribute(pair[0]) {
+					continue
+				}
+				if !yield(expression.String(string(pair[0]))) || !yield(expression.String(string(pair[1]))) {
+					return
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 // loaded returns the property name of an aggregation, which is read from the field or JSON path called path. implicit

@@ -105,6 +105,12 @@ func (a *Analyzer) reset(key []byte) {
 	a.size, a.arena = 0, a.arena[:0]
 }
 
+// IsAttribute reports whether a field of a hash is the LANGUAGE_FIELD or SCORE_FIELD. As in Redis, replies with the
+// whole hash leave those out.
+func (ix *Index) IsAttribute(name []byte) bool {
+	return len(name) > 0 && (string(name) == ix.LanguageField || string(name) == ix.ScoreField)
+}
+
 // firstValue returns the value of a LANGUAGE_FIELD or SCORE_FIELD, or nil: the field name of a hash if json is nil, or
 // else the first match of path in json.
 func (c Content) firstValue(name string, path *jsonpath.Path, json *document.Document) (found []byte) {
