@@ -15,6 +15,7 @@ func TestConfigKnowsTheDirectives(t *testing.T) {
 	s.start("tcp-keepalive 60\nhz 20\nhash-max-ziplist-entries 7\nappendfsync no")
 	s.want(`CONFIG GET tcp-keepalive => "60"
 		CONFIG GET hz => "20"
+		CONFIG GET replicaof => "replicaof"
 		CONFIG GET hash-max-listpack-entries => "7"
 		CONFIG SET stop-writes-on-bgsave-error no appendfsync everysec min-replicas-to-write 0 maxclients 50 => OK
 		CONFIG GET stop-writes* => "no"

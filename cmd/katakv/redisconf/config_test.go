@@ -45,8 +45,10 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 		"redis.conf":    "port 1\nmaxclients 1\ntls-ca-cert-dir a\nlogfile log\ndir data\ninclude d/*.conf\ninclude none*",
 		"data/d/b.conf": "dbfilename b.rdb\nsave 60 1",
 		"data/d/a.conf": "dbfilename a.rdb\nio-threads 4\nsave ''",
+		// macOS leaves such files beside those that it copies.
+		"data/d/._a.conf": "\x00\x05\x16\x07",
 	})
-	c, err := Load([]string{"redis.conf", "--port", "3", "--bind", "* -::1", "-"}, strings.NewReader("port 2\nmaxclients 2"), Environment{})
+	c, err := Load([]string{"redis.conf", "--port", "3", "--maxmemory", "", "--bind", "* -::1", "-"}, strings.NewReader("port 2\nmaxclients 2"), Environment{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv/internal/base/resp"
@@ -90,7 +91,7 @@ func (c *Config) readFiles(pattern string, depth int) (err error) {
 	}
 	paths := []string{c.resolve(pattern)}
 	if strings.ContainsAny(pattern, "*?[") {
-		if paths, err = filepath.Glob(paths[0]); err != nil {
+		if paths, err = globVisible(paths[0]); err != nil {
 			return fmt.Errorf("%s: %w", pattern, err)
 		}
 	}
@@ -100,6 +101,23 @@ func (c *Config) readFiles(pattern string, depth int) (err error) {
 		}
 	}
 	return nil
+}
+
+// globVisible is [filepath.Glob], except that a wildcard does not match the dot with which a hidden name begins.
+func globVisible(pattern string) ([]string, error) {
+	paths, err := filepath.Glob(pattern)
+	return slices.DeleteFunc(paths, func(path string) bool { return revealsHidden(filepath.Clean(pattern), path) }), err
+}
+
+// revealsHidden reports whether a path that matches a pattern has a hidden name where the pattern has none.
+func revealsHidden(pattern, path string) bool {
+	for filepath.Dir(path) != path {
+		if filepath.Base(path)[0] == '.' && filepath.Base(pattern)[0] != '.' {
+			return true
+		}
+		pattern, path = filepath.Dir(pattern), filepath.Dir(path)
+	}
+	return false
 }
 
 // readFile applies the directives in one configuration file. depth counts the enclosing include directives.

@@ -161,8 +161,12 @@ var memoryUnits = []memoryUnit{
 }
 
 // ParseMemory parses a size as Redis's configuration does: a number of bytes with an optional unit, where "k" is 1000
-// and "kb" is 1024. It returns false for a malformed or negative value, and for one that overflows an int64.
+// and "kb" is 1024. It returns false for a malformed or negative value, and for one that overflows an int64. An empty
+// value, as an unset variable gives it, is zero.
 func ParseMemory(value string) (int64, bool) {
+	if value == "" {
+		return 0, true
+	}
 	value = strings.ToLower(value)
 	at := slices.IndexFunc(memoryUnits, func(u memoryUnit) bool { return strings.HasSuffix(value, u.suffix) })
 	unit := memoryUnits[at]

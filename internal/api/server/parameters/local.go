@@ -70,6 +70,8 @@ func (c *Config) fixedParameters() []parameter {
 	}
 	all := []parameter{
 		syncMode,
+		fixed("replicaof", "", "nodes replicate as a cluster"),
+		fixed("slaveof", "", "nodes replicate as a cluster"),
 		fixed("tcp-keepalive", "15", "it is fixed"),
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
