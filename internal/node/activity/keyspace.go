@@ -23,8 +23,8 @@ const (
 	costPerRecord, costPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
-	// no previous count.
-	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 4 * time.Second
+	// no previous count. currentWait covers a first count of ten million keys; a shard that is down fails sooner.
+	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 30 * time.Second
 	// rangesPerBatch bounds the requests of a batch, each of which holds a snapshot of the engine.
 	rangesPerBatch = 64
 )
@@ -102,8 +102,7 @@ func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace 
 	return &Keyspace{hub: h, ranges: ranges}
 }
 
-// Current returns a count that has started after the call, however long that takes. Only while a shard has no leader
-// does it settle for the previous count, after currentWait.
+// Current returns a count that has started after the call, or the previous one if counting takes over currentWait.
 func (k *Keyspace) Current(ctx context.Context) Count { return k.get(ctx, true, currentWait) }
 
 // Recent is like Current, but waits less, and returns the previous count while counting has used up its CPU budget.
@@ -138,23 +137,11 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 		case <-running.done:
 		// The wait counts from the start of an older count, so that callers do not each wait for one that is stuck.
 		case <-clock.After(min(asked, running.started) + wait - clock.Monotonic()):
-			if !force || k.lacksLeader() {
-				return latest
-			}
-			wait += currentWait
+			return latest
 		case <-ctx.Done():
 			return latest
 		}
 	}
-}
-
-// lacksLeader reports whether a shard that is counted has no known leader.
-func (k *Keyspace) lacksLeader() bool {
-	t := k.hub.cfg.Shards.Topology()
-	return slices.ContainsFunc(k.ranges(t), func(r ShardRange) bool {
-		_, leader := t.ShardAt(r.Slots.First)
-		return leader == 0
-	})
 }
 
 // start returns the latest key count, and the running count to wait for if the latest one began before the time asked.
