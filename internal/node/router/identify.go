@@ -62,7 +62,8 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 	length := len(g.request.Operations)
 	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
-	case length > 1 && level < feature.RetryWithoutReply, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
+	case length > 1 && level < feature.RetryWithoutReply, !op.TakesRequestID(), !op.OneSlot() && !op.AnySlot,
+		op.NumKeys() == 0 && level < feature.KeylessRequestIDs:
 		return false
 	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
 		return true

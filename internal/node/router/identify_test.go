@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -218,4 +219,17 @@ func (h *harness) setLevel(level katakv.FeatureLevel) {
 	next.FeatureLevel, next.Epoch = level, h.m.Epoch+1
 	h.router.SetMap(1, &next)
 	h.m = &next
+}
+
+func TestScriptsWithoutKeysGetIDs(t *testing.T) {
+	for level, want := range map[katakv.FeatureLevel]bool{feature.KeylessRequestIDs - 1: false, feature.KeylessRequestIDs: true} {
+		h := newHarness(t)
+		h.m.FeatureLevel = level
+		h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
+		h.lead(1, 2, 6)
+		h.start(router.Forward, command.New("eval", []byte("return 1"), []byte("0")))
+		if got := h.forwarded().Operations[0].Idempotent != nil; got != want {
+			t.Errorf("level %d: it has a request id: %v, want %v", level, got, want)
+		}
+	}
 }
