@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/katakv/katakv/internal/store/engine"
@@ -15,6 +16,8 @@ const (
 	expiryLead = 300
 	// warmedSteps is how far a warm-up runs ahead of the other sweeps. The next one starts when half of that is used.
 	warmedSteps = 2048
+	// databaseStripes is how many goroutines load the expired records of one database: two batches in about 50 ms.
+	databaseStripes = 16
 )
 
 // sweepLead counts the steps that a sweep has taken since its last warm-up.
@@ -73,9 +76,48 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 			from, left := p.first, 2*expireSteps
 			p.warmed = true
 			sweeps = append(sweeps, func(scratch *Evaluator) { scratch.expireIn(at, from, &left) })
+			sweeps = e.appendExpiredRecords(sweeps, at, from)
 		}
 	}
 	return sweeps
+}
+
+// appendExpiredRecords appends the functions that load the records which the sweep will delete in a place. Size
+// accounting reads them all. A database other than 0 is a single place, so several goroutines share its records.
+func (e *Evaluator) appendExpiredRecords(sweeps []func(*Evaluator), at int, from int64) []func(*Evaluator) {
+	all, stripes := e.limited != nil, 1
+	if at >= e.shard.meta.Slots.Len() {
+		stripes = databaseStripes
+	} else if !all {
+		return sweeps
+	}
+	for stripe := range stripes {
+		sweeps = append(sweeps, func(scratch *Evaluator) {
+			for i, c := range scratch.dueKeys(at, from, all) {
+				if i%stripes == stripe {
+					c.load(scratch.tx.view.reader)
+				}
+			}
+		})
+	}
+	return sweeps
+}
+
+// dueKeys returns the keys that the next two batches will delete in a place: all, or those that may have subkeys.
+func (e *Evaluator) dueKeys(at int, from int64, all bool) (keys []candidate) {
+	steps := 2 * expireSteps
+	_ = e.tx.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
+		database, expireAt, key, err := layout.SplitExpiryKey(marker)
+		if err != nil || expireAt > e.pending.state.Time {
+			return false
+		}
+		if all || len(value) > 0 {
+			keys = append(keys, candidate{database: database, key: bytes.Clone(key)})
+		}
+		steps--
+		return steps > 0
+	})
+	return keys
 }
 
 // expireUnseen does what the next batch of a new leader does, which searches the slots from unseen on.

@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -25,6 +26,11 @@ func (w watchedReader) GetShared(key []byte) ([]byte, error) {
 	return value, err
 }
 
+func (w watchedReader) Get(key []byte) ([]byte, error) {
+	value, err := w.GetShared(key)
+	return bytes.Clone(value), err
+}
+
 func (w watchedReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
 	return w.Reader.Scan(span, func(key, value []byte) bool {
 		w.found(key)
@@ -43,6 +49,10 @@ func TestSweepsReadWhatWarmUpsHaveLoaded(t *testing.T) {
 		"expiry": {create: func(key string) []command.Operation {
 			return []command.Operation{do("rpush", key, value, value, value, value, value), do("expire", key, "10")}
 		}},
+		"expiry under a limit": {
+			create: func(key string) []command.Operation { return []command.Operation{do("set", key, value, "ex", "10")} },
+			limits: limit(100*mebibyte, placement.AllKeysLRU, 0),
+		},
 		"eviction": {
 			create: func(key string) []command.Operation { return []command.Operation{set(key, value)} },
 			limits: limit(mebibyte, placement.AllKeysLRU, 0),

@@ -76,9 +76,12 @@ func (e *Evaluator) isCold(v victim) bool {
 	return e.CachedVictims != nil && errors.Is(v.read(e.CachedVictims), engine.ErrNotCached)
 }
 
-// read reads what the eviction of the victim needs.
-func (v victim) read(r engine.Reader) error {
-	key := layout.AppendRecordKey(nil, v.database, v.key)
+// load is read in a warm-up. The deletion will meet any error too.
+func (c candidate) load(r engine.Reader) { _ = c.read(r) }
+
+// read reads what the deletion of the key needs.
+func (c candidate) read(r engine.Reader) error {
+	key := layout.AppendRecordKey(nil, c.database, c.key)
 	data, err := r.GetShared(key)
 	if err != nil {
 		return err
@@ -87,7 +90,7 @@ func (v victim) read(r engine.Reader) error {
 	if err != nil || record.Written == 0 || record.IsLarge() {
 		return err
 	}
-	return r.Scan(record.ValueID(v.database, layout.SlotOf(key)).Span(), func(_, _ []byte) bool { return true })
+	return r.Scan(record.ValueID(c.database, layout.SlotOf(key)).Span(), func(_, _ []byte) bool { return true })
 }
 
 // appendWarmUps appends the functions that load the victims which were queued since the last call.
@@ -95,7 +98,7 @@ func (w *waitingVictims) appendWarmUps(sweeps []func(*Evaluator)) []func(*Evalua
 	for part := range slices.Chunk(w.queue[len(w.queue)-w.fresh:], victimsPerPart) {
 		sweeps = append(sweeps, func(scratch *Evaluator) {
 			for _, v := range part {
-				_ = v.read(scratch.tx.view.reader) // the eviction will meet any error too
+				v.load(scratch.tx.view.reader)
 			}
 		})
 	}
