@@ -428,7 +428,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	var subkeys [][]byte
 	size := 0
 	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
-	e.dropTemporary(s, r)
+	e.noteDeleted(s, r)
 	switch {
 	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return

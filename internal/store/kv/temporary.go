@@ -13,34 +13,43 @@ import (
 //
 // A transaction participant is the exception: it must change the same in its trial run and when it is applied.
 
-// temporaryShare keeps the cost of dropping a value proportional to its size: it is dropped if it has at least one
-// element for so many writes of the entry.
-const temporaryShare = 8
-
 // changesShare divides an operation's memory, to limit its changes while it runs. The growth of their list and its
 // indexes take the rest.
 const changesShare = 2
 
-// dropTemporary removes the writes of a large collection's subkeys from the pending entry, if that has created the
-// collection. r is its record, which is being deleted or replaced.
-func (e *Evaluator) dropTemporary(s katakv.Slot, r *layout.Record) {
-	d := &e.pending
-	createdHere := r.Written == layout.ManySubkeys && r.Creation.Index() == d.index
-	if !createdHere || r.Size*temporaryShare < len(d.list) || e.tx.locks.inParticipant {
+// noteDeleted must be called when the collection with the record r is deleted or replaced.
+func (e *Evaluator) noteDeleted(s katakv.Slot, r *layout.Record) {
+	createdHere := r.Written == layout.ManySubkeys && r.Creation.Index() == e.pending.index
+	if createdHere && !e.tx.locks.inParticipant {
+		e.pending.temporaries = append(e.pending.temporaries, r.ValueID(e.tx.database, s))
+	}
+}
+
+// dropTemporaries removes the current operation's writes of subkeys that belong to temporary values. Call it at the
+// end of the operation, when no savepoint within it is left.
+func (w *writes) dropTemporaries() {
+	if len(w.temporaries) == 0 {
 		return
 	}
-	// Writes from before the savepoint stay, for a rollback. So do range deletions, which d.ranges repeats.
-	span, from := r.ValueID(e.tx.database, s).Span(), max(d.kept, d.sealed)
-	rest := slices.DeleteFunc(d.list[from:], func(w layout.Write) bool {
-		drops := w.Effect != layout.EffectDeleteRange && span.Contains(w.Key)
-		if drops {
-			d.bytes -= w.Size()
+	deleted := make(map[layout.ValueID]bool, len(w.temporaries))
+	for _, of := range w.temporaries {
+		deleted[of] = true
+	}
+	// Writes from before the operation stay, for a rollback. So do range deletions, which w.ranges repeats.
+	from := max(w.kept, w.sealed)
+	rest := slices.DeleteFunc(w.list[from:], func(write layout.Write) bool {
+		if write.Effect == layout.EffectDeleteRange || !layout.IsSubkey(write.Key) {
+			return false
 		}
-		return drops
+		of, _ := layout.SplitSubkey(write.Key)
+		if deleted[of] {
+			w.bytes -= write.Size()
+		}
+		return deleted[of]
 	})
-	d.list = d.list[:from+len(rest)]
-	d.cache.Clear() // a rollback would not find the dropped writes that it has to undo there
-	d.positionsChanged()
+	w.list, w.temporaries = w.list[:from+len(rest)], nil
+	w.cache.Clear() // a rollback would not find the dropped writes that it has to undo there
+	w.positionsChanged()
 }
 
 // mustFitSoFar is [tx.mustFit] between the commands of a transaction or script. Those may still delete what they have

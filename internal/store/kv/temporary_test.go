@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -56,5 +57,17 @@ func TestRollbackRestoresTemporaryValues(t *testing.T) {
 	after, _ := l.executeAll(t, reads...)
 	if after[0] != "300" || after[1] != "299" || !slices.Equal(during[2:], after) {
 		t.Errorf("got %q in the entry and %q after it, want all 300 members", during, after)
+	}
+}
+
+func TestWorkspaceDropsTemporaryValues(t *testing.T) {
+	h := newHost(t, katakv.MaxFeatureLevel)
+	var commands []command.Operation
+	for i := range 3 {
+		commands = append(commands, addMembers("temp", i*60, 60, 400<<10))
+	}
+	got := h.atomically(append(commands, do("zcard", "temp"), do("del", "temp"), set("other", "v"))...)
+	if !strings.Contains(got, "180") || strings.Contains(got, "error") {
+		t.Errorf("got %.200s, want the count", got)
 	}
 }

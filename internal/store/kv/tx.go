@@ -179,6 +179,9 @@ func (t *tx) allowRollback() {
 // tooLarge is its refusal if they exceed an entry.
 func (t *tx) endSavepoint(tooLarge *katakv.Error) {
 	e := t.eval
+	if t.refusal == nil {
+		e.pending.dropTemporaries()
+	}
 	t.mustFit(tooLarge)
 	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
 	// includes the cached record and the size of the request table, which the savepoint does not hold.
@@ -458,6 +461,7 @@ func (t *tx) Delete(key []byte) {
 // or replaces the record.
 func (t *tx) clear(key []byte, old *found) {
 	if t.sandbox != nil { // the shard that applies the patch does it
+		t.eval.noteDeleted(slot.In(t.database, key), &old.record)
 		return
 	}
 	if old.damage != nil {

@@ -25,6 +25,8 @@ type writes struct {
 	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
 	afterRanges int
+	// temporaries are large collections that the entry has created and deleted. See [writes.dropTemporaries].
+	temporaries []layout.ValueID
 	// deletedSubkeys counts the deletions of single subkeys.
 	deletedSubkeys int
 	// subkeys finds writes of subkeys, and others all other writes. They are separate because a large collection is
@@ -97,6 +99,7 @@ func (w *writes) clear() {
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
 	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedSubkeys = 0, logical.Annotations{}, nil, 0, 0
+	w.temporaries = nil
 	w.releaseSavepoints()
 }
 
