@@ -1,8 +1,9 @@
 // Package beyond compares KataKV with Kvrocks on data that exceeds memory. `make bench-beyond` runs it.
 //
-// A trial starts one server or cluster, each process in a memory control group. It loads one data set, and runs the set's workloads in up to two
-// phases. The phase "loaded" begins shortly after the load. In the phase "settled", each workload first waits until
-// the server's compactions have ended. Each round repeats all trials, in another order of the servers.
+// A trial starts one server or cluster, each process in a memory control group. It loads one data set, and runs the
+// set's workloads in up to two phases. The phase "loaded" begins shortly after the load. In the phase "settled", each
+// workload first waits until the server's compactions have ended. Each round repeats all trials, in another order of
+// the servers.
 //
 // # Disks
 //

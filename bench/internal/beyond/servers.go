@@ -42,8 +42,8 @@ func parseServer(text, kvrocksProgram string) (serverSpec, error) {
 	return spec, nil
 }
 
-// arguments returns the command line. Neither server syncs each write, but a cluster does. KataKV sizes its caches by the limit of its
-// control group, and Kvrocks gets fixed shares of that limit.
+// arguments returns the command line. Neither server syncs each write, but a cluster does. KataKV sizes its caches by
+// the limit of its control group, and Kvrocks gets fixed shares of that limit.
 func (s serverSpec) arguments(dir string, port int, memoryBytes int64) []string {
 	args := []string{"--bind", loopback, "--port", strconv.Itoa(port), "--dir", dir}
 	if !s.kvrocks {

@@ -51,7 +51,8 @@ func (p *process) counters(ctx context.Context) (counters, error) {
 
 // sumOfSeries returns the sum of a metric's series, or NaN if it has none.
 func sumOfSeries(metrics, name string) float64 {
-	series := regexp.MustCompile(`(?m)^` + name + `(?:\{.*\})? (.+)$`).FindAllStringSubmatch(metrics, -1)
+	line := regexp.MustCompile(`(?m)^` + name + `(?:\{.*\})? (.+)$`)
+	series := line.FindAllStringSubmatch(metrics, -1)
 	if len(series) == 0 {
 		return math.NaN()
 	}
