@@ -50,7 +50,8 @@ func checkTrial(t *testing.T, trial *trial) {
 	}
 	trial.emit = func(s sample) {
 		got = append(got, s.workload)
-		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 && s.values[electionsColumn] >= 0
+		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 &&
+			s.values[stallsColumn] >= 0 && s.values[electionsColumn] >= 0
 		if !measured || s.values[throughputColumn] == 0 || s.values[errorsColumn] != 0 {
 			t.Errorf("want throughput, resource use and no errors: %v", s)
 		}
