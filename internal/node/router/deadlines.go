@@ -183,7 +183,7 @@ func (r *Router) deadlineAt(g *group, node katakv.NodeID) katakv.Index {
 	}
 	last, known := r.clockLeads[node]
 	// If a leader has twice ended a blocking command too early, the estimate of its clock is unreliable.
-	if !known || g.request.Until == 0 || g.early > 1 {
+	if !known || g.request.Until == 0 || g.early > 1 || r.leavesTimingToLeader(g) {
 		return 0
 	}
 	return katakv.Index(max(g.request.Until+last.lead, 1))

@@ -103,11 +103,31 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	}
 	// A reply that the shard has stored under a request id is final: it may belong to an earlier attempt, and a retry
 	// would get it again.
-	if idempotent := g.request.Operations[0].Idempotent; idempotent != nil && idempotent.MayHaveOtherAttempts() {
+	if g.storesTimeout() {
 		return false
 	}
 	g.early++
 	return true
+}
+
+// storesTimeout reports whether the leader stores the timeout of a blocking command under its request id.
+func (g *group) storesTimeout() bool {
+	idempotent := g.request.Operations[0].Idempotent
+	return idempotent != nil && idempotent.MayHaveOtherAttempts()
+}
+
+// freshWait is for how long after its start a blocking command may be timed by the leader alone, which then ends it up
+// to that much late.
+const freshWait = time.Second
+
+// leavesTimingToLeader reports whether a blocking command is forwarded without a deadline. A deadline is too early by
+// the transit time of the probe that it rests on, and a timeout that the leader has stored cannot be corrected.
+func (r *Router) leavesTimingToLeader(g *group) bool {
+	if g.wait != blocked || g.waitsUntil == forever || !g.storesTimeout() {
+		return false
+	}
+	wait := g.request.Operations[0].Wait
+	return wait != nil && r.now-(g.waitsUntil-wait.Timeout) < freshWait
 }
 
 // answerExpiredWait answers a blocking command with nil, as after its timeout, when its wait has ended while no leader

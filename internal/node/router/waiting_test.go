@@ -111,6 +111,30 @@ func TestWaitsLastAsLongAsAsked(t *testing.T) {
 	}
 }
 
+// A timeout that is stored under a request id is final, so it must not rest on one slow probe. A command that is resent
+// much later has a deadline, or it would wait for its whole timeout again.
+func TestStoredTimeoutsAreTimedByTheLeader(t *testing.T) {
+	h := newHarness(t)
+	h.lead(1, 2, 5)
+	began := 200 * time.Second
+	h.tick(began)
+	h.router.RecordPeerClock(2, 100*time.Second, began)
+	h.router.RecordPeerClock(3, 100*time.Second, began)
+	op := pop(h.key(1, 0), "30")
+	op.Idempotent = &command.Idempotent{ID: []byte("again")}
+	h.router.Start(began, &router.Batch{Mode: router.Forward, Received: began, Calls: []router.Call{{Operation: op}}})
+	if deadline := h.forwarded().Index; deadline != 0 {
+		t.Errorf("the first attempt has the deadline %d", deadline)
+	}
+	h.tick(2 * time.Second)
+	h.router.PeerDown(2)
+	h.lead(1, 3, 6)
+	h.tick(time.Second)
+	if deadline := time.Duration(h.forwarded().Index); deadline != 130*time.Second {
+		t.Errorf("the second attempt has the deadline %v, want 130s", deadline)
+	}
+}
+
 // TestRememberedWaitsAreAnsweredAtOnce has a leader remember that a wait was in vain: another attempt hears that,
 // however long it would wait.
 func TestRememberedWaitsAreAnsweredAtOnce(t *testing.T) {
