@@ -10,9 +10,10 @@ import (
 
 // Batch is an [engine.Batch] for [Tables.Commit].
 type Batch struct {
-	changes []change
-	keys    [][]byte // memory for Replay
-	bytes   int
+	changes   []change
+	keys      [][]byte // memory for Replay
+	bytes     int
+	deletions int
 }
 
 var _ engine.Batch = (*Batch)(nil)
@@ -56,7 +57,13 @@ func (b *Batch) SetShared(record []byte, keyBytes int) {
 func (b *Batch) ExpectReads() { b.changes[len(b.changes)-1].expectReads = true }
 
 // Delete implements [engine.Batch].
-func (b *Batch) Delete(key []byte) { b.add(changeDelete, key, nil) }
+func (b *Batch) Delete(key []byte) {
+	b.deletions++
+	b.add(changeDelete, key, nil)
+}
+
+// Deletions returns how many single keys the batch deletes.
+func (b *Batch) Deletions() int { return b.deletions }
 
 // DeleteRange implements [engine.Batch].
 func (b *Batch) DeleteRange(span engine.Span) {
@@ -121,5 +128,5 @@ func (b *Batch) Replay(to Cache) {
 // Reset empties the batch for its next use.
 func (b *Batch) Reset() {
 	clear(b.changes)
-	b.changes, b.bytes = b.changes[:0], 0
+	b.changes, b.bytes, b.deletions = b.changes[:0], 0, 0
 }

@@ -30,12 +30,15 @@ type Collector struct {
 	settled    int64
 	collecting bool
 	restUntil  time.Duration
+	tombstones tombstoneWatch
 }
 
 // CollectOptions are the conditions of [Collector.Collect].
 type CollectOptions struct {
 	// MinBytes is the least garbage that is worth collecting.
 	MinBytes int64
+	// FlushDeletions is how many deleted records are worth a flush; zero means [DefaultFlushDeletions].
+	FlushDeletions int64
 	// SpareBytes measures how much disk space a compaction may take while it runs.
 	SpareBytes func() int64
 	// UnderLoad collects even while clients write much.
@@ -47,10 +50,18 @@ func (e *Engine) NewCollector() *Collector { return &Collector{engine: e, settle
 
 // Collect measures the garbage if the tables have changed, and compacts it one level further down if there is enough.
 // Call it regularly. It waits for the compactions, which share the CPU budget of all others. Deletions count once they
-// are flushed.
+// are flushed, which it does after many of them.
 func (c *Collector) Collect(ctx context.Context, o CollectOptions) error {
 	began := clock.Monotonic()
-	if c.yields(o) || began < c.restUntil {
+	if c.yields(o) {
+		return nil
+	}
+	u := &c.engine.writer.pace.usage
+	counts := tombstoneCounts{deletions: u.deletions.Load(), wasted: u.wasted.Load()}
+	if c.tombstones.flushDue(counts, orDefault(o.FlushDeletions, DefaultFlushDeletions)) {
+		return c.engine.FlushThrottled()
+	}
+	if began < c.restUntil {
 		return nil
 	}
 	m := c.engine.db.Metrics()

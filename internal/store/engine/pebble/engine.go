@@ -186,7 +186,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if err != nil {
 		return err
 	}
-	return e.confirm(span, visitMerged(&view, span, iter, dir, visit, skip))
+	return e.confirm(span, visitMerged(&view, span, iter, dir, visit, skip, &e.writer.pace.usage))
 }
 
 // openScan returns the memtables and an iterator over Pebble's keys in a span. It opens both while commits are blocked,
@@ -245,6 +245,9 @@ func (e *Engine) Commit(b engine.Batch) error {
 		return err
 	}
 	e.writer.pace.usage.countCommit(own.Bytes())
+	if n := own.Deletions(); n > 0 {
+		e.writer.pace.usage.deletions.Add(int64(n))
+	}
 	e.memtables.Commit(own)
 	own.Replay(e.values) // after the memtables, or a reader could put an old value back into the cache
 	own.Reset()
@@ -274,7 +277,7 @@ func (e *Engine) sweepValues() {
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
-	s := &snapshot{reads: &e.writer.pace.usage.fileReads}
+	s := &snapshot{usage: &e.writer.pace.usage}
 	s.view = e.memtables.View(func() { s.db = e.db.NewSnapshot() })
 	return s
 }
@@ -335,16 +338,17 @@ func (e *Engine) Metrics() engine.Metrics {
 	m, values := e.db.Metrics(), e.values.Stats()
 	return engine.Metrics{
 		ValueCacheBytes: values.Bytes, CacheHits: values.Hits, CacheMisses: values.Misses,
-		DiskBytes:     int64(m.DiskSpaceUsage()),
-		MemTableBytes: int64(m.MemTable.Size) + e.memtables.Bytes(),
-		CacheBytes:    m.BlockCache.Size,
-		TableMapBytes: e.tables.Bytes(),
-		DirectReads:   e.reads.queue.Reads(),
-		DiskWaits:     e.reads.waits.Load(),
-		UrgentWaits:   e.reads.urgentWaits.Load(),
-		Flushes:       m.Flush.Count,
-		Compactions:   m.Compact.Count,
-		WriteStalls:   e.counters.writeStalls.Load(),
+		DiskBytes:      int64(m.DiskSpaceUsage()),
+		MemTableBytes:  int64(m.MemTable.Size) + e.memtables.Bytes(),
+		CacheBytes:     m.BlockCache.Size,
+		TableMapBytes:  e.tables.Bytes(),
+		DirectReads:    e.reads.queue.Reads(),
+		DiskWaits:      e.reads.waits.Load(),
+		UrgentWaits:    e.reads.urgentWaits.Load(),
+		SkippedRecords: e.writer.pace.usage.skipped.Load(),
+		Flushes:        m.Flush.Count,
+		Compactions:    m.Compact.Count,
+		WriteStalls:    e.counters.writeStalls.Load(),
 	}
 }
 

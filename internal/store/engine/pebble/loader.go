@@ -69,7 +69,7 @@ func (c cachedReader) scan(
 	}
 	var spans *spancache.Spans
 	view := c.engine.memtables.ViewOf(span, func() { spans = c.engine.spans.Current() })
-	return visitMerged(&view, span, spans.NewIterator(span), dir, visit, skip)
+	return visitMerged(&view, span, spans.NewIterator(span), dir, visit, skip, &c.engine.writer.pace.usage)
 }
 
 // Derived implements engine.Keeper.
@@ -170,7 +170,7 @@ func (l loadingReader) scan(
 	if err != nil {
 		return err
 	}
-	return e.confirm(span, visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip))
+	return e.confirm(span, visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip, &e.writer.pace.usage))
 }
 
 // Derived implements engine.Keeper.

@@ -99,9 +99,9 @@ func (b *visibleIterator) skipHidden(more bool) bool {
 	return false
 }
 
-// skippedDeleted returns about how many deleted keys Pebble has skipped.
-func (b *visibleIterator) skippedDeleted() int {
-	stats := b.Stats()
+// stepsOf returns how many records an iterator has stepped over, including deleted and overwritten ones.
+func stepsOf(it iterator) int {
+	stats := it.Stats()
 	return stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
 }
 
@@ -111,19 +111,23 @@ func (b *visibleIterator) skippedDeleted() int {
 // lets the caller jump ahead, and is nil in a descending scan.
 func visitMerged(
 	view *memtable.View, span engine.Span, it iterator, dir *direction, visit func(key, value []byte) bool,
-	skip engine.Skip,
+	skip engine.Skip, u *usage,
 ) (err error) {
-	if view.Empty() && skip == nil {
-		return visitAll(it, dir, visit)
-	}
 	defer closeScan(it, &err)
+	var live, recentSteps int
+	defer func() { u.countScan(live, stepsOf(it)+recentSteps) }()
+	if view.Empty() && skip == nil {
+		live, err = visitEach(it, dir, visit)
+		return err
+	}
 	recent, old := dir.cursor(view, span), &visibleIterator{it, view, dir}
 	key, value, state := recent.Next()
 	more := old.first()
-	recent.SkippedDeleted(old.skippedDeleted())
+	recent.SkippedDeleted(stepsOf(it))
 	goOn := true
 	var to []byte // where the scan continues, if not at the next key
 	take := func(key, value []byte) {
+		live++
 		recent.FoundLive(key)
 		if goOn = visit(key, value); goOn && skip != nil {
 			to = skip(key)
@@ -149,6 +153,7 @@ func visitMerged(
 			order = -1
 		}
 		if order <= 0 {
+			recentSteps++
 			if state == memtable.Present {
 				take(key, value)
 			} else {
@@ -195,16 +200,23 @@ func closeScan(it iterator, err *error) {
 // the scan for cases in which no memtable has to be merged in.
 func visitAll(it iterator, dir *direction, visit func(key, value []byte) bool) (err error) {
 	defer closeScan(it, &err)
+	_, err = visitEach(it, dir, visit)
+	return err
+}
+
+// visitEach is visitAll without closing the iterator. It returns how many keys it has visited.
+func visitEach(it iterator, dir *direction, visit func(key, value []byte) bool) (visited int, err error) {
 	for ok := dir.first(it); ok; ok = dir.next(it) {
 		value, err := it.ValueAndErr()
 		if err != nil {
-			return err
+			return visited, err
 		}
+		visited++
 		if !visit(it.Key(), value) {
 			break
 		}
 	}
-	return nil
+	return visited, nil
 }
 
 // snapshot is an engine.Snapshot of everything that was committed: a view of the memtables and a snapshot of Pebble,
@@ -212,7 +224,7 @@ func visitAll(it iterator, dir *direction, visit func(key, value []byte) bool) (
 type snapshot struct {
 	view  memtable.View
 	db    *pebble.Snapshot
-	reads *atomic.Int64 // the engine's count of reads in Pebble
+	usage *usage // the engine's
 	gets  atomic.Int64
 	// seeker is an idle iterator for Get, or nil.
 	seeker atomic.Pointer[pebble.Iterator]
@@ -227,7 +239,7 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 	if value, state := s.view.Get(key); state != memtable.Unknown {
 		return result(bytes.Clone(value), state)
 	}
-	s.reads.Add(1)
+	s.usage.fileReads.Add(1)
 	if n := s.gets.Add(1); n > seeksPerIterator {
 		return s.seek(key, n%seeksPerIterator != 0)
 	}
@@ -281,12 +293,12 @@ func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value 
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
-	s.reads.Add(1)
+	s.usage.fileReads.Add(1)
 	iter, err := s.db.NewIter(bounds(span))
 	if err != nil {
 		return fmt.Errorf("scan state engine: %w", err)
 	}
-	return visitMerged(&s.view, span, iter, dir, visit, skip)
+	return visitMerged(&s.view, span, iter, dir, visit, skip, s.usage)
 }
 
 // Close implements engine.Snapshot.

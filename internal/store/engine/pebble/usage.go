@@ -15,6 +15,9 @@ type usage struct {
 	fileReads atomic.Int64 // of keys and spans in Pebble
 	// mapReads are those that the map of tables has answered instead. They gain little from compactions.
 	mapReads atomic.Int64
+	// skipped counts the deleted and overwritten records that scans have stepped over, and wasted those of
+	// scans with at least longSkip. deletions counts the committed deletions of single records.
+	skipped, wasted, deletions atomic.Int64
 	// reads counts reads of keys, wherever they are found, since pace last took the count. It stops at idleReads.
 	reads atomic.Int64
 }
@@ -23,6 +26,17 @@ type usage struct {
 func (u *usage) countRead() {
 	if u.reads.Load() < idleReads {
 		u.reads.Add(1)
+	}
+}
+
+// countScan counts a scan that has taken so many steps for its live records. Most scans write nothing.
+func (u *usage) countScan(live, steps int) {
+	skipped := int64(steps - live)
+	if skipped > 0 {
+		u.skipped.Add(skipped)
+	}
+	if skipped >= max(longSkip, int64(live)) {
+		u.wasted.Add(skipped)
 	}
 }
 
