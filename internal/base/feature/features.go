@@ -267,4 +267,11 @@ const (
 	ScriptCacheQueries katakv.FeatureLevel = 15
 	// LongScriptKeys lets an entry of a script's KEYS be longer than a key. An older node rejects such an operation.
 	LongScriptKeys katakv.FeatureLevel = 15
+	// PagedStrings adds the records and key patches of paged strings, which store small changes in small subkeys, and
+	// no long runs of zeros.
+	PagedStrings katakv.FeatureLevel = 15
+	// BriefListings adds the internal commands that estimate a shard's keys, draw one, and scan a slot by name.
+	BriefListings katakv.FeatureLevel = 15
+	// SavedKeyCounts lets a replica store its cached key counts in the state engine.
+	SavedKeyCounts katakv.FeatureLevel = 15
 )

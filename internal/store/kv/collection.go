@@ -194,7 +194,7 @@ func (c *elements) Set(size int, head []byte) {
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
 		t.eval.records.putExpiryMarker(t.database, c.key, &r)
 	}
-	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
+	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) || hadSubkeys != r.MayHaveSubkeys() {
 		t.eval.records.putFieldsMarker(t.database, c.key, &r)
 	}
 	t.eval.annotateEdits(t.database, c.key, &r, c.journal)

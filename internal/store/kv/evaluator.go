@@ -132,9 +132,12 @@ func (t *tx) requireLevel(r *layout.Record) (ok bool) {
 		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.FeatureLevel))
 		return false
 	}
-	t.eval.pending.level = max(t.eval.pending.level, byte(level))
+	t.eval.pending.raiseLevel(level)
 	return true
 }
+
+// raiseLevel makes the entry need a feature level.
+func (d *pendingEntry) raiseLevel(level katakv.FeatureLevel) { d.level = max(d.level, byte(level)) }
 
 // state is the part of a shard's Meta that entries change.
 type state struct {
@@ -432,14 +435,19 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	switch {
 	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return
-	case r.Kind == layout.KindLong:
-		count := r.Chunks()
-		end = layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, count)
-		for n := range min(count, layout.ManySubkeys) {
-			subkeys = append(subkeys, layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, n))
-		}
-	case r.Written < layout.ManySubkeys:
+	case r.IsLarge():
+	default:
 		span := engine.Span{Start: layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), End: end}
+		if r.Kind == layout.KindLong { // the names of its chunks are known without reading them
+			of := r.ValueID(e.tx.database, s)
+			for n := range int(r.Chunks()) {
+				subkeys = append(subkeys, of.ChunkKey(nil, n))
+			}
+			span.Start = of.PageKey(nil, 0)
+		}
+		if r.Written == 0 {
+			break
+		}
 		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
 			subkeys = append(subkeys, bytes.Clone(key))
 			size += len(key)
@@ -448,7 +456,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	}
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.
-	if len(subkeys) == layout.ManySubkeys || r.Written == layout.ManySubkeys || size > maxSingleDeleteBytes {
+	if r.IsLarge() || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
 			e.limited.markSmall(r.ValueID(e.tx.database, s))
 		}

@@ -43,6 +43,10 @@ const (
 	// times as much as deleting the key.
 	placeRest, placeGathers = 15_000, 32 // ms
 
+	// promptRest is the pause between two batches while fields of a large hash expire. The usual pauses do not apply to
+	// those, because a command that needs the length of the hash must count the expired fields that are left.
+	promptRest = 50 // ms
+
 	// subkeysMarker is the value of an expiry marker whose record may have subkeys, which must be deleted with it.
 	subkeysMarker = 1
 
@@ -60,6 +64,8 @@ type expiries struct {
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
 	// records, and alone until when no entry is made for that purpose only. last is when the last batch was deleted.
 	next, rest, alone, last int64
+	// prompt is the earliest prompt time of the places, or zero. promptRest is the pause that applies then.
+	prompt, promptRest int64
 	// busy is set if there were requests since the last batch.
 	busy bool
 	// warmed is set once the next batch has its warm-up. batchPlaces is how many places it will probably visit.
@@ -73,10 +79,11 @@ type expiries struct {
 }
 
 // place is what a leader knows about the expiry markers of one slot of database 0, or of one other database. No marker
-// is earlier than first, and there are none if first is zero. The place is not scanned before rest.
+// is earlier than first, and there are none if first is zero. The place is not scanned before rest, except at the time
+// prompt, when fields of a large hash expire; zero means that none are known to.
 type place struct {
-	first, rest int64
-	warmed      bool // a warm-up has read it since the last scan
+	first, rest, prompt int64
+	warmed              bool // a warm-up has read it since the last scan
 }
 
 // due returns when to look for expired records in the place.
@@ -84,8 +91,11 @@ func (p *place) due() int64 {
 	if p.first == 0 {
 		return never
 	}
-	return max(p.first, p.rest)
+	return earliest(max(p.first, p.rest), p.prompt)
 }
+
+// earliest returns the earlier of two times, of which zero means never.
+func earliest(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 type visited struct {
 	at int
@@ -94,8 +104,9 @@ type visited struct {
 
 // expiring is an expiry marker: something in the place expires at that time.
 type expiring struct {
-	place int
-	at    int64
+	place  int
+	at     int64
+	prompt bool // fields of a hash with subkeys expire
 }
 
 // expiryPlace returns the number of the place, the index of expiry markers, that a key belongs to. Each slot of
@@ -137,18 +148,29 @@ func (x *expiries) record(m *ShardState, n expiring) {
 		p.first = n.at
 	}
 	x.next = min(x.next, p.first)
+	if n.prompt {
+		p.prompt, x.prompt = earliest(p.prompt, n.at), earliest(x.prompt, n.at)
+	}
+}
+
+// promptDue reports whether fields of a large hash should be deleted, whatever the other pauses.
+func (x *expiries) promptDue(now int64) bool {
+	return x.prompt != 0 && max(x.prompt, x.promptRest) <= now
 }
 
 // ExpiryDue reports whether the core should make an entry to delete expired records, when now is the shard's time. The
 // entry may find none.
-func (e *Evaluator) ExpiryDue(now int64) bool { return e.expiryDue(now) && e.expiries.alone <= now }
+func (e *Evaluator) ExpiryDue(now int64) bool {
+	return e.expiryDue(now) && (e.expiries.alone <= now || e.expiries.promptDue(now))
+}
 
 // expiryDue reports whether an entry that is made anyway should delete expired records.
 func (e *Evaluator) expiryDue(now int64) bool {
 	if e.shard.meta.Step.Pending {
 		return !e.Rebased()
 	}
-	return e.shard.meta.Slots != nil && e.expiries.next <= now && e.expiries.rest <= now
+	x := &e.expiries
+	return e.shard.meta.Slots != nil && x.next <= now && (x.rest <= now || x.promptDue(now))
 }
 
 // expire is the active expiry sweep: it adds a bounded batch of deletions of expired keys to the pending entry, and
@@ -164,7 +186,7 @@ func (e *Evaluator) expire() {
 		return
 	}
 	if e.IsFollowing() {
-		x.warmed = true // a standby scans no places
+		x.warmed, x.promptRest = true, now+expireInterval // a standby scans no places
 		e.hideExpired()
 		return
 	}
@@ -209,6 +231,10 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	if subscribed {
 		x.rest, x.alone = min(x.rest, now+expiredRest), min(x.alone, now+expiredRest)
 	}
+	x.promptRest = now
+	if left > 0 {
+		x.promptRest += promptRest
+	}
 	x.last = now
 	x.busy = false
 }
@@ -230,10 +256,10 @@ func (x *expiries) settle() {
 	for _, v := range x.visited {
 		x.places[v.at] = v.place
 	}
-	x.visited, x.next, x.rebased = nil, never, x.rebasing
+	x.visited, x.next, x.prompt, x.rebased = nil, never, 0, x.rebasing
 	for i := range x.places {
 		if first := x.places[i].first; first != 0 {
-			x.next = min(x.next, first)
+			x.next, x.prompt = min(x.next, first), earliest(x.prompt, x.places[i].prompt)
 		}
 	}
 	// Some slots were not searched for expiry markers yet, so the sweep is due at once.
@@ -251,7 +277,7 @@ func (e *Evaluator) findExpiries(left *int) {
 		// The other databases are not searched here. Time 1 is long past, so the sweep will scan each of them.
 		for database := 1; database <= slot.Single; database++ {
 			if slots.Contains(slot.In(uint8(database), nil)) {
-				e.expiries.record(e.shard, expiring{slots.Len() + database - 1, 1})
+				e.expiries.record(e.shard, expiring{place: slots.Len() + database - 1, at: 1})
 			}
 		}
 	}
@@ -266,7 +292,7 @@ func (e *Evaluator) findExpiries(left *int) {
 			e.tx.fail(err, "look for what expires")
 			if err == nil {
 				place := e.shard.expiryPlace(0, key)
-				x.record(e.shard, expiring{place, expireAt})
+				x.record(e.shard, expiring{place: place, at: expireAt})
 				x.unseen = place + 1
 			}
 			return false
@@ -314,8 +340,20 @@ func (e *Evaluator) expireIn(at int, from int64, left *int) {
 			next.rest = min(next.rest, now+expiredRest)
 		}
 	}
+	// The scan has not reached the fields yet, or has left some. The next marker of a hash schedules it anew.
+	if prompt := x.promptOf(at); prompt != 0 && next.first != 0 && prompt >= next.first && locked == 0 {
+		next.prompt = prompt
+	}
 	*left -= placeSteps
 	x.visited = append(x.visited, next)
+}
+
+// promptOf returns the prompt time of a place. The evaluator of a warm-up may have no places.
+func (x *expiries) promptOf(at int) int64 {
+	if x.places == nil {
+		return 0
+	}
+	return x.places[at].prompt
 }
 
 // restOf returns for how long the expiry sweep skips a slot or database in which so many records have expired within a
@@ -415,14 +453,13 @@ func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) 
 	if purged > 0 {
 		t.Event(keyevent.Hash, "hexpired", key)
 	}
-	if purged > 0 && m.Len() == 0 {
-		t.Event(keyevent.Generic, "del", key)
-	}
 	f := t.lookup(key)
-	if !f.present {
-		if f.stored { // all remaining fields have expired
-			t.Delete(key)
-		}
+	switch {
+	case !f.stored:
+		t.Event(keyevent.Generic, "del", key)
+		return true
+	case !f.present: // all remaining fields have expired
+		t.Delete(key)
 		return true
 	}
 	t.eval.records.putFieldsMarker(t.database, key, &f.record)

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"github.com/katakv/katakv"
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -34,6 +35,14 @@ func (l *limited) markSmall(of layout.ValueID) {
 		l.counter.small = map[layout.ValueID]bool{}
 	}
 	l.counter.small[of] = true
+}
+
+// noteGrowth must be called when the record next replaces old, of the same long string. If that makes the string large,
+// size accounting has no total for it yet, and must know that in case the entry also deletes it.
+func (e *Evaluator) noteGrowth(database uint8, s katakv.Slot, old, next *layout.Record) {
+	if e.limited != nil && next.IsLarge() && !old.IsLarge() {
+		e.limited.markSmall(next.ValueID(database, s))
+	}
 }
 
 // countGrowth computes how the pending entry changes the bytes and key counts of databases with a size limit. It is

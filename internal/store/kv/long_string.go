@@ -1,54 +1,118 @@
 package kv
 
 import (
+	"bytes"
+
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// A long string is stored in chunks of [layout.ChunkBytes] each; the last one may be shorter.
+// A string is stored in its record, in chunks, or in chunks and pages: see layout/long_string.go. SET chooses between
+// the first two, which are the fastest to read. A string moves on only once it is changed in a way that would log much
+// more than the change.
 
-// readLong returns the bytes of a long string between two positions. If a chunk is damaged, the command is refused.
-func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
-	value, err := layout.JoinChunks(from, to, func(space []byte, number int) []byte {
-		return t.chunk(space, s, r.Creation, number)
-	})
-	if err != nil && t.failure == nil {
-		t.refuseDamaged(key, err)
-	}
-	return value
+const (
+	// cheapRewriteBytes is how much any change may write again: one block of the disk.
+	cheapRewriteBytes = 4 << 10
+	// cheapRewriteFactor is how many times its own size a larger change may write.
+	cheapRewriteFactor = 4
+)
+
+// stringParts implements [layout.StringParts], including writes that are not applied yet.
+type stringParts struct {
+	tx *tx
+	of layout.ValueID
 }
 
-// chunk returns a chunk of a long string, or nil if it does not exist. It may use the capacity of the empty slice
-// space.
-func (t *tx) chunk(space []byte, s katakv.Slot, creation katakv.Revision, number int) []byte {
-	t.key = layout.AppendChunkKey(t.key[:0], t.database, s, creation, uint32(number))
-	if p, ok := t.view.pendingWrite(t.key); ok {
-		return p.value
+func (t *tx) partsOf(s katakv.Slot, r *layout.Record) stringParts {
+	return stringParts{t, r.ValueID(t.database, s)}
+}
+
+// Chunk implements [layout.StringParts]. A chunk of which only a part is wanted comes from the cache of values, because
+// other parts will follow.
+func (p stringParts) Chunk(space []byte, number int) []byte {
+	t := p.tx
+	t.key = p.of.ChunkKey(t.key[:0], number)
+	if w, ok := t.view.pendingWrite(t.key); ok {
+		return append(space, w.value...)
 	}
 	value, _ := t.view.readBeforePending(t.key, func(r engine.Reader, key []byte) ([]byte, error) {
-		if a, ok := r.(engine.Appender); ok {
+		if a, ok := r.(engine.Appender); ok && space != nil {
 			return a.AppendValue(space, key)
 		}
-		return r.Get(key)
+		return r.GetShared(key)
 	})
 	return value
 }
 
-// oldChunk returns a chunk of a long string that is about to change; nil if the chunk is new. If it is too short, the
-// command is refused.
-func (t *tx) oldChunk(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
-	chunk := t.chunk(nil, s, r.Creation, number)
-	if want := min(layout.ChunkBytes, r.Size-number*layout.ChunkBytes); len(chunk) < want && t.failure == nil {
-		t.refuseDamaged(key, layout.ShortChunkError(number, len(chunk), want))
+// Pages implements [layout.StringParts].
+func (p stringParts) Pages(first, last int, visit func(number int, data []byte)) {
+	t := p.tx
+	if first == last {
+		t.key = p.of.PageKey(t.key[:0], first)
+		w, known := t.view.pendingWrite(t.key)
+		if !known {
+			w.value, w.present = t.view.readBeforePending(t.key, t.view.subkeyGetter())
+		}
+		if w.present {
+			visit(first, w.value)
+		}
+		return
 	}
-	return chunk
+	span := engine.Span{Start: p.of.PageKey(nil, first), End: p.of.PageKey(nil, last+1)}
+	t.fail(t.view.merge(span, false, p.of.Creation.Index(), func(key, data []byte) bool {
+		visit(layout.PageNumber(key), data)
+		return true
+	}), "read a string")
+}
+
+// readLong returns the bytes of a long string between two positions. If a subkey is damaged, the command is refused.
+func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
+	value, err := r.ReadLong(t.partsOf(s, r), from, to)
+	t.checkString(key, err)
+	return value
+}
+
+// checkString refuses the command if a string is damaged. After a failed read, it only seems to be.
+func (t *tx) checkString(key []byte, damage error) {
+	if damage != nil && t.failure == nil {
+		t.refuseDamaged(key, damage)
+	}
+}
+
+// usesPages reports whether the cluster can store paged strings.
+func (e *Evaluator) usesPages() bool { return e.FeatureLevel >= feature.PagedStrings }
+
+// needsInRecord reports whether a string of a size must be logged whole, in its record. The change feed guarantees that
+// its events have such values.
+func (e *Evaluator) needsInRecord(size int) bool {
+	return size <= layout.ChunkBytes && (e.Journals || !e.usesPages())
+}
+
+// storeLong writes the chunks of a new long string, and returns its record. The entry keeps value.
+func (t *tx) storeLong(s katakv.Slot, revision, creation katakv.Revision, value []byte) layout.Record {
+	r := layout.LongRecord(revision, creation, len(value))
+	omitted := t.eval.records.writeChunks(r.ValueID(t.database, s), 0, value, t.eval.usesPages())
+	if !omitted {
+		return r
+	}
+	t.eval.pending.raiseLevel(feature.PagedStrings)
+	return layout.PagedRecord(revision, creation, len(value), len(value), 0)
+}
+
+// renewsTTL reports whether a new expiry time should move a string out of its record, so that further ones log only the
+// record. That costs reads a second lookup, so a string that merely gets its first TTL stays.
+func (t *tx) renewsTTL(r *layout.Record, expireAt int64) bool {
+	costly := r.Kind == layout.KindString && r.Size > cheapRewriteBytes && !t.eval.needsInRecord(r.Size)
+	renewed := r.ExpireAt != 0 && expireAt != 0
+	return costly && renewed && t.eval.usesPages() && !t.eval.Full()
 }
 
 // Write implements [command.Tx]. It overwrites a string with data from offset at on, as for SETRANGE and APPEND, and
-// keeps the TTL. It extends the string if necessary. A short string is rewritten whole. Of a long string, only the
-// affected chunks and the record are written.
+// keeps the TTL. It extends the string if necessary.
 func (t *tx) Write(key []byte, at int, data []byte) {
 	if !t.mayWrite(key) {
 		return
@@ -56,7 +120,6 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	found := t.lookup(key)
 	old := found.record
 	if !found.present {
-		t.clear(key, found)
 		old = layout.Record{}
 	}
 	if old.IsCollection() {
@@ -64,28 +127,115 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 		return
 	}
 	size := max(old.Size, at+len(data))
-	s := slot.In(t.database, key)
-	if old.Kind != layout.KindLong {
+	cheap := func(rewritten int) bool {
+		return !t.eval.usesPages() || rewritten <= max(cheapRewriteBytes, cheapRewriteFactor*len(data))
+	}
+	// A gap after the old end is filled with zeros.
+	firstChunked := min(at, old.Size) / layout.ChunkBytes * layout.ChunkBytes
+	endChunked := min((at+len(data)+layout.ChunkBytes-1)/layout.ChunkBytes*layout.ChunkBytes, size)
+	switch isLong := old.Kind == layout.KindLong; {
+	case t.eval.needsInRecord(size), !isLong && cheap(size):
 		value := make([]byte, size)
-		copy(value, old.Payload)
+		if found.present {
+			copy(value, t.readString(key, found, 0, old.Size))
+		}
 		copy(value[at:], data)
 		t.Set(key, value, old.ExpireAt)
-		return
+	case isLong && !old.IsPaged() && cheap(endChunked-firstChunked):
+		changed := make([]byte, endChunked-firstChunked)
+		t.rewriteChunks(key, &old, firstChunked, changed, at, data)
+	default:
+		t.writePaged(key, &old, at, data)
 	}
-	first := min(at, old.Size) / layout.ChunkBytes * layout.ChunkBytes // a gap after the old end is filled with zeros
-	changed := make([]byte, min((at+len(data)+layout.ChunkBytes-1)/layout.ChunkBytes*layout.ChunkBytes, size)-first)
-	// changed covers whole chunks. Only the first and the last can keep old bytes, so only those are read.
-	copy(changed, t.oldChunk(key, s, &old, first/layout.ChunkBytes))
-	if last := (len(changed) - 1) / layout.ChunkBytes * layout.ChunkBytes; last > 0 {
-		copy(changed[last:], t.oldChunk(key, s, &old, (first+last)/layout.ChunkBytes))
+}
+
+// rewriteChunks is Write for a string in chunks alone. changed is memory for the affected chunks, which begin at the
+// position first.
+func (t *tx) rewriteChunks(key []byte, old *layout.Record, first int, changed []byte, at int, data []byte) {
+	s := slot.In(t.database, key)
+	copy(changed, t.readLong(key, s, old, first, min(at, old.Size)))
+	if end := at + len(data); end < old.Size {
+		copy(changed[end-first:], t.readLong(key, s, old, end, first+len(changed)))
 	}
 	copy(changed[at-first:], data)
 	if t.refusal != nil {
 		return
 	}
 	t.last.key = nil
-	next := layout.LongRecord(t.eval.revision(), old.Creation, size)
+	next := layout.LongRecord(t.eval.revision(), old.Creation, max(old.Size, at+len(data)))
 	next.ExpireAt = old.ExpireAt
+	t.eval.noteGrowth(t.database, s, old, &next)
 	t.eval.pending.setRecord(t.database, key, next)
-	t.eval.records.writeChunks(t.database, s, old.Creation, first, changed)
+	t.eval.records.writeChunks(next.ValueID(t.database, s), first, changed, false)
+}
+
+// writePaged is Write for a string that is paged afterwards. A value that was in its record becomes the chunks.
+func (t *tx) writePaged(key []byte, old *layout.Record, at int, data []byte) {
+	t.allowRollback() // a page may turn out to be damaged, or not cached
+	e, s, base := t.eval, slot.In(t.database, key), *old
+	var revision katakv.Revision
+	switch {
+	case old.Kind == layout.KindLong:
+		revision = e.revision()
+	case e.records.mayCreate():
+		t.clear(key, t.lookup(key))
+		t.addNewEvent(key)
+		var creation katakv.Revision
+		creation, revision = e.nextRevision()
+		base = t.storeLong(s, revision, creation, bytes.Clone(old.Payload))
+	default:
+		return
+	}
+	pages := min(int(base.Written)+t.writePages(key, s, &base, at, data), layout.ManySubkeys)
+	next := layout.PagedRecord(revision, base.Creation, max(old.Size, at+len(data)), base.ChunkedBytes(), byte(pages))
+	next.ExpireAt = old.ExpireAt
+	e.pending.raiseLevel(feature.PagedStrings)
+	e.noteGrowth(t.database, s, &base, &next)
+	t.last = found{}
+	if old.Kind == layout.KindLong {
+		e.pending.setRecord(t.database, key, next)
+		return
+	}
+	e.records.put(t.database, key, next) // its expiry marker must say that there are subkeys
+}
+
+// writePages writes the pages of a long string that data changes, and returns how many of them are new.
+func (t *tx) writePages(key []byte, s katakv.Slot, r *layout.Record, at int, data []byte) (added int) {
+	parts := t.partsOf(s, r)
+	t.eval.records.addsExtraKeys(s)
+	for len(data) > 0 && t.refusal == nil {
+		number, begin := at/layout.PageBytes, at%layout.PageBytes
+		change := data[:min(len(data), layout.PageBytes-begin)]
+		at, data = at+len(change), data[len(change):]
+		page, stored := t.oldPage(key, parts, r, number)
+		if bytes.Equal(page[begin:begin+len(change)], change) {
+			continue
+		}
+		copy(page[begin:], change)
+		t.meter.step()
+		t.eval.pending.set(parts.of.PageKey(nil, number), layout.EncodePage(page))
+		if !stored {
+			added++
+		}
+	}
+	return added
+}
+
+// oldPage returns a copy of the bytes that a page covers, with zeros beyond the end of the string, and whether the page
+// is stored.
+func (t *tx) oldPage(key []byte, parts stringParts, r *layout.Record, number int) (page []byte, stored bool) {
+	from := number * layout.PageBytes
+	var err error
+	if r.Written > 0 && from < r.Size {
+		page, stored, err = layout.ReadPage(parts, number)
+	} else {
+		page = make([]byte, layout.PageBytes)
+	}
+	if chunked := r.ChunkedBytes(); !stored && from < chunked {
+		var below []byte
+		below, err = r.ReadChunks(parts, from, min(from+layout.PageBytes, chunked))
+		copy(page, below)
+	}
+	t.checkString(key, err)
+	return page, stored
 }

@@ -46,7 +46,9 @@ func checkSubkeys(t testing.TB, r engine.Reader) {
 				return true
 			}
 			size, name := binary.BigEndian.Uint64(value[18:]), string(key[1:3])+string(value[26:34])
-			if want := int((size + 32<<10 - 1) / (32 << 10)); subkeys[name] != want {
+			if paged := len(value) > 34; paged {
+				checkPages(t, r, key, value)
+			} else if want := int((size + 32<<10 - 1) / (32 << 10)); subkeys[name] != want {
 				t.Errorf("key %x of %d bytes has %d parts, want %d", key, size, subkeys[name], want)
 			}
 			delete(subkeys, name)
@@ -61,7 +63,28 @@ func checkSubkeys(t testing.TB, r engine.Reader) {
 	}
 }
 
-// A change of a long string costs the chunk that it concerns.
+// checkPages wants a paged string to have as many pages as its record says, and no chunk beyond its chunked bytes.
+func checkPages(t testing.TB, r engine.Reader, key, value []byte) {
+	t.Helper()
+	record, err := layout.DecodeRecord(value)
+	if err != nil {
+		t.Fatal(err)
+	}
+	of, pages := record.ValueID(layout.DatabaseOf(key), layout.SlotOf(key)), 0
+	span := engine.Span{Start: of.ChunkKey(nil, int(record.Chunks())), End: of.Span().End}
+	err = r.Scan(span, func(subkey, _ []byte) bool {
+		pages++
+		if string(subkey) < string(of.PageKey(nil, 0)) || layout.PageNumber(subkey)*layout.PageBytes >= record.Size {
+			t.Errorf("key %x has the stray subkey %x", key, subkey)
+		}
+		return true
+	})
+	if err != nil || min(pages, layout.ManySubkeys) != int(record.Written) {
+		t.Errorf("key %x has %d pages, and its record says %d; error %v", key, pages, record.Written, err)
+	}
+}
+
+// A change of a long string costs the page that it concerns.
 func TestAppendingIsCheap(t *testing.T) {
 	const size, appended = 8 << 20, 1000
 	l := newLeader(t)
@@ -82,7 +105,7 @@ func TestAppendingIsCheap(t *testing.T) {
 			proposed = nil
 		}
 	}
-	if total > 32<<20 {
+	if total > appended*layout.PageBytes {
 		t.Errorf("%d bytes appended one by one made entries of %d bytes", appended, total)
 	}
 	if got, want := text(read(l.machine, l.engine, get("k"))), quoted(strings.Repeat("x", size)+strings.Repeat("y", appended)); got != want {

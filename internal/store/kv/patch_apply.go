@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -78,8 +79,9 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	if c.applyChanges(p.Subkeys); r.IsCollection() {
 		r.Written = c.record.Written
 	}
-	if r.Revision = t.eval.revision(); r.Kind == layout.KindLong {
-		r.Payload = layout.LongRecord(r.Revision, r.Creation, r.Size).Payload
+	r.Revision = t.eval.revision()
+	if r.Kind == layout.KindLong && !t.completeLong(p, &was, &r) {
+		return 0
 	}
 	t.last = found{}
 	t.eval.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
@@ -93,6 +95,25 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	t.eval.records.deleteFieldsMarker(t.database, p.Key, &was)
 	t.eval.records.put(t.database, p.Key, r)
 	return r.Revision
+}
+
+// completeLong gives the record r of a patched long string its payload, which holds the revisions of this shard. was is
+// the record that the patch updates. It refuses the command and returns false if the patch is invalid.
+func (t *tx) completeLong(p *patch.Patch, was, r *layout.Record) bool {
+	next, err := layout.WithPaging(r.Revision, r.Creation, r.Size, p.Head)
+	if err != nil {
+		t.refuse(patch.ErrMismatch)
+		return false
+	}
+	next.ExpireAt = r.ExpireAt
+	if next.IsPaged() {
+		t.eval.pending.raiseLevel(feature.PagedStrings)
+	}
+	if p.Kind == patch.KindUpdate {
+		t.eval.noteGrowth(t.database, slot.In(t.database, p.Key), was, &next)
+	}
+	*r = next
+	return true
 }
 
 // lacksNewEvent reports whether a patch has events, but none for the creation of its key. A workspace overwrites a

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -106,7 +107,7 @@ func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Rec
 		return
 	}
 	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsMarker})
-	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at})
+	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at, r.MayHaveSubkeys()})
 }
 
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
@@ -125,14 +126,19 @@ func (w *recordWriter) deleteFieldsMarker(database uint8, key []byte, r *layout.
 }
 
 // writeChunks writes whole chunks of a long string. value begins at the position at, the start of a chunk. The entry
-// keeps value, which must not change.
-func (w *recordWriter) writeChunks(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
-	w.addsExtraKeys(s)
-	for len(value) > 0 {
-		n := min(layout.ChunkBytes, len(value))
-		w.pending.set(layout.AppendChunkKey(nil, database, s, creation, uint32(at/layout.ChunkBytes)), value[:n:n])
-		value, at = value[n:], at+n
+// keeps value, which must not change. If sparse is set, it omits chunks of zeros, and reports whether there were any.
+func (w *recordWriter) writeChunks(of layout.ValueID, at int, value []byte, sparse bool) (omitted bool) {
+	w.addsExtraKeys(of.Slot)
+	number := at / layout.ChunkBytes
+	for chunk := range slices.Chunk(value, layout.ChunkBytes) {
+		if sparse && layout.IsZero(chunk) {
+			omitted = true
+		} else {
+			w.pending.set(of.ChunkKey(nil, number), chunk)
+		}
+		number++
 	}
+	return omitted
 }
 
 // clearDamaged deletes what belongs to a damaged record that is being replaced or deleted. It has to search for the
@@ -159,7 +165,7 @@ func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Rec
 		n.Value = []byte{subkeysMarker}
 	}
 	w.pending.put(n)
-	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
+	w.pending.expiring = append(w.pending.expiring, expiring{place: w.shard.expiryPlace(database, key), at: r.ExpireAt})
 }
 
 // mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.

@@ -413,8 +413,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	}
 	r := layout.StringRecord(revision, value)
 	if len(value) > layout.ChunkBytes {
-		r = layout.LongRecord(revision, creation, len(value))
-		t.eval.records.writeChunks(t.database, s, creation, 0, value)
+		r = t.storeLong(s, revision, creation, value)
 	}
 	r.ExpireAt = expireAt
 	t.eval.records.put(t.database, key, r)
@@ -438,7 +437,13 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	t.last = found{}
 	t.eval.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
-	r.Revision, r.ExpireAt = t.eval.revision(), expireAt
+	if t.renewsTTL(&r, expireAt) {
+		creation, revision := t.eval.nextRevision()
+		r = t.storeLong(slot.In(t.database, key), revision, creation, bytes.Clone(r.Payload))
+	} else {
+		r.Revision = t.eval.revision()
+	}
+	r.ExpireAt = expireAt
 	t.eval.records.put(t.database, key, r)
 }
 

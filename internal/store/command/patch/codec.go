@@ -128,7 +128,7 @@ func (p *Patch) takeBody(body []byte) bool {
 }
 
 // takeValue decodes the record and the subkey changes of a key patch that replaces or updates a value, and reports
-// whether they are consistent. A long string has no head, and only sets subkeys, its chunks. A short string is all
+// whether they are consistent. A long string only sets subkeys, its chunks and pages. A short string is all
 // head, so it can only be replaced. A range deletion must not be empty.
 func (p *Patch) takeValue(d *codec.Decoder) bool {
 	p.Type = command.DecodeType(d)
@@ -152,7 +152,7 @@ func (p *Patch) takeValue(d *codec.Decoder) bool {
 	}
 	switch {
 	case p.Long:
-		return p.Type == command.TypeString && len(p.Head) == 0 && p.Size > 0 && p.Size <= katakv.MaxValueBytes
+		return p.Type == command.TypeString && p.Size > 0 && p.Size <= katakv.MaxValueBytes
 	case p.Type == command.TypeString:
 		return p.Kind == KindReplace && p.Size == len(p.Head) && len(p.Subkeys) == 0
 	}

@@ -24,7 +24,7 @@ type Patch struct {
 	Key []byte
 
 	// Type, Long, Size, ExpireAt and Head describe the record after a KindReplace or KindUpdate. Long is set for a
-	// string that is stored in chunks. The Head of any other string is its value.
+	// string that is stored in subkeys. It has a Head only if it is paged. The Head of any other string is its value.
 	Type     command.Type
 	Long     bool
 	Size     int
@@ -160,6 +160,9 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	if p.DB == slot.Indexes {
 		return feature.Search
+	}
+	if p.Long && len(p.Head) > 0 {
+		return feature.PagedStrings
 	}
 	for i := range p.Subkeys {
 		if p.Subkeys[i].Kind == SubkeyDeleteRange && !p.Type.DataType().AppendOnly {

@@ -77,10 +77,10 @@ func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool
 }
 
 // notifyFieldsExpire emits the keyspace event for hash fields that were given the expiry time at: "hexpire", or "hdel"
-// if that time has passed and the fields were deleted. left is the number of fields that remain.
-func notifyFieldsExpire(tx command.Tx, key []byte, at int64, left int) {
+// if that time has passed and the fields were deleted.
+func notifyFieldsExpire(tx command.Tx, key []byte, at int64, h *collection.Map) {
 	if at <= tx.Now() {
-		command.NotifyRemoved(tx, keyevent.Hash, "hdel", key, left)
+		command.NotifyRemoved(tx, keyevent.Hash, "hdel", key, h.Len())
 		return
 	}
 	tx.Event(keyevent.Hash, "hexpire", key)
@@ -141,7 +141,7 @@ func hashExpire(tx command.Tx, args [][]byte, unit int64, absolute bool) command
 	})
 	h.Save()
 	if changed {
-		notifyFieldsExpire(tx, args[1], at, h.Len())
+		notifyFieldsExpire(tx, args[1], at, h)
 	}
 	return reply
 }

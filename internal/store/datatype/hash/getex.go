@@ -78,7 +78,7 @@ func hashGetExpire(tx command.Tx, args [][]byte, h *collection.Map) command.Repl
 	case changed && persist:
 		tx.Event(keyevent.Hash, "hpersist", args[1])
 	case changed:
-		notifyFieldsExpire(tx, args[1], at, h.Len())
+		notifyFieldsExpire(tx, args[1], at, h)
 	}
 	return reply
 }
@@ -124,7 +124,7 @@ func hashSetExpire(tx command.Tx, args [][]byte) command.Reply {
 			}
 		}
 	}
-	if h.Len() == 0 && o.expires && o.at <= tx.Now() { // Redis creates the key, and then deletes it
+	if o.expires && o.at <= tx.Now() && h.Len() == 0 { // Redis creates the key, and then deletes it
 		tx.Event(keyevent.New, "new", args[1])
 	}
 	for i := 0; i < len(o.fields); i += 2 {
@@ -141,7 +141,7 @@ func hashSetExpire(tx command.Tx, args [][]byte) command.Reply {
 	h.Save()
 	tx.Event(keyevent.Hash, "hset", args[1])
 	if o.expires {
-		notifyFieldsExpire(tx, args[1], o.at, h.Len())
+		notifyFieldsExpire(tx, args[1], o.at, h)
 	}
 	return command.IntReply(1)
 }

@@ -21,9 +21,8 @@ import (
 // does. The revision holds the index and position of the last write.
 //
 // The payload depends on the kind. Kind 0 is a string, and the payload is its value. Older releases wrote strings of
-// any length like this. Kind 1 is a long string. Its payload is the length and the revision at which it was created
-// (u64 each, big endian). The value is stored in chunks of ChunkBytes, so a change of one byte writes only one chunk.
-// The chunks are subkeys: engine records of their own, whose keys contain the creation revision.
+// any length like this. Kind 1 is a long string: see long_string.go. Its value is in subkeys: engine records of
+// their own, whose keys contain the revision at which the string was created.
 //
 // Any other kind is the [command.Type] of a collection:
 //
@@ -42,13 +41,6 @@ const (
 	KindString = 0
 	KindLong   = 1
 	KindHash   = byte(command.TypeHash) // the only type whose elements expire
-
-	// ChunkBytes is the length of a chunk, and the longest string that is stored in its record. Larger chunks would
-	// make small changes more expensive, since a change writes half a chunk on average; smaller ones would need more
-	// reads.
-	ChunkBytes = 32 << 10
-
-	longPayloadBytes = 16
 
 	// CollectionBytes is the length of what precedes the head in the payload of a collection.
 	CollectionBytes = 13
@@ -90,7 +82,7 @@ type Record struct {
 	Size     int             // length of the string, or number of elements
 	Creation katakv.Revision // of a long string or a collection, else zero
 	ExpireAt int64           // by the shard's time, ms; 0 means never
-	Written  byte            // of a collection (whose Payload is its head): subkey writes, up to ManySubkeys
+	Written  byte            // a collection's subkey writes, or a long string's pages, up to ManySubkeys
 }
 
 // IsCollection reports whether the record is of a collection: any type but the string.
@@ -111,16 +103,6 @@ func (r *Record) Bytes() int {
 func StringRecord(revision katakv.Revision, value []byte) Record {
 	return Record{Kind: KindString, Revision: revision, Payload: value, Size: len(value)}
 }
-
-// LongRecord returns the record of a long string, which is stored in chunks.
-func LongRecord(revision, creation katakv.Revision, size int) Record {
-	payload := binary.BigEndian.AppendUint64(nil, uint64(size))
-	payload = binary.BigEndian.AppendUint64(payload, uint64(creation))
-	return Record{Kind: KindLong, Revision: revision, Payload: payload, Size: size, Creation: creation}
-}
-
-// Chunks returns the number of chunks of a long string.
-func (r *Record) Chunks() uint32 { return uint32((r.Size + ChunkBytes - 1) / ChunkBytes) }
 
 // AppendRecord appends the stored form of a key's record: format version and kind, a flags byte that is always zero,
 // expiry time, revision and payload. A collection also has its creation revision, which locates its subkeys, its number
@@ -162,14 +144,9 @@ func DecodeRecord(data []byte) (Record, error) {
 			katakv.Revision(binary.BigEndian.Uint64(r.Payload)), int(binary.BigEndian.Uint32(r.Payload[8:]))
 		r.Written, r.Payload = r.Payload[12], r.Payload[CollectionBytes:]
 	default:
-		if len(r.Payload) != longPayloadBytes {
-			return Record{}, fmt.Errorf("corrupt string record: invalid payload length %d", len(r.Payload))
+		if err := r.decodeLong(); err != nil {
+			return Record{}, err
 		}
-		size := binary.BigEndian.Uint64(r.Payload)
-		if size > katakv.MaxValueBytes {
-			return Record{}, fmt.Errorf("corrupt string record: size %d exceeds the limit", size)
-		}
-		r.Size, r.Creation = int(size), katakv.Revision(binary.BigEndian.Uint64(r.Payload[8:]))
 	}
 	return r, nil
 }
@@ -205,25 +182,3 @@ func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 
 // ExpiredAt reports whether the record has expired at a time of the shard.
 func (r *Record) ExpiredAt(now int64) bool { return r.ExpireAt != 0 && r.ExpireAt <= now }
-
-// JoinChunks assembles the bytes [from, to) of a long string, which is stored in chunks of ChunkBytes. It reads only
-// the chunks that overlap the range. read returns the chunk with a number, or nil. A missing or short chunk is reported
-// as corruption. read saves a copy if it appends the chunk to space, which is the unused capacity of the result.
-func JoinChunks(from, to int, read func(space []byte, number int) []byte) ([]byte, error) {
-	value := make([]byte, 0, to-from)
-	for at := from; at < to; {
-		chunk, begin := read(value[len(value):], at/ChunkBytes), at%ChunkBytes
-		end := min(begin+to-at, ChunkBytes)
-		if len(chunk) < end {
-			return nil, ShortChunkError(at/ChunkBytes, len(chunk), end)
-		}
-		value = append(value, chunk[begin:end]...)
-		at += end - begin
-	}
-	return value, nil
-}
-
-// ShortChunkError describes a truncated chunk of a long string.
-func ShortChunkError(number, size, want int) error {
-	return fmt.Errorf("corrupt string: chunk %d has %d bytes, not %d", number, size, want)
-}

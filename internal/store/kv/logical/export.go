@@ -81,7 +81,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 			}
 			out.Value, out.ExpireAt, out.Collects = r.Payload, r.ExpireAt, r.IsCollection()
 			if r.Kind == layout.KindLong {
-				out.Value, err = e.readLong(r.ValueID(out.Database, layout.SlotOf(key)), r.Size)
+				out.Value, err = e.readLong(r.ValueID(out.Database, layout.SlotOf(key)), &r)
 			}
 			if err != nil {
 				failure = fmt.Errorf("key %x: %w", key, err)
@@ -115,18 +115,36 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	}
 }
 
-// readLong reads all chunks of a long string from the export's view, and returns the whole value. A read error is
-// returned as it is, whereas a missing chunk is left to JoinChunks, which reports it as corruption.
-func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
-	var failure error
-	value, err := layout.JoinChunks(0, size, func(_ []byte, number int) (chunk []byte) {
-		chunk, failure = e.view.Get(layout.AppendChunkKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
-		return chunk
-	})
-	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
-		return nil, failure
+// readLong returns the whole value of a long string. A read error comes before the corruption that it seems to cause.
+func (e *Export) readLong(of layout.ValueID, r *layout.Record) ([]byte, error) {
+	parts := &storedParts{view: e.view, of: of}
+	value, damage := r.ReadLong(parts, 0, r.Size)
+	return value, cmp.Or(parts.failure, damage)
+}
+
+// storedParts implements [layout.StringParts] on an engine.
+type storedParts struct {
+	view    engine.Reader
+	of      layout.ValueID
+	failure error
+}
+
+// Chunk implements [layout.StringParts].
+func (p *storedParts) Chunk(_ []byte, number int) []byte {
+	chunk, err := p.view.Get(p.of.ChunkKey(nil, number))
+	if !errors.Is(err, engine.ErrNotFound) {
+		p.failure = cmp.Or(p.failure, err)
 	}
-	return value, err
+	return chunk
+}
+
+// Pages implements [layout.StringParts].
+func (p *storedParts) Pages(first, last int, visit func(number int, data []byte)) {
+	span := engine.Span{Start: p.of.PageKey(nil, first), End: p.of.PageKey(nil, last+1)}
+	p.failure = cmp.Or(p.failure, p.view.Scan(span, func(key, data []byte) bool {
+		visit(layout.PageNumber(key), data)
+		return true
+	}))
 }
 
 // chunkBytes is the size at which a chunk ends. Only a chunk with a single large subkey is larger.

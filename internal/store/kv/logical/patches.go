@@ -196,9 +196,9 @@ func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 		Kind: patch.KindReplace, DB: database, Key: key,
 		Type: r.ValueType(), Long: r.Kind == layout.KindLong, Size: r.Size, ExpireAt: r.ExpireAt,
 	}
-	// The payload of a long string holds only its size and creation revision, and the target assigns its own revisions.
-	if !p.Long {
-		p.Head = r.Payload
+	p.Head = r.Payload
+	if p.Long { // its payload begins with the creation revision, and the target assigns its own revisions
+		p.Head = r.Paging()
 	}
 	return p
 }
