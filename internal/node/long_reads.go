@@ -20,6 +20,8 @@ const maxCounts = 2
 var (
 	counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
 	copying           = semaphore.NewWeighted(1)
+	// estimating limits the counts that read few records, for INFO and RANDOMKEY.
+	estimating = semaphore.NewWeighted(maxCounts)
 	// readingAlone replaces reading in a small container, which has memory for one large command besides the core's.
 	readingAlone = semaphore.NewWeighted(1)
 )
@@ -49,7 +51,9 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		return
 	}
 	n, asked, limiter := l.node, clock.BootByNow(), reading
-	if !c.Reads() {
+	if c.Estimates() {
+		limiter = estimating
+	} else if !c.Reads() {
 		limiter = counting
 	} else if c.Fast() {
 		limiter = copying

@@ -82,13 +82,13 @@ func New(config Config) *Server {
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
+	s.keys = config.Activity.NewKeyspace(s.countedRanges)
 	s.keyspace = &fanout.Port{
 		Context: s.ctx, Now: config.Now, DropIndexes: config.DropIndexes, KillScripts: config.KillScripts,
-		FlushPeerScripts: config.FlushPeerScripts,
+		FlushPeerScripts: config.FlushPeerScripts, CountKeysSoon: s.keys.CountSoon,
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())
-	s.keys = config.Activity.NewKeyspace(s.countedRanges)
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{
 		Backend: config.Backend, Port: s, Recorder: s.recorder, Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxOpen,

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/keycounts"
 )
@@ -68,6 +69,8 @@ type Count struct {
 	big     []bigKey // the biggest first
 	started time.Duration
 	known   bool
+	// estimated is set if some shard had too much to count for a brief request.
+	estimated bool
 }
 
 type bigKey struct {
@@ -80,16 +83,22 @@ type bigKey struct {
 type Keyspace struct {
 	hub    *Hub
 	ranges func(*router.Topology) []ShardRange
-	// provisional is set only in the private keyspace of [Keyspace.Provisional], until a shard fails.
+	// private marks the keyspace of one call of [Keyspace.Provisional]. It has provisional, until a shard fails.
+	private     bool
 	provisional *router.Provisional
 
-	mu             sync.Mutex
+	mu sync.Mutex
+	// exact has the counts that read whatever they must, and brief those that return an estimate instead.
+	exact, brief counter
+	// results has each range's last result, which stands in while its shard is down. The map is never changed.
+	results map[ShardRange]keycounts.Result
+}
+
+// counter is the state of one kind of count.
+type counter struct {
 	latest         Count
 	running        *runningCount // nil: none
 	throttledUntil time.Duration
-
-	// results has each range's last result, which stands in while its shard is down. It belongs to the running count.
-	results map[ShardRange]keycounts.Result
 }
 
 type runningCount struct {
@@ -102,18 +111,30 @@ func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace 
 	return &Keyspace{hub: h, ranges: ranges}
 }
 
-// Current returns a count that has started after the call, or the previous one if counting takes over currentWait.
-func (k *Keyspace) Current(ctx context.Context) Count { return k.get(ctx, true, currentWait) }
+// Current returns an exact count that has started after the call. If that takes over currentWait, it returns Recent.
+func (k *Keyspace) Current(ctx context.Context) Count {
+	asked := clock.Monotonic()
+	count := k.get(ctx, &k.exact, true, currentWait)
+	if count.started < asked {
+		return k.Recent(ctx)
+	}
+	return count
+}
 
-// Recent is like Current, but waits less, and returns the previous count while counting has used up its CPU budget.
-func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, false, recentWait) }
+// Recent returns a count without waiting for shards to read many keys. It is exact if few keys were written since the
+// last count. Otherwise it is an estimate, and an exact count starts in the background.
+func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, &k.brief, false, recentWait) }
+
+// CountSoon starts an exact count in the background, unless one is running or counting has used up its CPU budget.
+func (k *Keyspace) CountSoon() { k.start(&k.exact, clock.Monotonic(), false) }
 
 // Provisional returns a count that includes a pipeline's unconfirmed writes, and that no other caller shares. ok is
-// false if that fails or takes longer than Recent would wait.
+// false if that fails, is not exact, or takes longer than Recent would wait.
 func (k *Keyspace) Provisional(ctx context.Context, p *router.Provisional) (count Count, ok bool) {
 	// The count gets a copy of p, because it may outlast this call.
-	own := &Keyspace{hub: k.hub, ranges: k.ranges, provisional: new(*p), latest: Count{known: true}}
-	if count = own.Recent(ctx); count.started == 0 || own.provisional == nil {
+	own := &Keyspace{hub: k.hub, ranges: k.ranges, private: true, provisional: new(*p)}
+	own.brief.latest.known = true
+	if count = own.Recent(ctx); count.started == 0 || own.provisional == nil || count.estimated {
 		return Count{}, false
 	}
 	*p = *own.provisional
@@ -123,10 +144,10 @@ func (k *Keyspace) Provisional(ctx context.Context, p *router.Provisional) (coun
 // get returns the databases' key counts, from a count that has started after the call if possible. It falls back to the
 // previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force ignores the
 // CPU budget for counting.
-func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Count {
+func (k *Keyspace) get(ctx context.Context, c *counter, force bool, wait time.Duration) Count {
 	// A count that was already running may miss the caller's writes. The next iteration then starts a new one.
 	for asked := clock.Monotonic(); ; {
-		latest, running := k.start(asked, force)
+		latest, running := k.start(c, asked, force)
 		if running == nil {
 			return latest
 		}
@@ -147,29 +168,35 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 // start returns the latest key count, and the running count to wait for if the latest one began before the time asked.
 // It starts a count unless one is running, so concurrent callers share it. It returns no count to wait for while the
 // node has no cluster, or while counting is throttled and force is not set.
-func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount) {
+func (k *Keyspace) start(c *counter, asked time.Duration, force bool) (Count, *runningCount) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t, now := k.hub.cfg.Shards.Topology(), clock.Monotonic()
-	if t.Map == nil || k.latest.started >= asked || !force && now+countBurst < k.throttledUntil {
-		return k.latest, nil
+	if t.Map == nil || c.latest.started >= asked || !force && now+countBurst < c.throttledUntil {
+		return c.latest, nil
 	}
-	if k.running == nil {
+	if c.running == nil {
 		r := &runningCount{started: now, done: make(chan struct{})}
-		if k.hub.cfg.Go(func(ctx context.Context) { k.run(ctx, t, r, force) }) {
-			k.running = r
+		previous := k.results
+		if k.hub.cfg.Go(func(ctx context.Context) { k.run(ctx, t, c, r, previous, force) }) {
+			c.running = r
 		}
 	}
-	return k.latest, k.running
+	return c.latest, c.running
 }
 
 // run performs one count in the background: it queries the shards, sums their key counts by database, ranks their
 // biggest keys, and publishes the result to the waiting callers. Unless the count was forced or is the first, its cost
-// is charged to k.throttledUntil, which throttles later counts.
-func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount, forced bool) {
-	rest := k.askShards(ctx, t)
+// is charged to c.throttledUntil, which throttles later counts.
+func (k *Keyspace) run(
+	ctx context.Context, t *router.Topology, c *counter, r *runningCount,
+	previous map[ShardRange]keycounts.Result, forced bool,
+) {
+	brief := c == &k.brief
+	results, rest := k.askShards(ctx, t, countOperation(t.Map.FeatureLevel, brief), previous)
 	count := Count{started: r.started, known: true}
-	for shardRange, result := range k.results {
+	for shardRange, result := range results {
+		count.estimated = count.estimated || result.Estimated
 		db := shardRange.DB % slot.Single
 		count.Databases[db].Add(result.Totals)
 		shard, _ := t.ShardAt(shardRange.Slots.First)
@@ -180,23 +207,40 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 	slices.SortFunc(count.big, func(a, b bigKey) int {
 		return cmp.Or(cmp.Compare(b.Weight(), a.Weight()), cmp.Compare(a.Name, b.Name), cmp.Compare(a.db, b.db))
 	})
+	if brief && count.estimated && !k.private {
+		k.CountSoon()
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !forced && k.latest.known { // the first count reads everything, and makes the next ones cheap
-		k.throttledUntil = max(k.throttledUntil, r.started) + rest
+	if !forced && c.latest.known { // the first count reads everything, and makes the next ones cheap
+		c.throttledUntil = max(c.throttledUntil, r.started) + rest
 	}
-	k.latest, k.running = count, nil
+	if !count.estimated || k.results == nil { // an estimate must not replace what a concurrent count has found
+		k.results = results
+	}
+	c.latest, c.running = count, nil
 	close(r.done)
 }
 
-// askShards fetches the key counts of all ranges from their shards into k.results, rangesPerBatch at a time. A range
-// whose shard fails keeps its previous result. It returns the delay by which this work should throttle the next count.
-func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
-	operation := keyspace.KeyCountsRange
-	if t.Map.FeatureLevel < feature.KeyCounts {
-		operation = keyspace.CountRange
+// countOperation returns the best request for a shard's key counts that a feature level has.
+func countOperation(level katakv.FeatureLevel, brief bool) func(slot.Range) command.Operation {
+	switch {
+	case level < feature.KeyCounts:
+		return keyspace.CountRange
+	case brief && level >= feature.BriefListings:
+		return keyspace.EstimateRange
 	}
-	results := make(map[ShardRange]keycounts.Result)
+	return keyspace.KeyCountsRange
+}
+
+// askShards fetches the key counts of all ranges from their shards, rangesPerBatch at a time. A range whose shard fails
+// keeps its previous result, and so does one with an estimate if that result is exact and has keys. It also returns the
+// delay by which this work should throttle the next count.
+func (k *Keyspace) askShards(
+	ctx context.Context, t *router.Topology, operation func(slot.Range) command.Operation,
+	previous map[ShardRange]keycounts.Result,
+) (results map[ShardRange]keycounts.Result, rest time.Duration) {
+	results = make(map[ShardRange]keycounts.Result)
 	for ranges := k.ranges(t); len(ranges) > 0; {
 		calls := make([]router.Call, min(len(ranges), rangesPerBatch))
 		for i := range calls {
@@ -208,16 +252,18 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += costPerRequest + time.Duration(result.Read)*costPerRecord
 			if err != nil || next <= int(r.Slots.First) {
-				result, k.provisional = k.results[r], nil
+				result, k.provisional = previous[r], nil
 			} else if next <= int(r.Slots.Last) { // the shard was split
 				// The reply covers only the slots before next. The others are queried in a later batch.
 				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})
 				r.Slots.Last = katakv.Slot(next - 1)
 			}
+			if last := previous[r]; result.Estimated && !last.Estimated && last.Keys > 0 {
+				result.Totals, result.Big = last.Totals, last.Big
+			}
 			results[r] = result
 		}
 		ranges = ranges[len(calls):]
 	}
-	k.results = results
-	return rest
+	return results, rest
 }

@@ -277,6 +277,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	if err != nil {
 		return fmt.Errorf("open %v: %w", shard, err)
 	}
+	machine.LoadKeyCounts(c.cfg.Engine)
 	var logged *raftlog.RecoveredReplica
 	for i := range c.recovered {
 		if c.recovered[i].Shard == shard && c.recovered[i].Replica == machine.Meta().Replica {

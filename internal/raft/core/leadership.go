@@ -51,6 +51,9 @@ func (c *Core) Tick() {
 	c.lendWindows()
 	c.limitRetention()
 	for _, m := range c.ordered {
+		if m.HasUnsavedKeyCounts() { // counts end outside the core, also while the replica is idle
+			c.markDirty(m)
+		}
 		m.skipTicks = !all && (m.skipTicks || m.Idle()) && !m.trouble.any()
 		if m.skipTicks {
 			continue

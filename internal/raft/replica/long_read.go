@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -77,14 +78,25 @@ func (r *readPath) longRead(q read, done Completion) *LongRead {
 // counts reports whether an operation counts keys.
 func counts(op command.Operation) bool { return op.CountsKeys() }
 
+// HasUnsavedKeyCounts reports whether the next pass should save the result of a count of keys.
+func (r *Replica) HasUnsavedKeyCounts() bool {
+	return r.raft.state.HasUnsavedKeyCounts() && r.writes.target.FeatureLevel >= feature.SavedKeyCounts
+}
+
 // Reads reports whether the request reads keys that it names, which takes some seconds at most.
 func (c *LongRead) Reads() bool { return c.reads }
 
 // Fast reports whether the request takes only much memory, and little time. Its router waits no longer than usual.
 func (c *LongRead) Fast() bool {
-	ops := c.done.Request.Operations
+	return !Long(c.done.Request.Operations) && c.allFast()
+}
+
+// Estimates reports whether the request uses the key counts, but reads few records.
+func (c *LongRead) Estimates() bool { return !c.reads && c.allFast() }
+
+func (c *LongRead) allFast() bool {
 	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) }
-	return !Long(ops) && !slices.ContainsFunc(ops, slow)
+	return !slices.ContainsFunc(c.done.Request.Operations, slow)
 }
 
 // Suspend releases the snapshot of a read that must wait. [Replica.ResumeLongRead] must precede Answer then.

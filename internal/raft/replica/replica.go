@@ -348,6 +348,9 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 			return err
 		}
 	}
+	if r.HasUnsavedKeyCounts() {
+		w.SaveKeyCounts(r.raft.state)
+	}
 	r.members.propose()
 	r.writes.refuseParticipants() // decides whether new cross-shard transactions are rejected for now
 	if err := r.writes.propose(); err != nil {

@@ -113,6 +113,8 @@ type Walk struct {
 	First, Last katakv.Slot
 	// Hash is the lowest CRC-32C of a key that is visited in the slot First. It is ignored in database 0.
 	Hash uint32
+	// From is the lowest key that is visited in the slot First. It applies only in database 0.
+	From []byte
 	// Prefix is a hint: keys that do not begin with it may be left out. Some are still visited, and show the caller the
 	// progress of the walk.
 	Prefix []byte

@@ -4,7 +4,7 @@ import "slices"
 
 // builder makes a table from cached cells and from records, in key order.
 type builder struct {
-	table
+	*table
 	now      int64
 	previous []byte // the start of the last record's key, if that record has filled its cell
 	bigKeys  int    // in all cells but the last
@@ -33,9 +33,7 @@ func (b *builder) open(next cell) {
 // joined returns the cell (the cached totals of a key range) that covers two adjacent cells, with the biggest keys of
 // both. Its totals are valid only while those of both are.
 func (b *builder) joined(c, next cell) cell {
-	c.records, c.keys, c.expires = c.records+next.records, c.keys+next.keys, c.expires+next.expires
-	c.expireAtSum += next.expireAtSum
-	c.validFrom, c.validUntil = max(c.validFrom, next.validFrom), min(c.validUntil, next.validUntil)
+	c.add(&next)
 	c.big = slices.Clone(c.big) // older tables share it
 	for _, key := range next.big {
 		c.big = withBig(c.big, key, b.bigLimit())
@@ -51,8 +49,8 @@ func (b *builder) bigLimit() int {
 }
 
 // add adds the next record, in key order, to the totals of the last cell. If that cell is full, it first starts a new
-// one. It also narrows the time during which the cell's cached totals are valid.
-func (b *builder) add(r *Record) {
+// one. It also narrows the time during which the cell's cached totals are valid. It returns true.
+func (b *builder) add(r *Record) bool {
 	b.read++
 	// The journal of written keys keeps only this prefix of a key. Keys that share it must stay in one cell, or a write
 	// could invalidate the wrong cell.
@@ -61,18 +59,14 @@ func (b *builder) add(r *Record) {
 		b.open(newCell(separator(b.previous, bound)))
 	}
 	c := &b.cells[len(b.cells)-1]
-	if c.records++; c.records >= b.cellKeys {
+	c.count(r)
+	if c.records >= b.cellKeys {
 		b.previous = append(b.previous[:0], bound...)
 	}
 	if r.Absent {
 		// The key may have expired just now, so a count for an earlier time must read the cell again.
 		c.validFrom = b.now
-		return
-	}
-	c.keys++
-	if r.ExpireAt != 0 {
-		c.expires++
-		c.expireAtSum += float64(r.ExpireAt)
+		return true
 	}
 	if r.RecheckAt != 0 {
 		c.validUntil = min(c.validUntil, r.RecheckAt)
@@ -80,6 +74,7 @@ func (b *builder) add(r *Record) {
 	if r.Weight() >= MinBigElements*bytesPerElement {
 		c.big = withBig(c.big, BigKey{Name: ShortName(r.Name), Size: r.Size}, b.bigLimit())
 	}
+	return true
 }
 
 // separator returns the shortest prefix of high that is greater than low.
@@ -89,18 +84,4 @@ func separator(low, high []byte) string {
 		n++
 	}
 	return string(high[:n+1])
-}
-
-// result sums the totals of all cells, and picks the biggest keys among them. Cells store sums of absolute expiry
-// times, which stay valid as time passes; result converts them to remaining TTLs.
-func (b *builder) result() Result {
-	r := Result{Read: b.read}
-	for i := range b.cells {
-		c := &b.cells[i]
-		r.Add(Totals{Keys: c.keys, Expires: c.expires, TTL: c.expireAtSum - float64(c.expires)*float64(b.now)})
-		for _, key := range c.big {
-			r.Big = withBig(r.Big, key, MaxBigKeys)
-		}
-	}
-	return r
 }

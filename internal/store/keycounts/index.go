@@ -40,6 +40,7 @@ type Index struct {
 	journal journal
 	// recent has, by hash, the offset in journal.keys of a key that was written since the last view; zero: none.
 	recent [recentKeys]uint32
+	saved  *savedJournal // nil until a table is saved
 }
 
 // Written appends a written or deleted key to the journal, so that the next count reads the key's cell again instead of
@@ -63,6 +64,9 @@ func (x *Index) Written(key []byte) bool {
 	}
 	*recent = uint32(len(keys) + 1)
 	x.journal.keys = append(append(keys, byte(len(key))), key...)
+	if x.saved != nil {
+		x.saved.tail = append(x.saved.tail, x.journal.keys[len(keys):]...)
+	}
 	return true
 }
 

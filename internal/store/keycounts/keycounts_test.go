@@ -10,13 +10,16 @@ import (
 // numbered is a Scan of n keys with a common prefix.
 func numbered(prefix string, n int) Scan {
 	name := func(i int) []byte { return append([]byte(prefix), byte(i>>16), byte(i>>8), byte(i)) }
-	return func(start, end string, visit func(*Record)) bool {
+	return func(start, end string, visit func(*Record) bool) bool {
 		var r Record
 		for i := sort.Search(n, func(i int) bool { return string(name(i)) >= start }); i < n; i++ {
 			if r.Key = name(i); end != "" && string(r.Key) >= end {
 				break
 			}
-			visit(&r)
+			r.Name, r.Position = r.Key, float64(i)/float64(n)
+			if !visit(&r) {
+				break
+			}
 		}
 		return true
 	}

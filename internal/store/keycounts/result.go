@@ -58,6 +58,8 @@ type Result struct {
 	Big []BigKey
 	// Read is how many records the count has read.
 	Read int64
+	// Estimated is set if the totals are not exact.
+	Estimated bool
 }
 
 // withBig inserts a key into a top-k list, which is sorted by descending size and has at most limit keys. If the list

@@ -1,24 +1,16 @@
 package keycounts
 
 import (
-	"math"
 	"sort"
 	"sync/atomic"
-)
-
-const (
-	// minCellKeys makes reading a cell cost about as much as seeking to it.
-	minCellKeys = 128
-	// maxCells bounds a table to about 1.5 MiB. In a larger shard the cells are larger.
-	maxCells = 1 << 14
-	// Once a table holds manyBigKeys, each further cell keeps only its fewBigKeys biggest, to bound memory.
-	manyBigKeys, fewBigKeys = 4096, 2
 )
 
 // Record is a stored key as of the time of a count.
 type Record struct {
 	// Key orders the records. Name is the key that clients know.
 	Key, Name []byte
+	// Position is the share of the key space that lies before the record, from 0 up to 1.
+	Position float64
 	Size
 	// Absent is set if clients cannot see the key, for example because it has expired.
 	Absent bool
@@ -27,28 +19,9 @@ type Record struct {
 	ExpireAt, RecheckAt int64
 }
 
-// Scan visits the records from start up to but excluding end, in order. An empty bound is open. A record is valid only
-// during the call. Scan returns false if it has failed.
-type Scan func(start, end string, visit func(*Record)) bool
-
-// cell has the totals of the records from start up to the next cell.
-type cell struct {
-	start                  string
-	records, keys, expires int64
-	expireAtSum            float64
-	// Without writes, the totals hold at the times in [validFrom, validUntil).
-	validFrom, validUntil int64
-	big                   []BigKey
-}
-
-func newCell(start string) cell { return cell{start: start, validUntil: math.MaxInt64} }
-
-// table is an immutable count, as of the end of its journal. Its first cell starts at "".
-type table struct {
-	cells    []cell
-	cellKeys int64 // the number of records at which a cell is full
-	journal  journal
-}
+// Scan visits the records from start up to but excluding end, in order, until visit returns false. An empty bound is
+// open. A record is valid only during the call. Scan returns false if it has failed.
+type Scan func(start, end string, visit func(*Record) bool) bool
 
 // View counts one state of the keys. The zero value reads all of them, and caches nothing.
 type View struct {
@@ -60,57 +33,61 @@ type View struct {
 // changed, reads the others with scan, and caches the result for the next count. scan must show the state in which the
 // view was made. Count returns false if scan has failed.
 func (v *View) Count(now int64, scan Scan) (Result, bool) {
-	base, stale := v.base(now)
-	b := builder{now: now, table: table{
-		cells: make([]cell, 0, len(base.cells)), cellKeys: base.cellKeys, journal: v.journal,
-	}}
-	for i := 0; i < len(base.cells); {
-		if !stale[i] {
-			b.open(base.cells[i])
-			i++
-			continue
-		}
-		// One scan reads a whole run of stale cells.
-		start, end := base.cells[i].start, ""
-		for i < len(stale) && stale[i] {
-			i++
-		}
-		if i < len(stale) {
-			end = base.cells[i].start
-		}
-		if b.open(newCell(start)); !scan(start, end, b.add) {
-			return Result{}, false
-		}
+	cached, written := v.cached()
+	t, read, ok := planCount(cached, written, now).run(v.journal, now, scan)
+	if !ok {
+		return Result{}, false
 	}
-	if v.latest != nil {
-		// Views are counted concurrently. The table of an older view must not replace that of a newer one.
-		if old := v.latest.Load(); old == nil || old.journal.end() <= v.journal.end() {
-			v.latest.CompareAndSwap(old, &b.table)
-		}
-	}
-	return b.result(), true
+	v.publish(t)
+	return t.result(now, read), true
 }
 
-// base returns the cached count to start from, and which of its cells (key ranges) are stale. A cell is stale if one of
-// its keys was written between that count and this view, or if its totals do not hold at the time now because of
-// expiry. Without a usable cached count, base returns a single stale cell that covers all keys.
-func (v *View) base(now int64) (t *table, stale []bool) {
-	var written []byte
-	known := false
+// publish caches a table. Views are counted concurrently, and that of an older view must not replace a newer one.
+func (v *View) publish(t *table) {
+	if v.latest == nil {
+		return
+	}
+	if old := v.latest.Load(); old == nil || old.journal.end() <= t.journal.end() {
+		v.latest.CompareAndSwap(old, t)
+	}
+}
+
+// cached returns the cached table and the keys that were written between it and the view, or nil.
+func (v *View) cached() (t *table, written []byte) {
 	if v.latest != nil {
 		t = v.latest.Load()
 	}
-	if t != nil {
-		if written, known = v.journal.since(t.journal.end()); !known { // a later view was counted first
-			written, known = t.journal.since(v.journal.end())
-		}
+	if t == nil {
+		return nil, nil
+	}
+	written, known := v.journal.since(t.journal.end())
+	if !known { // a later view was counted first
+		written, known = t.journal.since(v.journal.end())
 	}
 	if !known {
-		return &table{cells: []cell{{}}, cellKeys: minCellKeys}, []bool{true}
+		return nil, nil
 	}
-	stale = make([]bool, len(t.cells))
+	return t, written
+}
+
+// plan is the table from which a count starts, and which of its cells it must read. stale is nil if there are none.
+type plan struct {
+	base  *table
+	stale []bool
+}
+
+// planCount finds the stale cells: those with a written key, and those whose totals do not hold at the time now because
+// of expiry. Without a cached table, a single stale cell covers all keys.
+func planCount(t *table, written []byte, now int64) plan {
+	if t == nil {
+		return plan{&table{cells: []cell{{}}, cellKeys: minCellKeys}, []bool{true}}
+	}
+	if len(written) == 0 && t.totals.validAt(now) {
+		return plan{base: t}
+	}
+	stale := make([]bool, len(t.cells))
 	for i := range t.cells {
-		stale[i] = now < t.cells[i].validFrom || now >= t.cells[i].validUntil
+		stale[i] = !t.cells[i].validAt(now)
 	}
 	for len(written) > 0 {
 		// Each key in the journal follows its length in one byte.
@@ -118,5 +95,43 @@ func (v *View) base(now int64) (t *table, stale []bool) {
 		stale[sort.Search(len(t.cells), func(i int) bool { return t.cells[i].start > string(key) })-1] = true
 		written = written[1+len(key):]
 	}
-	return t, stale
+	return plan{t, stale}
+}
+
+// staleRecords returns how many records the stale cells had when they were counted.
+func (p plan) staleRecords() (records int64) {
+	for i, stale := range p.stale {
+		if stale {
+			records += p.base.cells[i].records
+		}
+	}
+	return records
+}
+
+// run returns the table as of the end of a journal, and how many records it has read for that.
+func (p plan) run(j journal, now int64, scan Scan) (t *table, read int64, ok bool) {
+	base, stale := p.base, p.stale
+	if stale == nil {
+		return base, 0, true
+	}
+	t = &table{cells: make([]cell, 0, len(base.cells)), cellKeys: base.cellKeys, journal: j}
+	b := builder{table: t, now: now}
+	for i := 0; i < len(base.cells); i++ {
+		if !stale[i] {
+			b.open(base.cells[i])
+			continue
+		}
+		// One scan reads a whole run of stale cells.
+		start := base.cells[i].start
+		for i+1 < len(stale) && stale[i+1] {
+			i++
+		}
+		b.open(newCell(start))
+		if !scan(start, base.end(i), b.add) {
+			return nil, 0, false
+		}
+	}
+	t.sum()
+	t.encodeIfDue(base, b.read)
+	return t, b.read, true
 }

@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"encoding/binary"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -60,11 +62,10 @@ func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
 // KeyCounts implements [command.Tx]. It counts the keys of the command's database in the slots of w, and finds the
 // biggest. Cached counts cover the whole shard, so a count of only some slots reads every key, as does one without a
 // cache. next is the slot after the last counted one, or 0 if the count is incomplete. An evaluator may omit the
-// biggest keys.
+// biggest keys. With w.Brief, the result may be an estimate.
 func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
 	if t.eval != nil && t.sandbox == nil && t.shard.coversDatabase(t.database, w) {
-		result.Totals = t.countAnew(*t.shard.meta.Slots)
-		return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+		return t.countAnew(*t.shard.meta.Slots, w.Brief), int(min(w.Last, t.shard.meta.Slots.Last)) + 1
 	}
 	return t.keyCounts(w)
 }
@@ -72,22 +73,56 @@ func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
 func (t *tx) keyCounts(w command.Walk) (result keycounts.Result, next int) {
 	view := t.shard.keyCountViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {
-		result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record)) bool {
-			var r keycounts.Record
-			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
-				r = keyCountRecord(key, v)
-				visit(&r)
-				return true
-			})
-			return next != 0
-		})
-		return result, next
+		return t.countUncached(w)
 	}
-	result, ok := view.Count(t.clock.time(), t.scanForKeyCounts)
+	count := view.Count
+	if w.Brief {
+		count = view.Estimate
+	}
+	result, ok := count(t.clock.time(), t.scanForKeyCounts)
 	if !ok {
 		return result, 0
 	}
 	return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+}
+
+// countUncached counts the keys of a walk by reading them all. A brief walk that does not get through has a lower bound
+// as its estimate.
+func (t *tx) countUncached(w command.Walk) (result keycounts.Result, next int) {
+	result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record) bool) bool {
+		var r keycounts.Record
+		next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+			r = keyCountRecord(key, v)
+			return visit(&r)
+		})
+		return next != 0 || w.Brief
+	})
+	if next == 0 && w.Brief && t.refusal == nil {
+		result.Keys, result.Estimated = max(result.Keys, 1), true
+		next = int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+	}
+	return result, next
+}
+
+// SampleKey implements [keyspace.Sampler].
+func (t *tx) SampleKey(w command.Walk) (s keyspace.Sample) {
+	view := t.shard.keyCountViews[t.database]
+	if view == nil || t.eval != nil || !t.shard.coversDatabase(t.database, w) {
+		return keyspace.Sample{Keys: 1} // it may have keys, which the caller must find by a scan
+	}
+	if t.awaitsTransactions(*t.shard.meta.Slots) {
+		return s
+	}
+	key, found, all := view.Sample(t.clock.time(), t.Random, t.scanForKeyCounts)
+	return keyspace.Sample{Key: key, Found: found, Keys: all.Keys, Outdated: all.Estimated}
+}
+
+// positionOf returns the share of the shard's key space in a database that lies before a record.
+func (m *ShardState) positionOf(key []byte) float64 {
+	if layout.DatabaseOf(key) == 0 {
+		return float64(layout.SlotOf(key)-m.meta.Slots.First) / float64(m.meta.Slots.Len())
+	}
+	return float64(binary.BigEndian.Uint32(key[layout.DatabaseKeyBytes-4:])) / (1 << 32)
 }
 
 // coversDatabase reports whether a walk starts in the shard and visits all its keys of a database.
@@ -109,7 +144,7 @@ func keyCountRecord(name []byte, v command.KeyInfo) keycounts.Record {
 // scanForKeyCounts is the [keycounts.Scan] that reads the key ranges whose cached counts are stale. It visits the
 // records of the command's database between two engine keys; an empty bound is open. Expired keys and staging keys are
 // reported as absent. It returns false if the scan has failed or was canceled.
-func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) bool {
+func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record) bool) bool {
 	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {
 		span.Start = []byte(start)
@@ -133,8 +168,8 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) 
 		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
 			counted.RecheckAt = at
 		}
-		visit(&counted)
-		return pace.continues(0)
+		counted.Position = t.shard.positionOf(key)
+		return visit(&counted) && pace.continues(0)
 	}), "count keys")
 	t.fail(pace.failure, "count keys")
 	return t.refusal == nil

@@ -57,6 +57,9 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 		k.prefix, skip = w.Prefix[:min(len(w.Prefix), maxSeekPrefixBytes)], k.skip
 		span.Start = append(span.Start, k.prefix...)
 	}
+	if t.database == 0 && string(w.From) > string(k.prefix) {
+		span.Start = append(span.Start[:layout.SlotKeyBytes], w.From...)
+	}
 	if some {
 		k.unapplied = t.view.unapplied(span)
 		t.fail(engine.ScanSkipping(t.view.reader, span, k.stored, skip), fmt.Sprintf("walk from slot %d", w.First))

@@ -93,7 +93,7 @@ func (t *tx) WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte,
 func (t *tx) CountKeys(slots slot.Range) int64 {
 	l := t.listings()
 	if l.existed == nil || l.database != t.database {
-		l.database, l.count, l.existed = t.database, t.countAnew(slots).Keys, nil
+		l.database, l.count, l.existed = t.database, t.countAnew(slots, false).Keys, nil
 	}
 	for key, existed := range l.existed {
 		l.count += countChange(existed, t.Exists([]byte(key)))
@@ -123,20 +123,20 @@ func (t *tx) trackCount(key []byte) {
 }
 
 // countAnew counts the applied keys, from the cached key counts if possible, and corrects the result by the writes that
-// are not applied yet.
-func (t *tx) countAnew(slots slot.Range) keycounts.Totals {
-	w := command.Walk{First: slots.First, Last: slots.Last}
+// are not applied yet. If brief is set, the result may be an estimate.
+func (t *tx) countAnew(slots slot.Range, brief bool) keycounts.Result {
+	w := command.Walk{First: slots.First, Last: slots.Last, Brief: brief}
 	span, _ := recordSpan(t.database, &w)
 	if t.sandbox != nil {
 		page, _ := t.List(keyspace.CountQuery(t.database, slots))
-		return t.countUnapplied(keycounts.Totals{Keys: page.Count}, span, t)
+		return keycounts.Result{Totals: t.countUnapplied(keycounts.Totals{Keys: page.Count}, span, t)}
 	}
 	if !t.ownsSlots(slots) || t.awaitsTransactions(slots) {
-		return keycounts.Totals{}
+		return keycounts.Result{}
 	}
 	if t.eval == nil || t.view.deletedIn(span, t.eval.pending.cleared) != nil {
 		counts, _ := t.keyCounts(w)
-		return counts.Totals
+		return counts
 	}
 	state := t.shard.FrozenAt(t.clock.time())
 	if state.keyCountViews = t.shard.keyCountViews; state.keyCountViews == nil { // a [Fork] has its views already
@@ -148,10 +148,10 @@ func (t *tx) countAnew(slots slot.Range) keycounts.Totals {
 	applied.meter.subkeysLeft, applied.meter.limitsWalks = t.meter.subkeysLeft, t.meter.limitsWalks
 	applied.meter.goOn = t.meter.goOn
 	counts, _ := applied.keyCounts(w)
-	totals := t.countUnapplied(counts.Totals, span, applied)
+	counts.Totals = t.countUnapplied(counts.Totals, span, applied)
 	t.fail(applied.failure, "count keys")
 	t.refuse(applied.refusal)
-	return totals
+	return counts
 }
 
 // countUnapplied corrects the totals of a span by its unapplied writes. applied reads the state before them.

@@ -115,6 +115,7 @@ func (w *Writer) Commit() error {
 	for _, m := range w.touched {
 		w.history.Flush(&m.history)
 		w.dirtyKeys.Flush(&m.dirtyKeys)
+		w.continueKeyCounts(m)
 		w.writeMeta(m)
 	}
 	if err := w.engine.Commit(w.batch); err != nil {

@@ -278,6 +278,7 @@ var Packages = map[string]Rule{
 	"bench":              {Goroutines: true, TestHelp: true, OnlyFrom: []string{"bench/compare"}},
 	"bench/compare":      {TestHelp: true},
 	"test/chaos":         {Goroutines: true, TestHelp: true},
+	"test/costs":         {TestHelp: true},
 	"test/documents":     {Goroutines: true, TestHelp: true},
 	"test/e2e":           {Goroutines: true, TestHelp: true},
 	"test/failures":      {Goroutines: true, TestHelp: true},

@@ -3,7 +3,6 @@ package fanout
 import (
 	"context"
 	"math"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +23,9 @@ type Port struct {
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error                                   // may be nil
 	// FlushPeerScripts empties the script caches of the other nodes. It may be nil.
 	FlushPeerScripts func(context.Context)
+	// CountKeysSoon has the shards count their keys in the background.
+	CountKeysSoon func()
+	cursorKeys    cursorKeys
 	// randomKeys counts RANDOMKEY commands. It seeds the random choice, so that simultaneous commands differ.
 	randomKeys atomic.Uint64
 }
@@ -75,8 +77,6 @@ const (
 	// shardsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
 	// open.
 	shardsAtOnce = 64
-	// maxScanShards is how many shards one SCAN asks at most if it finds too few keys.
-	maxScanShards = 16
 	// maxListings bounds how many KEYS commands a process answers at a time: each may take keyspace.MaxListedBytes.
 	maxListings = 4
 )
@@ -219,89 +219,6 @@ func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.K
 			}
 		}
 	}
-}
-
-// scan answers SCAN cursor [option ...] with the next cursor and a page of keys. An internal cursor is a slot number
-// followed by a key hash, so the server keeps no state between calls.
-func (d Database) scan(r *control.Request) {
-	o, err := keyspace.ParseScan(r.Args)
-	if r.Failed(err) {
-		return
-	}
-	// A database other than 0 has a single slot, and its clients get cursors without the slot number. That number is
-	// put back here. A cursor that already has one was not issued for this database, and ends the scan.
-	if home := d.slotsOf(nil).First; home != 0 {
-		if o.Cursor >= keyspace.ScanCursor(1, 0) {
-			o.Cursor = keyspace.ScanEnd
-		} else {
-			o.Cursor |= keyspace.ScanCursor(int(home), 0)
-		}
-	}
-	page, err := d.scanPage(o)
-	if !r.Failed(err) {
-		r.W.ArrayHeader(2)
-		r.W.Bulk(keyspace.ClientCursor(d.Number, page.Next))
-		d.writeKeys(r, page.Count, page.Keys)
-	}
-}
-
-// scanPage collects one page of keys for SCAN or RANDOMKEY, from the cursor on, querying the shards in slot order. It
-// stops once it has o.Count keys or a full output buffer, or has sent requests to maxScanShards shards. So a page may
-// be empty although the scan has not ended. page.Next is the next cursor, or keyspace.ScanEnd.
-func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
-	slots, wanted := d.slotsOf(o.Pattern), o.Count
-	o.Cursor = max(o.Cursor, keyspace.ScanCursor(int(slots.First), 0))
-	end := keyspace.ScanCursor(int(slots.Last)+1, 0)
-	for asked := 0; o.Cursor < end && asked < maxScanShards &&
-		int(page.Count) < wanted && len(page.Keys) < control.FlushBytes; asked++ {
-		ranges := d.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
-		if len(ranges) == 0 {
-			o.Cursor = end
-			break
-		}
-		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(ranges[0].First), 0)), wanted-int(page.Count)
-		found, err := d.forwardPage(o.ScanRange(ranges[0].Last, true))
-		// The first request limits how many keys the shard reads. If the cursor has not moved, the keys that must be
-		// read together exceed that limit, and only a request without it makes progress.
-		if err == nil && found.Next == o.Cursor {
-			found, err = d.forwardPage(o.ScanRange(ranges[0].Last, false))
-		}
-		if err != nil {
-			return page, err
-		}
-		page.Keys, page.Count, o.Cursor = append(page.Keys, found.Keys...), page.Count+found.Count, found.Next
-	}
-	if page.Next = o.Cursor; page.Next >= end {
-		page.Next = keyspace.ScanEnd
-	}
-	return page, nil
-}
-
-// randomKey answers RANDOMKEY. It scans from a random cursor, and returns a random key of the first page that is not
-// empty. The reply is null if there are no keys.
-func (d Database) randomKey(r *control.Request) {
-	random := rand.New(rand.NewPCG(d.Port.randomKeys.Add(1), uint64(d.Port.Now().UnixNano())))
-	slots := d.slotsOf(nil)
-	from := keyspace.ScanCursor(int(slots.First)+random.IntN(slots.Len()), random.Uint32())
-	// If no key follows the random position, the scan wraps around to the first slot.
-	for _, cursor := range []uint64{from, keyspace.ScanCursor(int(slots.First), 0)} {
-		for cursor < keyspace.ScanEnd {
-			page, err := d.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
-			if r.Failed(err) {
-				return
-			}
-			chosen := random.Int64N(max(page.Count, 1))
-			for key := range page.Keys.All() {
-				if chosen == 0 {
-					r.W.Bulk(key)
-					return
-				}
-				chosen--
-			}
-			cursor = page.Next
-		}
-	}
-	r.W.Null()
 }
 
 func (d Database) flushDatabase(r *control.Request) { d.flushSlots(r, d.slotsOf(nil), false) }

@@ -18,26 +18,52 @@ func KeyCountsRange(r slot.Range) command.Operation {
 	return command.New("census", syntax.Number(r.First), syntax.Number(r.Last))
 }
 
-// AsksKeyCounts reports whether [KeyCountsRange] or [CountRange] has made the operation.
-func AsksKeyCounts(op *command.Operation) bool {
-	return op.CountsKeys() && (op.Spec.Name == "census" || op.Spec.Name == "countkeys")
+// EstimateRange is like [KeyCountsRange], but takes about a millisecond at most, and may return an estimate.
+func EstimateRange(r slot.Range) command.Operation {
+	return command.New("estimatekeys", syntax.Number(r.First), syntax.Number(r.Last))
 }
+
+// AsksKeyCounts reports whether an operation on a range of slots uses the cached key counts.
+func AsksKeyCounts(op *command.Operation) bool {
+	if !op.CountsKeys() {
+		return false
+	}
+	name := op.Spec.Name
+	return name == "census" || name == "countkeys" || name == "estimatekeys" || name == "samplekey"
+}
+
+// briefCountFlags are those of a command that needs the cached key counts, but reads few records.
+const briefCountFlags = command.SpecReadOnly | command.SpecCountsKeys | command.SpecFast
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "census", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2), Exec: execKeyCounts,
+	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2),
+	Exec: func(tx command.Tx, args [][]byte) command.Reply { return execKeyCounts(tx, walkOf(args)) },
+}, &command.Spec{
+	Name: "estimatekeys", Arity: 3, Flags: briefCountFlags, Target: command.TargetSlot,
+	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2),
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		w := walkOf(args)
+		w.Brief = true
+		return execKeyCounts(tx, w)
+	},
 })
 
 // The reply is an array:
 //
 //	next slot, keys, expires, TTL sum (the bits of a float64), records read, { name, type, length }*
+//
+// An estimate has the bitwise complement of the records read, which is negative.
 const keyCountsHead, bigKeyFields = 5, 3
 
 // execKeyCounts executes [KeyCountsRange]. It returns the shard's key statistics for a range of slots: the numbers of
 // keys and of keys with a TTL, how many records the count has read, and the biggest keys. The reply starts with the
 // slot after those that it covers. The TTL sum is a float, and is sent as its bits.
-func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
-	c, next := tx.KeyCounts(walkOf(args))
+func execKeyCounts(tx command.Tx, w command.Walk) command.Reply {
+	c, next := tx.KeyCounts(w)
+	if c.Estimated {
+		c.Read = ^c.Read
+	}
 	fields := []command.Reply{
 		command.IntReply(int64(next)), command.IntReply(c.Keys), command.IntReply(c.Expires),
 		command.IntReply(int64(math.Float64bits(c.TTL))),
@@ -64,12 +90,62 @@ func DecodeKeyCounts(r *command.Reply) (c keycounts.Result, next int, err error)
 		return c, int(page.Next), err
 	}
 	c.Keys, c.Expires, c.TTL, c.Read = a[1].Int, a[2].Int, math.Float64frombits(uint64(a[3].Int)), a[4].Int
+	if c.Read < 0 {
+		c.Read, c.Estimated = ^c.Read, true
+	}
 	for rest := a[keyCountsHead:]; len(rest) > 0; rest = rest[bigKeyFields:] {
 		c.Big = append(c.Big, keycounts.BigKey{
 			Name: string(rest[0].Bulk), Size: keycounts.Size{Type: string(rest[1].Bulk), Length: rest[2].Int},
 		})
 	}
 	return c, int(a[0].Int), nil
+}
+
+// Sample is a random key of a shard.
+type Sample struct {
+	Key   []byte
+	Found bool
+	// Keys is about how many keys the shard has. Outdated is set if they should be counted, for better samples.
+	Keys     int64
+	Outdated bool
+}
+
+// Sampler is what [SampleRange] needs of a [command.Tx].
+type Sampler interface {
+	// SampleKey draws a key of a walk by the cached key counts. It may find none although there are some.
+	SampleKey(w command.Walk) Sample
+}
+
+// SampleRange returns the operation that draws a key from all slots of a shard. [DecodeSample] decodes its reply.
+func SampleRange(r slot.Range) command.Operation {
+	return command.New("samplekey", syntax.Number(r.First), syntax.Number(r.Last))
+}
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "samplekey", Arity: 3, Flags: briefCountFlags, Target: command.TargetSlot,
+	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2), Exec: sampleKey,
+})
+
+// sampleKey executes [SampleRange]. The reply is an array of the key or nil, the number of keys, and 1 if outdated.
+func sampleKey(tx command.Tx, args [][]byte) command.Reply {
+	s := Sample{Keys: 1}
+	if sampler, ok := tx.(Sampler); ok {
+		s = sampler.SampleKey(walkOf(args))
+	}
+	fields := []command.Reply{{}, command.IntReply(s.Keys), command.FlagReply(s.Outdated)}
+	if s.Found {
+		fields[0] = command.BulkReply(s.Key)
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: fields}
+}
+
+// DecodeSample decodes the reply to [SampleRange]. An error counts as a shard with keys, of which none was found.
+func DecodeSample(r *command.Reply) Sample {
+	a := r.Array
+	if len(a) != 3 {
+		return Sample{Keys: 1}
+	}
+	return Sample{Key: a[0].Bulk, Found: a[0].Kind == command.ReplyBulk, Keys: max(a[1].Int, 0), Outdated: a[2].Int != 0}
 }
 
 // CountSlots returns the operation that counts the keys of each slot in a range. Its reply is a [KeyPage] for

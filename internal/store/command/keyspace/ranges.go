@@ -81,7 +81,11 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) command.Operation 
 
 // ReadsRange reports whether op counts, lists or scans the keys in a range of slots.
 func ReadsRange(op *command.Operation) bool {
-	return AsksKeyCounts(op) || op.Spec.Name == "listkeys" || op.Spec.Name == "scankeys" || op.Spec.Name == "scanslot"
+	switch op.Spec.Name {
+	case "listkeys", "scankeys", "scanslot", "scannames":
+		return true
+	}
+	return AsksKeyCounts(op)
 }
 
 // FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other

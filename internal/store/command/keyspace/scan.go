@@ -19,7 +19,8 @@ import (
 //
 // In databases other than 0, keys are stored in this order. In database 0, the keys of a slot are stored in the order
 // of their names, so a page reads all keys of the slot that have the pattern's literal prefix, which are usually few.
-// To limit how often a slot with many keys is read, a page returns at least one in maxSlotPages of them.
+// To limit how often a slot with many keys is read, a page returns at least one in maxSlotPages of them. Outside
+// scripts and transactions, a slot with thousands of keys has another order: see scan_names.go.
 const (
 	// ScanEnd is greater than every cursor.
 	ScanEnd = uint64(katakv.SlotCount) << hashBits
@@ -48,9 +49,33 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ScanOptions are the arguments of SCAN. A nil Pattern matches every key, a nil Type every type.
 type ScanOptions struct {
-	Cursor        uint64
+	Cursor uint64
+	// NameCursor, unless zero, says where to continue in the slot at whose start Cursor is. Ignoring it repeats keys.
+	NameCursor    uint64
 	Count         int
 	Pattern, Type []byte
+}
+
+// SetCursor sets the position from a cursor of either kind.
+func (o *ScanOptions) SetCursor(cursor uint64) {
+	o.Cursor, o.NameCursor = cursor, 0
+	if s, ok := slotOfNameCursor(cursor); ok {
+		o.Cursor, o.NameCursor = ScanCursor(int(s), 0), cursor
+	}
+}
+
+// SkipTo moves the position to the start of a slot, if it lies before that.
+func (o *ScanOptions) SkipTo(s katakv.Slot) {
+	if start := ScanCursor(int(s), 0); o.Cursor < start {
+		o.SetCursor(start)
+	}
+}
+
+func (o *ScanOptions) patternOrAll() []byte {
+	if o.Pattern == nil {
+		return []byte("*")
+	}
+	return o.Pattern
 }
 
 // selects reports whether a key has the pattern and type of the options. Pattern must not be nil.
@@ -70,9 +95,10 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 	if failed != nil && len(args[1]) > 0 {
 		return o, syntax.Invalidf("invalid cursor")
 	}
-	if o.Cursor = cursor; negative {
-		o.Cursor = -cursor
+	if negative {
+		cursor = -cursor
 	}
+	o.SetCursor(cursor)
 	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
 		switch {
 		case len(rest) == 1:
@@ -101,13 +127,9 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 // together exceed that limit: repeat it without brief.
 func (o *ScanOptions) ScanRange(last katakv.Slot, brief bool) command.Operation {
 	name := map[bool]string{true: "scankeys", false: "scanslot"}[brief]
-	pattern := o.Pattern
-	if pattern == nil {
-		pattern = []byte("*")
-	}
 	return command.New(name, syntax.Number(ScanSlot(o.Cursor)), syntax.Number(last),
 		syntax.Number(uint64(uint32(o.Cursor))),
-		syntax.Number(uint64(o.Count)), pattern, o.Type)
+		syntax.Number(uint64(o.Count)), o.patternOrAll(), o.Type)
 }
 
 // scanShardPage executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards. The
@@ -137,9 +159,7 @@ var _ = Commands.Add(&command.Spec{
 // than 0, which has only one slot, clients see only the CRC-32C.
 func scan(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := ParseScan(args)
-	if o.Pattern == nil {
-		o.Pattern = []byte("*")
-	}
+	o.Pattern = o.patternOrAll()
 	l, err := newListing(tx, o.Pattern)
 	if err != nil {
 		return command.ErrorReply(err)
@@ -166,8 +186,9 @@ func scan(tx command.Tx, args [][]byte) command.Reply {
 // ClientCursor formats an internal SCAN cursor, which is a slot and a hash, for the client. The end of the scan becomes
 // 0. A database other than 0 has only one slot, so its cursor is only the hash, and any other slot means the end.
 func ClientCursor(database uint8, cursor uint64) []byte {
+	_, named := slotOfNameCursor(cursor)
 	switch {
-	case database == 0 && cursor >= ScanEnd, database != 0 && ScanSlot(cursor) != slot.In(database, nil):
+	case database == 0 && cursor >= ScanEnd && !named, database != 0 && ScanSlot(cursor) != slot.In(database, nil):
 		cursor = 0
 	case database != 0:
 		cursor = uint64(uint32(cursor))

@@ -27,6 +27,7 @@ import (
 //	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see package kv
 //	'n' shard(u64) ...                       dirty keys, for this node's search indexes; see package dirtykeys
 //	't' slot(u16) ...                        transactions over several slots; see package locks
+//	'u' shard(u64) ...                       this node's cached key counts; see kv/saved_key_counts.go
 //	'x' slot(u16) expireAt(u64) key          an expiry marker: when the key expires, or fields of its hash
 //
 // The value of an expiry marker is empty for a record without subkeys, 1 for a record that may have subkeys, and 2 if
@@ -44,6 +45,7 @@ const (
 	PrefixMeta        = 'm'
 	PrefixDirtyKey    = 'n'
 	PrefixTransaction = 't'
+	PrefixKeyCounts   = 'u'
 	PrefixExpiry      = 'x'
 
 	// Capital is subtracted from a prefix of database 0 to get the prefix of the other databases.
@@ -261,6 +263,17 @@ func DirtyKeySpan(shard katakv.ShardID) engine.Span {
 	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}
 }
 
+// KeyCountsHeadKey returns the key of the record that says which of a shard's saved key counts are valid. Those differ
+// between replicas, so [ShardSpans] leaves them out.
+func KeyCountsHeadKey(shard katakv.ShardID) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 14), PrefixKeyCounts), uint64(shard))
+}
+
+// KeyCountsKey returns the key of one part of the saved key counts of a database.
+func KeyCountsKey(shard katakv.ShardID, database uint8, part int) []byte {
+	return binary.BigEndian.AppendUint32(append(KeyCountsHeadKey(shard), database), uint32(part))
+}
+
 // ShardSpans returns the ranges of engine keys, ascending, that hold the replicated state of a shard: the data of its
 // slots, its change log and its metadata. Snapshots and checksums cover exactly these. slots is nil for the meta shard,
 // which has only metadata.
@@ -290,7 +303,8 @@ func SlotSpans(slots slot.Range) []engine.Span {
 // DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
 // the meta shard.
 func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
-	for _, span := range append(ShardSpans(shard, slots), DirtyKeySpan(shard)) {
+	keyCounts := engine.Span{Start: KeyCountsHeadKey(shard), End: append(KeyCountsHeadKey(shard), 0xff)}
+	for _, span := range append(ShardSpans(shard, slots), DirtyKeySpan(shard), keyCounts) {
 		b.DeleteRange(span)
 	}
 }
