@@ -14,8 +14,8 @@ const (
 	// a whole value, and both must fit into memory.
 	MaxValueBytes = 64 << 20
 
-	// DefaultMaxValueBytes is the default value limit: an entry of 8 MiB is replicated in well under a second even on a
-	// slow network.
+	// DefaultMaxValueBytes is the value limit of clusters that releases up to feature level 14 have created by default.
+	// Newer ones have MaxValueBytes. An entry of 8 MiB is replicated in well under a second even on a slow network.
 	DefaultMaxValueBytes = 8 << 20
 
 	// MaxCommandArgs bounds the arguments of one command: large enough for every real MSET, small enough

@@ -107,7 +107,7 @@ func TestAnswersOfAShardEndDoubt(t *testing.T) {
 	for i, tt := range []struct{ before, command []any }{
 		{[]any{"SET", "answers:1", "word"}, []any{"INCRBY", "answers:1", 1}},
 		{[]any{"SET", "answers:2", "9223372036854775807"}, []any{"INCRBY", "answers:2", 1}},
-		{[]any{"SET", "answers:3", strings.Repeat("x", 8<<20)}, []any{"APPEND", "answers:3", "x"}},
+		{[]any{"SETRANGE", "answers:3", katakv.MaxValueBytes - 1, "x"}, []any{"APPEND", "answers:3", "x"}},
 		{[]any{"SET", "answers:4", large}, []any{"SET", "answers:4", "x", "GET"}},
 		{[]any{"KATA", "ONCE", "answers-4", "SET", "answers:5", "x"}, []any{"SET", "answers:5", "y"}},
 	} {

@@ -177,16 +177,16 @@ func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate in
 func (f *importFlags) maxValueBytes(ctx context.Context) int64 {
 	conn, err := client.Dial(ctx, f.addrs[0], clientOptions(ctx, time.Second))
 	if err != nil {
-		return katakv.DefaultMaxValueBytes
+		return katakv.MaxValueBytes
 	}
 	defer func() { _ = conn.Close() }()
 	reply, err := conn.Do(ctx, "CONFIG", "GET", "proto-max-bulk-len")
 	if err != nil || len(reply.Elems) < 2 {
-		return katakv.DefaultMaxValueBytes
+		return katakv.MaxValueBytes
 	}
 	limit, err := strconv.ParseInt(reply.Elems[1].Text(), 10, 64)
 	if err != nil {
-		return katakv.DefaultMaxValueBytes
+		return katakv.MaxValueBytes
 	}
 	return limit
 }

@@ -26,7 +26,7 @@ func (f *settingsFlags) add(flags *pflag.FlagSet) {
 		"(default auto for one node, else 12 or four per node, whichever is more)")
 	flags.IntVar(&s.Replicas, "replicas", 0, "replication factor (default 3, or the number of nodes if fewer)")
 	flags.StringVar(&f.maxValue, "max-value-bytes", "",
-		"maximum value size, up to 64MiB (default 8MiB)")
+		"maximum value size, up to 64MiB (default 64MiB)")
 	flags.TextVar(&s.Consistency, "consistency", katakv.Consistency{},
 		"default read `level`: strong, \"strong replica\", session, \"bounded AGE\" or eventual")
 	flags.DurationVar(&s.RequestRetention, "request-retention", 0,

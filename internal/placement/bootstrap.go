@@ -15,7 +15,7 @@ import (
 // MaxValueBytes of 0 means the default. [Plan] and [PlanLeaders] find nothing to change in the result; see [spread].
 // The feature level is the highest that all nodes support.
 func Bootstrap(cluster katakv.ClusterID, nodes []Node, shards int, settings Settings) (*Map, error) {
-	settings.MaxValueBytes = cmp.Or(settings.MaxValueBytes, katakv.DefaultMaxValueBytes)
+	settings.MaxValueBytes = cmp.Or(settings.MaxValueBytes, katakv.MaxValueBytes)
 	if shards < 1 || shards > katakv.MaxShards {
 		return nil, fmt.Errorf("bootstrap: %d shards, want 1 to %d", shards, katakv.MaxShards)
 	}

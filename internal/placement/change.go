@@ -202,10 +202,10 @@ type SetKeyspaceEvents struct {
 	Events keyevent.Classes `json:"events"`
 }
 
-// SetMaxValueBytes raises the limit on the size of a value. It never lowers it: stored values may be as large as the
-// current limit, and above a lower one clients could neither modify them nor write them back after a DUMP.
+// SetMaxValueBytes raises the limit on the size of a value. It lowers only the default: stored values may be as large
+// as the current limit, and above a lower one clients could neither modify them nor write them back after a DUMP.
 type SetMaxValueBytes struct {
-	MaxValueBytes int `json:"maxValueBytes" doc:"Up to 64 MiB; it cannot be lowered."`
+	MaxValueBytes int `json:"maxValueBytes" doc:"Up to 64 MiB. Only 64 MiB can be lowered, to 8 MiB or more."`
 }
 
 // SetArchive chooses where changes and copies of all shards are archived; empty: nowhere.

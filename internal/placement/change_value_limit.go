@@ -6,10 +6,13 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// admitValueLimit refuses a limit on the size of a value that is too high, or lower than the current one.
+// admitValueLimit refuses a limit on the size of a value that is too high, or lower than the current one. Only the
+// default may be lowered, down to that of earlier releases: their users' scripts set such limits to raise it.
 func admitValueLimit(m *Map, limit int) error {
-	switch current := m.Settings.MaxValueBytes; {
-	case limit < current:
+	current := m.Settings.MaxValueBytes
+	replacesDefault := current == katakv.MaxValueBytes && limit >= katakv.DefaultMaxValueBytes
+	switch {
+	case limit < current && !replacesDefault:
 		return fmt.Errorf("max-value-bytes is %d and cannot be lowered, because stored values may be that "+
 			"large: for a lower limit, restore a backup into a new cluster", current)
 	case limit > katakv.MaxValueBytes:

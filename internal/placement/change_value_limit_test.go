@@ -35,3 +35,14 @@ func TestSetMaxValueBytes(t *testing.T) {
 		}
 	}
 }
+
+// Scripts that were written for a default of 8 MiB set limits between that and 64 MiB.
+func TestDefaultValueLimitMayBeLowered(t *testing.T) {
+	m := &Map{FeatureLevel: feature.RaiseValueLimit, Settings: Settings{Replicas: 1, MaxValueBytes: katakv.MaxValueBytes}}
+	for limit, accepted := range map[int]bool{32 << 20: true, 8 << 20: true, 8<<20 - 1: false} {
+		_, err := m.Apply(Change{SetMaxValueBytes: &SetMaxValueBytes{MaxValueBytes: limit}})
+		if (err == nil) != accepted {
+			t.Errorf("limit of %d bytes: got %v", limit, err)
+		}
+	}
+}

@@ -45,7 +45,7 @@ func TestBootstrap(t *testing.T) {
 		if m.Epoch != 1 || m.Cluster != 7 || len(m.Nodes) != c.nodes || len(m.Shards) != c.shards+1 {
 			t.Errorf("%+v: got epoch %d, cluster %v, %d nodes, %d shards", c, m.Epoch, m.Cluster, len(m.Nodes), len(m.Shards))
 		}
-		if m.Settings.MaxValueBytes != katakv.DefaultMaxValueBytes {
+		if m.Settings.MaxValueBytes != katakv.MaxValueBytes {
 			t.Errorf("%+v: got value limit %d", c, m.Settings.MaxValueBytes)
 		}
 		for i := range m.Nodes {

@@ -237,7 +237,8 @@ var SettingTable = []Setting{{
 		},
 	},
 }, {
-	Name: "max-value-bytes", Default: "8MiB", Usage: "maximum value size, up to 64MiB; cannot be lowered",
+	Name: "max-value-bytes", Default: "64MiB",
+	Usage: "maximum value size, up to 64MiB; only 64MiB can be lowered, to 8MiB or more",
 	value: &typed[SetMaxValueBytes, int]{
 		field:  func(s *Settings) *int { return &s.MaxValueBytes },
 		syntax: size[int](), check: between(1, katakv.MaxValueBytes, "value limit %d"), admit: admitValueLimit,

@@ -246,7 +246,7 @@ func TestHTTPOnRedisPort(t *testing.T) {
 // TestValueOverTheLimit writes keys and values at their limits and beyond.
 func TestValueOverTheLimit(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{Shards: 4})
+	c := harness.Start(t, localcluster.Options{Shards: 4, MaxValueBytes: katakv.DefaultMaxValueBytes})
 	const limit = katakv.DefaultMaxValueBytes
 	const tooLarge = "ERR value of %d bytes is over the limit of %d bytes (setting max-value-bytes): " +
 		"raise it with 'katakv set max-value-bytes=%dMiB'"

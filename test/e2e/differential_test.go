@@ -78,7 +78,7 @@ var wholeReads = []string{"get", "lrange 0 -1", "smembers", "hgetall", "zrange 0
 func TestSameAsRedis(t *testing.T) {
 	t.Parallel()
 	redis := require.LatestRedis(t)
-	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4})
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4, MaxValueBytes: 8 << 20})
 	d := newDifferential(t, command.All(), c.Nodes[0].Plain, redis)
 	d.watchEvents(t)
 	for _, seed := range differentialSeeds(t, 20) {

@@ -406,7 +406,7 @@ func TestHTTPGarbage(t *testing.T) {
 	t.Parallel()
 	c := harness.Borrow(t)
 	address := c.Nodes[0].HTTP
-	large := make([]byte, 9<<20)
+	large := make([]byte, 65<<20)
 	for name, r := range map[string]struct {
 		status         int
 		method, target string

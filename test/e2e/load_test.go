@@ -70,7 +70,7 @@ func TestLoadHashes(t *testing.T) {
 	load(`{"key":"a","revision":"7-0","value":"x"}`, "--hash --key key --skip-bad", 1, "without --hash")
 
 	// A rejected record leaves the old hash in place.
-	load("id\tName\n001\t"+strings.Repeat("x", 9<<20)+"\n041\tAnn\n", "--hash --delimiter tab --skip-bad", 0, "1 records written", "1 bad")
+	load("id\tName\n001\t"+strings.Repeat("x", 65<<20)+"\n041\tAnn\n", "--hash --delimiter tab --skip-bad", 0, "1 records written", "1 bad")
 	wantHash("u:001", "ID", "001", "Name", "René\nRoy")
 	wantHash("u:041", "id", "041", "Name", "Ann")
 }

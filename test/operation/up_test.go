@@ -150,7 +150,7 @@ func TestUpGoesOnWithoutLostData(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "cluster")
 	const firstPort = "9501" // as in TestUpIsReady
-	u := startUp(t, "--data", dir, "--shards", "2", "--first-port", firstPort)
+	u := startUp(t, "--data", dir, "--shards", "2", "--first-port", firstPort, "--max-value-bytes", "8MiB")
 	harness.Do(t, harness.Dial(t, u.Nodes[0].Plain), "SET", "user:101", "Alice")
 	if r := harness.RunKatakv(t, "split", "s1", "--addr", u.Nodes[0].HTTP); r.Code != 0 {
 		t.Fatalf("split: %+v", r)

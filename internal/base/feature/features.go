@@ -274,4 +274,6 @@ const (
 	BriefListings katakv.FeatureLevel = 15
 	// SavedKeyCounts lets a replica store its cached key counts in the state engine.
 	SavedKeyCounts katakv.FeatureLevel = 15
+	// ScriptPubSub adds PUBSUB to scripts. An older node reports its subscribed channels without their names.
+	ScriptPubSub katakv.FeatureLevel = 15
 )

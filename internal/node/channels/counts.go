@@ -2,6 +2,7 @@ package channels
 
 import (
 	"hash/fnv"
+	"maps"
 	"sync"
 
 	"github.com/katakv/katakv"
@@ -15,7 +16,7 @@ func topicOf(kind Kind, name string) wire.Topic {
 	if kind == Pattern {
 		return wire.Topic{Pattern: name}
 	}
-	return wire.Topic{Channel: channelHash([]byte(name), kind == ShardChannel)}
+	return wire.Topic{Channel: channelHash([]byte(name), kind == ShardChannel), Pattern: name}
 }
 
 // channelHash returns the hash by which nodes identify a channel in their subscriber counts. The two low bits
@@ -32,15 +33,20 @@ func channelHash(channel []byte, sharded bool) uint64 {
 
 // table has the subscriber counts of one node.
 type table struct {
-	channels map[uint64]int
+	channels map[uint64]countedChannel
 	patterns map[string]int
 }
 
-func newTable() *table { return &table{map[uint64]int{}, map[string]int{}} }
+type countedChannel struct {
+	name        string
+	subscribers int
+}
+
+func newTable() *table { return &table{map[uint64]countedChannel{}, map[string]int{}} }
 
 func (t *table) get(topic wire.Topic) int {
 	if topic.Channel != 0 {
-		return t.channels[topic.Channel]
+		return t.channels[topic.Channel].subscribers
 	}
 	return t.patterns[topic.Pattern]
 }
@@ -50,7 +56,7 @@ func (t *table) get(topic wire.Topic) int {
 func (t *table) set(topic wire.Topic, n int) {
 	switch {
 	case topic.Channel != 0 && n > 0:
-		t.channels[topic.Channel] = n
+		t.channels[topic.Channel] = countedChannel{topic.Pattern, n}
 	case topic.Channel != 0:
 		delete(t.channels, topic.Channel)
 	case n > 0:
@@ -63,8 +69,8 @@ func (t *table) set(topic wire.Topic, n int) {
 // topics returns the set of all channels and patterns that have subscribers, which a peer must be sent after a reset.
 func (t *table) topics() map[wire.Topic]struct{} {
 	all := make(map[wire.Topic]struct{}, len(t.channels)+len(t.patterns))
-	for hash := range t.channels {
-		all[wire.Topic{Channel: hash}] = struct{}{}
+	for hash, channel := range t.channels {
+		all[wire.Topic{Channel: hash, Pattern: channel.name}] = struct{}{}
 	}
 	for pattern := range t.patterns {
 		all[wire.Topic{Pattern: pattern}] = struct{}{}
@@ -87,6 +93,43 @@ func (c *Counts) CountSubscribers(channel []byte, sharded bool, budget *command.
 	return c.count(channel, sharded, budget, nil)
 }
 
+// ChannelSubscribers implements [command.Subscriptions].
+func (c *Counts) ChannelSubscribers(channel []byte, sharded bool) (n int) {
+	hash := channelHash(channel, sharded)
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, t := range c.tables {
+		n += t.channels[hash].subscribers
+	}
+	return n
+}
+
+// Channels implements [command.Subscriptions].
+func (c *Counts) Channels(sharded bool) (names []string) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, t := range c.tables {
+		for hash, channel := range t.channels {
+			// The hash differs for the other kind of channel, and if an older node has omitted the name.
+			if hash == channelHash([]byte(channel.name), sharded) {
+				names = append(names, channel.name)
+			}
+		}
+	}
+	return names
+}
+
+// Patterns implements [command.Subscriptions].
+func (c *Counts) Patterns() int {
+	all := make(map[string]int)
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, t := range c.tables {
+		maps.Copy(all, t.patterns)
+	}
+	return len(all)
+}
+
 // Remote returns how many subscribers on other nodes get the messages of a channel, and adds those nodes to audience.
 func (c *Counts) Remote(kind Kind, channel []byte, audience *Audience) int {
 	return c.count(channel, kind == ShardChannel, &command.MatchBudget{}, audience)
@@ -103,7 +146,7 @@ func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget
 		if node == thisNode && others != nil {
 			continue
 		}
-		n, exact := t.channels[hash], true
+		n, exact := t.channels[hash].subscribers, true
 		if !sharded {
 			var matching int
 			matching, exact = t.matching(channel, budget)

@@ -48,7 +48,7 @@ type Config struct {
 	// Timeout is the node's request timeout.
 	Timeout time.Duration
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
+	Subscribers command.Subscriptions
 	// Scripts is [kv.SandboxLimits.Scripts].
 	Scripts command.ScriptSupervisor
 	// LoadTime is [kv.SandboxLimits.LoadTime].

@@ -86,7 +86,7 @@ type Config struct {
 	// without the core; nil means that no reader does.
 	ReadLeases replica.ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
+	Subscribers command.Subscriptions
 	// Owns reports whether this core serves a shard; nil: it serves all.
 	Owns func(katakv.ShardID) bool
 	// Warn receives warnings; nil drops them.

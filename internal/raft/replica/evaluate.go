@@ -92,7 +92,6 @@ func (w *writePath) beginEvaluating() {
 	if w.evaluator == nil {
 		w.evaluator = kv.NewEvaluator(w.cfg.Engine, w.raft.state)
 		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, func() { w.cfg.reportBusy(w.evaluator.Bytes()) }
-		w.evaluator.Subscribers = w.cfg.Subscribers
 		w.evaluator.Supervise(w.cfg.Scripts)
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
 		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)

@@ -83,7 +83,7 @@ type Config struct {
 	// ReadLeases is where a leader publishes its read lease; nil: all reads go through the core.
 	ReadLeases ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
+	Subscribers command.Subscriptions
 }
 
 // now returns the present time, or zero in tests without time.
@@ -143,7 +143,7 @@ func New(
 	cfg Config, shard katakv.ShardID, state *kv.ShardState, recovered *raftlog.RecoveredReplica,
 ) (*Replica, error) {
 	meta := state.Meta()
-	state.Memory, state.Accesses = cfg.CommandMemory, cfg.Accesses
+	state.Memory, state.Accesses, state.Subscribers = cfg.CommandMemory, cfg.Accesses, cfg.Subscribers
 	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
 	r.connect()
 	// Round numbers differ at each start, so that a late response to the previous process confirms no read.

@@ -150,6 +150,7 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 		"%v: the snapshot announced (%d, %d) and holds (%d, %d)",
 		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
 	r.raft.state, machine.Memory, machine.Accesses = machine, r.cfg.CommandMemory, r.cfg.Accesses
+	machine.Subscribers = r.cfg.Subscribers
 	r.setMissEvents() // the new state must know whether reads emit events for missing keys
 	r.recordClocks()
 	r.raft.window.reset(meta.Applied, meta.AppliedTerm)

@@ -12,6 +12,7 @@ const MaxTopicCounts = 1 << 14
 // Topic is what clients subscribe to: the hash of a channel or, if that is zero, a pattern.
 type Topic struct {
 	Channel uint64
+	// Pattern is the pattern, or the name of the channel. Releases up to feature level 14 omit and ignore that name.
 	Pattern string
 }
 

@@ -80,6 +80,17 @@ type SubscriberCounter interface {
 	CountSubscribers(channel []byte, sharded bool, budget *MatchBudget) int
 }
 
+// Subscriptions describes the subscriptions of all nodes without blocking.
+type Subscriptions interface {
+	SubscriberCounter
+	// ChannelSubscribers is CountSubscribers without the subscribers of patterns.
+	ChannelSubscribers(channel []byte, sharded bool) int
+	// Channels returns the channels or shard channels with subscribers, in any order, once for each node that has some.
+	Channels(sharded bool) []string
+	// Patterns returns how many different patterns have subscribers.
+	Patterns() int
+}
+
 // maxMatchSteps keeps pattern matching from holding a core for longer than the script itself may. It covers about
 // 35,000 comparisons of names with 30 bytes.
 const maxMatchSteps = 1 << 25

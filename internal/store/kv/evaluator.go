@@ -92,8 +92,6 @@ type Evaluator struct {
 	Awaited Awaited
 	// Busy, unless nil, is called from time to time while a command works on very many elements.
 	Busy func()
-	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
 	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
 	// locks to be released.
 	RefuseParticipants bool

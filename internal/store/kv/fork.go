@@ -18,7 +18,7 @@ func (e *Evaluator) Fork(snapshot engine.Reader, frozen *ShardState, time int64)
 	f := NewEvaluator(snapshot, frozen)
 	// The effects never change, and the copy indexes them itself when it needs them.
 	f.overlay = overlay{layers: slices.Clone(e.overlay.layers), cleared: slices.Clone(e.overlay.cleared)}
-	f.MaxValueBytes, f.FeatureLevel, f.Events, f.Subscribers = e.MaxValueBytes, e.FeatureLevel, e.Events, e.Subscribers
+	f.MaxValueBytes, f.FeatureLevel, f.Events = e.MaxValueBytes, e.FeatureLevel, e.Events
 	f.DefersLongReads = true
 	last, _ := f.overlay.last()
 	f.Begin(max(last.index, frozen.meta.Applied)+1, layout.Stamp{Time: time})

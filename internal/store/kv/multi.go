@@ -193,14 +193,33 @@ func overheadBytes(r *command.Reply) int {
 // CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
-	case t.FeatureLevel() < feature.SubscriberCounts || t.eval.Subscribers == nil:
+	case t.FeatureLevel() < feature.SubscriberCounts || t.shard.Subscribers == nil:
 		return 0
 	case t.locks.inParticipant:
 		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
 		// they get zero, so assume a subscriber.
 		return 1
 	}
-	return t.eval.Subscribers.CountSubscribers(channel, sharded, budget)
+	return t.shard.Subscribers.CountSubscribers(channel, sharded, budget)
+}
+
+var (
+	errNoSubscriptions = katakv.Errorf(katakv.CodeUnsupported, "PUBSUB is not available here: send it outside the script")
+	errPubSubRepeats   = katakv.Errorf(katakv.CodeUnsupported,
+		"a script cannot call PUBSUB in a transaction with keys of several shards: run the script by itself")
+)
+
+// Subscriptions implements [scripting.Subscribed].
+func (t *tx) Subscriptions() (command.Subscriptions, *katakv.Error) {
+	switch level := t.FeatureLevel(); {
+	case t.eval != nil && level < feature.ScriptPubSub:
+		return nil, command.FeatureLevelError("PUBSUB in a script", feature.ScriptPubSub, level)
+	case t.locks.inParticipant: // it runs twice, and must get the same replies both times
+		return nil, errPubSubRepeats
+	case t.shard.Subscribers == nil:
+		return nil, errNoSubscriptions
+	}
+	return t.shard.Subscribers, nil
 }
 
 // FeatureLevel implements [command.Tx].

@@ -59,7 +59,7 @@ type SandboxLimits struct {
 	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
 	DatabaseZero uint8
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
-	Subscribers command.SubscriberCounter
+	Subscribers command.Subscriptions
 	// Scripts is for [Evaluator.Supervise].
 	Scripts command.ScriptSupervisor
 	// LoadTime is for [Evaluator.SetLoadTime].
@@ -85,7 +85,7 @@ func (d *Demands) add(op *command.Operation) {
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}, Accesses: limits.Accesses})
 	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
-	e.Journals, e.Subscribers = limits.Journals, limits.Subscribers
+	e.Journals, e.shard.Subscribers = limits.Journals, limits.Subscribers
 	e.Supervise(limits.Scripts)
 	e.SetLoadTime(limits.LoadTime)
 	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to

@@ -55,6 +55,8 @@ type ShardState struct {
 	Memory CommandMemory
 	// Accesses, unless nil, gets the accesses to keys while the replica does not lead.
 	Accesses AccessReporter
+	// Subscribers has the subscriptions of all nodes, for scripts; nil: there are none.
+	Subscribers command.Subscriptions
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.
 	audited katakv.Index
@@ -100,6 +102,7 @@ func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
 		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory, Accesses: m.Accesses,
+		Subscribers: m.Subscribers,
 	}
 }
 

@@ -256,7 +256,7 @@ func (r *scriptRun) call(args [][]byte) command.Reply {
 		return command.ErrorReply(refusal)
 	}
 	if !spec.HasKeys() || !spec.RunsOnShards() { // most calls need no lookup
-		if answer := scriptServerCommands[spec.Name]; answer != nil && spec.Parent() == nil {
+		if answer := scriptServerCommands[spec.FullName()]; answer != nil {
 			return answer(r, args)
 		}
 	}

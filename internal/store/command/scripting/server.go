@@ -32,6 +32,12 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 	"flushall": (*scriptRun).flushAll,
 	"publish":  (*scriptRun).publish,
 	"spublish": (*scriptRun).publish,
+
+	"pubsub|channels":      pubsubCommand(pubsubChannels).inScript,
+	"pubsub|shardchannels": pubsubCommand(pubsubChannels).inScript,
+	"pubsub|numsub":        pubsubCommand(pubsubNumSub).inScript,
+	"pubsub|shardnumsub":   pubsubCommand(pubsubNumSub).inScript,
+	"pubsub|numpat":        pubsubCommand(pubsubNumPat).inScript,
 }
 
 // scriptInfo answers INFO in a script with only redis_version, by which scripts choose their commands. All other fields
