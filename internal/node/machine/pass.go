@@ -116,7 +116,7 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	for _, in := range fx.Installs {
 		c.Do(&Work{Install: &in})
 	}
-	if len(fx.Destroyed) > 0 || len(fx.Divided) > 0 || fx.Freed {
+	if len(fx.Destroyed) > 0 || len(fx.Divided) > 0 || fx.Freed || fx.Flush {
 		c.Do(&Work{Destroyed: fx.Destroyed, Divided: fx.Divided})
 	}
 	if fx.Map != nil {

@@ -31,6 +31,8 @@ type Effects struct {
 	// Freed says that slots may have become free for which some core waits to create a replica. Call StartReplicas
 	// of all cores.
 	Freed bool
+	// Flush asks to make the engine durable soon. Nothing waits for that.
+	Flush bool
 	// Map is the new encoded cluster map, if this core applied a change to it.
 	Map []byte
 	// Findings are the map changes that follow from Verdicts. They are repeated until the map has them.
@@ -63,6 +65,7 @@ func (c *Core) effects() Effects {
 		Destroyed: c.destroyed,
 		Divided:   c.divided,
 		Freed:     c.freed,
+		Flush:     c.writer.WantsFlush(),
 		Map:       c.writer.MapChanged(),
 		Findings:  findings,
 		Troubles:  c.troubles,

@@ -36,18 +36,22 @@ func (x *Index) HasUnsavedTable() bool {
 	return t != nil && t.encoded.Load() != nil
 }
 
-// SaveTable stores that table, if there is one. [Index.SaveJournal] must follow in the same batch.
-func (x *Index) SaveTable(store func(part int, data []byte)) {
+// SaveTable stores that table, if there is one, and reports whether it is the first. [Index.SaveJournal] must follow in
+// the same batch.
+func (x *Index) SaveTable(store func(part int, data []byte)) (first bool) {
 	t := x.latest.Load()
 	if t == nil {
-		return
+		return false
 	}
 	encoded := t.encoded.Swap(nil)
 	written, known := x.journal.since(t.journal.end())
-	if encoded != nil && known {
-		store(0, *encoded)
-		x.saved = &savedJournal{tail: append([]byte(nil), written...)}
+	if encoded == nil || !known {
+		return false
 	}
+	first = x.saved == nil
+	store(0, *encoded)
+	x.saved = &savedJournal{tail: append([]byte(nil), written...)}
+	return first
 }
 
 // SaveJournal stores the keys that were written since its last call, and returns the length of the saved journal. It

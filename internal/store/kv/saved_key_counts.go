@@ -74,11 +74,21 @@ func (w *Writer) SaveKeyCounts(m *ShardState) {
 		return
 	}
 	for db, x := range m.keyCounts {
-		if x != nil {
-			x.SaveTable(w.countsStore(m, db))
+		if x == nil {
+			continue
 		}
+		first := x.SaveTable(w.countsStore(m, db))
+		w.wantsFlush = w.wantsFlush || first
 	}
 	w.touch(m)
+}
+
+// WantsFlush reports, once, that the first key counts of a database were saved. The Raft log cannot restore them, so a
+// restart before the next flush of the engine would count all keys again. Later counts can start from earlier ones.
+func (w *Writer) WantsFlush() bool {
+	wanted := w.wantsFlush
+	w.wantsFlush = false
+	return wanted
 }
 
 func (w *Writer) countsStore(m *ShardState, db int) func(part int, data []byte) {

@@ -39,6 +39,8 @@ type Writer struct {
 	openSplits, splits []katakv.ShardID
 	// keyWrites is what KeyWrites returns.
 	keyWrites uint64
+	// wantsFlush is what WantsFlush returns.
+	wantsFlush bool
 	// failed is the first error. Nothing is committed after it, since the batch may hold half an entry.
 	failed error
 }
