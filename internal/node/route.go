@@ -157,15 +157,12 @@ func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
 	}
 }
 
-// TryRead is a connection's shortcut for strong reads: it answers a batch on the caller's goroutine if the batch only
-// reads and this node holds read leases for all its shards. Otherwise it returns false with the batch unchanged, and
-// the caller uses [Node.Run]. Scripts, and reads that need a standby's read fence, always need Run.
-func (n *Node) TryRead(batch router.Batch) bool {
-	if n.fence.Needed(&batch) {
-		return false
-	}
+// tryRead answers a batch of reads on the caller's goroutine, if this node holds read leases for all its shards.
+// Otherwise it returns false with the batch unchanged. Scripts and SORT may read keys that they do not name, and so
+// always need [Node.Run].
+func (n *Node) tryRead(batch router.Batch) bool {
 	for i := range batch.Calls {
-		if batch.Calls[i].Operation.MayHaveScripts() {
+		if pipeline.MayUseOtherKeys(&batch.Calls[i].Operation) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// submission is a batch for which no goroutine waits: see [Node.TrySubmit].
+// submission is a batch for which no goroutine waits: see [Node.StartBatch].
 type submission struct {
 	node     *Node
 	loop     *replyLoop
@@ -33,17 +33,40 @@ type submission struct {
 
 var submissions = sync.Pool{New: func() any { return new(submission) }}
 
-// TrySubmit is [Node.Run] without waiting, for a batch that writes and has a Client. It calls done once all calls have
-// their replies. done runs on a goroutine that many clients share, and must not block.
+// StartBatch is [Node.Run] without blocking, for a batch that has a Client. It calls done once all calls have their replies:
+// at once for reads under a lease, and for most writes on a goroutine that many clients share. done must not block.
 //
-// TrySubmit returns false if it would have to wait, for example for a script's source, or if the batch needs
-// a transaction or several stages. Nothing was executed then, and the caller passes the batch to Run.
-//
-// A lone write on a single node is not started. The caller must call run instead, which executes it without hand-offs
-// and may wait for the disk. In a cluster, a client must not depend on one node's disk.
-func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
+// If execute is not nil, the batch has not begun, and the caller must call execute where it may block. That is so if the
+// batch must wait, for example for a script's source, or needs a transaction or several stages. It is also so for a lone
+// write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's disk.
+func (n *Node) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	switch {
+	case batch.Provisional != nil || n.fence.Needed(&batch):
+	case router.AnyWrites(batch.Calls):
+		lone, submitted := n.trySubmit(ctx, batch, done)
+		if submitted {
+			return lone
+		}
+	case n.tryRead(batch):
+		done()
+		return nil
+	}
+	return n.runLater(ctx, batch, done)
+}
+
+// runLater is a function of its own, so that only its batches escape to the heap.
+func (n *Node) runLater(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return func() {
+		n.Run(ctx, batch)
+		done()
+	}
+}
+
+// trySubmit passes a batch with writes to the router, or returns the function that executes a lone write. It returns
+// false if it would have to wait.
+func (n *Node) trySubmit(ctx context.Context, batch router.Batch, done func()) (lone func(), ok bool) {
 	m := n.backend.Load()
-	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) || n.fence.Needed(&batch) {
+	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) {
 		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)
@@ -86,7 +109,7 @@ func (s *submission) start() {
 // answered implements [caller].
 func (s *submission) answered() { s.loop.put(s) }
 
-// finish completes a batch from [Node.TrySubmit] after the router has answered it. It runs on a reply loop that many
+// finish completes a batch from [Node.StartBatch] after the router has answered it. It runs on a reply loop that many
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
 	s.node.inflight.release(s.share)

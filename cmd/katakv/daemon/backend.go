@@ -62,20 +62,9 @@ func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
 	b.Steering.CountPlain(len(batch.Calls))
 }
 
-// TryRead counts the batch only if it was answered. Otherwise it reaches Run, and would be counted twice.
-func (b plainBackend) TryRead(batch router.Batch) bool {
-	answered := b.Node.TryRead(batch)
-	if answered {
-		b.Steering.CountPlain(len(batch.Calls))
-	}
-	return answered
-}
-
-func (b plainBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
-	if run, ok = b.Node.TrySubmit(ctx, batch, done); ok {
-		b.Steering.CountPlain(len(batch.Calls))
-	}
-	return run, ok
+func (b plainBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	b.Steering.CountPlain(len(batch.Calls))
+	return b.Node.StartBatch(ctx, batch, done)
 }
 
 // backend implements admin.Backend, which the HTTP port uses, with a node and its components.

@@ -30,9 +30,9 @@ func (b gatedBackend) Run(ctx context.Context, batch router.Batch) {
 	}
 }
 
-func (b gatedBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
+func (b gatedBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
 	calls, client := batch.Calls, batch.Client
-	return b.plainBackend.TrySubmit(ctx, batch, func() {
+	return b.plainBackend.StartBatch(ctx, batch, func() {
 		if !anyUnavailable(calls) {
 			done()
 			return

@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
@@ -59,7 +58,7 @@ type exchange struct {
 // cluster yet.
 func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *Problem) {
 	x := &exchange{api: a, w: w, r: r, topology: a.config.Backend.Topology(), user: auth.UserOf(r.Context())}
-	x.caller = dispatch.Caller{Backend: a.config.Backend, Now: clock.Wall}
+	x.caller = dispatch.Caller{Backend: a.config.Backend}
 	if x.topology.Map == nil {
 		return nil, problemOf(router.ErrNoCluster)
 	}

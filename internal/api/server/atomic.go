@@ -51,18 +51,13 @@ func (r *request) kataConflicts() {
 }
 
 // waitsCrossSlot reports whether an operation may wait for elements of keys in several slots, or reads streams there.
-func (c *conn) waitsCrossSlot(op *command.Operation, topology *router.Topology) bool {
+func (c collector) waitsCrossSlot(op *command.Operation, topology *router.Topology) bool {
 	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Idempotent == nil && c.allowsCrossSlot(topology)
 }
 
 // isAtomic reports whether an operation is a transaction over several slots.
-func (c *conn) isAtomic(op *command.Operation, topology *router.Topology) bool {
+func (c collector) isAtomic(op *command.Operation, topology *router.Topology) bool {
 	return isCrossSlotTxn(op) || c.allowsCrossSlot(topology) && pipeline.NeedsTransaction(op)
-}
-
-// inOneShard is [pipeline.InOneShard] for a transaction of the connection.
-func (c *conn) inOneShard(topology *router.Topology, packed *command.Operation, commands []command.Operation) bool {
-	return !c.server.clustered() && pipeline.InOneShard(topology, packed, commands)
 }
 
 // isCrossSlotTxn reports whether an operation is a KATA TRANSACTION with keys in several slots.

@@ -20,22 +20,23 @@ import (
 // runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
-	resumed := r.awaitPause(true)
-	if resumed && r.shared != nil && r.tryWithoutWaiting(op, e) {
+	inPipeline := r.W.Len() > 0 || r.parser.Pending()
+	if !r.awaitAdmission(candidate{writes: true}) {
 		return
 	}
-	if !resumed || r.deliver(r.outgoing(r.W.Bytes())) != nil {
-		r.closing = true
+	if r.shared != nil && r.tryWithoutWaiting(op, e) {
+		return
+	}
+	if !r.flush() {
 		return
 	}
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
-	draining := (r.W.Len() > 0 || r.parser.Pending()) && r.net.Gone() && !r.net.failed()
+	draining := inPipeline && r.net.Gone() && !r.net.failed()
 	if draining && op.Wait != nil {
 		op.Wait = new(*op.Wait)
 		op.Wait.Timeout = time.Millisecond
 	}
-	r.W.Reset()
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
 	// offered to hot keys and MONITOR here, and sampled keeps that from happening again afterwards.
 	r.caller.RetryWrites, r.sampled = true, true
@@ -54,7 +55,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
 	if poppedNothing(&call.Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
-		r.closing = true
+		r.session.End()
 		return
 	}
 	if withError && call.Reply.NoElements() {
@@ -87,7 +88,7 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 		if r.awaitPop(shared, r.outgoing(r.W.Bytes())) {
 			call.Reply = popped
 		}
-		r.W.Reset()
+		r.discardEncoded()
 	}
 	r.respond(call, e)
 	return true
@@ -153,7 +154,10 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 	reply := &batch.Calls[0].Reply
 	if err := r.recheck(&w.op); err != nil {
 		*reply = command.ErrorReply(err)
-	} else if r.caller.Run(ctx, batch); w.revoked.Load() && poppedNothing(reply) {
+		return
+	}
+	r.runBatch(ctx, batch)
+	if w.revoked.Load() && poppedNothing(reply) {
 		*reply = command.ErrorReply(cmp.Or(r.recheck(&w.op), errBrieflyRevoked))
 	}
 }

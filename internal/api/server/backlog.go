@@ -68,101 +68,81 @@ func (b *backlog) drop() {
 	b.chunks = nil
 }
 
-// deliver sends replies to the client. If the socket does not accept them at once, a second goroutine reads further
-// commands into the backlog meanwhile. Otherwise a client that sends its whole pipeline before reading would deadlock
-// with the server.
-func (c *conn) deliver(replies []byte) error {
-	c.endSharedSync(nil)
-	c.writing.Store(false)
-	if c.withheld != nil {
-		replies, c.withheld = append(c.withheld, replies...), nil
-	}
-	if len(replies) > 0 { // with CLIENT REPLY OFF, a publisher does not wait
-		c.push.AwaitDelivery()
-	}
-	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
-	if c.push.Active() {
-		return c.push.Reply(replies)
-	}
-	replies = replies[c.net.WriteNow(replies):]
-	if len(replies) == 0 {
-		return nil
-	}
-	_ = c.net.SetReadDeadline(time.Time{}) // if it fails, so does the write
+// WriteAll implements [Transport]. Meanwhile a second goroutine reads further commands into the backlog.
+func (t *socketTransport) WriteAll(replies []byte) error {
+	s := t.conn.server
+	_ = t.SetReadDeadline(time.Time{}) // if it fails, so does the write
 	var taken atomic.Int64
 	delivered, ended := make(chan struct{}), make(chan struct{})
-	c.server.group.Go(func() {
+	s.group.Go(func() {
 		defer close(ended)
-		c.readAhead(&taken, delivered)
+		t.readAhead(&taken, delivered)
 	})
 	var err error
 	for len(replies) > 0 && err == nil {
 		chunk := replies[:min(len(replies), deliverBytes)]
-		err = c.net.WriteWithin(c.server.config.WriteTimeout, chunk)
+		err = t.WriteWithin(s.config.WriteTimeout, chunk)
 		replies = replies[len(chunk):]
 		taken.Add(1)
 	}
 	close(delivered)
 	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
-	c.net.wake()
+	t.wake()
 	<-ended
-	c.hasReadDeadline = true // wake has set one
-	_ = c.net.SetWriteDeadline(time.Time{})
+	_ = t.SetWriteDeadline(time.Time{})
 	return err
 }
 
 // readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies
 // that the client has accepted. Once the backlog was dropped for lack of memory, input is read and discarded, so that
 // the client finishes sending and starts to read the replies.
-func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
+func (t *socketTransport) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
 		space := forgotten
-		if !c.backlog.lost {
-			space = c.backlog.space()
+		if !t.backlog.lost {
+			space = t.backlog.space()
 		}
 		if space == nil {
-			if !c.awaitReader(taken, delivered) {
+			if !t.awaitReader(taken, delivered) {
 				return
 			}
 			forgotten = make([]byte, backlogChunkBytes)
 			continue
 		}
-		n, err := c.net.Read(space)
+		n, err := t.Read(space)
 		if n == 0 || err != nil {
 			return // the next read returns the error again
 		}
-		if c.backlog.lost {
+		if t.backlog.lost {
 			continue
 		}
-		c.backlog.add(n)
-		c.server.recorder.CountReceived(n)
-		c.recordInput()
-		_ = c.net.SetWriteDeadline(deadline(c.server.config.WriteTimeout)) // a client that sends is alive
+		t.backlog.add(n)
+		t.conn.recordInput()
+		_ = t.SetWriteDeadline(deadline(t.conn.server.config.WriteTimeout)) // a client that sends is alive
 	}
 }
 
 // awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
 // delivered. taken counts the chunks of replies that the client has accepted. A client that accepts none in that time
 // will not read until it has sent everything, so its buffered commands are dropped.
-func (c *conn) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
+func (t *socketTransport) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
 	before := taken.Load()
 	select {
 	case <-delivered:
 		return false
-	case <-clock.After(c.server.config.InputWait):
+	case <-clock.After(t.conn.server.config.InputWait):
 	}
 	if taken.Load() == before {
-		c.backlog.lost = true
-		c.backlog.drop()
+		t.backlog.lost = true
+		t.backlog.drop()
 	}
 	return true
 }
 
-// refuseBacklog sends the error for a lost backlog and closes the connection. All commands before the backlog were
-// answered.
-func (c *conn) refuseBacklog() {
-	c.closeAtLimit(katakv.Errorf(katakv.CodeTooLarge, "this command and all later ones were not executed: "+
+// backlogError is the reply in place of a lost backlog. All commands before the backlog were answered.
+func backlogError(limit int) *katakv.Error {
+	return katakv.Errorf(katakv.CodeTooLarge, "this command and all later ones were not executed: "+
 		"more than %d MiB of commands were buffered for clients that read no replies; read replies while you send, "+
-		"or send fewer commands at a time", c.server.config.MaxBacklogBytes>>20))
+		"or send fewer commands at a time", limit>>20)
 }

@@ -49,3 +49,7 @@ func BenchmarkSet(b *testing.B) {
 		})
 	}
 }
+
+func (b *okBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, batch, done)
+}

@@ -141,7 +141,9 @@ func (q *clientQuery) applyTo(c *conn, asker *request) bool {
 		if asker == nil || c != asker.conn {
 			return c.net.abort()
 		}
-		asker.closing = asker.closing || !q.Filter.SkipMe
+		if !q.Filter.SkipMe {
+			asker.session.End()
+		}
 		return !q.Filter.SkipMe
 	case actionUnblock, actionUnblockWithError:
 		return c.blockingCall.Load().unblock(q.Action == actionUnblockWithError)

@@ -164,8 +164,9 @@ type Config struct {
 	StopGrace       time.Duration
 	// Limits apply unless the cluster map has another limit for values.
 	Limits command.Limits
-	// Now reads the wall clock.
-	Now func() time.Time
+	// Now reads the wall clock, and Monotonic the clock for CLIENT PAUSE.
+	Now       func() time.Time
+	Monotonic func() time.Duration
 
 	// ResidentBytes returns the resident memory of the process; nil: not known.
 	ResidentBytes func() int64
@@ -210,6 +211,9 @@ func (c Config) withDefaults() Config {
 	if c.Now == nil {
 		c.Now = clock.Wall
 	}
+	if c.Monotonic == nil {
+		c.Monotonic = clock.Monotonic
+	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})
 	}
@@ -230,13 +234,10 @@ type Backend interface {
 	// operations and the session until it returns, and copies what it keeps. The replies belong to the caller.
 	Run(ctx context.Context, batch router.Batch)
 
-	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.
-	TryRead(batch router.Batch) bool
-
-	// TrySubmit is Run without waiting, for a batch with writes. It calls done on another goroutine once the calls have
-	// their replies; done must not block. If it returns false, nothing was executed and the batch may be given to Run.
-	// If run is not nil, the caller must call it to start the batch. It may block, and may call done itself.
-	TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool)
+	// StartBatch is Run without blocking. It calls done once the calls have their replies: at once, or later on any goroutine,
+	// which done must not block. If execute is not nil, the batch has not begun: the caller must call it, where it may
+	// block. done may also come before execute returns.
+	StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func())
 
 	// IsReadOnlyScript reports whether op is a script or function that declares no-writes.
 	IsReadOnlyScript(ctx context.Context, op command.Operation) bool

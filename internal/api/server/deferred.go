@@ -24,15 +24,16 @@ type deferred struct {
 }
 
 // deferControl adds a control command to the batch, if it stands between a write and further input.
-func (c *conn) deferControl(w *workspace, q queuedCommand, topology *router.Topology) bool {
-	if !q.spec.StaysInBatch() || c.transaction.open || !c.betweenWrites(w) || !c.order(topology).AcrossShards() ||
-		c.caller.Interrupted() || c.server.pauses.active() {
+func (c collector) deferControl(q queuedCommand, topology *router.Topology) bool {
+	w := c.w
+	if !q.spec.StaysInBatch() || c.transaction.open || !c.betweenWrites() || !c.order(topology).AcrossShards() ||
+		c.session.RefusesWrites() || c.server.pauses.active() {
 		return false
 	}
 	c.pickQueued(&w.tally, dispatch.NoCall, q) // now, so that MONITOR shows it in order
 	d := deferred{before: len(w.calls), queuedCommand: q}
 	if q.spec.Flags.Has(command.SpecRunsWhenParsed) {
-		r := c.newRequest(w, q, topology)
+		r := c.newRequest(q, topology)
 		r.W = resp.NewWriter(nil, c.protocol)
 		handlers[q.spec](r)
 		d.reply = r.W.Bytes()
@@ -45,30 +46,26 @@ func (c *conn) deferControl(w *workspace, q queuedCommand, topology *router.Topo
 }
 
 // betweenWrites reports whether the command that was parsed last follows a write of the batch, and may precede another.
-func (c *conn) betweenWrites(w *workspace) bool {
-	return c.parser.Pending() && (w.defers || router.AnyWrites(w.calls))
+func (c collector) betweenWrites() bool {
+	return c.parser.Pending() && (c.w.defers || router.AnyWrites(c.w.calls))
 }
 
-// answerDeferred writes the reply to a deferred command. failed says that an earlier write of the batch has failed.
-func (c *conn) answerDeferred(w *workspace, d *deferred, failed bool) {
+// answerDeferred writes the reply to a deferred command.
+func (e encoder) answerDeferred(d *deferred) {
 	if d.err != nil {
-		w.writer.Error(d.err.Error())
-		c.transaction.fail() // as in Redis, a command that is rejected inside MULTI makes EXEC abort
+		e.w.writer.Error(d.err.Error())
+		e.transaction.fail() // as in Redis, a command that is rejected inside MULTI makes EXEC abort
 		return
 	}
-	r := c.newRequest(w, d.queuedCommand, w.topology)
-	switch r.sampled = true; {
+	r := e.newRequest(d.queuedCommand, e.w.topology)
+	r.sampled = true
+	switch {
 	case d.reply != nil:
 		r.W.Raw(d.reply)
 		r.finish(d.args, d.reply)
-	case failed && c.hasEffectNow(d.spec):
+	case e.w.failed && e.hasEffectNow(d.spec):
 		r.answerWith((*request).skip)
 	default:
 		r.answerWith(handlers[d.spec])
 	}
-}
-
-// publishMessages sends the messages that scripts have left in a reply; see [router.Call.KeepsMessages].
-func (c *conn) publishMessages(reply *command.Reply) {
-	reply.TakePublished(c.publishMessage)
 }

@@ -184,3 +184,7 @@ func TestJoinedScriptsKeepTheirRules(t *testing.T) {
 		t.Errorf("got %s, want only the script to fail", got)
 	}
 }
+
+func (b *batchCounter) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, batch, done)
+}

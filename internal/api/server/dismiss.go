@@ -1,8 +1,8 @@
 package server
 
 import (
-	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -27,7 +27,7 @@ const (
 // running commands: clients handle a lost connection, whereas an error reply ends some of them, such as Celery.
 func (s *Server) Disconnect() {
 	for _, c := range s.connections() {
-		go c.net.abort() // it may wait for the fast path, or to send a TLS alert
+		go c.net.abort() // it may wait for the socket's callback, or to send a TLS alert
 	}
 }
 
@@ -50,6 +50,12 @@ func (s *Server) dismissAll() {
 	}
 }
 
+// dismissal is the part of a connection that says whether it is dismissed. Any goroutine may use it.
+type dismissal struct {
+	// closeAt is the end of the grace period; nil: the connection is not dismissed.
+	closeAt atomic.Pointer[time.Time]
+}
+
 func (c *conn) dismiss() {
 	until := deadline(dismissGrace)
 	if c.closeAt.CompareAndSwap(nil, &until) {
@@ -57,58 +63,28 @@ func (c *conn) dismiss() {
 	}
 }
 
-func (c *conn) dismissed() bool { return c.closeAt.Load() != nil }
+func (d *dismissal) dismissed() bool { return d.closeAt.Load() != nil }
 
 // overdue reports whether the grace period of a dismissed connection is over.
-func (c *conn) overdue() bool {
-	until := c.closeAt.Load()
+func (d *dismissal) overdue() bool {
+	until := d.closeAt.Load()
 	return until != nil && !clock.Wall().Before(*until)
 }
 
 // outOfTime reports whether a dismissed connection must drop the rest of a long pipeline, so that the replies to what
 // it has executed are sent before Stop closes the socket.
-func (c *conn) outOfTime() bool {
-	until := c.closeAt.Load()
-	return until != nil && clock.Wall().Sub(*until) > c.server.config.StopGrace/2
+func (d *dismissal) outOfTime(stopGrace time.Duration) bool {
+	until := d.closeAt.Load()
+	return until != nil && clock.Wall().Sub(*until) > stopGrace/2
 }
 
-// answerWhenResumed waits while the server is suspended, and then answers the commands that were read. It returns false
-// if the connection must end. A dismissed connection, which is to close between commands, ends with these replies,
-// unless a transaction or command is unfinished and its grace period is not over.
-func (c *conn) answerWhenResumed() bool {
-	defer c.answering.Store(false)
-	// A submitted batch has begun before any suspension, and its client must get the replies.
-	if !c.answering.Load() && !c.awaitResume() {
-		return false
-	}
-	if !c.dismissed() {
-		more := c.answer()
-		if c.overdue() && !c.outOfTime() { // the commands took the grace period; more may be on their way
-			until := deadline(dismissGrace)
-			c.closeAt.Store(&until)
-		}
-		// A read right after the reply would find nothing, and cost a system call, so other goroutines run first. If
-		// this is the only active client, yielding would wake an idle thread instead, which costs more.
-		if c.server.lastAnswered.Swap(c.status.id) != c.status.id {
-			runtime.Gosched()
-		}
-		return more
-	}
-	c.net.cork(1) // the last reply and the end of the stream leave in one segment
-	if !c.answer() || c.overdue() || !c.transaction.open && c.transaction.watched == nil && !c.parser.Pending() {
-		return false
-	}
-	c.net.cork(0)
-	return true
-}
-
-// Suspend holds back new commands, except local reads, and waits briefly until the running ones are answered. Commands
+// Suspend holds back new commands, except reads, and waits briefly until the running ones are answered. Commands
 // of clients that disconnect before resume is called are never executed. Calls must not overlap. A Sentinel master uses
 // it before a graceful shutdown, because some clients repeat unanswered writes after +switch-master.
 func (s *Server) Suspend() (resume func()) {
 	resumed := make(chan struct{})
 	s.suspended.Store(&resumed)
-	s.awaitConnections(suspendTimeout, func(c *conn) bool { return c.answering.Load() })
+	s.awaitConnections(suspendTimeout, s.sleep, func(c *conn) bool { return c.answering.Load() })
 	return func() {
 		s.suspended.Store(nil)
 		close(resumed)
@@ -116,24 +92,33 @@ func (s *Server) Suspend() (resume func()) {
 }
 
 // awaitConnections waits until each connection has stopped being busy or runs a blocking command, for at most limit.
-func (s *Server) awaitConnections(limit time.Duration, busy func(*conn) bool) {
-	start := clock.Monotonic()
+// sleep is as [Transport.Sleep].
+func (s *Server) awaitConnections(
+	limit time.Duration, sleep func(time.Duration, <-chan struct{}) bool, busy func(*conn) bool,
+) {
+	until := s.config.Monotonic() + limit
 	for _, c := range s.connections() {
-		for busy(c) && c.blockingCall.Load() == nil && clock.Monotonic()-start < limit && s.ctx.Err() == nil {
-			clock.SleepUnless(s.ctx.Done(), suspendPoll)
+		for busy(c) && c.blockingCall.Load() == nil && s.config.Monotonic() < until {
+			if !sleep(suspendPoll, nil) {
+				return
+			}
 		}
 	}
 }
 
-// awaitResume waits while the server is suspended, and then marks the connection as answering. It returns false if the
-// client has disconnected meanwhile. After a wait it checks again, because another suspension may have begun.
-func (c *conn) awaitResume() bool {
-	c.answering.Store(true) // before the check: either Suspend sees it, or this connection sees the suspension
-	resumed := c.server.suspended.Load()
-	if resumed == nil {
-		return true
+// sleep implements [Transport.Sleep] with the real clock.
+func (s *Server) sleep(d time.Duration, until <-chan struct{}) (running bool) {
+	select {
+	case <-clock.After(d):
+	case <-until:
+	case <-s.ctx.Done():
 	}
-	c.answering.Store(false)
-	<-*resumed
-	return !c.net.Gone() && c.awaitResume()
+	return s.ctx.Err() == nil
+}
+
+// extendGrace gives a dismissed connection time for more commands, if those that it has answered took the grace period.
+func (d *dismissal) extendGrace(stopGrace time.Duration) {
+	if d.overdue() && !d.outOfTime(stopGrace) {
+		d.closeAt.Store(new(deadline(dismissGrace)))
+	}
 }

@@ -2,19 +2,18 @@ package server
 
 import (
 	"context"
-	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 // A connection passes calls to its [dispatch.Caller] in three forms:
 //
-//	commands of a pipeline, also traced ones and complete MULTIs  nextBatch, and then finishBatch
+//	commands of a pipeline, also traced ones and complete MULTIs  driver.start
 //	a command that runs alone: EXEC, BLPOP, MOVE                  runAlone
 //	the operations of a handler: KEYS, FLUSHDB, MIGRATE           Forward
 
@@ -37,74 +36,6 @@ func (c *conn) options(mode router.Mode, order router.Order, e envelope, topolog
 	return o
 }
 
-// nextBatch returns the longest prefix of a range of calls that can run as one batch: those with the same routing mode
-// (forward or redirect) and envelope, before one whose permission was revoked. A KATA TRANSACTION over several slots is
-// a batch of its own.
-func (c *conn) nextBatch(w *workspace, from, to int) router.Batch {
-	calls, envelopes, topology := w.calls[from:to], w.envelopes[from:to], w.topology
-	e, n := envelopes[0], 1
-	mode, alone := c.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
-	for !alone && n < len(calls) && envelopes[n] == e &&
-		c.mode(&calls[n].Operation, e.options, topology) == mode && !runsApart(&calls[n]) &&
-		c.identity.stillPermits(&calls[n].Operation) {
-		n++
-	}
-	o := c.options(mode, c.batchOrder(w), e, topology)
-	o.Receiver = c.receiver()
-	return c.caller.Batch(calls[:n], &o)
-}
-
-func runsApart(call *router.Call) bool {
-	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
-}
-
-// run executes a range of the calls of w in order, and fills in their replies.
-func (c *conn) run(w *workspace, from, to int) {
-	defer c.limitSharedSync(w.calls[from:])
-	admitted := c.replies.awaitCapacity(w.calls[from:to])
-	for from < to {
-		err, end := errUnread, to
-		if admitted {
-			err = c.recheck(&w.calls[from].Operation)
-		}
-		if err != nil {
-			end = from + 1
-		}
-		batch := c.nextBatch(w, from, end)
-		if err != nil {
-			c.caller.Refuse(batch, err)
-		} else {
-			c.shareSyncBetween(batch.Calls, w.calls[from+len(batch.Calls):to], w.topology)
-			w.publishes = w.publishes || c.shared != nil
-			c.runBatch(c.server.ctx, batch)
-		}
-		if w.asksFrequency {
-			c.estimateFrequencies(batch.Calls)
-		}
-		from += len(batch.Calls)
-		// A postponed call runs later, from execute. The calls after it must not overtake it.
-		if from < to && slices.ContainsFunc(batch.Calls, func(call router.Call) bool { return call.Postponed() }) {
-			for ; from < to; from++ {
-				w.calls[from].Postpone()
-			}
-		}
-	}
-}
-
-// finishBatch does the bookkeeping once the calls of w have their replies: KATA LAST, command statistics, CLIENT LIST,
-// the slow log and activity samples.
-func (c *conn) finishBatch(w *workspace) {
-	if c.server.clustered() {
-		c.redirected.record(w.calls, w.envelopes, w.topology) // to recognize a client that reads from followers
-	}
-	// Replies may redirect to nodes that only a newer topology knows.
-	w.executed, w.topology = true, c.server.config.Backend.Topology()
-	last := &w.calls[len(w.calls)-1]
-	c.reads.recordServed(last)
-	c.status.lastCommand.Store(monitoring.ClientSpec(last))
-	c.meter.Finish(&w.tally, w.calls)
-}
-
 // runAlone executes the request as one call, or with atomic as a cross-shard transaction of several, and returns the
 // result. run executes the batch. [request.finish] keeps the statistics.
 func (r *request) runAlone(
@@ -124,17 +55,20 @@ func (r *request) runAlone(
 			o.Atomic, o.Read = atomic, katakv.Consistency{}
 		}
 		if batch = r.caller.Batch(calls, &o); err != nil {
-			r.caller.Refuse(batch, err)
+			batch.Refuse(err)
+			r.recordFailure(batch.Calls, batch.Order)
 		} else {
 			run(r.server.ctx, batch)
 		}
 	}
-	if attempt(); atomic == nil {
-		r.holdReplies(calls, attempt)
-	} else {
+	attempt()
+	if atomic != nil {
 		calls = make([]router.Call, 1)
 		batch.FoldInto(&calls[0])
 		r.replies.hold(&calls[0].Reply)
+	} else if r.holdReplies(calls) {
+		attempt()
+		r.keepReplies(calls)
 	}
 	r.limitSharedSync(calls)
 	r.reads.recordServed(&calls[0])
@@ -144,11 +78,32 @@ func (r *request) runAlone(
 // runAtomically is runAlone for a transaction, which first waits for the end of CLIENT PAUSE. The reply is an error, an
 // array, or nil if a watched key has changed.
 func (r *request) runAtomically(calls []router.Call, atomic *router.Atomic, e envelope) *router.Call {
-	if !r.awaitPauseFor(calls...) {
-		r.closing = true
+	if !r.awaitAdmission(candidate{calls: calls, writes: router.AnyWrites(calls)}) {
 		return failedCall(errStopping)
 	}
 	return r.runAlone(calls, atomic, e, r.runBatch)
+}
+
+// runBatch executes a batch of a handler, and waits for its replies.
+func (r *request) runBatch(ctx context.Context, batch router.Batch) {
+	if r.overtakesFailedWrite(&batch) {
+		batch.Refuse(pipeline.ErrSkipped)
+		return
+	}
+	r.joinSharedSync(&batch)
+	r.caller.Run(ctx, batch)
+	r.recordFailure(batch.Calls, batch.Order)
+}
+
+func refuse(calls []router.Call, err *katakv.Error) { (&router.Batch{Calls: calls}).Refuse(err) }
+
+func anyPostponed(calls []router.Call) bool {
+	for i := range calls {
+		if calls[i].Postponed() {
+			return true
+		}
+	}
+	return false
 }
 
 func failedCall(err *katakv.Error) *router.Call { return &router.Call{Reply: command.ErrorReply(err)} }

@@ -74,12 +74,12 @@ func (options *withOptions) sameAs(other *kata.With) bool {
 }
 
 // writeAnswer writes the reply to a call, in its envelope.
-func (c *conn) writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, e envelope) {
+func (o *output) writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, e envelope) {
 	if e == (envelope{}) {
-		c.writeReply(w, topology, &call.Reply)
+		o.writeReply(w, topology, &call.Reply)
 		return
 	}
-	e.wrap(w, topology, call, func() { c.writeReply(w, topology, &call.Reply) })
+	e.wrap(w, topology, call, func() { o.writeReply(w, topology, &call.Reply) })
 }
 
 // wrap writes the envelope around the command's own reply. KATA WITH adds which shards answered and how, and the epoch

@@ -43,7 +43,7 @@ func (r *request) exec() {
 
 // abortExec rejects an EXEC. That ends the transaction, as the client expects of any reply to EXEC.
 func (r *request) abortExec(reason *katakv.Error) {
-	r.transaction.end()
+	r.endTransaction()
 	r.W.Error("EXECABORT Transaction discarded because of: " + reason.Message)
 }
 
@@ -97,20 +97,15 @@ func (r *request) executeTransaction(options execOptions) {
 		r.abortExec(options.refusal)
 		return
 	}
-	// Hold back invalidations, so that none overtakes the reply to a read of this transaction.
-	if r.push.Tracking().On() {
-		r.push.Pin(true)
-		defer r.push.Pin(false)
-	}
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
-		r.transaction.end()
+		r.endTransaction()
 		r.W.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
 	for _, q := range commands {
 		if err := r.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
-			r.transaction.end()
+			r.endTransaction()
 			r.W.Error("EXECABORT Transaction discarded because of: " + err.Error())
 			return
 		}
@@ -121,7 +116,7 @@ func (r *request) executeTransaction(options execOptions) {
 	if failedWith(call, katakv.CodeTooLarge) && options.trace == nil {
 		call = r.retryLargeReads(call)
 	}
-	r.transaction.end()
+	r.endTransaction()
 	topology := r.server.config.Backend.Topology()
 	if call.Reply.Kind == command.ReplyError {
 		control.WriteError(r.W, topology, call.Reply.Err)
@@ -136,18 +131,17 @@ func (r *request) executeTransaction(options execOptions) {
 }
 
 // runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
-// within one slot is a single operation of its shard, as are most on a single node with one shard. Any other needs the
-// cross-shard coordinator, and is an error if the connection may not use that.
+// within one slot is a single operation of its shard. Any other may need the cross-shard coordinator, and is an error if
+// the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
-	if r.transaction.unguarded {
+	if r.session.RefusesExec() {
 		return new(router.Call) // its nil reply says that a watched key may have changed
 	}
 	all := r.collectTransaction()
-	if all.publishes && r.caller.Interrupted() {
+	if all.publishes && r.session.RefusesWrites() {
 		return failedCall(pipeline.ErrSkipped)
 	}
-	if all.publishes && !r.awaitPause(true) {
-		r.closing = true
+	if all.publishes && !r.awaitAdmission(candidate{writes: true}) {
 		return failedCall(errStopping)
 	}
 	if len(all.commands)+len(all.watched) == 0 {
@@ -161,9 +155,9 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 		return failedCall(command.FeatureLevelError("a transaction that flushes several shards",
 			feature.CrossShardFlush, r.Topology.Map.FeatureLevel))
 	case oneDatabase && oneSlot && !flushes:
-	case oneDatabase && options.idempotent == nil && r.inOneShard(r.Topology, &op, t.Commands):
+	case oneDatabase && options.idempotent == nil && r.allowsCrossSlot(r.Topology) && pipeline.Packable(t.Commands):
 		call := all.call(op)
-		call.Multi = router.MultiInOneShard
+		call.Multi = router.MultiInSeveralSlots // package pipeline chooses how to execute it
 		return r.runAtomically([]router.Call{call}, nil, options.envelope)
 	case oneDatabase && oneSlot, r.allowsCrossSlot(r.Topology):
 		return r.runCrossSlot(all, options.idempotent, options.envelope)

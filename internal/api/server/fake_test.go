@@ -192,8 +192,25 @@ func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 	})
 }
 
-// TryRead answers what this node leads, unless a test wants to see each batch.
-func (b *fakeBackend) TryRead(batch router.Batch) bool {
+// StartBatch answers reads at once if it can. Writes run on another goroutine, and every other one is lone.
+func (b *fakeBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	execute = func() {
+		b.Run(ctx, batch)
+		done()
+	}
+	switch writes := router.AnyWrites(batch.Calls); {
+	case !writes && b.readsAtOnce(batch):
+		execute()
+	case writes && b.index.Load()%2 == 0:
+		go execute()
+	default:
+		return execute
+	}
+	return nil
+}
+
+// readsAtOnce is true for what this node leads, unless a test wants to see each batch.
+func (b *fakeBackend) readsAtOnce(batch router.Batch) bool {
 	if b.before != nil || batch.Atomic != nil || batch.Read != (katakv.Consistency{}) {
 		return false
 	}
@@ -204,21 +221,7 @@ func (b *fakeBackend) TryRead(batch router.Batch) bool {
 			return false
 		}
 	}
-	b.Run(context.Background(), batch)
 	return true
-}
-
-// TrySubmit takes every batch, so that tests run through the path of most writes. Every other one is lone.
-func (b *fakeBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
-	run = func() {
-		b.Run(ctx, batch)
-		done()
-	}
-	if b.index.Load()%2 == 1 {
-		return run, true
-	}
-	go run()
-	return nil, true
 }
 
 func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
@@ -362,4 +365,12 @@ func encode(args ...string) string {
 		out += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return out
+}
+
+// runLater is StartBatch for a backend that leaves everything to its Run.
+func runLater(ctx context.Context, b server.Backend, batch router.Batch, done func()) (execute func()) {
+	return func() {
+		b.Run(ctx, batch)
+		done()
+	}
 }

@@ -108,3 +108,7 @@ func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, 
 	close(b.goOn)
 	return conn, b, n.address()
 }
+
+func (b *watchingBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, batch, done)
+}

@@ -53,7 +53,7 @@ func (r *request) auth() {
 }
 
 func (r *request) quit() {
-	r.closing = true
+	r.session.End()
 	r.OK()
 }
 
@@ -65,12 +65,12 @@ func (r *request) reset() {
 	r.noTouch, r.crossSlotOn = false, false
 	r.setDatabase(0)
 	r.push.Reset()
-	r.transaction.end()
+	r.endTransaction()
 	r.reads, r.caller.Session = readState{}, session.Session{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()
 	if r.replyMode.off {
-		r.W.Reset() // the replies so far are still suppressed
+		r.discardEncoded() // the replies so far are still suppressed
 		r.replyMode = replyMode{}
 	}
 	r.W.SimpleString("RESET")

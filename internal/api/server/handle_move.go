@@ -32,7 +32,7 @@ func (r *request) move() {
 }
 
 // copiesElsewhere reports whether an operation is a COPY to another database that the connection can reach.
-func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
+func (c collector) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
 	if op.Spec.Name != "copy" || !c.allowsCrossSlot(topology) {
 		return false
 	}

@@ -101,7 +101,7 @@ func (r *request) shutdown() {
 // socket.
 func (r *request) takeSocket() net.Conn {
 	r.sendWritten()
-	r.closing = true
+	r.session.End()
 	r.push.Close(lingerTimeout)
 	_ = r.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write
 	return r.net.Conn.Conn

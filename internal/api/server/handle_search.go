@@ -83,7 +83,7 @@ func (r *request) writeChunked(reply *command.Reply) {
 		return
 	}
 	for i := range reply.Array {
-		if r.W.Len() >= control.FlushBytes && (r.closing || !r.SendPartial()) {
+		if r.W.Len() >= control.FlushBytes && (r.session.Ending() || !r.SendPartial()) {
 			return
 		}
 		r.writeChunked(&reply.Array[i])

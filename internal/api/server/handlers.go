@@ -23,7 +23,6 @@ type request struct {
 	flushed int // bytes that the handler has sent and removed from W
 	// sampled is set by a handler that has passed the command to the activity hub itself.
 	sampled bool
-	metered *meteredRequest
 	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
 	searched []*command.Reply
 	// pop is set if a blocking command has taken elements within a shared sync.
@@ -126,7 +125,7 @@ var handlerNames = map[string]func(*request){
 	"acl|genpass": (*request).aclGenPass,
 	"acl|dryrun":  (*request).aclDryRun,
 
-	// These are refused except under `katakv redis-server`; see conn.resolve.
+	// These are refused except under `katakv redis-server`; see collector.resolve.
 	"acl|load":     (*request).aclLoad,
 	"acl|save":     (*request).aclSave,
 	"shutdown":     (*request).shutdown,
@@ -184,52 +183,42 @@ func register[C any](commands control.Handlers[C], of func(*request) C) {
 	}
 }
 
-// handleControl answers the command that has ended a batch: a control command, which the server answers itself, any
-// command inside MULTI, or a data command that must run alone, such as BLPOP.
-func (c *conn) handleControl(w *workspace, topology *router.Topology) {
-	if c.shared != nil && c.needsConfirmation(w, topology) {
-		c.endSharedSync(nil)
-	}
-	// EXEC and data commands check for a write pause later.
-	writes := handlers[w.control] != nil && c.hasEffectNow(w.control)
-	if !w.control.Flags.Has(command.SpecWhilePaused) && !c.awaitPause(writes) {
-		w.writer.Error(errClosedWhileWaiting.Error())
-		c.closing = true
-		return
-	}
-	c.status.lastCommand.Store(w.control)
-	r := c.newRequest(w, queuedCommand{w.control, w.controlArgs}, topology)
+// handle performs [session.Handle]. It answers the command that has ended a batch: a control command, which the server
+// answers itself, any command inside MULTI, or a data command that must run alone, such as BLPOP.
+func (d *driver) handle() {
+	w := d.w
+	d.outbox.Release()
+	d.status.lastCommand.Store(w.control)
 	handler := handlers[w.control]
 	switch {
-	case c.transaction.open:
+	case d.transaction.open:
 		handler = (*request).inTransaction
-	case c.skipsControl(w.control):
+	case d.session.RefusesWrites() && d.hasEffectNow(w.control):
 		handler = (*request).skip
 	case handler == nil:
 		handler = w.unbatched.handle
 	}
-	r.answerWith(handler)
-	c.endCachingChoiceAfter(w.control)
-	c.status.showTransaction(&c.transaction)
+	d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology).answerWith(handler)
+	d.endCachingChoiceAfter(w.control)
+	d.status.showTransaction(&d.transaction)
+	d.replies.unwritten, w.control = 0, nil
+	d.session.Handled(d.progress())
 }
 
-func (c *conn) newRequest(w *workspace, q queuedCommand, topology *router.Topology) *request {
-	return &request{
-		conn: c, metered: &w.metered,
-		Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: topology},
-	}
+func (c *conn) newRequest(q queuedCommand, topology *router.Topology) *request {
+	return &request{conn: c, Request: control.Request{Spec: q.spec, Args: q.args, W: c.w.writer, Topology: topology}}
 }
 
 // answerWith runs a handler unless the permission was revoked, and counts the request.
 func (r *request) answerWith(handler func(*request)) {
-	args, written, effects := r.Args, r.W.Len(), r.shared.effects()
+	args, effects := r.Args, r.shared.effects()
+	r.w.replyStart = r.W.Len()
 	if !r.rejectedAfterWait() {
 		handler(r)
 	}
-	// The handler may have flushed the writer, which is then shorter than before.
-	r.finish(args, r.W.Bytes()[min(written, r.W.Len()):])
+	r.finish(args, r.W.Bytes()[r.w.replyStart:])
 	if r.shared.effects() > effects {
-		r.withhold(r.W, written, r.pop)
+		r.withhold(r.W, r.w.replyStart, r.pop)
 	}
 }
 

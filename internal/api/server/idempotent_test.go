@@ -31,14 +31,6 @@ func (r *recording) Run(ctx context.Context, batch router.Batch) {
 	r.Backend.Run(ctx, batch)
 }
 
-// TryRead leaves everything to Run.
-func (r *recording) TryRead(router.Batch) bool { return false }
-
-// TrySubmit leaves everything to Run.
-func (r *recording) TrySubmit(context.Context, router.Batch, func()) (run func(), ok bool) {
-	return nil, false
-}
-
 func (r *recording) take() []command.Operation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,4 +108,8 @@ func TestKataOnceIsRedirected(t *testing.T) {
 	if moved == 0 || moved == 6 || crossed == 0 {
 		t.Errorf("%d of 6 keys were elsewhere, %d crossed slots", moved, crossed)
 	}
+}
+
+func (r *recording) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return runLater(ctx, r, batch, done)
 }

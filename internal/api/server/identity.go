@@ -130,21 +130,6 @@ func (c *conn) parserLimits() resp.Limits {
 	return l
 }
 
-// denies reports whether the ACL rules forbid a command, and if so adds the error to the batch. A forbidden EXEC also
-// discards the transaction, because clients assume that any reply to EXEC ends it.
-func (c *conn) denies(w *workspace, spec *command.Spec, args [][]byte) bool {
-	err := c.checkAccess(spec, args)
-	if err == nil {
-		return false
-	}
-	if spec == execSpec && c.transaction.open {
-		c.transaction.end()
-		err = katakv.Errorf(err.Code, "%s: the transaction is discarded", err.Message)
-	}
-	c.rejectCommand(w, args, err)
-	return true
-}
-
 // checkAccess returns an error if the client's ACL user may not run a command, and records the denial in the ACL log.
 // Unauthenticated clients may run only commands such as AUTH and HELLO.
 func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {

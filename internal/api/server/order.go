@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -20,41 +21,20 @@ func (c *conn) order(topology *router.Topology) router.Order {
 	return router.OrderExceptBulk
 }
 
-// batchOrder is order for the calls of w. Writes with other commands between them are no bulk write.
-func (c *conn) batchOrder(w *workspace) router.Order {
-	if w.defers {
-		return router.OrderStrict
-	}
-	return c.order(w.topology)
-}
-
-// skipsControl reports whether a command outside a batch is refused because it would overtake a failed write.
-func (c *conn) skipsControl(spec *command.Spec) bool {
-	return c.caller.Interrupted() && c.hasEffectNow(spec)
-}
-
 // hasEffectNow reports whether a command outside a batch writes or publishes, and is not only queued.
 func (c *conn) hasEffectNow(spec *command.Spec) bool {
 	return !c.transaction.open && spec.Flags&(command.SpecWrite|command.SpecPublishes) != 0
 }
 
-// endInterruption accepts writes again after a failed one, once no more input is waiting.
-// Waiting input was sent before the client could know of the failure. Call it before the last replies are sent:
-// whatever arrives afterwards may be a retry. drained says that the last read had left no input waiting.
-func (c *conn) endInterruption(drained bool) {
-	switch {
-	case !c.caller.Interrupted():
-	case c.hasMoreCommands():
-		c.caller.EndRead(drained && !c.parser.Pending())
-	default:
-		c.caller.Resume()
-	}
+// overtakesFailedWrite reports whether a batch must be refused. Package pipeline keeps the order within a batch, and the
+// session that between batches.
+func (c *conn) overtakesFailedWrite(batch *router.Batch) bool {
+	return c.session.RefusesWrites() && batch.Order.AcrossShards() && router.AnyWrites(batch.Calls)
 }
 
-// hasMoreCommands reports whether input has arrived after the command that was parsed last.
-func (c *conn) hasMoreCommands() bool { return c.parser.Pending() || c.hasUnreadInput() }
-
-// hasUnreadInput reports whether input has arrived that the parser has not got yet.
-func (c *conn) hasUnreadInput() bool {
-	return !c.backlog.empty() || c.net.Buffered() || c.net.hasInput()
+// recordFailure tells the session if a write among answered calls has failed.
+func (c *conn) recordFailure(calls []router.Call, order router.Order) {
+	if order.AcrossShards() && pipeline.Interrupted(calls) {
+		c.session.WriteFailed()
+	}
 }

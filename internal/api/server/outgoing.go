@@ -2,10 +2,8 @@ package server
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -13,57 +11,6 @@ import (
 type replyMode struct {
 	off  bool
 	skip bool // leave out the next reply
-}
-
-// flush sends the encoded replies in w. Meanwhile large ones are charged to the port's budget for unread replies, and
-// shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
-func (c *conn) flush(w *workspace) bool {
-	c.spill(w)
-	c.outbox.Expect(0) // what is left waits for the client
-	unread := c.server.unread
-	size := min(w.writer.Len(), largestShare(unread))
-	if more := size - c.replies.taken; more > control.FlushBytes { // not from holdReplies, such as the reply to KEYS
-		unread.take(more)
-		defer unread.tryResize(more, 0)
-	}
-	if unsent := size + c.outbox.Len(); unsent >= shownReplyBytes {
-		c.status.held.unsent.Store(int64(unsent))
-		defer c.status.held.unsent.Store(0)
-	}
-	err := c.sendSpooled()
-	if err == nil {
-		err = c.deliver(c.outgoing(w.writer.Bytes()))
-	}
-	if isTimeout(err) {
-		c.recordRefusal(nil, errStalledReader)
-	}
-	w.writer.Reset()
-	return err == nil
-}
-
-// outgoing returns the part of written, which holds whole replies, that CLIENT REPLY OFF or SKIP lets through. It
-// counts these bytes as sent.
-func (c *conn) outgoing(written []byte) []byte {
-	if c.replyMode.skip && len(written) > 0 {
-		written, c.replyMode.skip = written[replyBytes(written):], false
-	}
-	if c.replyMode.off {
-		written = nil
-	}
-	c.server.recorder.CountSent(len(written))
-	return written
-}
-
-// outputFull reports whether the withheld output and so many further bytes are due to be sent.
-func (c *conn) outputFull(further int) bool { return len(c.withheld)+further >= c.replies.small }
-
-// deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
-func (c *conn) deliverSoon(replies []byte) {
-	if c.shared != nil && !c.outputFull(len(replies)) {
-		c.withheld = append(c.withheld, replies...)
-		return
-	}
-	_ = c.deliver(replies) // if it fails, so does the next read or write
 }
 
 // clientReply is CLIENT REPLY ON | OFF | SKIP. Only ON is answered.
@@ -74,8 +21,8 @@ func (r *request) clientReply() {
 		return
 	}
 	// Replies written so far still follow the old mode.
-	r.deliverSoon(r.outgoing(r.W.Bytes()))
-	r.W.Reset()
+	r.withheld = append(r.withheld, r.outgoing(r.W.Bytes())...)
+	r.discardEncoded()
 	switch choice {
 	case "on":
 		r.replyMode = replyMode{}
@@ -126,9 +73,7 @@ func (r *request) SendPartial() bool {
 // sendWritten sends all replies so far. It returns false if the connection must end.
 func (r *request) sendWritten() bool {
 	r.flushed += r.W.Len()
-	sent := r.flush(&workspace{writer: r.W})
-	r.closing = r.closing || !sent
-	return sent
+	return r.flush()
 }
 
 func (r *request) subscribe() {
@@ -147,9 +92,9 @@ func (r *request) unsubscribe() {
 // subscriptions. They do use up a SKIP.
 func (r *request) sendConfirmations(from int) {
 	if r.replyMode != (replyMode{}) {
-		written := slices.Concat(r.outgoing(r.W.Bytes()[:from]), r.W.Bytes()[from:])
+		r.withheld = append(r.withheld, r.outgoing(r.W.Bytes()[:from])...)
+		r.withheld = append(r.withheld, r.W.Bytes()[from:]...)
 		r.replyMode.skip = false
-		r.W.Reset()
-		r.deliverSoon(written)
+		r.discardEncoded()
 	}
 }

@@ -29,14 +29,9 @@ func (b panickingBackend) Run(ctx context.Context, batch router.Batch) {
 	b.fakeBackend.Run(ctx, batch)
 }
 
-func (b panickingBackend) TryRead(batch router.Batch) bool {
+func (b panickingBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
 	b.check(batch)
-	return b.fakeBackend.TryRead(batch)
-}
-
-func (b panickingBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) (run func(), ok bool) {
-	b.check(batch)
-	return b.fakeBackend.TrySubmit(ctx, batch, done)
+	return b.fakeBackend.StartBatch(ctx, batch, done)
 }
 
 func TestPanicClosesOnlyItsConnection(t *testing.T) {

@@ -16,9 +16,10 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 // addMulti looks ahead from a MULTI to its EXEC, and adds the whole transaction to the batch as one call, so that
 // pipelined transactions do not take a consensus round each. It returns false, and has consumed nothing, if the
 // transaction is incomplete or unusual. The handlers of MULTI and EXEC then execute it.
-func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
-	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Monitoring() ||
-		c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+func (c collector) addMulti(topology *router.Topology) (added bool) {
+	w := c.w
+	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.session.RefusesExec() ||
+		c.push.Monitoring() || c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
 		return false
 	}
 	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
@@ -31,15 +32,12 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	if len(w.calls) > 0 || c.parser.Pending() {
 		call, added = pipeline.MultiCall(commands)
 	}
-	if !added && len(queued) == len(commands) && c.betweenWrites(w) {
+	if !added && len(queued) == len(commands) && c.betweenWrites() {
 		call, added = pipeline.LookupCall(commands)
 	}
 	if !added {
 		c.parser.Rewind(bookmark)
 		return false
-	}
-	if call.Multi == router.MultiInSeveralSlots && c.inOneShard(topology, &call.Operation, commands) {
-		call.Multi = router.MultiInOneShard
 	}
 	if len(w.calls) == 0 {
 		w.tally.Args = execArgs // for the slow log
@@ -63,7 +61,7 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 // lookaheadToExec parses ahead from a MULTI to its EXEC, so that the transaction can join a batch. It returns the
 // queued commands, and those of them that run on shards. It returns none if a command is rejected, cannot be deferred
 // or has not arrived, or if they exceed maxBatchBytes.
-func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
+func (c collector) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
 	for size := 0; size < maxBatchBytes; {
 		args := c.parser.Lookahead()
 		if args == nil {
@@ -89,10 +87,10 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 
 // writeMulti writes the replies for the next transaction that addMulti has packed into one call, as if its commands had
 // arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC. It returns where that begins.
-func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) (result int) {
-	queued := w.multis[0]
-	w.multis = w.multis[1:]
-	r := c.newRequest(w, queuedCommand{execSpec, execArgs}, topology)
+func (e encoder) writeMulti(reply *command.Reply, topology *router.Topology) (result int) {
+	queued := e.w.multis[0]
+	e.w.multis = e.w.multis[1:]
+	r := e.newRequest(queuedCommand{execSpec, execArgs}, topology)
 	r.OK()
 	for range queued {
 		r.W.SimpleString("QUEUED")

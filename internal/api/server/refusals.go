@@ -5,7 +5,6 @@ import (
 	"net"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -32,27 +31,6 @@ func (c *conn) recordRefusal(spec *command.Spec, err *katakv.Error) {
 		name = spec.FullName()
 	}
 	c.server.config.Refusals.Record(name, c.net.RemoteAddr().String(), err)
-}
-
-// specOf returns the command that a rejected request names, without prefixes such as KATA ONCE, or nil.
-func (c *conn) specOf(args [][]byte) *command.Spec {
-	if spec, err := command.Resolve(args); err == nil {
-		return c.withoutPrefixes(spec, args).Spec
-	}
-	spec, _ := command.Lookup(args[0])
-	return spec
-}
-
-// rejectTooLarge rejects a command that the parser has skipped. Only its name is left.
-func (c *conn) rejectTooLarge(w *workspace, err *resp.TooLargeError) {
-	c.rejectCommand(w, [][]byte{[]byte(err.Name)}, c.tooLarge(err))
-}
-
-// closeAtLimit sends a last error and records it. The connection must end afterwards.
-func (c *conn) closeAtLimit(err *katakv.Error) {
-	c.recordRefusal(nil, err)
-	c.net.writeRaw("-" + err.Error() + "\r\n")
-	c.net.linger()
 }
 
 // RecordTooManyClients records that a client was refused at [Server.ConnectionLimit].

@@ -1,12 +1,10 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -25,21 +23,6 @@ func (c *conn) crossSlot() *katakv.Error {
 		return errCrossSlot
 	}
 	return errCrossSlotPlain
-}
-
-// rejectInput answers input that is not RESP. The connection must end after it.
-func (c *conn) rejectInput(w *workspace, topology *router.Topology, err error) {
-	c.server.config.Logger.Debug("closing connection", "client", c.net.RemoteAddr().String(), "error", err)
-	var foreign *resp.ForeignError
-	if errors.As(err, &foreign) && foreign.Protocol == "HTTP" {
-		w.writer.Raw(c.server.httpAnswer(topology))
-		return
-	}
-	// Clients that have not authenticated have far lower limits.
-	if malformed, ok := errors.AsType[*resp.ProtocolError](err); ok && malformed.TooLarge && !c.identity.signedOut() {
-		c.recordRefusal(nil, errHugeCommand)
-	}
-	w.writer.Error("ERR " + err.Error())
 }
 
 // httpAnswer returns the response to an HTTP request that arrived at a Redis port. Its text tells people where the HTTP

@@ -43,7 +43,7 @@ func (i *identity) stillPermits(op *command.Operation) bool {
 func (c *conn) recheck(op *command.Operation) *katakv.Error {
 	topology := c.server.config.Backend.Topology()
 	if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
-		c.closing = true
+		c.session.End()
 		return errGone
 	}
 	if c.identity.stillPermits(op) {
@@ -68,7 +68,7 @@ func (r *request) rejectedAfterWait() bool {
 		return false
 	}
 	if r.transaction.fail(); r.Spec == execSpec {
-		r.transaction.end()
+		r.endTransaction()
 	}
 	return true
 }

@@ -79,6 +79,7 @@ func New(config Config) *Server {
 	s.backlogs = newInputBudget(config.MaxBacklogBytes, 0)
 	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // stalled readers are closed by then
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.pauses.now = config.Monotonic
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
@@ -210,13 +211,13 @@ func (s *Server) accept(nc net.Conn) {
 		s.group.Go(func() { Refuse(nc, DeniedText) })
 		return
 	}
-	c := newConn(s, nc)
+	c := newConn(s, nc, nil)
 	if s.add(c) {
 		if s.stopping.Load() {
 			c.dismiss() // Stop may have missed it
 		}
 		s.recorder.CountAccepted()
-		s.group.Go(c.serve)
+		s.group.Go(newDriver(c).serve)
 		return
 	}
 	s.recorder.CountRefused()
@@ -225,6 +226,15 @@ func (s *Server) accept(nc net.Conn) {
 	_ = nc.SetWriteDeadline(deadline(lingerTimeout))
 	_, _ = nc.Write([]byte(tooManyText))
 	_ = nc.Close()
+}
+
+// Serve serves a connection that has a transport of its own, on the caller's goroutine and until it ends. nc provides
+// only its addresses, its read deadline and Close.
+func (s *Server) Serve(nc net.Conn, transport Transport) {
+	c := newConn(s, nc, transport)
+	if s.add(c) {
+		newDriver(c).serve()
+	}
 }
 
 // add registers a new connection and gives it an id. It returns false if the ports of the node, which share the

@@ -1,14 +1,12 @@
 package server
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -26,11 +24,13 @@ type sharedSync struct {
 	router.Provisional
 	// first is the write to which the statistics give the time of the sync.
 	first router.Call
-	// replies are the parts of [conn.withheld] that become errors if the confirmation fails.
+	// replies are the parts of [output.withheld] that become errors if the confirmation fails.
 	replies []span
 	// messages are published if it succeeds.
 	messages     []message
 	messageBytes int
+	// failure is the result of the confirmation.
+	failure *katakv.Error
 }
 
 type span struct {
@@ -53,8 +53,9 @@ func (s *sharedSync) effects() int {
 
 // shareSyncAround begins a shared sync if the control command that has ended a batch separates two writes, or is one of
 // them.
-func (c *conn) shareSyncAround(w *workspace) {
-	if w.control == nil || !c.mayBeginSharedSync(w.topology) || c.needsConfirmation(w, w.topology) {
+func (c collector) shareSyncAround() {
+	w := c.w
+	if !c.mayBeginSharedSync(w.topology) || c.needsConfirmation() {
 		return
 	}
 	before, itself := router.AnyWrites(w.calls), mayWrite(w.control)
@@ -71,21 +72,33 @@ func (c *conn) shareSyncAround(w *workspace) {
 }
 
 // shareSyncBetween begins a shared sync if calls that must run one after the other both write.
-func (c *conn) shareSyncBetween(first, rest []router.Call, topology *router.Topology) {
-	if len(rest) > 0 && c.mayBeginSharedSync(topology) && router.AnyWrites(first) && router.AnyWrites(rest) {
-		c.beginSharedSync(first)
+func (o *output) shareSyncBetween(first, rest []router.Call, topology *router.Topology) {
+	if len(rest) > 0 && o.mayBeginSharedSync(topology) && router.AnyWrites(first) && router.AnyWrites(rest) {
+		o.beginSharedSync(first)
 	}
 }
 
-func (c *conn) mayBeginSharedSync(t *router.Topology) bool {
-	return c.shared == nil && c.server.config.Confirm != nil && !c.outbox.InUse() &&
+func (o *output) mayBeginSharedSync(t *router.Topology) bool {
+	return o.shared == nil && o.conn.server.config.Confirm != nil && !o.outbox.InUse() &&
 		t.Standalone() && !t.Map.Settings.Closed()
 }
 
 // beginSharedSync begins a shared sync with the first write among calls, or with a control command.
-func (c *conn) beginSharedSync(calls []router.Call) {
+func (o *output) beginSharedSync(calls []router.Call) {
 	first := max(0, slices.IndexFunc(calls, func(call router.Call) bool { return call.Operation.Writes() }))
-	c.shared = &sharedSync{first: router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}}
+	o.shared = &sharedSync{first: router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}}
+	o.conn.session.BeginSharedSync()
+}
+
+// joinSharedSync makes a batch a part of the shared sync, if one is open.
+func (o *output) joinSharedSync(batch *router.Batch) {
+	if o.shared == nil {
+		return
+	}
+	batch.Provisional, batch.Read = &o.shared.Provisional, katakv.Consistency{}
+	for i := range batch.Calls {
+		batch.Calls[i].KeepsMessages = true
+	}
 }
 
 // mayWrite reports whether a command may add to the log, also by storing a script or as the prefix of another command.
@@ -94,7 +107,7 @@ func mayWrite(spec *command.Spec) bool {
 }
 
 // writeMayFollow looks for a write in the input after the command that was parsed last.
-func (c *conn) writeMayFollow() bool {
+func (c collector) writeMayFollow() bool {
 	defer c.parser.Rewind(c.parser.Bookmark())
 	for args := c.parser.Lookahead(); args != nil; args = c.parser.Lookahead() {
 		if spec, refusal := c.resolve(args); refusal == nil && mayWrite(spec) {
@@ -104,14 +117,14 @@ func (c *conn) writeMayFollow() bool {
 	return c.parser.Pending() // an inline command
 }
 
-// needsConfirmation reports whether the control command of w cannot be part of a shared sync.
-func (c *conn) needsConfirmation(w *workspace, topology *router.Topology) bool {
-	switch spec := w.control; {
-	case c.endsTransaction(spec, w.controlArgs):
+// needsConfirmation reports whether the control command of the batch cannot be part of a shared sync.
+func (c *conn) needsConfirmation() bool {
+	switch spec := c.w.control; {
+	case c.endsTransaction(spec, c.w.controlArgs):
 		return slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return !q.mayShareSync() })
 	case spec.Flags.Has(command.SpecWhileSubscribed) && !spec.StaysInBatch():
 		// Earlier messages and keyspace events belong to the subscriptions before this command.
-		return c.shared != nil && len(c.shared.messages) > 0 || topology.Map.Settings.KeyspaceEvents != 0
+		return c.shared != nil && len(c.shared.messages) > 0 || c.w.topology.Map.Settings.KeyspaceEvents != 0
 	default:
 		return spec.NeedsDurableWrites()
 	}
@@ -126,34 +139,23 @@ func (q *queuedCommand) mayShareSync() bool {
 		q.spec.StaysInBatch() && !q.spec.Flags.Has(command.SpecRunsWhenParsed)
 }
 
-// runBatch is [dispatch.Caller.Run] as a part of the connection's shared sync, if it has one.
-func (c *conn) runBatch(ctx context.Context, batch router.Batch) {
-	if c.shared != nil {
-		batch.Provisional, batch.Read = &c.shared.Provisional, katakv.Consistency{}
-		for i := range batch.Calls {
-			batch.Calls[i].KeepsMessages = true
-		}
-	}
-	c.caller.Run(ctx, batch)
-}
-
 // confirmDocuments waits for the provisional writes that a search of an index must see.
-func (c *conn) confirmDocuments(ix *schema.Index) error {
+func (r *request) confirmDocuments(ix *schema.Index) error {
 	covers := func(database uint8, key []byte) bool { return int(database) == ix.Database && ix.Covers(key) }
-	if c.shared != nil && c.server.config.Confirm(c.server.ctx, &c.shared.Provisional, covers) != nil {
-		c.endSharedSync(nil) // the search continues, as after any write with an unknown outcome
+	if r.shared != nil && r.server.config.Confirm(r.server.ctx, &r.shared.Provisional, covers) != nil {
+		r.awaitSync() // the search continues, as after any write with an unknown outcome
 	}
 	return nil
 }
 
 // countKeys is a [monitoring.KeyCounter] that includes the connection's provisional writes.
-func (c *conn) countKeys(named bool) activity.Count {
-	keys, ctx := c.server.keys, c.server.ctx
-	if s := c.shared; s != nil && s.Pending() {
+func (r *request) countKeys(named bool) activity.Count {
+	keys, ctx := r.server.keys, r.server.ctx
+	if s := r.shared; s != nil && s.Pending() {
 		if count, ok := keys.Provisional(ctx, &s.Provisional); ok {
 			return count
 		}
-		c.endSharedSync(nil)
+		r.awaitSync()
 	}
 	if named {
 		return keys.Current(ctx)
@@ -161,65 +163,78 @@ func (c *conn) countKeys(named bool) activity.Count {
 	return keys.Recent(ctx)
 }
 
-// limitSharedSync ends a shared sync that has failed, or cannot withhold the replies of calls in a small buffer.
-func (c *conn) limitSharedSync(calls []router.Call) {
-	if s := c.shared; s != nil && (s.Err != nil || router.AnySpooled(calls) || c.replies.excess ||
-		c.outputFull(s.messageBytes+replyMemory(calls)) ||
-		slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })) {
-		c.endSharedSync(calls)
+// cannotWithhold reports whether an open shared sync must end before the replies of calls are encoded: it has failed, or
+// they do not fit into a small buffer.
+func (o *output) cannotWithhold(calls []router.Call) bool {
+	s := o.shared
+	if s == nil {
+		return false
+	}
+	large := router.AnySpooled(calls) || o.replies.excess || o.outputFull(s.messageBytes+replyMemory(calls))
+	return s.Err != nil || large || anyPostponed(calls)
+}
+
+// limitSharedSync ends the shared sync if it cannot withhold the replies of a handler's calls.
+func (r *request) limitSharedSync(calls []router.Call) {
+	s := r.shared
+	if !r.cannotWithhold(calls) {
+		return
+	}
+	r.awaitSync()
+	if s.failure != nil {
+		refuse(calls, s.failure)
 	}
 }
 
-// withhold moves the replies in w to [conn.withheld]. The last one is provisional, and begins at position from.
-func (c *conn) withhold(w *resp.Writer, from int, pop bool) {
-	if replies := c.outgoing(w.Bytes()); len(replies) > 0 {
-		c.withheld = append(c.withheld, replies...)
-		c.shared.replies = append(c.shared.replies, span{len(c.withheld) - (w.Len() - from), len(c.withheld), pop})
+// confirm performs [session.Confirm]. If the sync fails, the provisional replies become errors, also those of the calls
+// that are not encoded yet.
+func (o *output) confirm(w *workspace) (durable bool) {
+	c, s := o.conn, o.shared
+	o.shared = nil
+	s.failure = c.server.config.Confirm(c.server.ctx, &s.Provisional, nil)
+	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
+	if s.failure == nil {
+		for _, m := range s.messages {
+			o.publishMessage(m.channel, m.data, m.sharded)
+		}
+		return true
+	}
+	if w.started > 0 {
+		refuse(w.calls[w.encoded:], s.failure)
+		w.failed = true
+	}
+	c.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), s.failure)
+	o.replaceWithheld(s, s.failure)
+	return false
+}
+
+// withhold moves the replies in w to [output.withheld]. The last one is provisional, and begins at position from.
+func (o *output) withhold(w *resp.Writer, from int, pop bool) {
+	if replies := o.outgoing(w.Bytes()); len(replies) > 0 {
+		o.withheld = append(o.withheld, replies...)
+		o.shared.replies = append(o.shared.replies, span{len(o.withheld) - (w.Len() - from), len(o.withheld), pop})
 	}
 	w.Reset()
 }
 
 // publishMessage sends a message once the writes before it are durable.
-func (c *conn) publishMessage(channel, data []byte, sharded bool) {
-	if s := c.shared; s != nil {
+func (o *output) publishMessage(channel, data []byte, sharded bool) {
+	if s := o.shared; s != nil {
 		s.messages = append(s.messages, message{channel, data, sharded})
 		s.messageBytes += len(channel) + len(data)
 		return
 	}
-	c.push.PublishMessage(channels.ChannelKind(sharded), channel, data)
+	o.conn.push.PublishMessage(channels.ChannelKind(sharded), channel, data)
 }
 
-// endSharedSync waits for the shared sync, if there is one. It must precede all output. If it fails, the provisional
-// replies become errors, also those of the calls that are not encoded yet, and the pipeline's later writes are refused.
-func (c *conn) endSharedSync(unencoded []router.Call) (ok bool) {
-	s := c.shared
-	if s == nil {
-		return true
-	}
-	c.shared = nil
-	err := c.server.config.Confirm(c.server.ctx, &s.Provisional, nil)
-	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
-	if err == nil {
-		for _, m := range s.messages {
-			c.publishMessage(m.channel, m.data, m.sharded)
-		}
-		return true
-	}
-	c.caller.Interrupt()
-	c.caller.Refuse(router.Batch{Calls: unencoded}, err)
-	c.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), err)
-	c.replaceWithheld(s, err)
-	return false
-}
-
-// replaceWithheld puts err in place of the provisional replies, except for pops that [conn.awaitPop] confirms.
-func (c *conn) replaceWithheld(s *sharedSync, err *katakv.Error) {
-	w, withheld, kept := resp.NewWriter(nil, c.protocol), c.withheld, 0
-	c.withheld = nil
+// replaceWithheld puts err in place of the provisional replies, except for pops that [output.awaitPop] confirms.
+func (o *output) replaceWithheld(s *sharedSync, err *katakv.Error) {
+	w, withheld, kept := resp.NewWriter(nil, o.conn.protocol), o.withheld, 0
+	o.withheld = nil
 	for _, reply := range s.replies {
 		w.Raw(withheld[kept:reply.start])
 		if kept = reply.end; reply.pop {
-			confirmed := c.awaitPop(s, w.Bytes())
+			confirmed := o.awaitPop(s, w.Bytes())
 			if w.Reset(); confirmed {
 				w.Raw(withheld[reply.start:reply.end])
 				continue
@@ -227,7 +242,7 @@ func (c *conn) replaceWithheld(s *sharedSync, err *katakv.Error) {
 		}
 		w.Error(err.Error())
 	}
-	c.withheld = append(w.Bytes(), withheld[kept:]...)
+	o.withheld = append(w.Bytes(), withheld[kept:]...)
 }
 
 // confirmInterval is the pause between confirmations, which may also fail at once.
@@ -235,17 +250,22 @@ const confirmInterval = 20 * time.Millisecond
 
 // awaitPop follows a failed confirmation. An error would lose the elements that a blocking command has taken, so it
 // sends the earlier replies, and waits for the sync as long as the client does.
-func (c *conn) awaitPop(s *sharedSync, earlier []byte) (confirmed bool) {
-	if c.deliver(earlier) != nil {
+func (o *output) awaitPop(s *sharedSync, earlier []byte) (confirmed bool) {
+	if o.deliver(earlier) != nil {
 		return false
 	}
-	for !c.dismissed() && !c.net.Gone() {
-		if s.Err = nil; c.server.config.Confirm(c.server.ctx, &s.Provisional, nil) == nil {
+	for !o.conn.dismissed() && !o.conn.transport.Gone() {
+		if s.Err = nil; o.conn.server.config.Confirm(o.conn.server.ctx, &s.Provisional, nil) == nil {
 			return true
 		}
-		if clock.Sleep(c.server.ctx, confirmInterval) != nil {
+		if !o.conn.transport.Sleep(confirmInterval, nil) {
 			break
 		}
 	}
 	return false
+}
+
+// publishMessages sends the messages that scripts have left in a reply; see [router.Call.KeepsMessages].
+func (o *output) publishMessages(reply *command.Reply) {
+	reply.TakePublished(o.publishMessage)
 }

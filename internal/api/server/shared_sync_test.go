@@ -29,6 +29,10 @@ func (l *slowLog) Run(ctx context.Context, batch router.Batch) {
 	}
 }
 
+func (l *slowLog) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	return runLater(ctx, l, batch, done)
+}
+
 func (l *slowLog) Publish(channels.Kind, []byte, []byte) int {
 	l.published.Add(1)
 	return 0

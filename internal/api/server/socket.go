@@ -138,8 +138,8 @@ func (s clientSocket) linger() {
 // wake makes a waiting read return at once.
 func (s clientSocket) wake() { _ = s.SetReadDeadline(time.Unix(1, 0)) }
 
-// abort closes the socket from another goroutine, and reports whether it was open. It waits while the fast path
-// answers.
+// abort closes the socket from another goroutine, and reports whether it was open. It waits for the callback of
+// Receive.
 func (s clientSocket) abort() bool { return !errors.Is(s.Close(), net.ErrClosed) }
 
 func isTimeout(err error) bool {

@@ -8,75 +8,88 @@ import (
 )
 
 // maySpool reports whether output may go through the spool. CLIENT REPLY can only drop replies that are in memory.
-func (c *conn) maySpool() bool { return c.outbox.Spool != nil && c.replyMode == replyMode{} }
+func (o *output) maySpool() bool { return o.outbox.Spool != nil && o.replyMode == replyMode{} }
 
 // receiver returns the [router.Batch.Receiver] for the next batch.
-func (c *conn) receiver() router.Receiver {
+func (o *output) receiver() router.Receiver {
 	switch {
-	case !c.maySpool():
+	case !o.maySpool():
 		return nil
-	case c.protocol == resp.Protocol2:
-		c.outbox.Wanted = command.RESP2
-	case c.resp2Modules:
-		c.outbox.Wanted = command.RESP3WithRESP2Modules
+	case o.conn.protocol == resp.Protocol2:
+		o.outbox.Wanted = command.RESP2
+	case o.conn.resp2Modules:
+		o.outbox.Wanted = command.RESP3WithRESP2Modules
 	default:
-		c.outbox.Wanted = command.RESP3
+		o.outbox.Wanted = command.RESP3
 	}
-	return &c.outbox
+	return &o.outbox
 }
 
 // writeReply is [control.WriteReply] for a reply that may be spooled.
-func (c *conn) writeReply(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
+func (o *output) writeReply(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
 	if reply.Kind != command.ReplySpooled {
 		control.WriteReply(w, topology, reply)
 		return
 	}
 	spooled := reply.Spooled()
 	if w.Raw(spooled.Head); spooled.Bytes > 0 {
-		c.outbox.Queue(w.Bytes(), spooled.ID)
+		o.outbox.Queue(w.Bytes(), spooled.ID)
 		w.Reset()
 	}
 }
 
-// reserveReplies is [replyShare.reserve], but does not wait if the spool can take the replies.
-func (c *conn) reserveReplies(calls []router.Call) (again bool) {
-	if size := replyMemory(calls); size <= c.replies.small || c.maySpool() && c.outbox.HasSpace(size) {
-		c.replies.force(size)
-		return false
-	}
-	return c.replies.reserve(calls)
-}
-
 // absorb moves a large reply to the spool before it is encoded, if the replies exceed the port's budget.
-func (c *conn) absorb(call *router.Call) {
+func (o *output) absorb(call *router.Call) {
 	switch {
-	case !c.replies.excess || !c.maySpool():
+	case !o.replies.excess || !o.maySpool():
 	case call.Multi == router.NoMulti:
-		c.outbox.Absorb(&call.Reply)
+		o.outbox.Absorb(&call.Reply)
 	default:
 		for i := range call.Reply.Array {
-			c.outbox.Absorb(&call.Reply.Array[i])
+			o.outbox.Absorb(&call.Reply.Array[i])
 		}
 	}
 }
 
 // spill moves the encoded replies to the spool if they exceed the port's budget, and reports whether it did.
-func (c *conn) spill(w *workspace) bool {
-	if !c.replies.excess || !c.maySpool() || !c.outbox.Spill(w.writer.Bytes()) {
+func (o *output) spill(w *resp.Writer) bool {
+	if !o.replies.excess || !o.maySpool() || !o.outbox.Spill(w.Bytes()) {
 		return false
 	}
-	w.writer.Reset()
-	c.replies.releaseSent()
+	w.Reset()
+	o.replies.releaseSent()
 	return true
 }
 
 // sendSpooled sends the outbox. The caller must deliver the rest of the replies afterwards, even if that is empty.
-func (c *conn) sendSpooled() error {
-	if c.outbox.Len() == 0 {
+func (o *output) sendSpooled() error {
+	if o.outbox.Len() == 0 {
 		return nil
 	}
-	if c.push.Active() { // a pushed message must not land inside a reply
-		defer c.push.Pin(c.push.Pin(true))
+	if o.conn.push.Active() { // a pushed message must not land inside a reply
+		defer o.conn.push.Pin(o.conn.push.Pin(true))
 	}
-	return c.outbox.Send(c.replies.small, func(piece []byte) error { return c.deliver(c.outgoing(piece)) })
+	return o.outbox.Send(o.replies.small, func(piece []byte) error { return o.deliver(o.outgoing(piece)) })
+}
+
+// holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
+// budget and the spool are full, a read-only batch drops its replies and waits for capacity. holdReplies then returns
+// true: the calls must be executed again, and be passed to [output.keepReplies].
+func (o *output) holdReplies(calls []router.Call) (again bool) {
+	if size := replyMemory(calls); size <= o.replies.small || o.maySpool() && o.outbox.HasSpace(size) {
+		o.replies.force(size)
+	} else if o.replies.reserve(calls) {
+		return true
+	}
+	o.keepReplies(calls)
+	return false
+}
+
+// keepReplies prepares replies for which the connection has its share of the budget.
+func (o *output) keepReplies(calls []router.Call) {
+	o.replies.unwritten = replyMemory(calls)
+	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.
+	if o.replies.unwritten > o.replies.small && !o.replies.excess {
+		detachValues(calls)
+	}
 }

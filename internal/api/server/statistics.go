@@ -85,17 +85,19 @@ func (s *Server) scope() activity.Scope {
 var frequencySpec, _ = command.Resolve([][]byte{[]byte("object"), []byte("freq"), nil})
 
 // estimateFrequencies answers OBJECT FREQ from the hub's samples where the shard keeps no LFU counters.
-func (c *conn) estimateFrequencies(calls []router.Call) {
+func (d *driver) estimateFrequencies(calls []router.Call) {
 	for i := range calls {
 		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksAccessStats(&calls[i].Reply) {
-			calls[i].Reply = command.IntReply(c.server.config.Activity.Frequency(c.server.ctx, op.DB, op.Key(0)))
+			calls[i].Reply = command.IntReply(d.server.config.Activity.Frequency(d.server.ctx, op.DB, op.Key(0)))
 		}
 	}
 }
 
 // recordInput records that bytes came from the client.
-func (c *conn) recordInput() {
-	c.status.lastActive.Store(c.meter.Restart().UnixNano())
+func (c *conn) recordInput() (now time.Time) {
+	now = c.meter.Restart()
+	c.status.lastActive.Store(now.UnixNano())
+	return now
 }
 
 // meteredRequest is a request as the meter sees it: a batch of one call. It is reused, to save allocations.
@@ -104,10 +106,10 @@ type meteredRequest struct {
 	calls [1]router.Call
 }
 
-// finish is [conn.finishBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
+// finish is [driver.countBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
 // already. A command that MULTI has queued is sampled only at EXEC.
 func (r *request) finish(args [][]byte, reply []byte) {
-	t, call := &r.metered.tally, &r.metered.calls[0]
+	t, call := &r.w.metered.tally, &r.w.metered.calls[0]
 	call.Operation, call.Reply = r.withoutPrefixes(r.Spec, args), outcomeOf(reply)
 	t.Args, t.EncodedBytes = args, r.flushed+len(reply)
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.sampled {
@@ -116,7 +118,7 @@ func (r *request) finish(args [][]byte, reply []byte) {
 		}
 		r.meter.Pick(t, &call.Operation, args, dispatch.ReplyAt{Element: dispatch.WholeReply})
 	}
-	r.meter.Finish(t, r.metered.calls[:])
+	r.meter.Finish(t, r.w.metered.calls[:])
 	r.recordEncoded(r.W, call, args, t.EncodedBytes)
 	t.Clear()
 	*call = router.Call{}

@@ -19,12 +19,11 @@ func BenchmarkExecuted(b *testing.B) {
 	defer func() { _ = l.Close() }()
 	s := New(Config{Listener: l, Backend: noBackend{}, Logger: slog.New(slog.DiscardHandler)})
 	s.recorder.Logs[monitoring.SlowLog].Threshold.Store(-1)
-	c := &conn{server: s}
 	calls := []router.Call{{Operation: command.New("get", []byte("k")), Reply: command.BulkReply([]byte("v"))}}
-	w := &workspace{calls: calls}
+	d := newDriver(&conn{server: s, w: &workspace{calls: calls}})
 	b.ReportAllocs()
 	for b.Loop() {
-		c.finishBatch(w)
+		d.countBatch()
 	}
 }
 

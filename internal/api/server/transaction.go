@@ -21,8 +21,6 @@ type transaction struct {
 	// watched has the revisions of the watched keys; nil: none are watched.
 	watched      map[watchedKey]katakv.Revision
 	watchedBytes int
-	// unguarded is set if a WATCH has failed on which the client may rely. watched is not nil then.
-	unguarded bool
 	// absent has those of them that WATCH has found absent; nil: there are none.
 	absent *absentKeys
 }
@@ -61,12 +59,13 @@ var (
 // heldBytes is the memory that the transaction holds.
 func (t *transaction) heldBytes() int { return t.bytes + t.watchedBytes }
 
-// end discards the queued commands and the watched keys.
-func (t *transaction) end() {
-	if t.absent != nil {
-		t.absent.stop()
+// endTransaction discards the queued commands and the watched keys.
+func (c *conn) endTransaction() {
+	if c.transaction.absent != nil {
+		c.transaction.absent.stop()
 	}
-	*t = transaction{}
+	c.transaction = transaction{}
+	c.session.TransactionEnded()
 }
 
 // isFlush reports whether the command is FLUSHDB or FLUSHALL.
@@ -187,13 +186,13 @@ func (r *request) discard() {
 		r.Fail("DISCARD without MULTI")
 		return
 	}
-	r.transaction.end()
+	r.endTransaction()
 	r.OK()
 }
 
 // unwatch is UNWATCH. Within a transaction it comes too late to change anything, as in Redis.
 func (r *request) unwatch() {
-	r.transaction.end()
+	r.endTransaction()
 	r.OK()
 }
 
@@ -228,12 +227,10 @@ func (r *request) watch() {
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
-			// A client that has not waited for this reply may never look at it. One that has may give the connection
-			// to an unrelated transaction without UNWATCH, as redis-py does.
-			if reply.Err != nil && pipeline.Interrupts(reply.Err) && r.hasMoreCommands() {
-				t.unguarded = true
+			if reply.Err != nil && pipeline.Interrupts(reply.Err) {
+				r.session.WatchFailed()
 			}
-			if len(t.watched) == 0 && !t.unguarded {
+			if len(t.watched) == 0 {
 				t.watched = nil
 			}
 			control.WriteReply(r.W, r.server.config.Backend.Topology(), reply)
@@ -294,12 +291,12 @@ func (r *request) kataWatch() {
 
 // watchKey adds a key and its revision to the watched keys that EXEC validates. If the key is watched already, the
 // first revision counts, so that a change between two WATCH commands still aborts EXEC.
-func (c *conn) watchKey(w txn.Watched) {
-	t := &c.transaction
+func (r *request) watchKey(w txn.Watched) {
+	t := &r.transaction
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]katakv.Revision)
 	}
-	at := watchedKey{c.db.current(), string(w.Key)}
+	at := watchedKey{r.db.current(), string(w.Key)}
 	if _, known := t.watched[at]; known {
 		return
 	}
@@ -308,7 +305,7 @@ func (c *conn) watchKey(w txn.Watched) {
 	// Shards remember only their latest writes, so a key's absence must be confirmed periodically.
 	if w.AbsentSince != 0 {
 		if t.absent == nil {
-			t.absent = newAbsentKeys(c.server)
+			t.absent = newAbsentKeys(r.server)
 		}
 		t.absent.set(at, w.AbsentSince)
 	}
@@ -317,7 +314,7 @@ func (c *conn) watchKey(w txn.Watched) {
 // answerWatch answers WATCH. If the watched keys exceed maxWatchedBytes, it gives all of them up and returns an error.
 func (r *request) answerWatch() {
 	if r.transaction.watchedBytes > maxWatchedBytes {
-		r.transaction.end()
+		r.endTransaction()
 		r.Error(errManyWatched)
 		return
 	}

@@ -74,12 +74,6 @@ func (s *replyShare) awaitBudget() bool {
 	return ok
 }
 
-func refuseUnread(calls []router.Call) {
-	for i := range calls {
-		calls[i].Reply = command.ErrorReply(errUnread)
-	}
-}
-
 // detachedBytes is the size up to which values are copied by [detachValues].
 const detachedBytes = 4 << 10
 
@@ -134,7 +128,7 @@ func (s *replyShare) reserve(calls []router.Call) (again bool) {
 		ok := s.budget.resize(s.ctx, 0, size)
 		s.status.block(false)
 		if !ok {
-			refuseUnread(calls)
+			refuse(calls, errUnread)
 			return false
 		}
 		again = true
@@ -166,7 +160,7 @@ func replyMemory(calls []router.Call) (bytes int) {
 	return bytes
 }
 
-// hold takes the memory of a transaction's reply from the budget, like [conn.holdReplies]. It may exceed the budget,
+// hold takes the memory of a transaction's reply from the budget, like [output.holdReplies]. It may exceed the budget,
 // because the transaction cannot be executed again.
 func (s *replyShare) hold(reply *command.Reply) { s.force(reply.Bytes()) }
 

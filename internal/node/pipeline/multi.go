@@ -4,24 +4,16 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // MultiCall packs the commands between MULTI and EXEC into one call, so that the transaction can be executed together
-// with other commands of a pipeline instead of costing its own consensus round. It returns false unless at least one
-// command writes, and all name keys or are scripts. All must be in one database.
+// with other commands of a pipeline instead of costing its own consensus round. It returns false unless they are
+// [Packable]. All must be in one database.
 func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
-	for i := range commands {
-		op := &commands[i]
-		if !isPackable(op) {
-			return call, false
-		}
-		ok = ok || op.Writes()
-	}
-	if !ok {
+	if !Packable(commands) {
 		return call, false
 	}
 	return pack(commands), true
@@ -47,15 +39,31 @@ func LookupCall(commands []command.Operation) (call router.Call, ok bool) {
 	return pack(commands), true
 }
 
-// InOneShard reports whether a transaction on several slots of one database should be a [router.MultiInOneShard], which
-// takes one sync instead of two. It must have no request id, and its batch the mode [router.Forward].
+// Packable reports whether a transaction may be a [router.Call.Multi]: at least one command writes, and all name keys or
+// are scripts.
+func Packable(commands []command.Operation) bool {
+	writes := false
+	for i := range commands {
+		if !isPackable(&commands[i]) {
+			return false
+		}
+		writes = writes || commands[i].Writes()
+	}
+	return writes
+}
+
+// fitsOneShard reports whether a packed transaction on several slots is first tried as one log entry, which takes one
+// sync instead of two.
 //
-// With several nodes it should not, because only the coordinator learns the outcome if the leader fails. Scripts and
-// large transactions keep the limits that they have across shards.
-func InOneShard(t *router.Topology, packed *command.Operation, commands []command.Operation) bool {
-	unfit := func(op command.Operation) bool { return !isPackable(&op) || op.MayHaveScripts() }
-	return t.Standalone() && t.Map.FeatureLevel >= feature.AnySlotScripts && packed.Writes() &&
-		packed.Bytes() <= maxJoinedBytes && !slices.ContainsFunc(commands, unfit)
+// With several nodes it is not, because only the coordinator learns the outcome if the leader fails. Scripts and large
+// transactions keep the limits that they have across shards.
+func (p *planner) fitsOneShard(packed *command.Operation) bool {
+	if !p.anySlot || !p.topology.Standalone() || packed.Bytes() > maxJoinedBytes {
+		return false
+	}
+	hasScripts := false
+	txn.EachScript(packed, func(*command.Operation) { hasScripts = true })
+	return !hasScripts
 }
 
 func isPackable(op *command.Operation) bool {

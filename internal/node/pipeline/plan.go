@@ -116,7 +116,7 @@ func (p *planner) firstStep(calls []router.Call) step {
 // with a request id that older nodes cannot decode.
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
-	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
+	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots && !p.fitsOneShard(op) ||
 		op.KeylessIdempotent() && p.topology.Map.FeatureLevel < feature.KeylessRequestIDs ||
 		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }

@@ -259,6 +259,15 @@ func TestTransactionsShareStages(t *testing.T) {
 	}
 }
 
+// standalone returns the topology of one node with one shard.
+func standalone() *router.Topology {
+	m := &placement.Map{
+		FeatureLevel: katakv.MaxFeatureLevel, Nodes: []placement.Node{{ID: 1}},
+		Shards: []placement.Shard{{ID: katakv.MetaShard}, {ID: 1, Slots: new(slot.All)}},
+	}
+	return router.NewTopology(1, m, func(katakv.ShardID) katakv.NodeID { return 1 })
+}
+
 // TestTransactionMeetsASplit has a watched key that has left the shard since the transaction was packed.
 func TestTransactionMeetsASplit(t *testing.T) {
 	commands := parse(t, "incr A; incr A2")
@@ -266,9 +275,9 @@ func TestTransactionMeetsASplit(t *testing.T) {
 		Watched: []txn.Watched{{Key: []byte("w")}}, Commands: []command.Operation{commands[0].Operation, commands[1].Operation},
 	}).Operation()
 	for changed, replies := range map[bool]int{false: 2, true: 0} {
-		calls := []router.Call{{Operation: op, Multi: router.MultiInOneShard}}
+		calls := []router.Call{{Operation: op, Multi: router.MultiInSeveralSlots}}
 		batch := router.Batch{Mode: router.Forward, Order: router.OrderStrict, Calls: calls}
-		got := run(topologyAt(katakv.MaxFeatureLevel), batch, func(_ int, stage *router.Batch) {
+		got := run(standalone(), batch, func(_ int, stage *router.Batch) {
 			if stage.Atomic != nil {
 				stage.Atomic.Changed = changed && len(stage.Atomic.Watched) == 1
 			} else if stage.Calls[0].Operation.AnySlot {

@@ -25,8 +25,6 @@ const (
 	NoMulti Multi = iota
 	MultiInOneSlot
 	MultiInSeveralSlots
-	// MultiInOneShard has several slots too, but is first tried as one log entry, as a script is.
-	MultiInOneShard
 )
 
 // Call is one operation and, once its batch is done, the reply.

@@ -1,0 +1,291 @@
+package server
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/api/server/session"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+// driver performs the effects of a connection's [session.Session], and reports their results to it. It decides nothing
+// about order. handover.go explains which goroutine runs it.
+type driver struct {
+	*conn
+	handover handover
+	// onInput is [driver.received] as a function value, so that a read allocates none.
+	onInput func(n int) []byte
+	// hasNewInput is set if the parser has input with which no turn has begun yet.
+	hasNewInput bool
+	// inputShare is what the connection holds of the server's input budget, in bytes.
+	inputShare int
+	// readAtOnce is set if the last turn had only reads, which were answered without waiting.
+	readAtOnce bool
+}
+
+func newDriver(c *conn) *driver {
+	d := &driver{conn: c}
+	d.onInput, d.handover.done = d.received, d.completed
+	return d
+}
+
+// advance performs effects until the session waits for input, and then returns true. It returns false if the session is
+// closed, or if the runner must leave the next effect to another one.
+func (d *driver) advance(r runner) (idle bool) {
+	for {
+		effect := d.session.Next()
+		if effect == session.Read {
+			d.endTurn()
+			return true
+		}
+		if !d.perform(effect, r) {
+			return false
+		}
+	}
+}
+
+// perform performs one effect, and returns false if the runner cannot continue.
+func (d *driver) perform(effect session.Effect, r runner) bool {
+	mayBlock := r == onOwnGoroutine
+	switch {
+	case effect == session.Collect && r != inCompletion:
+		d.collect()
+	case effect == session.Start && r != inCompletion:
+		return d.start(r)
+	case effect == session.Reserve:
+		return d.reserve(mayBlock)
+	case effect == session.Encode && (mayBlock || !encoder{d.conn}.mayBlock()):
+		encoder{d.conn}.encodeBatch()
+	case effect == session.Inspect:
+		return d.inspect(r)
+	case effect == session.Close:
+		return false
+	case !mayBlock:
+		return d.tryMeet(effect)
+	case effect == session.Handle:
+		d.handle()
+	case effect == session.Linger:
+		d.transport.Sleep(session.LingerStep, nil)
+		d.session.Lingered()
+	case effect == session.Probe:
+		d.transport.Sleep(resetWait, nil)
+		d.recordInput() // the next probe follows after staleInput
+		d.session.Probed(d.transport.WasReset())
+	default:
+		d.meet(effect)
+	}
+	return true
+}
+
+// beginTurn tells the session of new input.
+func (d *driver) beginTurn() {
+	d.hasNewInput = false
+	d.session.Received(session.Arrival{
+		At: d.recordInput(), Drained: d.session.RefusesWrites() && !d.transport.HasInput(), Dismissed: d.dismissed(),
+	})
+}
+
+// endTurn releases what only a busy connection holds.
+func (d *driver) endTurn() {
+	w := d.w
+	if w == nil {
+		return
+	}
+	if w.arenaLent && !d.readAtOnce {
+		w.arena = nil // operations may still point into it
+	}
+	d.w, w.arenaLent = nil, false
+	w.release()
+	d.releaseReplies()
+	d.answering.Store(false)
+	d.extendGrace(d.server.config.StopGrace)
+}
+
+func (d *driver) releaseReplies() {
+	d.outbox.Release()
+	d.replies.release()
+}
+
+// collect performs [session.Collect].
+func (d *driver) collect() {
+	if d.w == nil {
+		d.w = d.takeWorkspace()
+	} else {
+		d.releaseReplies()
+	}
+	// After a turn of reads the next is likely to be like it, so its arguments go into reusable memory.
+	if d.readAtOnce {
+		if d.w.arena == nil {
+			d.w.arena = new(resp.Arena)
+		}
+		d.parser.Lend(d.w.arena)
+		defer d.parser.Lend(nil)
+		d.w.arenaLent, d.readAtOnce = true, false
+	}
+	collector{d.conn}.collectBatch()
+}
+
+// start performs [session.Start]. It returns false if the runner cannot, or must leave the connection to the batch.
+func (d *driver) start(r runner) bool {
+	w := d.w
+	overBudget := d.replies.budget.exceeded.Load()
+	if overBudget && r != onOwnGoroutine {
+		return false
+	}
+	if w.resumed {
+		w.resumed = false
+		d.replies.release() // connections that waited for capacity while holding some could deadlock
+	}
+	batch, refusal := d.nextBatch(overBudget)
+	w.running, w.order = batch.Calls, batch.Order
+	d.session.Started()
+	switch {
+	case refusal != nil:
+		batch.Refuse(refusal)
+	case d.overtakesFailedWrite(&batch):
+		batch.Refuse(pipeline.ErrSkipped)
+		w.order = router.Unordered // it is no new failure
+	default:
+		d.shareSyncBetween(batch.Calls, w.calls[w.started+len(batch.Calls):w.until], w.topology)
+		d.joinSharedSync(&batch)
+		w.publishes = w.publishes || d.shared != nil
+		return d.handOver(&batch, r)
+	}
+	d.complete()
+	return true
+}
+
+// nextBatch returns the calls that start next, and the error if they must be refused. They have the same routing mode
+// (forward or redirect) and envelope, and end before one whose permission was revoked. A KATA TRANSACTION over several
+// slots is a batch of its own. With overBudget it may wait for capacity for replies.
+func (d *driver) nextBatch(overBudget bool) (router.Batch, *katakv.Error) {
+	w := d.w
+	calls, envelopes, topology := w.calls[w.started:w.until], w.envelopes[w.started:w.until], w.topology
+	order := router.OrderStrict // writes with other commands between them are no bulk write
+	if !w.defers {
+		order = d.order(topology)
+	}
+	if overBudget && !d.replies.awaitCapacity(calls) {
+		return router.Batch{Calls: calls, Order: order}, errUnread
+	}
+	denial := d.recheck(&calls[0].Operation)
+	if denial != nil {
+		return router.Batch{Calls: calls[:1], Order: order}, denial
+	}
+	e, n := envelopes[0], 1
+	mode, alone := d.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
+	for !alone && n < len(calls) && envelopes[n] == e &&
+		d.mode(&calls[n].Operation, e.options, topology) == mode && !runsApart(&calls[n]) &&
+		d.identity.stillPermits(&calls[n].Operation) {
+		n++
+	}
+	o := d.options(mode, order, e, topology)
+	o.Receiver = d.receiver()
+	return d.caller.Batch(calls[:n], &o), nil
+}
+
+func runsApart(call *router.Call) bool {
+	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
+}
+
+// complete tells the session that the running calls have their replies. It does not block.
+func (d *driver) complete() {
+	w := d.w
+	if w.writes {
+		d.recordFailure(w.running, w.order)
+	}
+	w.started += len(w.running)
+	// A postponed call starts again when the encoder reaches it. The calls after it must not overtake it.
+	if w.started < w.until && anyPostponed(w.running) {
+		for ; w.started < w.until; w.started++ {
+			w.calls[w.started].Postpone()
+		}
+	}
+	callsLeft := w.started < w.until
+	d.session.Completed(session.Completion{
+		CallsLeft: callsLeft, NeedsSync: !callsLeft && d.cannotWithhold(w.calls[w.encoded:]),
+	})
+}
+
+// reserve performs [session.Reserve]. It returns false if that may block, and the runner must not.
+func (d *driver) reserve(mayBlock bool) bool {
+	w := d.w
+	calls := w.calls[w.encoded:]
+	small := replyMemory(calls) <= d.replies.small
+	if !mayBlock && (!small || w.asksFrequency) {
+		return false
+	}
+	if w.asksFrequency {
+		d.estimateFrequencies(calls)
+	}
+	if !w.counted {
+		d.countBatch()
+	}
+	switch {
+	case w.reserved:
+		w.reserved = false
+		d.keepReplies(calls)
+	case !small:
+		w.reserved = d.holdReplies(calls)
+	}
+	if w.reserved {
+		w.started, w.until = w.encoded, len(w.calls)
+	}
+	d.session.Reserved(w.reserved)
+	return true
+}
+
+// countBatch does the bookkeeping once the calls have their replies: KATA LAST, command statistics, CLIENT LIST, the
+// slow log and activity samples.
+func (d *driver) countBatch() {
+	w := d.w
+	if d.server.clustered() {
+		d.redirected.record(w.calls, w.envelopes, w.topology) // to recognize a client that reads from followers
+	}
+	// Replies may redirect to nodes that only a newer topology knows.
+	w.counted, w.topology = true, d.server.config.Backend.Topology()
+	last := &w.calls[len(w.calls)-1]
+	d.reads.recordServed(last)
+	d.status.lastCommand.Store(monitoring.ClientSpec(last))
+	d.meter.Finish(&w.tally, w.calls)
+}
+
+// inspect performs [session.Inspect]. It returns false if that needs the parser, and another goroutine has it.
+func (d *driver) inspect(r runner) bool {
+	if !d.session.NeedsInput() {
+		d.session.Inspected(session.Input{})
+		return true
+	}
+	if r == inCompletion && d.handover.readsMeanwhile {
+		return false
+	}
+	d.session.Inspected(session.Input{
+		Now: d.server.config.Now(), More: d.parser.Pending() || d.transport.HasInput(), Partial: d.parser.Pending(),
+		InTransaction: d.transaction.open || d.transaction.watched != nil, Overdue: d.overdue(),
+	})
+	return true
+}
+
+const (
+	// staleInput is how long commands may wait for earlier ones of their connection before the server checks whether
+	// the client has disconnected. The client may have given up, and sent them to another node.
+	staleInput = 500 * time.Millisecond
+	// resetWait is how long a closed client has to answer with a TCP reset. It covers a round trip within a continent.
+	resetWait = 50 * time.Millisecond
+)
+
+// progress describes the connection after commands were answered.
+func (c *conn) progress() session.Progress {
+	if c.outOfTime(c.server.config.StopGrace) {
+		c.session.End()
+	}
+	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len())}
+	if collectsNext := !c.w.last && c.w.control == nil; collectsNext {
+		waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
+		p.MayHaveGone = waited > int64(staleInput) && c.transport.Gone()
+	}
+	return p
+}

@@ -1,0 +1,109 @@
+package session
+
+import "time"
+
+// A client sends a pipeline without waiting for replies, and relies on its order. So if a write fails, the later ones
+// must fail too, while the client's retry must succeed. The two look the same. But a retry can only arrive after the
+// error was sent, so the session refuses writes until it sends its last replies with no input waiting.
+//
+// The rest of a pipeline may be delayed by the network or the client. So the session lingers before those last replies:
+// what arrives meanwhile is no retry either.
+
+const (
+	// LingerStep is how often a lingering connection looks for input.
+	LingerStep = 10 * time.Millisecond
+	// MaxLinger limits the lingering for one failure. It covers a retransmission by TCP, which takes 200 ms. A longer
+	// time would also refuse more writes on a connection that many threads share.
+	MaxLinger = 250 * time.Millisecond
+
+	// Such a connection may always have input waiting. Its writes are accepted again once the node has kept up with the
+	// input for maxInterruption, since the client has its error by then.
+	maxInterruption = time.Second
+	// maxCatchUpTurns limits the turns for catching up. At up to 64 KiB each, they exceed the buffers of both sockets.
+	maxCatchUpTurns = 1024
+)
+
+// interruption is the state after a failed write or WATCH.
+type interruption struct {
+	refusesWrites bool
+	lingered      time.Duration
+	turns         int
+	// until is from when new input may write again. It is zero while the node is behind the input.
+	until time.Time
+}
+
+// watchGuard says whether a WATCH has failed. A client that has waited for the error may give the connection to an
+// unrelated transaction without UNWATCH, as redis-py does. One that has not waited may never look at the error.
+type watchGuard uint8
+
+const (
+	guarded      watchGuard = iota
+	failedUnsent            // the error is not sent yet
+	unguarded               // the client has continued without it
+)
+
+// continued follows input that the client has sent before it could get the latest replies.
+func (g *watchGuard) continued() {
+	if *g == failedUnsent {
+		*g = unguarded
+	}
+}
+
+// WriteFailed reports a write that the client will retry, or that may still take effect.
+func (s *Session) WriteFailed() { s.interruption = interruption{refusesWrites: true} }
+
+// RefusesWrites reports whether writes and messages would overtake a failed write.
+func (s *Session) RefusesWrites() bool { return s.interruption.refusesWrites }
+
+// WatchFailed reports a WATCH that has failed for a reason that Redis does not have.
+func (s *Session) WatchFailed() { s.watch = max(s.watch, failedUnsent) }
+
+// RefusesExec reports whether EXEC must abort, because the client relies on a WATCH that has failed.
+func (s *Session) RefusesExec() bool { return s.watch != guarded }
+
+// TransactionEnded reports that no key is watched any more.
+func (s *Session) TransactionEnded() { s.watch = guarded }
+
+func (s *Session) hasUnreportedFailure() bool { return s.RefusesWrites() || s.watch == failedUnsent }
+
+// lingers reports whether the last replies of a turn wait for the possible rest of a pipeline, and counts that time. A
+// client that sends one command at a time gets its error at once.
+func (s *Session) lingers(in Input) bool {
+	if !s.hasUnreportedFailure() || in.More {
+		return false
+	}
+	pipelines := s.turn.commands > 1 || s.turn.commandsBefore > 1
+	silence := in.Now.Sub(s.turn.At)
+	if !pipelines || silence >= MaxLinger || s.interruption.lingered >= MaxLinger {
+		return false
+	}
+	s.interruption.lingered += LingerStep
+	return true
+}
+
+// settleFailures precedes the last replies of a turn. It decides whether the input after them may be a retry.
+func (s *Session) settleFailures(in Input) {
+	if !s.hasUnreportedFailure() {
+		return
+	}
+	if !in.More {
+		s.interruption = interruption{}
+		if s.watch == failedUnsent {
+			s.watch = guarded
+		}
+		return
+	}
+	s.watch.continued()
+	i := &s.interruption
+	i.turns++
+	keptUp := s.turn.Drained && !in.Partial
+	switch {
+	case !keptUp && i.turns < maxCatchUpTurns:
+		i.until = time.Time{}
+	case i.until.IsZero():
+		i.until = in.Now.Add(maxInterruption)
+	// The waiting input is only known to be newer than this turn's, however long a read in that has taken.
+	case !s.turn.At.Before(i.until):
+		*i = interruption{}
+	}
+}
