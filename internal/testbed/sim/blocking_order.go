@@ -16,9 +16,10 @@ import (
 // same key, the one that has waited longest is served first.
 type blockingOrder struct {
 	waiting map[nodeLife][]*replica.Request // in the order of arrival
-	// ids are the request ids that have arrived at any leader. A retry (see retried) keeps its earlier place or gets
-	// the stored reply, so the order does not apply to it.
-	ids     map[string]bool
+	// attempts counts, by request id, the requests that have arrived at any leader.
+	attempts map[string]int
+	// retried are requests that follow another attempt with their id. They take that attempt's place or get its stored
+	// reply, so the order does not apply to them.
 	retried map[*replica.Request]bool
 	// stranded are requests that wait at a replica that does not lead.
 	stranded map[*replica.Request]stranded
@@ -58,18 +59,14 @@ func (t *blockingOrder) received(n *Node, r *replica.Request) {
 		return
 	}
 	if t.waiting == nil {
-		t.waiting, t.ids, t.retried = make(map[nodeLife][]*replica.Request), make(map[string]bool),
+		t.waiting, t.attempts, t.retried = make(map[nodeLife][]*replica.Request), make(map[string]int),
 			make(map[*replica.Request]bool)
 		t.stranded, t.overtaken = make(map[*replica.Request]stranded), make(map[*replica.Request]overtaking)
 	}
-	at := nodeLife{n.id, n.life}
 	if id := string(requestIDOf(r)); id != "" {
-		if t.ids[id] {
-			t.retried[r] = true
-		}
-		t.ids[id] = true
+		t.attempts[id]++
 	}
-	t.waiting[at] = append(t.waiting[at], r)
+	t.enqueue(n, r)
 	if n.cluster.trace.hasLog() {
 		n.cluster.logf("at %v waits %q as %q", n.id, r.Operations[0].Args, requestIDOf(r))
 	}
@@ -88,9 +85,17 @@ func (t *blockingOrder) left(n *Node, r *replica.Request) {
 // returned is called when that request arrives again.
 func (t *blockingOrder) returned(n *Node, r *replica.Request) {
 	if len(r.Operations) == 1 && r.Operations[0].Wait != nil {
-		at := nodeLife{n.id, n.life}
-		t.waiting[at] = append(t.waiting[at], r)
+		t.enqueue(n, r)
 	}
+}
+
+// enqueue puts a request behind all that have arrived. After a warm-up, even a first attempt can follow its own retry.
+func (t *blockingOrder) enqueue(n *Node, r *replica.Request) {
+	if t.attempts[string(requestIDOf(r))] > 1 {
+		t.retried[r] = true
+	}
+	at := nodeLife{n.id, n.life}
+	t.waiting[at] = append(t.waiting[at], r)
 }
 
 // requestIDOf returns the request id of a blocking command, "" if it has none.
