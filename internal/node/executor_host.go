@@ -124,7 +124,8 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 		stage.Client = &waiter{ctx: ctx}
 	}
 	n.recordCrossShardScripts(stage.Calls)
-	if stage.Provisional == nil || !n.tryExecutor(stage) && n.endProvisional(ctx, &stage) {
+	route := func(b router.Batch) { n.readOrRoute(ctx, &b) }
+	if stage.Provisional == nil || !n.tryExecutor(stage) && stage.EndProvisional(route) {
 		n.awaitExecutor(stage)
 	}
 }

@@ -25,17 +25,6 @@ func (n *Node) confirm(ctx context.Context, p *router.Provisional, keys kv.KeyFi
 	return p.Confirm(keys, func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
 }
 
-// endProvisional prepares a batch that reads the applied state: it waits for the provisional writes before it. If that
-// fails, it refuses the batch and returns false.
-func (n *Node) endProvisional(ctx context.Context, batch *router.Batch) (ok bool) {
-	if err := n.confirm(ctx, batch.Provisional, nil); err != nil {
-		batch.Refuse(err)
-		return false
-	}
-	batch.Provisional = nil
-	return true
-}
-
 // prepareScripts is [scripts.Cache.Prepare] for a batch. Its lookups read the applied state, so they first wait for any
 // provisional SCRIPT LOAD.
 func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, read bool, err *katakv.Error) {
@@ -53,10 +42,7 @@ func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, 
 
 // execute fills in the replies of a batch, provisionally if it allows that and the shard can.
 func (n *Node) execute(ctx context.Context, batch router.Batch) {
-	run := func(b router.Batch) { n.readOrRoute(ctx, &b) }
-	if batch.Provisional == nil || !batch.TryProvisional(run) && n.endProvisional(ctx, &batch) {
-		n.readOrRoute(ctx, &batch)
-	}
+	batch.Execute(func(b router.Batch) { n.readOrRoute(ctx, &b) })
 }
 
 // tryExecutor is [router.Batch.TryProvisional] for a batch that needs the executor.

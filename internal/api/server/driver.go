@@ -264,6 +264,7 @@ func (d *driver) inspect(r runner) bool {
 	}
 	d.session.Inspected(session.Input{
 		Now: d.server.config.Now(), More: d.parser.Pending() || d.transport.HasInput(), Partial: d.parser.Pending(),
+		Unsent:        d.w.writer.Len()+len(d.withheld) > 0,
 		InTransaction: d.transaction.open || d.transaction.watched != nil, Overdue: d.overdue(),
 	})
 	return true

@@ -49,6 +49,26 @@ func (p *Provisional) Confirm(keys kv.KeyFilter, execute func(Batch)) *katakv.Er
 	return p.Err
 }
 
+// Execute fills in the replies of a batch, provisionally if it allows that and the shard can. route must fill in those of
+// the batch that it gets.
+func (b *Batch) Execute(route func(Batch)) {
+	if b.Provisional == nil || !b.TryProvisional(route) && b.EndProvisional(route) {
+		route(*b)
+	}
+}
+
+// EndProvisional prepares a batch that reads the applied state: it waits for the provisional writes before it. If that
+// fails, it refuses the batch and returns false.
+func (b *Batch) EndProvisional(route func(Batch)) (ok bool) {
+	err := b.Provisional.Confirm(nil, route)
+	if err != nil {
+		b.Refuse(err)
+		return false
+	}
+	b.Provisional = nil
+	return true
+}
+
 // TryProvisional executes a batch that has a Provisional, unless it needs the applied state. After false, the caller
 // must confirm the earlier writes, and execute the batch without it.
 func (b *Batch) TryProvisional(execute func(Batch)) (answered bool) {

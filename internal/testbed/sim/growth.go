@@ -25,10 +25,12 @@ const (
 	Rejoin GrowthStep = "rejoin"
 )
 
-// The shares of plans whose cluster grows from one node, and of those that keep one or two nodes.
+// The shares of plans whose cluster grows from one node, of those that keep one or two nodes, and of those with one node
+// and one shard.
 const (
-	growingShare = 0.12
-	tinyShare    = 0.08
+	standaloneShare = 0.08
+	growingShare    = 0.12
+	tinyShare       = 0.08
 )
 
 // shrink gives some plans a cluster of one or two nodes. It is the last step of drawing a plan.
@@ -41,6 +43,8 @@ func (p *Plan) shrink(rng *rand.Rand) {
 	case draw < growingShare+tinyShare:
 		o.Nodes = pick(rng, 1, 2)
 		o.Replicas, p.Severed, p.Slow = 1+rng.IntN(o.Nodes), SeveredNot, SlowNothing
+	case draw < growingShare+tinyShare+standaloneShare && o.RequestRetention == 0:
+		p.standAlone(rng)
 	}
 }
 

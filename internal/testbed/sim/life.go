@@ -127,6 +127,10 @@ const longestRedial = 20 * time.Millisecond
 
 // release drops half-received snapshots and closes the core and the log, once the disk's contents have been set aside.
 func (n *Node) release() {
+	if n.port != nil {
+		n.port.end()
+		n.port = nil
+	}
 	if n.search != nil {
 		n.search.end()
 	}

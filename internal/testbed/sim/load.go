@@ -26,7 +26,7 @@ const defaultThink = 400 * time.Millisecond
 func LoadNames() []string {
 	return []string{
 		"bursts", "caching", "collections", "documents", "evicting", "expiring", "jobs", "leaderboard", "ledger",
-		"spread-ledger", "streams", "watching", "workers",
+		"sessions", "spread-ledger", "streams", "watching", "workers",
 	}
 }
 

@@ -57,6 +57,14 @@ func (n *Node) synced() {
 	n.write()
 }
 
+// syncDeferred syncs what the log has left in the page cache.
+func (n *Node) syncDeferred() {
+	err := n.log.Sync()
+	if err != nil {
+		n.diskFailed(fmt.Errorf("sync the raft log: %w", err))
+	}
+}
+
 // tidy lets the log tidy up if no sync is running.
 func (n *Node) tidy() {
 	if n.writing {

@@ -56,6 +56,7 @@ type Node struct {
 	router      *router.Router
 	machine     *machine.Machine
 	executor    *executor.Executor
+	port        *sessionPort    // nil until a session connects
 	search      *searchNode     // nil without Options.Search
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
@@ -185,6 +186,9 @@ func (n *Node) recover() error {
 		return fmt.Errorf("open log: %w", err)
 	}
 	n.log = log
+	if err := log.DeferSyncs(c.opts.DeferredSyncs); err != nil {
+		return fmt.Errorf("choose the sync mode: %w", err)
+	}
 	n.savedMap = inventory.NewestMap(e, n.savedMap)
 	n.coreMap = n.savedMap
 	if err := inventory.CheckReplicas(n.savedMap, n.id, metas); err != nil {
@@ -269,6 +273,9 @@ func (n *Node) startTimers() {
 	n.monitorLatency()
 	n.followCaches()
 	n.every(tidyInterval, kindTidy, n.tidy)
+	if n.cluster.opts.DeferredSyncs {
+		n.every(time.Second, kindSync, n.syncDeferred)
+	}
 	if n.cluster.opts.Controlled {
 		n.every(machine.ControlInterval, kindMove, n.control)
 	}

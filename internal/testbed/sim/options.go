@@ -61,6 +61,8 @@ type Options struct {
 	History bool
 	// Standby makes a standby cluster replicate this one.
 	Standby bool
+	// DeferredSyncs is the setting sync=everysec of a lone node. The checkers then allow no loss of power.
+	DeferredSyncs bool
 	// Pebble keeps the state in real Pebble on the simulated disk, instead of the in-memory engine.
 	Pebble bool
 	// Loads names the groups of clients that run in addition to the workload: see [LoadNames]. If it is nil, the seed

@@ -445,6 +445,9 @@ func (p Plan) String() string {
 	if o.Search.enabled() {
 		s += fmt.Sprintf("; search %+v", o.Search)
 	}
+	if o.DeferredSyncs {
+		s += "; syncs once a second"
+	}
 	if o.Standby {
 		s += "; a standby"
 	}

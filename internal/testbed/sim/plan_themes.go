@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // Most plans draw from all faults and workloads. Some have a theme: they make a rare situation common, so that bugs
@@ -86,5 +88,23 @@ func (p *Plan) Contend(rng *rand.Rand) {
 	p.Faults = drawFaults(rng, kindsNamed(restarting), 1+rng.IntN(2), themeFactor)
 	if p.Moves.Every > 0 {
 		p.Moves.Splits = 6
+	}
+}
+
+// standAlone makes the cluster one node with one shard, where the batches of a pipeline share a sync. Its disk stalls
+// for longer than requests wait. Some of these nodes sync once a second, and others get peers.
+func (p *Plan) standAlone(rng *rand.Rand) {
+	o := &p.Options
+	o.Nodes, o.Replicas, o.Shards, o.Splits = 1, 1, 1, placement.SplitLimits{}
+	p.Moves, p.Severed, p.Slow = Moves{}, SeveredNot, SlowNothing
+	o.Timeout, o.Disk.Stall = between(rng, 300*time.Millisecond, 1500*time.Millisecond), 0.004
+	ending := []string{"kill", "terminate", "pause", "power", "crash-at-sync"}
+	o.DeferredSyncs = chance(rng, 0.25)
+	if o.DeferredSyncs {
+		ending = ending[:3]
+	}
+	p.Faults = drawFaults(rng, kindsNamed(ending), 1+rng.IntN(3), themeFactor)
+	if !o.DeferredSyncs && chance(rng, 0.3) {
+		p.Grow(rng)
 	}
 }

@@ -119,6 +119,7 @@ type run struct {
 	caching     *caching
 	documents   *documents
 	searching   *searching
+	sessions    *sessions
 }
 
 // execute runs the safety phase, ends the faults, and runs the liveness phase and the checkers of histories.
@@ -137,6 +138,7 @@ func (r *run) execute() error {
 	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
 	r.evicts, r.bursts = newEvicting(r.Cluster), newBursts(r.Cluster)
 	r.documents, r.searching = newDocuments(r.Cluster), newSearching(r.Cluster, &r.plan)
+	r.sessions = newSessions(r.Cluster)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
 		return err
@@ -180,7 +182,7 @@ func (r *run) checkLiveness() error {
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
 		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load, &r.documents.load,
-		&r.searching.load, &r.searching.admin,
+		&r.searching.load, &r.searching.admin, &r.sessions.load,
 	}
 	for _, l := range loads {
 		l.stop()
@@ -244,6 +246,10 @@ func (r *run) readFinalState() (final map[string]string, last check.History, err
 
 // checkHistory reads all keys once more and runs the checkers of histories.
 func (r *run) checkHistory() error {
+	err := r.sessions.check()
+	if err != nil {
+		return err
+	}
 	final, last, err := r.readFinalState()
 	if err != nil {
 		return err

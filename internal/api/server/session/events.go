@@ -60,6 +60,8 @@ type Input struct {
 	Now time.Time
 	// More is set if input has arrived after the last command, and Partial if that begins with an incomplete command.
 	More, Partial bool
+	// Unsent is set if replies are waiting to be sent.
+	Unsent bool
 	// InTransaction is set after WATCH or MULTI, and Overdue once the grace period of a dismissal is over.
 	InTransaction, Overdue bool
 }

@@ -69,7 +69,7 @@ func (s *Session) hasUnreportedFailure() bool { return s.RefusesWrites() || s.wa
 // lingers reports whether the last replies of a turn wait for the possible rest of a pipeline, and counts that time. A
 // client that sends one command at a time gets its error at once.
 func (s *Session) lingers(in Input) bool {
-	if !s.hasUnreportedFailure() || in.More {
+	if !s.hasUnreportedFailure() || in.More || !in.Unsent {
 		return false
 	}
 	pipelines := s.turn.commands > 1 || s.turn.commandsBefore > 1

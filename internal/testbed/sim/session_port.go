@@ -1,0 +1,166 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/executor"
+	stages "github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+// sessionPort is the plain port of one life of a node: the real server, whose connections run as coroutines. It is also
+// that server's backend. The embedded interface is nil: the clients send no command that needs its other methods.
+type sessionPort struct {
+	server.Backend
+	node    *Node
+	server  *server.Server
+	tasks   tasks
+	rng     *rand.Rand
+	hub     channels.Hub
+	sockets []*sessionSocket
+	// publish gets the data of each published message.
+	publish func(data string)
+	// pausedUntil is how long an acknowledged CLIENT PAUSE lasts at least.
+	pausedUntil time.Duration
+}
+
+// unreadBytes makes replies of a kilobyte count as large. The budget itself is never exhausted.
+const unreadBytes = 256 << 10
+
+func newSessionPort(n *Node, publish func(data string)) *sessionPort {
+	c := n.cluster
+	p := &sessionPort{
+		node: n, tasks: tasks{node: n}, publish: publish,
+		rng: newRand(c.opts.Seed, fmt.Sprintf("port of %v in life %d", n.id, n.life)),
+	}
+	config := server.Config{
+		Listener: unusedListener{}, Mode: router.Forward, Backend: p, Logger: slog.New(slog.DiscardHandler),
+		MaxUnreadBytes: unreadBytes, Monotonic: c.Now, Now: func() time.Time { return time.Unix(0, 0).Add(epoch + c.Now()) },
+	}
+	if !c.opts.DeferredSyncs {
+		config.Confirm = p.confirm
+	}
+	p.server = server.New(config)
+	return p
+}
+
+type unusedListener struct{ net.Listener }
+
+func (unusedListener) Addr() net.Addr { return loopback }
+
+var loopback = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 6379}
+
+// accept serves a new connection.
+func (p *sessionPort) accept(s *sessionSocket) {
+	s.port, p.sockets = p, append(p.sockets, s)
+	p.tasks.start(0, func() { p.server.Serve(s, s) })
+}
+
+// end closes all connections, because the node has ended.
+func (p *sessionPort) end() {
+	p.tasks.ended = true
+	for _, s := range p.sockets {
+		_ = s.Close() // never fails
+		if s.abandonBatch != nil {
+			s.abandonBatch()
+		}
+	}
+	p.tasks.end()
+}
+
+// Topology implements [server.Backend].
+func (p *sessionPort) Topology() *router.Topology { return p.node.router.Topology() }
+
+// Channels implements [server.Backend].
+func (p *sessionPort) Channels() *channels.Hub { return &p.hub }
+
+// IsReadOnlyScript implements [server.Backend]. The clients send no scripts.
+func (*sessionPort) IsReadOnlyScript(context.Context, command.Operation) bool { return false }
+
+// Publish implements [server.Backend].
+func (p *sessionPort) Publish(_ channels.Kind, _, data []byte) int {
+	if !p.tasks.ended {
+		p.publish(string(data))
+	}
+	return 0
+}
+
+// StartBatch implements [server.Backend]. It chooses at random among the ways in which a batch may complete.
+func (p *sessionPort) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+	execute = func() {
+		p.Run(ctx, batch)
+		done()
+	}
+	switch {
+	case batch.Provisional != nil || p.tasks.ended || chance(p.rng, 0.3):
+		return execute
+	case !router.AnyWrites(batch.Calls) && chance(p.rng, 0.7):
+		execute() // to the connection it looks like a read that was answered at once
+		return nil
+	}
+	s := p.inspect(&batch)
+	s.abandonBatch = func() {
+		batch.Refuse(errNodeEnded)
+		done()
+	}
+	p.node.submitInStages(s.client, &batch, func([]router.Call) {
+		s.abandonBatch = nil
+		done()
+	})
+	return nil
+}
+
+// Run implements [server.Backend].
+func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
+	p.inspect(&batch)
+	sequence := stages.New(batch)
+	for stage, more := sequence.Next(p.Topology()); more; stage, more = sequence.Next(p.Topology()) {
+		switch {
+		case !executor.Needed(&stage):
+			stage.Execute(p.route)
+		case stage.Provisional == nil || stage.EndProvisional(p.route):
+			p.await(&stage, func(done func()) { p.node.executor.Submit(stage, done) })
+		}
+	}
+}
+
+// inspect checks that a batch may start, and returns its connection.
+func (p *sessionPort) inspect(batch *router.Batch) *sessionSocket {
+	c := p.node.cluster
+	s, _ := batch.Client.(*sessionSocket)
+	if batch.Provisional != nil {
+		s.provisional = batch.Provisional
+	}
+	if !p.tasks.ended && router.AnyWrites(batch.Calls) && c.Now() < p.pausedUntil {
+		c.fail(fmt.Errorf("%v starts a write of c%d during CLIENT PAUSE", p.node.id, s.client))
+	}
+	return s
+}
+
+func (p *sessionPort) confirm(_ context.Context, shared *router.Provisional, keys kv.KeyFilter) *katakv.Error {
+	return shared.Confirm(keys, p.route)
+}
+
+func (p *sessionPort) route(batch router.Batch) {
+	p.await(&batch, func(done func()) { p.node.Execute(&batch, done) })
+}
+
+// await starts a batch, and suspends the running connection until it has its replies.
+func (p *sessionPort) await(batch *router.Batch, start func(done func())) {
+	alive := p.tasks.wait(func(resume func()) {
+		start(func() { p.node.after(stepDelay, kindTask, resume) })
+	})
+	if !alive {
+		batch.Refuse(errNodeEnded)
+	}
+}

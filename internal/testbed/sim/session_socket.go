@@ -1,0 +1,138 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+// sessionSocket is the server's end of a client's connection: a [server.Transport] whose waits suspend a coroutine. Of
+// the embedded interface, which is nil, the server uses only the methods below.
+type sessionSocket struct {
+	net.Conn
+	port   *sessionPort
+	client int
+	// onReplies gets the bytes that the server writes, and onClose is called when it closes the connection.
+	onReplies func([]byte)
+	onClose   func()
+	// input has arrived, and is not read yet. capacity is how many more bytes the client accepts for now.
+	input    []byte
+	capacity int
+
+	clientGone, closed, deadlinePassed, unparked bool
+	// resume continues the connection's coroutine, if that waits for the socket.
+	resume func()
+	// abandonBatch, unless nil, completes the running batch because the node has ended.
+	abandonBatch func()
+	// provisional is the connection's latest shared sync.
+	provisional *router.Provisional
+}
+
+// sleepStep is how often a sleeping connection looks whether its sleep has been ended.
+const sleepStep = 10 * time.Millisecond
+
+// arrive adds input. As in a kernel, that also happens while the node is paused.
+func (s *sessionSocket) arrive(data []byte) {
+	s.input = append(s.input, data...)
+	s.signal()
+}
+
+// signal makes a waiting connection look at the socket again.
+func (s *sessionSocket) signal() {
+	if s.resume != nil && !s.port.tasks.ended {
+		s.port.node.after(0, kindTask, s.resume)
+		s.resume = nil
+	}
+}
+
+// wait returns after a signal, or false if the node has ended.
+func (s *sessionSocket) wait() bool {
+	return s.port.tasks.wait(func(resume func()) { s.resume = resume })
+}
+
+func (*sessionSocket) LocalAddr() net.Addr  { return loopback }
+func (*sessionSocket) RemoteAddr() net.Addr { return loopback }
+func (s *sessionSocket) Gone() bool         { return s.clientGone || s.closed }
+func (s *sessionSocket) WasReset() bool     { return s.Gone() }
+func (s *sessionSocket) HasInput() bool     { return len(s.input) > 0 }
+
+func (s *sessionSocket) Close() error {
+	if !s.closed {
+		s.closed = true
+		s.onClose()
+	}
+	return nil
+}
+
+// SetReadDeadline ignores real times. Only the deadline in 1970, by which the server interrupts a read, has an effect.
+func (s *sessionSocket) SetReadDeadline(t time.Time) error {
+	s.deadlinePassed = t.Year() == 1970
+	s.signal()
+	return nil
+}
+
+func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
+	for buffer != nil {
+		switch {
+		case s.closed:
+			return net.ErrClosed
+		case s.deadlinePassed:
+			return os.ErrDeadlineExceeded
+		case len(s.input) > 0:
+			n := copy(buffer, s.input)
+			s.input = s.input[n:]
+			buffer = use(n)
+		case s.clientGone:
+			return io.EOF
+		default:
+			s.wait()
+		}
+	}
+	return nil
+}
+
+func (s *sessionSocket) WriteNow(replies []byte) int {
+	if s.Gone() || len(replies) == 0 {
+		return 0
+	}
+	if s.provisional.Pending() && s.provisional.Err == nil {
+		s.port.node.cluster.fail(fmt.Errorf("c%d gets %.50q before its shared sync", s.client, replies))
+	}
+	n := min(len(replies), s.capacity)
+	s.capacity -= n
+	s.onReplies(replies[:n])
+	return n
+}
+
+func (s *sessionSocket) WriteAll(replies []byte) error {
+	for !s.Gone() {
+		replies = replies[s.WriteNow(replies):]
+		if len(replies) == 0 {
+			return nil
+		}
+		s.wait()
+	}
+	return net.ErrClosed
+}
+
+func (s *sessionSocket) Sleep(d time.Duration, until <-chan struct{}) (running bool) {
+	if until != nil { // the caller checks again what it waits for
+		d = min(d, sleepStep)
+	}
+	return s.port.tasks.sleep(max(d, 0))
+}
+
+func (s *sessionSocket) Park() {
+	for !s.unparked && s.wait() {
+	}
+	s.unparked = false
+}
+
+func (s *sessionSocket) Unpark() {
+	s.unparked = true
+	s.signal()
+}
