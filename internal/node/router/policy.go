@@ -94,60 +94,154 @@ type policy struct {
 
 // decide returns the deadlines of a group after an event. It is a pure function.
 func (p policy) decide(g *group, e event) decision {
-	d, fresh := decision{verdict: move, timing: g.timing}, p.now+p.timeout
-	switch {
+	switch e {
+	case deadlinePassed:
+		return p.onDeadlinePassed(g)
+	case sendByPassed:
+		return p.onSendByPassed(g)
+	case keyReserved:
+		return p.onKeyReserved(g)
+	case tailPostponed:
+		return p.onTailPostponed(g)
+	case outcomeUnknown:
+		return p.onOutcomeUnknown(g)
+	case keptBlocked:
+		return p.onKeptBlocked(g)
+	case clientUnblocked:
+		return p.onClientUnblocked(g)
+	}
+	return decision{}
+}
+
+// moving returns the decision from which a rule starts: it moves the deadlines of g to where they are now.
+func moving(g *group) decision { return decision{verdict: move, timing: g.timing} }
+
+// freshDeadline returns the deadline of a request that starts now.
+func (p policy) freshDeadline() time.Duration { return p.now + p.timeout }
+
+// onDeadlinePassed gives another request timeout to a blocking command, to a long read, and to a request that large
+// work delays.
+func (p policy) onDeadlinePassed(g *group) decision {
+	d := moving(g)
+
 	// The leader enforces a blocking command's own timeout. The router gives up a request timeout after that.
-	case e == deadlinePassed && g.waits() && p.now-p.timeout < g.waitsUntil:
-		d.deadline = fresh
+	mayStillBlock := g.waits() && p.now-p.timeout < g.waitsUntil
+	if mayStillBlock {
+		d.deadline = p.freshDeadline()
+		return d
+	}
 
-	case e == deadlinePassed && time.Duration(g.extended)*p.timeout < p.extraReadTime(g):
-		d.verdict, d.deadline, d.sendBy = moveIfConnected, fresh, fresh
-		d.extended, d.readsAnew = g.extended+1, false
+	usedReadTime := time.Duration(g.extended) * p.timeout
+	if usedReadTime < p.extraReadTime(g) {
+		d.verdict = moveIfConnected
+		d.deadline = p.freshDeadline()
+		d.sendBy = d.deadline
+		d.extended++
+		d.readsAnew = false
+		return d
+	}
 
-	case e == deadlinePassed && g.state != waiting:
-		return p.withOvertime(g, d)
-
-	case e == sendByPassed && p.allowsGrace(g):
-		d.sendBy = max(p.now, g.sendBy) + graceTime
-		d.proposeLater = d.sendBy - g.sendBy
-		// The answer needs time too, because a write that times out in flight has an unknown outcome.
-		answerBy := d.sendBy + graceTime
-		age := answerBy - g.start(p.timeout)
-		if age > p.timeout && !g.maySendLate(age) || answerBy > max(g.deadline, fresh) {
-			return decision{}
-		}
-		if answerBy > g.deadline {
-			return p.withOvertime(g, d)
-		}
-
-	// These get as much time as a new request. A write that may have other attempts does not, since shards remember
-	// request ids for a limited time.
-	case e == keyReserved && !g.doubtful && !g.waits() && g.ids != clientIDs,
-		e == tailPostponed && !g.doubtful:
-		d.proposeLater = fresh - g.deadline
-		d.deadline, d.sendBy = fresh, g.sendBy+d.proposeLater
-
-	// A retry is safe only while the shard remembers the request id.
-	case e == outcomeUnknown && !g.waits():
-		d.sendBy = min(g.sendBy, g.start(p.timeout)+g.safeTime())
-
-	// A leader that kept a command blocked had no stored reply for it, so the safe time starts anew.
-	case e == outcomeUnknown, e == keptBlocked && g.waits() && g.doubtful:
-		d.sendBy = min(g.waitsUntil, p.now+g.safeTime())
-
-	case e == clientUnblocked:
-		d.waitsUntil, d.sendBy = fresh, min(g.sendBy, fresh)
-
-	default:
+	if g.state == waiting { // no node has the group, so large work is not what delays it
 		return decision{}
 	}
+	return p.withOvertime(g, d)
+}
+
+// onSendByPassed gives a write that no leader has accepted in time another graceTime, if its answer can still arrive
+// before the deadline, or in overtime.
+func (p policy) onSendByPassed(g *group) decision {
+	if !p.allowsGrace(g) {
+		return decision{}
+	}
+	d := moving(g)
+	d.sendBy = max(p.now, g.sendBy) + graceTime
+	d.proposeLater = d.sendBy - g.sendBy
+
+	// The answer needs time too, because a write that times out in flight has an unknown outcome.
+	answerBy := d.sendBy + graceTime
+	age := answerBy - g.start(p.timeout)
+	tooOldToSend := age > p.timeout && !g.maySendLate(age)
+	switch {
+	case tooOldToSend:
+		return decision{}
+	case answerBy <= g.deadline:
+		return d
+	case answerBy <= p.freshDeadline(): // that is as far as overtime moves the deadline
+		return p.withOvertime(g, d)
+	}
+	return decision{}
+}
+
+// onKeyReserved restarts the time limits of a write that has only waited for a cross-shard command. A write that may
+// have other attempts keeps its limits, since shards remember request ids for a limited time. A blocking command has
+// limits of its own.
+func (p policy) onKeyReserved(g *group) decision {
+	mayHaveOtherAttempts := g.doubtful || g.ids == clientIDs
+	if mayHaveOtherAttempts || g.waits() {
+		return decision{}
+	}
+	return p.restart(g)
+}
+
+// onTailPostponed restarts the time limits for the rest of a pipeline, unless an earlier attempt may still take effect.
+func (p policy) onTailPostponed(g *group) decision {
+	if g.doubtful {
+		return decision{}
+	}
+	return p.restart(g)
+}
+
+// restart gives a group as much time as a new request. All its deadlines move by the same amount.
+func (p policy) restart(g *group) decision {
+	delay := p.freshDeadline() - g.deadline
+	d := moving(g)
+	d.deadline += delay
+	d.sendBy += delay
+	d.proposeLater = delay
+	return d
+}
+
+// onOutcomeUnknown limits the retries of a write to the time in which the shard surely remembers its request id.
+func (p policy) onOutcomeUnknown(g *group) decision {
+	if g.waits() {
+		return p.restartSafeTime(g)
+	}
+	d := moving(g)
+	d.sendBy = min(g.sendBy, g.start(p.timeout)+g.safeTime())
+	return d
+}
+
+// onKeptBlocked lifts the limit that an unknown outcome has put on the retries of a blocking command. A leader that
+// kept the command blocked had no stored reply for it, so the safe time starts anew.
+func (p policy) onKeptBlocked(g *group) decision {
+	limited := g.waits() && g.doubtful
+	if !limited {
+		return decision{}
+	}
+	return p.restartSafeTime(g)
+}
+
+// restartSafeTime limits the retries of a blocking command to the safe time. That counts from now and not from the
+// command's start, because a shard stores the reply only when the wait ends.
+func (p policy) restartSafeTime(g *group) decision {
+	d := moving(g)
+	d.sendBy = min(g.waitsUntil, p.now+g.safeTime())
+	return d
+}
+
+// onClientUnblocked leaves a blocking command one request timeout to learn whether it has taken an element.
+func (p policy) onClientUnblocked(g *group) decision {
+	d := moving(g)
+	d.waitsUntil = p.freshDeadline()
+	d.sendBy = min(g.sendBy, d.waitsUntil)
 	return d
 }
 
 // extraReadTime returns how long a group may take beyond the request timeout because it reads much. A parked read gets
 // such time only if its leader was busy, or the node that ran it was lost.
 func (p policy) extraReadTime(g *group) time.Duration {
-	if g.writes || g.state == waiting && !g.leaderBusy && !g.readsAnew || !g.mayReadMuch() {
+	lacksLeader := g.state == waiting && !g.leaderBusy && !g.readsAnew
+	if g.writes || lacksLeader || !g.mayReadMuch() {
 		return 0
 	}
 	reading, scripts := maxCountTime, time.Duration(0)
@@ -167,7 +261,8 @@ func (p policy) extraReadTime(g *group) time.Duration {
 // cluster or behind large work, it has waited for a locked key, a busy leader or a leader transfer, and most
 // applications do not retry an error. It needs a client connection, which is checked before the write is resent.
 func (p policy) allowsGrace(g *group) bool {
-	delayed := p.healthy || g.state != waiting && p.allowedOvertime > 0
+	behindLargeWork := g.state != waiting && p.allowedOvertime > 0
+	delayed := p.healthy || behindLargeWork
 	return delayed && !g.doubtful && !g.waits() && g.batch.Client != nil
 }
 
@@ -177,11 +272,14 @@ func (p policy) allowsGrace(g *group) bool {
 // other shards too. That is no failure. So while a live node reports such work, requests get overtime: they wait beyond
 // the request timeout. That also holds if another node has failed, when every quorum may need the busy one.
 func (p policy) withOvertime(g *group, d decision) decision {
-	meta := g.batch != nil && g.batch.Meta
-	if g.overtime >= p.allowedOvertime || p.triedSuspect || g.doubtful || meta || g.takesRestorePoint() {
+	usedUp := g.overtime >= p.allowedOvertime
+	metFailure := p.triedSuspect || g.doubtful
+	changesMap := g.batch != nil && g.batch.Meta
+	if usedUp || metFailure || changesMap || g.takesRestorePoint() {
 		return decision{}
 	}
-	d.verdict, d.deadline = moveIfConnected, p.now+p.timeout
+	d.verdict = moveIfConnected
+	d.deadline = p.freshDeadline()
 	d.overtime += d.deadline - g.deadline
 	return d
 }
