@@ -225,7 +225,7 @@ func (p policy) onKeptBlocked(g *group) decision {
 // command's start, because a shard stores the reply only when the wait ends.
 func (p policy) restartSafeTime(g *group) decision {
 	d := moving(g)
-	d.sendBy = min(g.waitsUntil, p.now+g.safeTime())
+	d.sendBy = min(g.seeksLeaderUntil(p.timeout), p.now+g.safeTime())
 	return d
 }
 

@@ -301,6 +301,9 @@ func (r *Router) route(g *group) {
 		r.regroup(g)
 		return
 	}
+	if g.waitExpired(r.now) {
+		g.request.Until = pastDeadline // the leader must not block it again, even if that node's clock is unknown
+	}
 	l := r.cluster.leaders[g.request.Shard]
 	switch {
 	case g.request.Read.Anywhere() && r.routeToAnyReplica(g):
@@ -376,9 +379,7 @@ func (r *Router) retryParked(due func(*group) bool) {
 		switch {
 		case g.state != waiting:
 		case g.sendBy <= r.now && !r.deadlines.adjust(g, sendByPassed):
-			if !r.answerExpiredWait(g) {
-				r.fail(g, r.cluster.noLeader(g))
-			}
+			r.fail(g, r.cluster.noLeader(g))
 		case due(g):
 			r.routeAgain(g)
 		default:

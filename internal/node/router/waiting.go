@@ -17,6 +17,9 @@ import (
 // may have given them elements in an answer that was lost. So a forwarded operation that takes elements carries a
 // request id, by which the next leader finds the stored reply.
 //
+// Only a leader can tell that the keys are empty. So a command whose timeout passes while no leader has it is not
+// answered with nil. It waits for a leader for one more request timeout, and then fails like any other request.
+//
 // XREAD with the id $ waits for entries after the current last one. The router first queries the last ids, and puts
 // them in place of $, so that the next leader continues where this one stopped.
 
@@ -48,11 +51,28 @@ func (r *Router) beginWait(g *group) {
 		return
 	}
 	g.batch.waiting = g
-	g.sendBy = g.waitsUntil
+	g.sendBy = g.seeksLeaderUntil(r.deadlines.timeout)
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
 		g.tailRead, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
 	}
 	g.setWaitEnd()
+}
+
+// seeksLeaderUntil returns when a blocking command fails if no leader has it: a request timeout after its own timeout.
+func (g *group) seeksLeaderUntil(timeout time.Duration) time.Duration {
+	switch {
+	case g.wait == unblocked: // waitsUntil includes the request timeout already
+		return g.waitsUntil
+	case g.waitsUntil > forever-timeout:
+		return forever
+	}
+	return g.waitsUntil + timeout
+}
+
+// waitExpired reports whether a group is a blocking command whose timeout has passed. The query for the last ids that
+// precedes XREAD does not count: see setWaitEnd.
+func (g *group) waitExpired(now time.Duration) bool {
+	return g.wait == blocked && now >= g.waitsUntil && g.request.Operations[0].Wait != nil
 }
 
 // setWaitEnd sets the time at which the leader ends a client's blocking command, if it has a timeout. The query for the
@@ -130,11 +150,10 @@ func (r *Router) leavesTimingToLeader(g *group) bool {
 	return wait != nil && r.now-(g.waitsUntil-wait.Timeout) < freshWait
 }
 
-// answerExpiredWait answers a blocking command with nil, as after its timeout, when its wait has ended while no leader
-// had it. It returns false for any other request, and if an earlier attempt, by the router or under the client's
-// request id, may have popped an element.
-func (r *Router) answerExpiredWait(g *group) bool {
-	if !g.waits() || g.doubtful || g.ids == clientIDs {
+// answerUnblocked answers a blocking command with nil that Unblock has ended, and that no leader has. It returns false
+// instead if an earlier attempt, by the router or under the client's request id, may have popped an element.
+func (r *Router) answerUnblocked(g *group) bool {
+	if g.doubtful || g.ids == clientIDs {
 		return false
 	}
 	r.answerCalls(g, []command.Reply{{Kind: command.ReplyNilArray}})
@@ -176,7 +195,10 @@ func (r *Router) Unblock(now time.Duration, b *Batch) {
 	r.deadlines.adjust(g, clientUnblocked)
 	if g.state != waiting {
 		r.endWait(g)
-	} else if !r.answerExpiredWait(g) {
+		return
+	}
+	answered := r.answerUnblocked(g)
+	if !answered {
 		g.request.Until = pastDeadline
 	}
 }
@@ -185,8 +207,12 @@ func (r *Router) Unblock(now time.Duration, b *Batch) {
 // attempt can have popped an element. Otherwise the command must be resent to learn the outcome, with an expired
 // deadline so that it does not block again. It returns false if the caller should apply its usual retry rules.
 func (r *Router) refusedUnblocked(g *group, err *katakv.Error) bool {
-	if (err.Code != katakv.CodeUnknown || !g.writes) && r.answerExpiredWait(g) {
-		return true
+	mayHavePopped := g.writes && err.Code == katakv.CodeUnknown
+	if !mayHavePopped {
+		answered := r.answerUnblocked(g)
+		if answered {
+			return true
+		}
 	}
 	g.request.Until = pastDeadline
 	if err.Code != katakv.CodeClusterDown {

@@ -67,20 +67,85 @@ func TestWaitThatTheLeaderCanceledIsResent(t *testing.T) {
 	}
 }
 
-func TestWaitsWithoutALeaderEndInTime(t *testing.T) {
+// expiredWaits are the ways in which a blocking command on shard 1 reaches its timeout of 2 s while no leader has it.
+var expiredWaits = []struct {
+	name   string
+	leader katakv.NodeID // the one that is lost during the wait; zero: there was none
+	reads  bool
+	code   katakv.Code // of the error if no leader follows
+}{
+	{"pop without a leader", 0, false, katakv.CodeClusterDown},
+	{"pop at this node, which steps down", 1, false, katakv.CodeClusterDown},
+	{"pop at a lost node", 2, false, katakv.CodeUnknown},
+	{"read without a leader", 0, true, katakv.CodeClusterDown},
+	{"read at a lost node", 2, true, katakv.CodeClusterDown},
+}
+
+// expireWait starts one of expiredWaits, and returns when the command is 4 s past its timeout and still unanswered.
+func expireWait(t *testing.T, leader katakv.NodeID, reads bool) (*harness, *router.Batch) {
+	t.Helper()
 	h := newHarness(t)
-	h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
-	b := h.start(router.Forward, pop(h.key(1, 0), "30"))
-	for range 29 {
+	noLeader := []replica.Leadership{{Shard: 1, Term: 6}}
+	if leader == 0 {
+		h.router.Leadership(noLeader)
+	} else {
+		h.lead(1, leader, 5)
+	}
+	op := pop(h.key(1, 0), "2")
+	if reads {
+		op = command.New("xread", []byte("BLOCK"), []byte("2000"), []byte("STREAMS"), h.key(1, 0), []byte("0"))
+	}
+	b := h.start(router.Forward, op)
+	sent := h.router.Effects()
+	h.tick(time.Second)
+	h.router.Leadership(noLeader)
+	switch leader {
+	case 1:
+		refusal := katakv.Errorf(katakv.CodeNotLeader, "stepped down")
+		h.router.Completed(h.now, []replica.Completion{{Request: sent.Submit[0], Index: 9, Err: refusal}})
+	case 2:
+		h.router.PeerDown(2)
+	}
+	for range 5 {
 		h.tick(time.Second)
 	}
-	if done := h.router.Effects().Done; len(done) > 0 {
-		t.Fatalf("answered too early: %+v", b.Calls[0].Reply)
+	if len(h.router.Effects().Done) > 0 {
+		t.Fatalf("answered without a leader: %+v", b.Calls[0].Reply)
 	}
-	h.tick(time.Second)
-	h.tick(time.Second)
-	if done := h.router.Effects().Done; len(done) != 1 || b.Calls[0].Reply.Kind != command.ReplyNilArray {
-		t.Errorf("got %v, %+v", done, b.Calls[0].Reply)
+	return h, b
+}
+
+func TestExpiredWaitFailsWithoutALeader(t *testing.T) {
+	for _, tt := range expiredWaits {
+		t.Run(tt.name, func(t *testing.T) {
+			h, b := expireWait(t, tt.leader, tt.reads)
+			h.tick(time.Second)
+			got := b.Calls[0].Reply
+			if got.Err == nil || got.Err.Code != tt.code {
+				t.Errorf("got %+v, want the code %v", got, tt.code)
+			}
+		})
+	}
+}
+
+func TestExpiredWaitIsAnsweredByTheNextLeader(t *testing.T) {
+	for _, tt := range expiredWaits {
+		for _, reply := range []command.Reply{{Kind: command.ReplyNilArray}, command.BulkReply([]byte("x"))} {
+			t.Run(tt.name, func(t *testing.T) {
+				h, b := expireWait(t, tt.leader, tt.reads)
+				h.lead(1, 3, 7)
+				forward := h.forwarded()
+				if forward.Index != 1 { // the clock of node 3 is unknown
+					t.Errorf("got the deadline %d, want one in the past", forward.Index)
+				}
+				answer := &wire.ForwardReply{ID: forward.ID, Index: 9, Replies: []command.Reply{reply}}
+				h.router.ForwardReply(h.now, 3, answer)
+				got := b.Calls[0].Reply
+				if len(h.router.Effects().Done) != 1 || got.Kind != reply.Kind {
+					t.Errorf("got %+v, want %+v", got, reply)
+				}
+			})
+		}
 	}
 }
 
@@ -172,7 +237,7 @@ func TestWaitsWithAnIDAreNotAnsweredWithoutALeader(t *testing.T) {
 	op := pop(h.key(1, 0), "2")
 	op.Idempotent = &command.Idempotent{ID: []byte("again")}
 	b := h.start(router.Forward, op)
-	for range 4 {
+	for range 7 {
 		h.tick(time.Second)
 	}
 	if r := &b.Calls[0].Reply; len(h.router.Effects().Done) != 1 || r.Err == nil || r.Err.Code != katakv.CodeClusterDown {
@@ -365,7 +430,7 @@ func TestQuestionOutlastsAShortWait(t *testing.T) {
 		t.Errorf("the question is refused at %v", asked.Until)
 	}
 	last := []command.Reply{{Kind: command.ReplyArray, Array: []command.Reply{command.BulkReply([]byte("7-1"))}}}
-	h.router.Completed(h.now+time.Second, []replica.Completion{{Request: asked, Replies: last}})
+	h.router.Completed(h.now, []replica.Completion{{Request: asked, Replies: last}})
 	if got, want := h.router.Effects().Submit[0].Until, time.Hour+time.Millisecond; got != want {
 		t.Errorf("the read waits until %v, want %v", got, want)
 	}
