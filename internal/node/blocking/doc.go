@@ -9,9 +9,11 @@
 //   - A watch that fires wakes only the longest-waiting consumer. If that one leaves, it wakes the next.
 //   - A client that joins many others on watched keys skips its first attempt. It times out only after some client's
 //     attempt, begun after its arrival, has found those keys empty, so a nil reply is never stale.
+//   - A watch is silent while its shard has no leader. So before a client replies nil, one read for each key confirms
+//     that the key is still empty. Clients that time out at about the same time share those reads.
 //
 // # Concurrency
 //
-// Any goroutine may call [Hub.Run]. Each watch has a goroutine, and one more sweeps the queues while there are any.
-// One mutex guards the queues, and nothing blocks under it.
+// Any goroutine may call [Hub.Run]. Each watch and confirmation has a goroutine, and one more sweeps the queues while
+// there are any. One mutex guards the queues, and nothing blocks under it.
 package blocking

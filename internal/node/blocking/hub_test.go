@@ -23,7 +23,11 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
 )
 
-const roundTrip = time.Millisecond
+const (
+	roundTrip = time.Millisecond
+	// proposeTimeout is how long a write waits for a leader.
+	proposeTimeout = 1500 * time.Millisecond
+)
 
 // cluster is a hub over one store, in virtual time.
 type cluster struct {
@@ -36,6 +40,8 @@ type cluster struct {
 	topology            *router.Topology
 	written             chan struct{} // closed by the next write
 	operations, watches int
+	// elected is closed when the shard has a leader again; nil: it has one.
+	elected chan struct{}
 }
 
 func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
@@ -63,6 +69,11 @@ func elapse(d time.Duration) { time.Sleep(d) } // virtual time
 func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 	elapse(roundTrip / 2)
 	defer elapse(roundTrip / 2)
+	led := c.awaitLeader(ctx, &batch)
+	if !led {
+		batch.Refuse(katakv.Errorf(katakv.CodeClusterDown, "no leader"))
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.operations += len(batch.Calls)
@@ -87,6 +98,45 @@ func (c *cluster) execute(ctx context.Context, batch router.Batch) {
 		c.mu.Lock()
 		c.watches--
 		call.Reply, _, _ = c.store.Execute(&call.Operation)
+	}
+}
+
+// awaitLeader waits for a leader as long as the router would.
+func (c *cluster) awaitLeader(ctx context.Context, batch *router.Batch) (led bool) {
+	c.mu.Lock()
+	elected := c.elected
+	c.mu.Unlock()
+	if elected == nil {
+		return true
+	}
+	var timeout <-chan time.Time
+	switch {
+	case batch.Waits():
+	case router.AnyWrites(batch.Calls):
+		timeout = time.After(proposeTimeout)
+	default:
+		timeout = time.After(katakv.DefaultRequestTimeout)
+	}
+	select {
+	case <-elected:
+		return true
+	case <-timeout:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// loseLeader leaves the shard without a leader until elect is called. The watches report nothing, as in the router.
+func (c *cluster) loseLeader() (elect func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	elected := make(chan struct{})
+	c.elected = elected
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.elected = nil
+		close(elected)
 	}
 }
 
@@ -324,4 +374,64 @@ func TestNoElementIsStranded(t *testing.T) {
 			c.want(50*roundTrip, n, job) // sooner than a sweep would repair a lost wake-up
 		}
 	})
+}
+
+// TestTimeoutNeedsALeader loses the leader during a wait of 2 s.
+func TestTimeoutNeedsALeader(t *testing.T) {
+	for line, add := range map[string]string{
+		"blpop a b c d e 2":      "rpush e job",
+		"blmove e a left left 2": "rpush e job",
+		"bzpopmin a e 2":         "zadd e 1 job",
+
+		"xreadgroup group g c block 2000 streams s t > >": "xadd t * job 1",
+		"xread block 2000 streams s t $ $":                "xadd t * job 1",
+	} {
+		// during runs a test from the time when the clients are about 2.5 s past their timeout.
+		during := func(name string, clients int, test func(c *cluster, elect func())) {
+			t.Run(name+"/"+line, func(t *testing.T) {
+				inCluster(t, func(_ *testing.T, c *cluster) {
+					c.write("xgroup create s g $ mkstream")
+					c.write("xgroup create t g $ mkstream")
+					c.block(clients, line)
+					elect := c.loseLeader()
+					c.want(4200*time.Millisecond, 0, "")
+					test(c, elect)
+				})
+			})
+		}
+		during("no leader follows", 20, func(c *cluster, _ func()) {
+			c.want(3*time.Second, 20, "no leader")
+		})
+		during("the keys are empty", 20, func(c *cluster, elect func()) {
+			elect()
+			c.want(10*roundTrip, 20, "nil")
+		})
+		during("a key has an element", 1, func(c *cluster, elect func()) {
+			c.writeUnnoticed(add)
+			elect()
+			c.want(10*roundTrip, 1, "job")
+		})
+	}
+}
+
+func TestUnblockAfterTimeoutNeedsNoLeader(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		ctx, unblock := context.WithCancel(t.Context())
+		go func() { c.replies <- c.run(ctx, "blpop a b 2") }()
+		elapse(time.Second)
+		c.loseLeader()
+		c.want(2*time.Second, 0, "")
+		unblock()
+		c.want(roundTrip, 1, "nil")
+	})
+}
+
+func TestOtherTypeDoesNotFailATimeout(t *testing.T) {
+	for _, line := range []string{"blpop a b 2", "blmove a b left left 2", "bzpopmin a b 2"} {
+		inCluster(t, func(_ *testing.T, c *cluster) {
+			c.block(1, line)
+			c.writeUnnoticed("set a text")
+			c.want(2*time.Second, 1, "nil")
+		})
+	}
 }

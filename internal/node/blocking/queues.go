@@ -42,6 +42,8 @@ type queue struct {
 	clients list.List // of *client
 	watch   *watch    // nil: the source may have elements
 	checked *check    // the newest attempt that found it empty
+	// confirmation is the newest read for a client that has timed out; see [waiter.requestConfirmations].
+	confirmation *confirmation
 	// pollAt is the sweep from which a stream needs another attempt despite its watch.
 	pollAt    uint64
 	consumers consumers

@@ -60,16 +60,44 @@ func (w *waiter) run(ctx context.Context) {
 		select {
 		case <-w.woken:
 		case <-timeout:
-			// A client that has skipped its attempt may reply nil only if others have found its keys empty since it
-			// arrived. Otherwise it makes one attempt now.
-			if !w.adoptChecks() {
-				w.try(ctx)
-			}
+			w.timeOut(ctx)
 			return
 		case <-ctx.Done():
 			return
 		case <-w.hub.ctx.Done():
 			call.Reply = command.ErrorReply(errStopping)
+			return
+		}
+	}
+}
+
+// timeOut ends a command whose timeout has passed. The reply stays nil only if the keys were found empty since the
+// client arrived, and their leaders confirm that they still are.
+func (w *waiter) timeOut(ctx context.Context) {
+	checked := w.adoptChecks()
+	if !checked { // the client has skipped its attempt, and no other client's replaces it
+		w.try(ctx)
+		return
+	}
+	call := &w.batch.Calls[0]
+	if call.Operation.Wait.Timeout <= maxConfirmationAge { // the attempt that found the keys empty is recent enough
+		return
+	}
+	for _, c := range w.requestConfirmations() {
+		select {
+		case <-c.done:
+		case <-ctx.Done():
+			return
+		case <-w.hub.ctx.Done():
+			call.Reply = command.ErrorReply(errStopping)
+			return
+		}
+		if c.err != nil {
+			call.Reply = command.ErrorReply(c.err)
+			return
+		}
+		if c.hasElements {
+			w.try(ctx)
 			return
 		}
 	}
