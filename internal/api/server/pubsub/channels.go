@@ -112,6 +112,7 @@ func (c *Client) Publish(r *control.Request) {
 
 // PublishMessage sends a message to the subscribers on all nodes, and returns their number.
 func (c *Client) PublishMessage(kind channels.Kind, channel, data []byte) int {
+	c.holdOwnMessages()
 	backend := c.port.Backend
 	// The count comes first, since a receiver may unsubscribe at once.
 	remote := backend.Channels().Counts().Remote(kind, channel, &c.audience)

@@ -46,6 +46,8 @@ type subscriber struct {
 	// held collects messages while holding is set: from SUBSCRIBE until its reply is in the queue.
 	held    [][]byte
 	holding bool
+	// publishing is like holding, for a command that may publish to its own connection; see [Client.MessagesDue].
+	publishing bool
 	// pinned keeps Reply from releasing the held messages, because more replies of the same batch will follow.
 	pinned  bool
 	closed  bool
@@ -74,14 +76,15 @@ func (s *subscriber) Push(m *channels.Message) bool {
 
 // pushLocked queues an encoded message for the connection's writer goroutine, and reports whether it did. Publishers
 // must never block. So if too many bytes wait, for this connection or for the whole port, it closes the connection
-// instead. While holding is set, the message is kept aside, because it must follow a reply that is not queued yet.
+// instead. While holding or publishing is set, the message is kept aside, because it must follow a reply that is not
+// queued yet.
 func (s *subscriber) pushLocked(data []byte) bool {
 	if s.queued+len(data) > maxPushedBytes || s.port.pushed.Load() > maxTotalPushedBytes {
 		s.recordRefusal(errSlowSubscriber)
 		s.closeLocked()
 		return false
 	}
-	if s.holding {
+	if s.holding || s.publishing {
 		s.held = append(s.held, data)
 	} else {
 		s.queue = append(s.queue, data)
@@ -178,7 +181,8 @@ func (c *Client) Reply(replies []byte) error {
 		s.accountLocked(len(replies))
 	}
 	if !s.pinned {
-		s.queue, s.held, s.holding = append(s.queue, s.held...), nil, false
+		s.queue = append(s.queue, s.held...)
+		s.held, s.holding, s.publishing = nil, false, false
 	}
 	s.changed.Broadcast()
 	return nil
@@ -191,6 +195,36 @@ func (c *Client) Hold() {
 	s.mu.Lock()
 	s.holding = true
 	s.mu.Unlock()
+}
+
+// holdOwnMessages must precede anything that publishes for this connection. As in Redis, the messages that a client
+// receives from itself follow the reply to the command that has published them, which may be EXEC or a script.
+func (c *Client) holdOwnMessages() {
+	if !c.Subscribed() {
+		return
+	}
+	s := c.subscriber.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.publishing = true
+}
+
+// MessagesDue reports whether the client has published, and messages now wait for its replies. The connection must then
+// pass its replies so far to Reply, or those of later commands would overtake the messages.
+//
+// The connection asks after each complete reply, and before each command that may change its subscriptions or protocol.
+// While Pin is in force, no messages are due.
+func (c *Client) MessagesDue() bool {
+	s := c.subscriber.Load()
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.held) == 0 {
+		s.publishing = false // it has published only to others, so later messages need not wait
+	}
+	return s.publishing && !s.pinned
 }
 
 // Pin is like Hold for a batch whose replies are queued in several steps. It keeps further push messages back until the

@@ -40,6 +40,11 @@ func (c *Client) Run(ctx context.Context, batch router.Batch) {
 	if c.Active() && slices.ContainsFunc(batch.Calls, hasScripts) { // they may count subscribers
 		c.awaitAnnounced()
 	}
+	// The node publishes a script's messages before the reply is written, unless the call keeps them.
+	mayPublish := func(call router.Call) bool { return hasScripts(call) && !call.KeepsMessages }
+	if c.Subscribed() && slices.ContainsFunc(batch.Calls, mayPublish) {
+		c.holdOwnMessages()
+	}
 	backend, t := c.port.Backend, c.tracking.Load()
 	if t == nil || t.broadcast {
 		backend.Run(ctx, batch)
