@@ -99,6 +99,7 @@ func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 // Any other error means that the input is not valid RESP, and the connection must end.
 func (c *conn) collect(w *workspace, topology *router.Topology) error {
 	w.clear()
+	w.publishes = c.push.Subscribed() // a script's messages to this client must follow the script's reply
 	for !w.full() {
 		args, err := c.parser.Next()
 		if err != nil {

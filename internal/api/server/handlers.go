@@ -190,6 +190,9 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	if c.shared != nil && c.needsConfirmation(w, topology) {
 		c.endSharedSync(nil)
 	}
+	if c.push.MessagesDue() {
+		c.flush(w) // if it fails, so does the next write
+	}
 	// EXEC and data commands check for a write pause later.
 	writes := handlers[w.control] != nil && c.hasEffectNow(w.control)
 	if !w.control.Flags.Has(command.SpecWhilePaused) && !c.awaitPause(writes) {

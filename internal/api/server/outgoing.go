@@ -54,8 +54,11 @@ func (c *conn) outgoing(written []byte) []byte {
 	return written
 }
 
-// outputFull reports whether the withheld output and so many further bytes are due to be sent.
-func (c *conn) outputFull(further int) bool { return len(c.withheld)+further >= c.replies.small }
+// outputFull reports whether the withheld output and so many further bytes are due to be sent: they are large, or the
+// client's own messages wait for them.
+func (c *conn) outputFull(further int) bool {
+	return len(c.withheld)+further >= c.replies.small || c.push.MessagesDue()
+}
 
 // deliverSoon is deliver, but leaves small replies to the next call of that rather than end a shared sync.
 func (c *conn) deliverSoon(replies []byte) {
