@@ -22,6 +22,7 @@ func (c collector) collectBatch() {
 	w, topology := c.w, c.server.config.Backend.Topology()
 	w.clear()
 	w.topology = topology
+	w.publishes = c.push.Subscribed() // a script's messages to this client must follow the script's reply
 	if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
 		control.WriteError(w.writer, topology, errGone)
 		c.session.End()

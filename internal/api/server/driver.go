@@ -283,7 +283,7 @@ func (c *conn) progress() session.Progress {
 	if c.outOfTime(c.server.config.StopGrace) {
 		c.session.End()
 	}
-	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len())}
+	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len()) || c.push.MessagesDue()}
 	if collectsNext := !c.w.last && c.w.control == nil; collectsNext {
 		waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
 		p.MayHaveGone = waited > int64(staleInput) && c.transport.Gone()

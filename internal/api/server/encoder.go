@@ -58,14 +58,23 @@ func (e encoder) encodeReplies() session.Stop {
 			w.encoded++
 			e.encodeCall(w.encoded - 1)
 		}
-		if !e.outputFull(w.writer.Len()) {
-			continue
-		}
-		spilled := e.shared == nil && e.spill(w.writer)
-		if !spilled {
-			return session.AtFullOutput
+		if e.mustWrite() {
+			return session.AtDueOutput
 		}
 	}
+}
+
+// mustWrite reports whether the encoded replies must be sent before further ones: the client's own messages wait for
+// them, or they are large. It moves large ones to the spool instead, if they exceed the port's budget.
+func (e encoder) mustWrite() bool {
+	if e.push.MessagesDue() {
+		return true
+	}
+	if !e.outputFull(e.w.writer.Len()) {
+		return false
+	}
+	spilled := e.shared == nil && e.spill(e.w.writer)
+	return !spilled
 }
 
 // resumePostponed prepares the start of the postponed calls at which the encoder has stopped. The replies before them

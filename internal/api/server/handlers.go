@@ -198,7 +198,12 @@ func (d *driver) handle() {
 	case handler == nil:
 		handler = w.unbatched.handle
 	}
-	d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology).answerWith(handler)
+	r := d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology)
+	// The end of a shared sync or of tracked commands may have made messages due. This command may be UNSUBSCRIBE.
+	if d.push.MessagesDue() {
+		r.flush()
+	}
+	r.answerWith(handler)
 	d.endCachingChoiceAfter(w.control)
 	d.status.showTransaction(&d.transaction)
 	d.replies.unwritten, w.control = 0, nil

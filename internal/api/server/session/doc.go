@@ -13,7 +13,7 @@
 //	Start    starts calls that can run together   Started    Await
 //	Await    waits for their replies              Completed  Start if calls are left, otherwise Reserve
 //	Reserve  charges the replies to the budget    Reserved   Encode, or Start if they were dropped for it
-//	Encode   encodes replies                      Encoded    Encode if the output is full, Start at a postponed call,
+//	Encode   encodes replies                      Encoded    Encode if output is due, Start at a postponed call,
 //	                                                         Handle if there is a control command, otherwise as Handle
 //	Handle   runs the control command             Handled    Collect, or Probe if the client may have gone; Inspect
 //	                                                         once all input is parsed; Close if the connection ends
@@ -39,7 +39,8 @@
 //  4. After a failed write, later writes are refused until the client can know of the failure: see order.go.
 //  5. After a failed WATCH, EXEC aborts if the client has continued before it could know of the failure.
 //  6. An invalidation does not overtake the reply to the read that it concerns: pushes are held from the start of
-//     tracked commands until their replies are encoded.
+//     tracked commands until their replies are encoded. A client's own message follows the reply to its PUBLISH,
+//     and precedes later replies: it makes the output due.
 //
 // # Concurrency
 //

@@ -38,15 +38,16 @@ type Stop uint8
 const (
 	// AtEnd means that all replies of the batch are encoded, except for that of its control command.
 	AtEnd Stop = iota
-	// AtFullOutput means that the encoded replies must be sent first.
-	AtFullOutput
+	// AtDueOutput means that the encoded replies must be sent first.
+	AtDueOutput
 	// AtPostponedCall means that the next call has not been executed, because earlier replies took too much memory.
 	AtPostponedCall
 )
 
 // Progress describes the connection after commands were answered.
 type Progress struct {
-	// OutputDue is set if the encoded replies are too large to wait for later ones.
+	// OutputDue is set if the encoded replies must not wait for later ones: they are large, or the client's own
+	// messages wait for them.
 	OutputDue bool
 	// ControlNeedsSync is set if the control command that comes next must follow durable writes.
 	ControlNeedsSync bool

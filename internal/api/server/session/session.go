@@ -112,7 +112,7 @@ func (s *Session) Reserved(again bool) {
 // Encoded reports where the encoder has stopped. p matters only at the end.
 func (s *Session) Encoded(stop Stop, p Progress) {
 	switch {
-	case stop == AtFullOutput:
+	case stop == AtDueOutput:
 		s.writeDue = true
 	case s.gone:
 		s.close()
