@@ -285,8 +285,9 @@ func (c *conn) progress() session.Progress {
 	}
 	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len()) || c.push.MessagesDue()}
 	if collectsNext := !c.w.last && c.w.control == nil; collectsNext {
+		p.InputLeft = c.parser.Pending()
 		waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
-		p.MayHaveGone = waited > int64(staleInput) && c.transport.Gone()
+		p.MayHaveGone = p.InputLeft && waited > int64(staleInput) && c.transport.Gone()
 	}
 	return p
 }

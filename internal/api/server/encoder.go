@@ -58,7 +58,9 @@ func (e encoder) encodeReplies() session.Stop {
 			w.encoded++
 			e.encodeCall(w.encoded - 1)
 		}
-		if e.mustWrite() {
+		isLast := w.encoded == len(w.calls) && w.answered == len(w.deferred)
+		keptBack := isLast && e.session.MayLinger()
+		if !keptBack && e.mustWrite() {
 			return session.AtDueOutput
 		}
 	}

@@ -123,6 +123,16 @@ func (p *sessionPort) StartBatch(ctx context.Context, batch router.Batch, done f
 // Run implements [server.Backend].
 func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
 	p.inspect(&batch)
+	// A node may have a map that is out of date, and so share a sync although its cluster has grown.
+	if batch.Provisional == nil && batch.Read == (katakv.Consistency{}) && chance(p.rng, 0.1) {
+		batch.Provisional = new(router.Provisional)
+		defer func() {
+			err := batch.Provisional.Confirm(nil, p.route)
+			if err != nil {
+				batch.Refuse(err)
+			}
+		}()
+	}
 	sequence := stages.New(batch)
 	for stage, more := sequence.Next(p.Topology()); more; stage, more = sequence.Next(p.Topology()) {
 		switch {

@@ -330,6 +330,10 @@ func (w *witness) completed(n *Node, done *replica.Completion) {
 	if done.Index == 0 {
 		w.report(fmt.Errorf("%v answers for %v from a replica without state", n.id, shard))
 	}
+	if done.Provisional { // no client gets it yet: see sessionSocket.WriteNow
+		w.report(w.checkSoleVoter(shard, done.Index))
+		return
+	}
 	if done.Request.Writes() {
 		w.report(w.checkAcknowledged(shard, done.Index))
 		w.readAnswered(n, shard, done.Index, now-asked) // a write that changes nothing is answered like a read
@@ -380,6 +384,16 @@ func (w *witness) checkAcknowledged(shard katakv.ShardID, index katakv.Index) er
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// checkSoleVoter checks that no other leader can replace the entry on which a provisional answer rests.
+func (w *witness) checkSoleVoter(shard katakv.ShardID, index katakv.Index) error {
+	for _, by := range w.configs.Around(shard, index) {
+		if len(by.Voters) == 1 {
+			return nil
+		}
+	}
+	return fmt.Errorf("%v answers provisionally at index %d, although it has several voters", shard, index)
 }
 
 // observe checks the status of all replicas of a node.

@@ -51,6 +51,8 @@ type Progress struct {
 	OutputDue bool
 	// ControlNeedsSync is set if the control command that comes next must follow durable writes.
 	ControlNeedsSync bool
+	// InputLeft is set if the parser has more input, and the batch was not the last.
+	InputLeft bool
 	// MayHaveGone is set if the remaining commands have waited long, and the client has closed at least its sending
 	// side. It may have sent them to another node.
 	MayHaveGone bool

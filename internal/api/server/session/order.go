@@ -64,12 +64,14 @@ func (s *Session) RefusesExec() bool { return s.watch != guarded }
 // TransactionEnded reports that no key is watched any more.
 func (s *Session) TransactionEnded() { s.watch = guarded }
 
-func (s *Session) hasUnreportedFailure() bool { return s.RefusesWrites() || s.watch == failedUnsent }
+// MayLinger reports whether there is a failure of which the client may not know yet. The last reply of the turn must then
+// wait for Inspect, however large it is: a client that has all replies may retry.
+func (s *Session) MayLinger() bool { return s.RefusesWrites() || s.watch == failedUnsent }
 
 // lingers reports whether the last replies of a turn wait for the possible rest of a pipeline, and counts that time. A
 // client that sends one command at a time gets its error at once.
 func (s *Session) lingers(in Input) bool {
-	if !s.hasUnreportedFailure() || in.More || !in.Unsent {
+	if !s.MayLinger() || in.More || !in.Unsent {
 		return false
 	}
 	pipelines := s.turn.commands > 1 || s.turn.commandsBefore > 1
@@ -83,7 +85,7 @@ func (s *Session) lingers(in Input) bool {
 
 // settleFailures precedes the last replies of a turn. It decides whether the input after them may be a retry.
 func (s *Session) settleFailures(in Input) {
-	if !s.hasUnreportedFailure() {
+	if !s.MayLinger() {
 		return
 	}
 	if !in.More {

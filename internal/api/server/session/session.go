@@ -137,7 +137,7 @@ func (s *Session) endBatch(p Progress) {
 	switch {
 	case s.ending:
 		s.close()
-	case s.batch.Last:
+	case !p.InputLeft:
 		s.step = Inspect
 		s.WantSync() // first, because its failure interrupts the pipeline
 	case p.MayHaveGone:
@@ -157,7 +157,7 @@ func (s *Session) Probed(reset bool) {
 }
 
 // NeedsInput reports whether the result of [Session.Inspected] depends on its argument.
-func (s *Session) NeedsInput() bool { return s.hasUnreportedFailure() || s.turn.Dismissed }
+func (s *Session) NeedsInput() bool { return s.MayLinger() || s.turn.Dismissed }
 
 // Inspected ends the turn with the rest of its replies, unless it lingers first.
 func (s *Session) Inspected(in Input) {
