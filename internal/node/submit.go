@@ -33,12 +33,14 @@ type submission struct {
 
 var submissions = sync.Pool{New: func() any { return new(submission) }}
 
-// StartBatch is [Node.Run] without blocking, for a batch that has a Client. It calls done once all calls have their replies:
-// at once for reads under a lease, and for most writes on a goroutine that many clients share. done must not block.
+// StartBatch is [Node.Run] without blocking, for a batch that has a Client. It calls done once all calls have their
+// replies: at once for reads under a lease, and for most writes on a goroutine that many clients share. done must not
+// block.
 //
-// If execute is not nil, the batch has not begun, and the caller must call execute where it may block. That is so if the
-// batch must wait, for example for a script's source, or needs a transaction or several stages. It is also so for a lone
-// write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's disk.
+// If execute is not nil, the batch has not begun, and the caller must call execute where it may block. That is so if
+// the batch must wait, for example for a script's source, or needs a transaction or several stages. It is also so for a
+// lone write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's
+// disk.
 func (n *Node) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
 	switch {
 	case batch.Provisional != nil || n.fence.Needed(&batch):

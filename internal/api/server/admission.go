@@ -10,8 +10,8 @@ import (
 )
 
 // Commands wait while a port is paused by CLIENT PAUSE, or suspended by [Server.Suspend]. Both publish their state, and
-// then wait for the connections that have a flag set. A connection sets its flag, and then reads that state. So at least
-// one side sees the other. In the opposite order, a write could start after a pause had been acknowledged.
+// then wait for the connections that have a flag set. A connection sets its flag, and then reads that state. So at
+// least one side sees the other. In the opposite order, a write could start after a pause had been acknowledged.
 
 // candidate is what asks for admission: a control command, or data commands.
 type candidate struct {

@@ -40,7 +40,8 @@ type workspace struct {
 // batchState is the part of a workspace that is zero at the start of each batch.
 type batchState struct {
 	bytes int
-	// writes is set if one of the calls writes, and asksFrequency if one is OBJECT FREQ, which may wait for other nodes.
+	// writes is set if one of the calls writes, and asksFrequency if one is OBJECT FREQ, which may wait for other
+	// nodes.
 	writes, asksFrequency bool
 	// defers is set if one of the deferred commands is a control command.
 	defers bool

@@ -37,8 +37,8 @@ func (c collector) collectBatch() {
 		w.malformed = err
 	}
 	b := session.Batch{
-		Commands: len(w.calls) + len(w.deferred), HasCalls: len(w.calls) > 0, HasControl: w.control != nil, Last: w.last,
-		TrackedCalls: c.push.Tracking().On(),
+		Commands: len(w.calls) + len(w.deferred), HasCalls: len(w.calls) > 0, HasControl: w.control != nil,
+		Last: w.last, TrackedCalls: c.push.Tracking().On(),
 	}
 	if b.HasControl {
 		b.Commands++
@@ -150,7 +150,9 @@ var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request
 // parse turns a data command into an operation with the connection's database, and checks it against the
 // size limits and the feature level. Keys in several slots are a CROSSSLOT error, unless this connection may run the
 // command in fragments (as MGET), as a cross-shard transaction, or as a blocking command on several slots.
-func (c collector) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
+func (c collector) parse(
+	spec *command.Spec, args [][]byte, topology *router.Topology,
+) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
 	op.DB = c.db.current()
 	if err == nil {

@@ -7,14 +7,14 @@
 //
 // # The life of a pipeline
 //
-//	read ──> parse all complete commands ──> batch of calls ──> Backend.Run ──> replies in order ──> write
+//	Transport ──> collector ──> Backend.StartBatch ──> encoder ──> output ──> Transport
 //
 // Consecutive data commands form one batch, bounded in number and bytes. Commands about the connection or the
 // server stand between batches or are deferred, so each sees the effects of what was sent before it. The replies of
 // everything that was read together leave in one write.
 //
-// Most batches take a shortcut. Reads go to Backend.TryRead. Writes go to Backend.TrySubmit, and a goroutine of the
-// node sends their replies.
+// Package session decides which of these steps comes next, and has all rules of order. The driver performs the steps:
+// see driver.go. handover.go explains which goroutine runs it.
 //
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.
@@ -40,6 +40,6 @@
 //	accept loop  Server    connections          when the listener closes (Stop)
 //	connection   Server    bytes of one client  at its end, an error, or Stop
 //
-// A connection's goroutine owns its parser, writer and protocol state; what CLIENT LIST shows of it to others
-// is in its clientStatus. While a submitted batch runs, all but the parser belongs to that batch: see submitted.go.
+// A connection's state belongs to the goroutine that runs its driver. What CLIENT LIST shows of it to others is in its
+// clientStatus.
 package server

@@ -131,8 +131,8 @@ func (r *request) executeTransaction(options execOptions) {
 }
 
 // runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
-// within one slot is a single operation of its shard. Any other may need the cross-shard coordinator, and is an error if
-// the connection may not use that.
+// within one slot is a single operation of its shard. Any other may need the cross-shard coordinator, and is an error
+// if the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
 	if r.session.RefusesExec() {
 		return new(router.Call) // its nil reply says that a watched key may have changed

@@ -15,9 +15,9 @@ import (
 //	inCompletion     whoever completes a started batch   no          unless the own goroutine reads meanwhile
 //	onOwnGoroutine   the connection's own goroutine      yes         yes
 //
-// A read is usually answered inReceive. A write is started there, and the own goroutine goes back to reading the socket.
-// A reply loop of the node later answers the write inCompletion, with those of other connections from the same log
-// entry. So neither wakes a goroutine.
+// A read is usually answered inReceive. A write is started there, and the own goroutine goes back to reading the
+// socket. A reply loop of the node later answers the write inCompletion, with those of other connections from the same
+// log entry. So neither wakes a goroutine.
 //
 // The connection changes hands only when a batch starts:
 //
@@ -89,7 +89,8 @@ func (d *driver) handOver(batch *router.Batch, r runner) bool {
 	return true
 }
 
-// startBatch is [Backend.StartBatch], also for the batches that need [dispatch.Caller.Run]: those whose reads may be tracked, and a KATA TRANSACTION over several slots.
+// startBatch is [Backend.StartBatch], also for the batches that need [dispatch.Caller.Run]: those whose reads may be
+// tracked, and a KATA TRANSACTION over several slots.
 func (d *driver) startBatch(batch *router.Batch) (execute func()) {
 	if d.push.Active() || runsApart(&batch.Calls[0]) {
 		return d.runLater(*batch)
@@ -104,7 +105,8 @@ func (d *driver) runLater(batch router.Batch) (execute func()) {
 	}
 }
 
-// completed is called once the running calls have their replies. It may run on a goroutine that serves many connections.
+// completed is called once the running calls have their replies. It may run on a goroutine that serves many
+// connections.
 func (d *driver) completed() {
 	h := &d.handover
 	atOnce := h.state.CompareAndSwap(starting, returned)

@@ -26,8 +26,8 @@ func (c *conn) hasEffectNow(spec *command.Spec) bool {
 	return !c.transaction.open && spec.Flags&(command.SpecWrite|command.SpecPublishes) != 0
 }
 
-// overtakesFailedWrite reports whether a batch must be refused. Package pipeline keeps the order within a batch, and the
-// session that between batches.
+// overtakesFailedWrite reports whether a batch must be refused. Package pipeline keeps the order within a batch, and
+// the session that between batches.
 func (c *conn) overtakesFailedWrite(batch *router.Batch) bool {
 	return c.session.RefusesWrites() && batch.Order.AcrossShards() && router.AnyWrites(batch.Calls)
 }

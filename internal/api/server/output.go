@@ -6,8 +6,8 @@ import (
 	"github.com/katakv/katakv/internal/node/spool"
 )
 
-// output has the replies of a connection between the encoder and the socket. They leave in this order: withheld, outbox,
-// and then those in the workspace's writer.
+// output has the replies of a connection between the encoder and the socket. They leave in this order: withheld,
+// outbox, and then those in the workspace's writer.
 type output struct {
 	conn *conn
 	// withheld has replies that CLIENT REPLY has let through already. They may wait for the shared sync.
@@ -19,8 +19,8 @@ type output struct {
 	replyMode replyMode
 }
 
-// write performs [session.Write]. Meanwhile large replies are charged to the port's budget for unread replies, and shown
-// in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
+// write performs [session.Write]. Meanwhile large replies are charged to the port's budget for unread replies, and
+// shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
 func (o *output) write(w *resp.Writer) (connected bool) {
 	c := o.conn
 	o.spill(w)

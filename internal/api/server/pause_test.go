@@ -43,3 +43,26 @@ func TestPauseAwaitsRunningWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestPauseHoldsBackNoEarlierReply(t *testing.T) {
+	for _, held := range []string{"INCR n", "MULTI; INCR n; EXEC", "PUBLISH c m", "BLPOP list 1"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
+			operator, c := run(t, n.address(), "CLIENT PAUSE 3600000 WRITE => +OK"), connect(t, n.address())
+			text := encode("ECHO", "early")
+			for line := range strings.SplitSeq(held, "; ") {
+				text += encode(strings.Fields(line)...)
+			}
+			c.send(text)
+			if got := c.next(); got != `"early"` {
+				t.Errorf("%s: got %s, want the reply before it", held, got)
+			}
+			synctest.Wait()
+			clients := operator.do("INFO", "clients")
+			if !strings.Contains(clients, "blocked_clients:1") {
+				t.Errorf("%s: got %s, want it to be paused still", held, clients)
+			}
+			operator.do("CLIENT", "UNPAUSE")
+		})
+	}
+}

@@ -53,9 +53,9 @@ func (d *driver) close() {
 	}
 }
 
-// read waits until the session has work that needs the connection's own goroutine. It charges the parser's buffer to the
-// port's input budget, and releases a large buffer when the client is idle. It returns false at the end of the input, or
-// if the connection must close.
+// read waits until the session has work that needs the connection's own goroutine. It charges the parser's buffer to
+// the port's input budget, and releases a large buffer when the client is idle. It returns false at the end of the
+// input, or if the connection must close.
 func (d *driver) read() bool {
 	if d.hasNewInput {
 		d.beginTurn()
@@ -139,8 +139,8 @@ func (d *driver) receive() error {
 	}
 }
 
-// received is the callback of [Transport.Receive], for n new bytes. Answering them here saves the system calls of leaving
-// it. It returns the buffer for the next bytes, or nil if [driver.receive] must take over.
+// received is the callback of [Transport.Receive], for n new bytes. Answering them here saves the system calls of
+// leaving it. It returns the buffer for the next bytes, or nil if [driver.receive] must take over.
 func (d *driver) received(n int) (space []byte) {
 	d.parser.Commit(n)
 	d.server.recorder.CountReceived(n)
@@ -152,7 +152,8 @@ func (d *driver) received(n int) (space []byte) {
 	return d.parser.Space(readBytes)
 }
 
-// answerInput begins a turn, and advances as far as it can without blocking. It reports whether to read the socket next.
+// answerInput begins a turn, and advances as far as it can without blocking. It reports whether to read the socket
+// next.
 func (d *driver) answerInput() (readsAgain bool) {
 	d.beginTurn()
 	d.handover.readsMeanwhile = false

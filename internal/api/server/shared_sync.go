@@ -163,8 +163,8 @@ func (r *request) countKeys(named bool) activity.Count {
 	return keys.Recent(ctx)
 }
 
-// cannotWithhold reports whether an open shared sync must end before the replies of calls are encoded: it has failed, or
-// they do not fit into a small buffer.
+// cannotWithhold reports whether an open shared sync must end before the replies of calls are encoded: it has failed,
+// or they do not fit into a small buffer.
 func (o *output) cannotWithhold(calls []router.Call) bool {
 	s := o.shared
 	if s == nil {

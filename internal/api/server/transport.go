@@ -7,8 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// Transport is how a connection moves its bytes and waits. A listener's connections use their sockets and the real clock.
-// The simulator has its own, and so runs everything above it.
+// Transport is how a connection moves its bytes and waits. A listener's connections use their sockets and the real
+// clock. The simulator has its own, and so runs everything above it.
 type Transport interface {
 	// Client's Gone reports whether the client has closed the connection, or its sending side.
 	router.Client
@@ -18,8 +18,8 @@ type Transport interface {
 	HasInput() bool
 	// Receive is [socket.Conn.Receive]. It obeys the read deadline of the connection.
 	Receive(buffer []byte, use func(n int) (next []byte)) error
-	// WriteNow writes as much as it can without blocking, and returns how much that was. WriteAll waits until the client
-	// has taken everything, and may leave a read deadline.
+	// WriteNow writes as much as it can without blocking, and returns how much that was. WriteAll waits until the
+	// client has taken everything, and may leave a read deadline.
 	WriteNow(replies []byte) int
 	WriteAll(replies []byte) error
 	// Sleep waits for a duration, or until a channel is closed. It returns false if the server is stopping.

@@ -39,8 +39,8 @@ func LookupCall(commands []command.Operation) (call router.Call, ok bool) {
 	return pack(commands), true
 }
 
-// Packable reports whether a transaction may be a [router.Call.Multi]: at least one command writes, and all name keys or
-// are scripts.
+// Packable reports whether a transaction may be a [router.Call.Multi]: at least one command writes, and all name keys
+// or are scripts.
 func Packable(commands []command.Operation) bool {
 	writes := false
 	for i := range commands {

@@ -10,7 +10,8 @@ import (
 
 // RunCrossSlot executes a batch whose only call is a packed [txn.Transaction] with keys in several slots, which no
 // single shard can execute. It unpacks the commands into an atomic batch, has run execute that, and packs the replies
-// into the one reply that a shard would give. For any other batch, also for a [Call.Multi], it returns false and does nothing.
+// into the one reply that a shard would give. For any other batch, also for a [Call.Multi], it returns false and does
+// nothing.
 func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	if len(b.Calls) != 1 || b.Calls[0].Multi != NoMulti {
 		return false

@@ -49,8 +49,8 @@ func (p *Provisional) Confirm(keys kv.KeyFilter, execute func(Batch)) *katakv.Er
 	return p.Err
 }
 
-// Execute fills in the replies of a batch, provisionally if it allows that and the shard can. route must fill in those of
-// the batch that it gets.
+// Execute fills in the replies of a batch, provisionally if it allows that and the shard can. route must fill in those
+// of the batch that it gets.
 func (b *Batch) Execute(route func(Batch)) {
 	if b.Provisional == nil || !b.TryProvisional(route) && b.EndProvisional(route) {
 		route(*b)

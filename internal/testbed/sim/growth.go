@@ -25,8 +25,8 @@ const (
 	Rejoin GrowthStep = "rejoin"
 )
 
-// The shares of plans whose cluster grows from one node, of those that keep one or two nodes, and of those with one node
-// and one shard.
+// The shares of plans whose cluster grows from one node, of those that keep one or two nodes, and of those with one
+// node and one shard.
 const (
 	standaloneShare = 0.08
 	growingShare    = 0.12

@@ -445,15 +445,7 @@ func (p Plan) String() string {
 	if o.Search.enabled() {
 		s += fmt.Sprintf("; search %+v", o.Search)
 	}
-	if o.DeferredSyncs {
-		s += "; syncs once a second"
-	}
-	if o.Standby {
-		s += "; a standby"
-	}
-	if o.Cuts {
-		s += "; cuts"
-	}
+	s += o.features()
 	if o.Splits != (placement.SplitLimits{}) {
 		s += fmt.Sprintf("; shards are split beyond %d bytes or %v operations a second, up to %d a node",
 			o.Splits.Bytes, o.Splits.Operations, o.Splits.Shards)
@@ -466,6 +458,20 @@ func (p Plan) String() string {
 	}
 	if p.Severed != SeveredNot {
 		s += "; one node " + string(p.Severed)
+	}
+	return s
+}
+
+// features describes the options that are either on or off.
+func (o *Options) features() (s string) {
+	if o.DeferredSyncs {
+		s += "; syncs once a second"
+	}
+	if o.Standby {
+		s += "; a standby"
+	}
+	if o.Cuts {
+		s += "; cuts"
 	}
 	return s
 }

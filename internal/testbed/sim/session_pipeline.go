@@ -41,6 +41,10 @@ type appendedToken struct{ key, token string }
 
 func (c *sessionCommand) failed() bool { return c.reply != nil && c.reply.Kind == resp.KindError }
 
+func (c *sessionCommand) succeeded() bool {
+	return c.reply != nil && !c.failed() && c.reply.Kind != resp.KindNull
+}
+
 // failedWith reports whether the reply is an error with one of the codes.
 func (c *sessionCommand) failedWith(codes ...string) bool {
 	if !c.failed() {
@@ -212,8 +216,8 @@ func (p *sessionPipeline) checkEffects(applied map[string]bool) error {
 		case err != nil:
 		case tookEffect && failedWrite != nil:
 			err = fmt.Errorf("it has overtaken the failed write of %v", failedWrite.appends)
-		case tookEffect && c.watch > 0 && p.commands[c.watch-1].interrupts():
-			err = errors.New("it took effect although its WATCH had failed")
+		case tookEffect && c.succeeded() && c.watch > 0 && p.commands[c.watch-1].interrupts():
+			err = errors.New("it has succeeded although its WATCH had failed")
 		}
 		if err != nil {
 			return fmt.Errorf("c%d at %v: %.20q with %v and messages %v: %w",
@@ -238,7 +242,7 @@ func (c *sessionCommand) checkOutcome(applied map[string]bool) (tookEffect bool,
 	}
 	tookEffect = written > 0 || published
 	known := c.reply != nil && !c.failedWith("UNKNOWN", "INTERNAL")
-	succeeded := known && !c.failed() && c.reply.Kind != resp.KindNull
+	succeeded := c.succeeded()
 	switch {
 	case tookEffect && written < len(c.appends):
 		err = errors.New("it took effect in part")

@@ -45,7 +45,8 @@ func newSessionPort(n *Node, publish func(data string)) *sessionPort {
 	}
 	config := server.Config{
 		Listener: unusedListener{}, Mode: router.Forward, Backend: p, Logger: slog.New(slog.DiscardHandler),
-		MaxUnreadBytes: unreadBytes, Monotonic: c.Now, Now: func() time.Time { return time.Unix(0, 0).Add(epoch + c.Now()) },
+		MaxUnreadBytes: unreadBytes, Monotonic: c.Now,
+		Now: func() time.Time { return time.Unix(0, 0).Add(epoch + c.Now()) },
 	}
 	if !c.opts.DeferredSyncs {
 		config.Confirm = p.confirm

@@ -1,10 +1,10 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"time"
 
 	"github.com/katakv/katakv/internal/node/router"
@@ -81,7 +81,7 @@ func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
 		case s.closed:
 			return net.ErrClosed
 		case s.deadlinePassed:
-			return os.ErrDeadlineExceeded
+			return context.DeadlineExceeded // a timeout, as a net.Error
 		case len(s.input) > 0:
 			n := copy(buffer, s.input)
 			s.input = s.input[n:]

@@ -232,8 +232,9 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
-	"internal/api/server/ft":     {Goroutines: true},
-	"internal/api/server/pubsub": {Goroutines: true},
+	"internal/api/server/ft":      {Goroutines: true},
+	"internal/api/server/pubsub":  {Goroutines: true},
+	"internal/api/server/session": {Pure: true},
 
 	"internal/lab/bench": {Goroutines: true},
 	"internal/lab/chaos": {Goroutines: true},
@@ -379,6 +380,7 @@ var Owners = []Owner{
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node and
 	// membership pass one on. keycopy follows a Redis as its replicas do.
 	{"net", []string{
+		"internal/testbed/sim", // only the types that the server's connections have
 		"internal/base/socket", "internal/base/tlsconfig", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",

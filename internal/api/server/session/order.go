@@ -64,8 +64,8 @@ func (s *Session) RefusesExec() bool { return s.watch != guarded }
 // TransactionEnded reports that no key is watched any more.
 func (s *Session) TransactionEnded() { s.watch = guarded }
 
-// MayLinger reports whether there is a failure of which the client may not know yet. The last reply of the turn must then
-// wait for Inspect, however large it is: a client that has all replies may retry.
+// MayLinger reports whether there is a failure of which the client may not know yet. The last reply of the turn must
+// then wait for Inspect, however large it is: a client that has all replies may retry.
 func (s *Session) MayLinger() bool { return s.RefusesWrites() || s.watch == failedUnsent }
 
 // lingers reports whether the last replies of a turn wait for the possible rest of a pipeline, and counts that time. A

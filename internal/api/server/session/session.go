@@ -141,7 +141,8 @@ func (s *Session) endBatch(p Progress) {
 		s.step = Inspect
 		s.WantSync() // first, because its failure interrupts the pipeline
 	case p.MayHaveGone:
-		// A client that has closed only its sending side looks the same. One that has gone answers replies with a reset.
+		// A client that has closed only its sending side looks the same. One that has gone answers replies with a
+		// reset.
 		s.step, s.writeDue = Probe, true
 	default:
 		s.step, s.writeDue = Collect, p.OutputDue
