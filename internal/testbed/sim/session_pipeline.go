@@ -191,7 +191,7 @@ func (c *sessionClient) checkReply(reply resp.Value) error {
 	}
 	err := command.accept(reply)
 	if err != nil {
-		return fmt.Errorf("%.20q got %.200v: %w", command.args, reply, err)
+		return fmt.Errorf("%.20q got the %v %.200q: %w", command.args, reply.Kind, reply.Bytes, err)
 	}
 	if reply.Kind != resp.KindNull {
 		for _, a := range command.appends {
