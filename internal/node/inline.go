@@ -63,7 +63,9 @@ func (r inlineRunner) write(start func()) {
 	if !evaluated {
 		return
 	}
-	r.replies.wake.serve(r.tryDeliver) // a write that has changed nothing is answered already
+	// This ends the hold on the reply loop. A write that has changed nothing has its reply already.
+	r.replies.wake.serve(r.tryDeliver)
+	// This ends the hold on the log writer. If that is busy, its goroutine appends the entry and finishes the write.
 	durable := r.appendToLog()
 	if durable {
 		r.apply(r.tryDeliver)

@@ -31,37 +31,39 @@ var errClosedWhileWaiting = katakv.Errorf(katakv.CodeClusterDown,
 type gate struct{ *conn }
 
 // admit performs [session.Admit].
-func (g gate) admit() { g.session.Admitted(!g.isSuspended() && !g.isPaused()) }
+func (g gate) admit() { g.session.Admitted(g.beginAnswering() && g.beginWriting()) }
 
-// isSuspended reports whether the turn must not begin. One that has begun is finished, and Suspend waits for that.
-func (g gate) isSuspended() bool {
+// beginAnswering sets the flag for which Suspend waits. It returns false, and leaves the flag unset, if the port is
+// suspended already. A turn that has begun before is finished.
+func (g gate) beginAnswering() bool {
 	if g.answering.Load() {
-		return false
+		return true
 	}
 	g.answering.Store(true)
 	if g.server.suspended.Load() == nil || g.w.candidate.passesSuspension {
-		return false
+		return true
 	}
 	g.answering.Store(false)
-	return true
+	return false
 }
 
-// isPaused reports whether CLIENT PAUSE holds the candidate back. A pause of the kind WRITE lets reads pass.
-func (g gate) isPaused() bool {
+// beginWriting sets the flag for which CLIENT PAUSE waits, if the candidate writes. It returns false if a pause holds
+// the candidate back. A pause of the kind WRITE lets reads pass.
+func (g gate) beginWriting() bool {
 	next, pauses := &g.w.candidate, &g.server.pauses
 	if next.passesPause {
-		return false
+		return true
 	}
 	g.setWriting(next.writes || g.shared != nil)
 	p := pauses.current.Load()
 	switch {
 	case p == nil:
-		return false
+		return true
 	case pauses.now() >= p.until:
 		pauses.current.CompareAndSwap(p, nil)
-		return false
+		return true
 	}
-	return p.all || next.writes
+	return !p.all && !next.writes
 }
 
 // exemptScripts lets calls count as reads if their only writes are scripts that declare no-writes, as in Redis. It may
@@ -80,16 +82,13 @@ func (g gate) mayWrite(op command.Operation) bool {
 	return op.Writes() && !g.server.config.Backend.IsReadOnlyScript(g.server.ctx, op)
 }
 
-// wait performs [session.Wait].
+// wait performs [session.Wait]. It returns at once if the suspension or pause has ended since the check.
 func (g gate) wait() {
-	resumed, p := g.server.suspended.Load(), g.server.pauses.current.Load()
-	switch hasBegun := g.answering.Load(); {
-	case !hasBegun && resumed != nil:
-		<-*resumed
-	case hasBegun && p != nil:
-		g.status.block(true)
-		g.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
-		g.status.block(false)
+	heldBySuspension := !g.answering.Load() // only a pause holds back a turn that has begun
+	if heldBySuspension {
+		g.awaitResume()
+	} else {
+		g.awaitUnpause()
 	}
 	g.meter.Restart() // the wait does not count toward the command's duration
 	connected := g.server.ctx.Err() == nil && !g.transport.Gone()
@@ -97,6 +96,20 @@ func (g gate) wait() {
 		g.w.writer.Error(errClosedWhileWaiting.Error())
 	}
 	g.session.Waited(connected)
+}
+
+func (g gate) awaitResume() {
+	if resumed := g.server.suspended.Load(); resumed != nil {
+		<-*resumed
+	}
+}
+
+func (g gate) awaitUnpause() {
+	if p := g.server.pauses.current.Load(); p != nil {
+		g.status.block(true)
+		g.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
+		g.status.block(false)
+	}
 }
 
 // setWriting sets the flag for which CLIENT PAUSE waits.

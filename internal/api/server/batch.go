@@ -65,9 +65,9 @@ type batchState struct {
 	// running has the calls that were started last, and order their [router.Batch.Order].
 	running []router.Call
 	order   router.Order
-	// counted is set once the statistics have the batch. reserved is set while calls run again with a share of the
+	// counted is set once the statistics have the batch. hasShare is set while calls run again with a share of the
 	// budget for their replies, and resumed when postponed calls are about to start.
-	counted, reserved, resumed bool
+	counted, hasShare, resumed bool
 	// failed is set once a write among the answered calls has failed, so that later messages must not be published.
 	failed bool
 }

@@ -47,37 +47,62 @@ func (d *driver) advance(r runner) (idle bool) {
 	}
 }
 
-// perform performs one effect, and returns false if the runner cannot continue.
+// perform performs one effect, and returns false if the runner cannot continue. The own goroutine performs all effects.
+// The others stop at these:
+//
+//	Collect, Start            a completion, which only finishes its own batch
+//	Start                     also the socket's callback, unless the turn is a usual one
+//	Reserve                   if the replies are large
+//	Encode                    if there are deferred commands or spooled replies
+//	Inspect                   a completion, if that needs the parser and the own goroutine reads meanwhile
+//	Admit, Write              if there is a pause, or the replies do not leave at once
+//	all others                always
 func (d *driver) perform(effect session.Effect, r runner) bool {
 	mayBlock := r == onOwnGoroutine
-	switch {
-	case effect == session.Collect && r != inCompletion:
+	switch effect {
+	case session.Collect:
+		if r == inCompletion {
+			return false
+		}
 		d.collect()
-	case effect == session.Start && r != inCompletion:
-		return d.start(r)
-	case effect == session.Reserve:
+		return true
+	case session.Start:
+		return r != inCompletion && d.start(r)
+	case session.Reserve:
 		return d.reserve(mayBlock)
-	case effect == session.Encode && (mayBlock || !encoder{d.conn}.mayBlock()):
-		encoder{d.conn}.encodeBatch()
-	case effect == session.Inspect:
+	case session.Encode:
+		e := encoder{d.conn}
+		if !mayBlock && e.mayBlock() {
+			return false
+		}
+		e.encodeBatch()
+		return true
+	case session.Inspect:
 		return d.inspect(r)
-	case effect == session.Close:
+	case session.Close:
 		return false
-	case !mayBlock:
+	}
+	if !mayBlock {
 		return d.tryMeet(effect)
-	case effect == session.Handle:
+	}
+	d.performBlocking(effect)
+	return true
+}
+
+func (d *driver) performBlocking(effect session.Effect) {
+	switch effect {
+	case session.Handle:
 		d.handle()
-	case effect == session.Linger:
+	case session.Linger:
 		d.transport.Sleep(session.LingerStep, nil)
 		d.session.Lingered()
-	case effect == session.Probe:
+	case session.Probe:
 		d.transport.Sleep(resetWait, nil)
 		d.recordInput() // the next probe follows after staleInput
 		d.session.Probed(d.transport.WasReset())
 	default:
 		d.meet(effect)
 	}
-	return true
 }
 
 // beginTurn tells the session of new input.
@@ -128,31 +153,35 @@ func (d *driver) collect() {
 	collector{d.conn}.collectBatch()
 }
 
-// start performs [session.Start]. It returns false if the runner cannot, or must leave the connection to the batch.
+// start performs [session.Start]. It returns false if the runner must stop: either it has started nothing because that
+// may block, or it has handed the connection over.
 func (d *driver) start(r runner) bool {
 	w := d.w
-	overBudget := d.replies.budget.exceeded.Load()
-	if overBudget && r != onOwnGoroutine {
+	// Calls start a second time only after their replies were postponed or dropped.
+	usual := !w.counted && d.isUsualTurn()
+	if !usual && r != onOwnGoroutine {
 		return false
 	}
-	if w.resumed {
-		w.resumed = false
-		d.replies.release() // connections that waited for capacity while holding some could deadlock
+	batch, refusal := d.nextBatch(!usual)
+	usual = usual && len(batch.Calls) == len(w.calls) && !runsApart(&batch.Calls[0])
+	if refusal == nil && !usual && r != onOwnGoroutine {
+		return false
 	}
-	batch, refusal := d.nextBatch(overBudget)
-	w.running, w.order = batch.Calls, batch.Order
+	w.running, w.order, d.readAtOnce = batch.Calls, batch.Order, false
 	d.session.Started()
 	switch {
 	case refusal != nil:
 		batch.Refuse(refusal)
 	case d.overtakesFailedWrite(&batch):
 		batch.Refuse(pipeline.ErrSkipped)
-		w.order = router.Unordered // it is no new failure
+		w.order = router.Unordered // so that it counts as no new failure
+	case usual:
+		return d.handOver(&batch, r)
 	default:
 		d.shareSyncBetween(batch.Calls, w.calls[w.started+len(batch.Calls):w.until], w.topology)
 		d.joinSharedSync(&batch)
-		w.publishes = w.publishes || d.shared != nil
-		return d.handOver(&batch, r)
+		w.publishes = w.publishes || d.shared != nil // the encoder then publishes the messages of scripts
+		d.caller.Run(d.server.ctx, batch)
 	}
 	d.complete()
 	return true
@@ -160,15 +189,19 @@ func (d *driver) start(r runner) bool {
 
 // nextBatch returns the calls that start next, and the error if they must be refused. They have the same routing mode
 // (forward or redirect) and envelope, and end before one whose permission was revoked. A KATA TRANSACTION over several
-// slots is a batch of its own. With overBudget it may wait for capacity for replies.
-func (d *driver) nextBatch(overBudget bool) (router.Batch, *katakv.Error) {
+// slots is a batch of its own. With mayWait it first waits for capacity for the replies.
+func (d *driver) nextBatch(mayWait bool) (router.Batch, *katakv.Error) {
 	w := d.w
 	calls, envelopes, topology := w.calls[w.started:w.until], w.envelopes[w.started:w.until], w.topology
 	order := router.OrderStrict // writes with other commands between them are no bulk write
 	if !w.defers {
 		order = d.order(topology)
 	}
-	if overBudget && !d.replies.awaitCapacity(calls) {
+	if w.resumed {
+		w.resumed = false
+		d.replies.release() // connections that waited for capacity while holding some could deadlock
+	}
+	if mayWait && !d.replies.awaitCapacity(calls) {
 		return router.Batch{Calls: calls, Order: order}, errUnread
 	}
 	denial := d.recheck(&calls[0].Operation)
@@ -211,6 +244,9 @@ func (d *driver) complete() {
 }
 
 // reserve performs [session.Reserve]. It returns false if that may block, and the runner must not.
+//
+// If the budget is exhausted, reads drop their replies while they wait for a share. They then run again, and come here
+// a second time with that share.
 func (d *driver) reserve(mayBlock bool) bool {
 	w := d.w
 	calls := w.calls[w.encoded:]
@@ -224,17 +260,17 @@ func (d *driver) reserve(mayBlock bool) bool {
 	if !w.counted {
 		d.countBatch()
 	}
-	switch {
-	case w.reserved:
-		w.reserved = false
+	dropped := false
+	if w.hasShare {
 		d.keepReplies(calls)
-	case !small:
-		w.reserved = d.holdReplies(calls)
+	} else if !small {
+		dropped = d.holdReplies(calls)
 	}
-	if w.reserved {
+	if dropped {
 		w.started, w.until = w.encoded, len(w.calls)
 	}
-	d.session.Reserved(w.reserved)
+	w.hasShare = dropped
+	d.session.Reserved(dropped)
 	return true
 }
 
@@ -255,7 +291,7 @@ func (d *driver) countBatch() {
 
 // inspect performs [session.Inspect]. It returns false if that needs the parser, and another goroutine has it.
 func (d *driver) inspect(r runner) bool {
-	if !d.session.NeedsInput() {
+	if !d.session.MayLinger() && !d.dismissed() {
 		d.session.Inspected(session.Input{})
 		return true
 	}
@@ -265,7 +301,8 @@ func (d *driver) inspect(r runner) bool {
 	d.session.Inspected(session.Input{
 		Now: d.server.config.Now(), More: d.parser.Pending() || d.transport.HasInput(), Partial: d.parser.Pending(),
 		Unsent:        d.w.writer.Len()+len(d.withheld) > 0,
-		InTransaction: d.transaction.open || d.transaction.watched != nil, Overdue: d.overdue(),
+		InTransaction: d.transaction.open || d.transaction.watched != nil,
+		Dismissed:     d.dismissed(), Overdue: d.overdue(),
 	})
 	return true
 }

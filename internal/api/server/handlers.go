@@ -198,12 +198,7 @@ func (d *driver) handle() {
 	case handler == nil:
 		handler = w.unbatched.handle
 	}
-	r := d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology)
-	// The end of a shared sync or of tracked commands may have made messages due. This command may be UNSUBSCRIBE.
-	if d.push.MessagesDue() {
-		r.flush()
-	}
-	r.answerWith(handler)
+	d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology).answerWith(handler)
 	d.endCachingChoiceAfter(w.control)
 	d.status.showTransaction(&d.transaction)
 	d.replies.unwritten, w.control = 0, nil
@@ -221,7 +216,7 @@ func (r *request) answerWith(handler func(*request)) {
 	if !r.rejectedAfterWait() {
 		handler(r)
 	}
-	r.finish(args, r.W.Bytes()[r.w.replyStart:])
+	r.finish(args, r.W.Bytes()[min(r.w.replyStart, r.W.Len()):]) // a spooled reply has emptied the writer
 	if r.shared.effects() > effects {
 		r.withhold(r.W, r.w.replyStart, r.pop)
 	}

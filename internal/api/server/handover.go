@@ -19,7 +19,7 @@ import (
 // socket. A reply loop of the node later answers the write inCompletion, with those of other connections from the same
 // log entry. So neither wakes a goroutine.
 //
-// The connection changes hands only when a batch starts:
+// The connection changes hands only when the batch of a [driver.isUsualTurn] starts:
 //
 //	state      owner of the connection   next state
 //	returned   the own goroutine         starting, before it calls Backend.StartBatch
@@ -53,56 +53,43 @@ type handover struct {
 	done func()
 	// execute, unless nil, is what the own goroutine must call for the batch to run.
 	execute func()
-	// readsMeanwhile is set if the own goroutine reads the socket while the batch runs. sendsReplies is set if the
-	// completion tries to finish the turn.
-	readsMeanwhile, sendsReplies bool
+	// readsMeanwhile is set if the own goroutine reads the socket while the batch runs.
+	readsMeanwhile bool
 }
 
 func (h *handover) isRunning() bool { return h.state.Load() != returned }
 
-// handOver starts a batch. It returns false if the runner must not use the connection any more.
+// isUsualTurn reports whether the turn is one batch of data commands, whose completion can send the replies. Only such
+// a batch is handed over. That must hold on a stalled disk too: the own goroutine may then be stuck in a lone write,
+// and the completion sends the timeout.
+func (d *driver) isUsualTurn() bool {
+	onlyCalls := d.session.HasOneBatch() && !d.parser.Pending() && !encoder{d.conn}.mayBlock()
+	return onlyCalls && d.mayWriteNow() && !d.dismissed() && !d.replies.budget.exceeded.Load()
+}
+
+// handOver starts the batch of a usual turn. It returns true if the batch has completed, and the runner may continue.
 func (d *driver) handOver(batch *router.Batch, r runner) bool {
-	h, w := &d.handover, d.w
-	// The usual turn is one batch of data commands. Nothing is left of it but to send the replies.
-	usual := d.session.HasOneBatch() && len(batch.Calls) == len(w.calls) && !d.parser.Pending() &&
-		!encoder{d.conn}.mayBlock()
+	h := &d.handover
 	h.state.Store(starting)
-	execute := d.startBatch(batch)
-	d.readAtOnce = usual && !w.writes && !w.counted && !h.isRunning()
+	execute := d.server.config.Backend.StartBatch(d.server.ctx, *batch, h.done)
 	if h.isRunning() {
 		h.execute = execute
-		h.readsMeanwhile = usual && r == inReceive && execute == nil && !d.hasLargeBuffer()
-		// A goroutine that executes a lone write may wait for a stalled disk, but the timeout must reach the client.
-		h.sendsReplies = h.readsMeanwhile || usual && execute != nil
+		h.readsMeanwhile = r == inReceive && execute == nil && !d.hasLargeBuffer()
 		handedOver := h.state.CompareAndSwap(starting, running)
-		switch {
-		case handedOver && r == onOwnGoroutine:
-			d.reclaim()
+		if handedOver && r == onOwnGoroutine {
+			d.reclaim() // it has nothing else to do
 			return true
-		case handedOver:
+		}
+		if handedOver {
 			return false
 		}
-		h.readsMeanwhile = false // the batch has completed after all
+		h.readsMeanwhile = false // it has completed just now
+	} else {
+		d.readAtOnce = !d.w.writes
 	}
-	d.caller.ReportDenials(w.running)
+	d.caller.ReportDenials(d.w.running)
 	d.complete()
 	return true
-}
-
-// startBatch is [Backend.StartBatch], also for the batches that need [dispatch.Caller.Run]: those whose reads may be
-// tracked, and a KATA TRANSACTION over several slots.
-func (d *driver) startBatch(batch *router.Batch) (execute func()) {
-	if d.push.Active() || runsApart(&batch.Calls[0]) {
-		return d.runLater(*batch)
-	}
-	return d.server.config.Backend.StartBatch(d.server.ctx, *batch, d.handover.done)
-}
-
-func (d *driver) runLater(batch router.Batch) (execute func()) {
-	return func() {
-		d.caller.Run(d.server.ctx, batch)
-		d.completed()
-	}
 }
 
 // completed is called once the running calls have their replies. It may run on a goroutine that serves many
@@ -118,7 +105,7 @@ func (d *driver) completed() {
 	defer panics.Recover("Redis connection", d.session.Abort)
 	d.caller.ReportDenials(d.w.running)
 	d.complete()
-	finished = h.sendsReplies && d.advance(inCompletion)
+	finished = d.advance(inCompletion)
 }
 
 // handBack returns the connection to its own goroutine. Unless the turn is finished, that must stop reading.

@@ -150,3 +150,15 @@ func TestLoneWriteTimesOutOnAStalledDisk(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) { config.Backend = stalledDisk{b} })
 	run(t, n.address(), "PING => +PONG\nSET k v => -UNKNOWN timeout")
 }
+
+// The completion of such a turn could not send the timeout, so its write must not be a lone one.
+func TestOtherWritesDoNotWaitForAStalledDisk(t *testing.T) {
+	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) { config.Backend = stalledDisk{b} })
+	for pipeline, want := range map[string]string{
+		"SET k v; TIME; GET k": `"v"`, "SET k v; PING; SET k w": "+OK +PONG +OK", "SET k v; GET": "+OK -ERR",
+	} {
+		if got := connect(t, n.address()).doAll(pipeline); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", pipeline, got, want)
+		}
+	}
+}

@@ -21,6 +21,12 @@ func (c *conn) meet(obligation session.Effect) {
 		c.discardEncoded()
 		c.session.Written(connected)
 	case session.Admit:
+		// The end of a shared sync or of tracked commands may have made the client's own messages due. They must leave
+		// before the next command, which may be UNSUBSCRIBE.
+		if c.push.MessagesDue() {
+			c.session.WantWrite()
+			return
+		}
 		gate{c}.exemptScripts()
 		gate{c}.admit()
 	case session.Wait:

@@ -45,10 +45,15 @@ func (o *output) write(w *resp.Writer) (connected bool) {
 	return err == nil
 }
 
+// mayWriteNow reports whether replies go straight from the writer to the socket.
+func (o *output) mayWriteNow() bool {
+	onlyInWriter := o.withheld == nil && o.outbox.Len() == 0
+	return onlyInWriter && o.replyMode == replyMode{} && !o.conn.push.Active()
+}
+
 // writeNow is write without blocking. It returns false if replies are left.
 func (o *output) writeNow(w *resp.Writer) (complete bool) {
-	onlyInWriter := o.withheld == nil && o.outbox.Len() == 0
-	if !onlyInWriter || o.replyMode != (replyMode{}) || o.conn.push.Active() {
+	if !o.mayWriteNow() {
 		return false
 	}
 	o.conn.setWriting(false)

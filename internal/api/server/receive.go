@@ -96,13 +96,14 @@ func (d *driver) prepareRead() bool {
 func (d *driver) survives(err error) bool {
 	if errors.Is(err, errBacklogLost) {
 		d.closeAtLimit(backlogError(d.server.config.MaxBacklogBytes))
+		return false
 	}
 	if !isTimeout(err) {
 		return false
 	}
 	forRedirect := d.wokenForRedirect.Swap(false)
 	switch {
-	case forRedirect:
+	case forRedirect: // another connection has set a deadline to wake this one, and prepareRead must clear it
 		d.hasReadDeadline = true
 	case d.dismissed(): // the client may still send a command until its grace period ends
 		return !d.overdue()
@@ -115,26 +116,36 @@ func (d *driver) survives(err error) bool {
 	return true
 }
 
-// receive reads the socket and answers the input, until that would block or a read fails. No batch is running when it
-// returns.
+// receive reads the socket and answers the input, as long as that needs no blocking. It returns nil if the session has
+// work for the own goroutine, or the next read needs [driver.prepareRead]. No batch is running when it returns.
 func (d *driver) receive() error {
 	for {
 		err := d.transport.Receive(d.parser.Space(readBytes), d.onInput)
 		if err != nil {
 			d.parser.Commit(0)
 		}
-		for readsAgain := false; !readsAgain; {
-			d.reclaim() // even after an error: the connection must not close while a completion can use it
-			switch {
-			case d.session.Next() != session.Read:
-				return nil // an error other than that of wake is returned by the next read
-			case d.hasNewInput: // it has arrived during the batch, so no further input may come to trigger the callback
-				readsAgain = d.answerInput()
-			case err != nil || d.hasLargeBuffer():
-				return err
-			default:
-				readsAgain = true
-			}
+		handedOver := d.catchUp() // even after an error: the connection must not close while a completion can use it
+		switch {
+		case handedOver:
+		case d.session.Next() != session.Read:
+			return nil // an error other than that of wake is returned by the next read
+		case err != nil || d.hasLargeBuffer():
+			return err
+		}
+	}
+}
+
+// catchUp takes the connection back from a running batch, and answers the input that has arrived meanwhile: no further
+// input may come to trigger the callback. It returns true if it has handed the connection over again.
+func (d *driver) catchUp() (handedOver bool) {
+	for {
+		d.reclaim()
+		if !d.hasNewInput || d.session.Next() != session.Read {
+			return false
+		}
+		d.answerInput()
+		if d.handover.readsMeanwhile {
+			return true
 		}
 	}
 }

@@ -34,18 +34,18 @@ type route struct {
 var routes = map[string]route{
 	"fast read":       {pipeline: "GET k", entry: "StartBatch", counted: "get", reads: true},
 	"submitted write": {pipeline: "EVAL return 1 k", entry: "StartBatch", counted: "eval", writes: true},
-	"batch":           {pipeline: "GET k; EVAL return 1 k; TIME", entry: "StartBatch", counted: "eval", reads: true, writes: true},
-	"pipelined MULTI": {pipeline: "MULTI; GET k; SET k 1; EXEC; TIME", entry: "StartBatch", counted: "exec", reads: true, writes: true},
+	"batch":           {pipeline: "GET k; EVAL return 1 k; TIME", counted: "eval", reads: true, writes: true},
+	"pipelined MULTI": {pipeline: "MULTI; GET k; SET k 1; EXEC; TIME", counted: "exec", reads: true, writes: true},
 	"EXEC":            {pipeline: "MULTI; GET k; EVAL return 1 k; EXEC", counted: "exec", reads: true, writes: true},
 	"pipelined script": {
-		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC; TIME", entry: "StartBatch", counted: "exec", reads: true, writes: true,
+		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC; TIME", counted: "exec", reads: true, writes: true,
 	},
 	"cross-shard EXEC": {
 		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC", counted: "exec", reads: true, writes: true,
 	},
 	"blocking write":      {pipeline: "BLPOP k 1", counted: "blpop", writes: true},
 	"blocking read":       {pipeline: "XREAD BLOCK 1 STREAMS k 0", counted: "xread", reads: true},
-	"traced":              {pipeline: "KATA JOURNEY EVAL return 1 k; TIME", entry: "StartBatch", counted: "eval", reads: true, writes: true},
+	"traced":              {pipeline: "KATA JOURNEY EVAL return 1 k; TIME", counted: "eval", reads: true, writes: true},
 	"cross-database copy": {pipeline: "COPY k other DB 2", counted: "copy", writes: true},
 	"fan-out":             {pipeline: "DBSIZE", counted: "dbsize", internal: true},
 	"HTTP":                {pipeline: `{"run":["EVAL","return",1,"k"]}`, http: true},

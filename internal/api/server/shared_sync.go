@@ -190,7 +190,7 @@ func (r *request) limitSharedSync(calls []router.Call) {
 // that are not encoded yet.
 func (o *output) confirm(w *workspace) (durable bool) {
 	c, s := o.conn, o.shared
-	o.shared = nil
+	o.shared = nil // from here on, publishMessage and deliver no longer hold anything back
 	s.failure = c.server.config.Confirm(c.server.ctx, &s.Provisional, nil)
 	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
 	if s.failure == nil {
@@ -199,7 +199,7 @@ func (o *output) confirm(w *workspace) (durable bool) {
 		}
 		return true
 	}
-	if w.started > 0 {
+	if batchHasRun := w.started > 0; batchHasRun { // otherwise its writes are refused when they start
 		refuse(w.calls[w.encoded:], s.failure)
 		w.failed = true
 	}

@@ -58,13 +58,16 @@ type Progress struct {
 	MayHaveGone bool
 }
 
-// Input describes the connection at the end of a turn. It may be zero unless [Session.NeedsInput].
+// Input describes the connection at the end of a turn. It may be zero unless the connection is dismissed, or
+// [Session.MayLinger].
 type Input struct {
 	Now time.Time
 	// More is set if input has arrived after the last command, and Partial if that begins with an incomplete command.
 	More, Partial bool
 	// Unsent is set if replies are waiting to be sent.
 	Unsent bool
-	// InTransaction is set after WATCH or MULTI, and Overdue once the grace period of a dismissal is over.
-	InTransaction, Overdue bool
+	// InTransaction is set after WATCH or MULTI.
+	InTransaction bool
+	// Dismissed is as in [Arrival], and Overdue is set once the grace period is over.
+	Dismissed, Overdue bool
 }

@@ -83,29 +83,36 @@ func (s *Session) lingers(in Input) bool {
 	return true
 }
 
-// settleFailures precedes the last replies of a turn. It decides whether the input after them may be a retry.
+// settleFailures precedes the last replies of a turn. If no input is waiting, whatever comes next may be a retry.
 func (s *Session) settleFailures(in Input) {
 	if !s.MayLinger() {
 		return
 	}
-	if !in.More {
-		s.interruption = interruption{}
-		if s.watch == failedUnsent {
-			s.watch = guarded
-		}
+	if in.More {
+		s.watch.continued()
+		// The node has kept up if this turn's read took all input, and that did not end in the middle of a command.
+		s.interruption.endBusyTurn(s.turn.At, in.Now, s.turn.Drained && !in.Partial)
 		return
 	}
-	s.watch.continued()
-	i := &s.interruption
+	s.interruption = interruption{}
+	if s.watch == failedUnsent {
+		s.watch = guarded
+	}
+}
+
+// endBusyTurn follows a turn after which more input is waiting, and ends the interruption at its limits.
+func (i *interruption) endBusyTurn(began, now time.Time, keptUp bool) {
 	i.turns++
-	keptUp := s.turn.Drained && !in.Partial
+	isBehind := !keptUp && i.turns < maxCatchUpTurns
+	hasJustCaughtUp := i.until.IsZero()
+	// The waiting input is only known to have arrived after the turn began, and a read may have made the turn long.
+	hasExpired := !began.Before(i.until)
 	switch {
-	case !keptUp && i.turns < maxCatchUpTurns:
+	case isBehind:
 		i.until = time.Time{}
-	case i.until.IsZero():
-		i.until = in.Now.Add(maxInterruption)
-	// The waiting input is only known to be newer than this turn's, however long a read in that has taken.
-	case !s.turn.At.Before(i.until):
+	case hasJustCaughtUp:
+		i.until = now.Add(maxInterruption)
+	case hasExpired:
 		*i = interruption{}
 	}
 }

@@ -92,7 +92,7 @@ func (p *player) repeat(line string) {
 func (p *player) events(has func(string) bool) map[string]func() {
 	now := time.Unix(0, 0).Add(p.elapsed)
 	batch := session.Batch{
-		Commands: 1, HasCalls: has("calls"), HasControl: has("control"), TrackedCalls: has("tracked"),
+		Commands: 1, HasCalls: has("calls"), HasControl: has("control"), Last: has("last"), TrackedCalls: has("tracked"),
 		TrackedControl: has("tracked-exec"),
 	}
 	if has("several") {
@@ -104,7 +104,7 @@ func (p *player) events(has func(string) bool) map[string]func() {
 	}
 	input := session.Input{
 		Now: now, More: has("more") || has("partial"), Partial: has("partial"), Unsent: !has("all-sent"),
-		InTransaction: has("in-transaction"), Overdue: has("overdue"),
+		InTransaction: has("in-transaction"), Dismissed: has("dismissed"), Overdue: has("overdue"),
 	}
 	arrival := session.Arrival{At: now, Drained: has("drained"), Dismissed: has("dismissed")}
 	completion := session.Completion{CallsLeft: has("calls-left"), NeedsSync: has("needs-sync")}

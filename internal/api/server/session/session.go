@@ -112,7 +112,7 @@ func (s *Session) Reserved(again bool) {
 // Encoded reports where the encoder has stopped. p matters only at the end.
 func (s *Session) Encoded(stop Stop, p Progress) {
 	switch {
-	case stop == AtDueOutput:
+	case stop == AtDueOutput: // the step stays Encode, even if the client has gone: see Written
 		s.writeDue = true
 	case s.gone:
 		s.close()
@@ -157,9 +157,6 @@ func (s *Session) Probed(reset bool) {
 	}
 }
 
-// NeedsInput reports whether the result of [Session.Inspected] depends on its argument.
-func (s *Session) NeedsInput() bool { return s.MayLinger() || s.turn.Dismissed }
-
 // Inspected ends the turn with the rest of its replies, unless it lingers first.
 func (s *Session) Inspected(in Input) {
 	if s.lingers(in) {
@@ -168,11 +165,19 @@ func (s *Session) Inspected(in Input) {
 	}
 	s.settleFailures(in)
 	s.step, s.writeDue = Read, true
-	// A dismissed connection closes together with a reply, when its client is waiting and sends nothing.
-	unfinished := in.Partial || in.InTransaction
-	if s.turn.Dismissed && (in.Overdue || !unfinished) {
+	if s.closesWithReply(in) {
 		s.close()
 	}
+}
+
+// closesWithReply reports whether a dismissed connection closes now, when its client is waiting and sends nothing. A
+// long pipeline during which it was dismissed may have more on its way, and so gets one more turn.
+func (s *Session) closesWithReply(in Input) bool {
+	unfinished := in.Partial || in.InTransaction
+	if s.turn.Dismissed {
+		return in.Overdue || !unfinished
+	}
+	return in.Dismissed && s.HasOneBatch() && !unfinished && !in.More
 }
 
 // Lingered reports that [LingerStep] has passed.
