@@ -43,6 +43,11 @@ func (v *View) estimate(now int64, scan Scan) (*table, Result, bool) {
 	case usable:
 		return cached, cached.estimate(now), true
 	}
+	// An outdated count is better than an extrapolation, which misjudges hash tags, unless the sample has outgrown it.
+	outdated := v.latestTable()
+	if outdated != nil && outdated.totals.keys > briefRecords {
+		return outdated, outdated.estimate(now), true
+	}
 	return nil, first.extrapolate(now), true
 }
 

@@ -41,33 +41,47 @@ type Index struct {
 	// recent has, by hash, the offset in journal.keys of a key that was written since the last view; zero: none.
 	recent [recentKeys]uint32
 	saved  *savedJournal // nil until a table is saved
+	// overflowed is set while writes are not journaled: from a full journal until the next view.
+	overflowed bool
 }
 
 // Written appends a written or deleted key to the journal, so that the next count reads the key's cell again instead of
-// using its cached totals. It returns false if the journal is so long that nearly all cells must be read anyway: the
-// caller must then discard the index.
-func (x *Index) Written(key []byte) bool {
+// using its cached totals. If the journal is so long that nearly all cells must be read anyway, it is discarded. The
+// latest count then serves only as an estimate.
+func (x *Index) Written(key []byte) {
+	if x.overflowed {
+		return
+	}
 	key = key[:min(len(key), maxBoundBytes)]
 	keys, recent := x.journal.keys, &x.recent[crc32.Checksum(key, castagnoli)%recentKeys]
 	// A key needs only one journal entry between two views, so hot keys do not fill the journal.
 	if at := int(*recent); at > 0 && bytes.Equal(keys[at:at+int(keys[at-1])], key) {
-		return true
+		return
 	}
-	if excess := len(keys) - minJournalBytes; excess > 0 {
-		cells := maxCells // the first count is still running
-		if t := x.latest.Load(); t != nil {
-			cells = len(t.cells)
-		}
-		if excess > cells*journalBytesPerCell {
-			return false
-		}
+	if x.journalIsFull() {
+		// The gap in the positions keeps later views from using earlier tables.
+		x.journal = journal{start: x.journal.end() + 1}
+		x.saved, x.overflowed = nil, true
+		return
 	}
 	*recent = uint32(len(keys) + 1)
 	x.journal.keys = append(append(keys, byte(len(key))), key...)
 	if x.saved != nil {
 		x.saved.tail = append(x.saved.tail, x.journal.keys[len(keys):]...)
 	}
-	return true
+}
+
+func (x *Index) journalIsFull() bool {
+	excess := len(x.journal.keys) - minJournalBytes
+	if excess <= 0 {
+		return false
+	}
+	cells := maxCells // a count of all keys is still running
+	t := x.latest.Load()
+	if t != nil && t.journal.end() >= x.journal.start {
+		cells = len(t.cells)
+	}
+	return excess > cells*journalBytesPerCell
 }
 
 // View returns a view that counts the keys as they are now, on any goroutine. It also trims from the journal the writes
@@ -81,5 +95,6 @@ func (x *Index) View() *View {
 	}
 	// The view's count includes all writes so far, so a key that is written again needs a new journal entry.
 	clear(x.recent[:])
+	x.overflowed = false
 	return &View{latest: &x.latest, journal: x.journal}
 }

@@ -50,13 +50,70 @@ func TestJournalIsBounded(t *testing.T) {
 	var x Index
 	x.View().Count(0, numbered("k", 10))
 	for range minJournalBytes {
-		if !x.Written([]byte("hot")) {
-			t.Fatal("one hot key has filled the journal")
-		}
+		x.Written([]byte("hot"))
 	}
-	for i := 0; x.Written(fmt.Append(nil, i)); i++ {
-		if i > minJournalBytes {
+	if x.overflowed {
+		t.Fatal("one hot key has filled the journal")
+	}
+	overflow(t, &x)
+	x.Written([]byte("cold"))
+	if len(x.journal.keys) > 0 {
+		t.Fatal("a full journal is continued")
+	}
+}
+
+// inOneSlot is a Scan of n keys that share a hash tag, so that the first ones say nothing about the others.
+func inOneSlot(n int) Scan {
+	return func(start, end string, visit func(*Record) bool) bool {
+		return numbered("k", n)(start, end, func(r *Record) bool {
+			r.Position = 0
+			return visit(r)
+		})
+	}
+}
+
+// overflow writes keys until the journal is full.
+func overflow(t *testing.T, x *Index) {
+	t.Helper()
+	for i := 0; !x.overflowed; i++ {
+		x.Written(fmt.Appendf(nil, "%0200d", i))
+		if len(x.journal.keys) > minJournalBytes+maxCells*journalBytesPerCell+maxBoundBytes {
 			t.Fatal("the journal grows without bound")
 		}
+	}
+}
+
+func TestEstimateAfterAFullJournal(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		before, after Scan
+		low, high     int64
+	}{
+		{"a large count stands in", inOneSlot(50_000), inOneSlot(60_000), 50_000, 50_000},
+		{"a small count does not", numbered("k", 10), numbered("k", 60_000), 59_000, 61_000},
+		{"few keys are counted", inOneSlot(50_000), inOneSlot(7), 7, 7},
+	} {
+		var x Index
+		x.View().Count(0, tt.before)
+		overflow(t, &x)
+		got, _ := x.View().Estimate(0, tt.after)
+		if got.Keys < tt.low || got.Keys > tt.high {
+			t.Errorf("%s: got %+v, want %d to %d keys", tt.name, got, tt.low, tt.high)
+		}
+	}
+}
+
+// A count that is running when the journal overflows serves as an estimate, but no exact count starts from it.
+func TestCountThatIsOvertakenByWrites(t *testing.T) {
+	var x Index
+	running := x.View()
+	overflow(t, &x)
+	running.Count(0, inOneSlot(50_000))
+	x.Written([]byte("k\x00\xc3\x50"))
+	estimate, _ := x.View().Estimate(0, inOneSlot(60_000))
+	count, _ := x.View().Count(0, inOneSlot(60_000))
+	again, _ := x.View().Count(0, inOneSlot(60_000))
+	if estimate.Keys != 50_000 || !estimate.Estimated || count.Read != 60_000 || again.Read != 0 {
+		t.Errorf("got the estimate %+v, and the counts %+v and %+v", estimate, count, again)
 	}
 }

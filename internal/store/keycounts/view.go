@@ -52,11 +52,17 @@ func (v *View) publish(t *table) {
 	}
 }
 
+// latestTable returns the latest count, however many writes it has missed, or nil.
+func (v *View) latestTable() *table {
+	if v.latest == nil {
+		return nil
+	}
+	return v.latest.Load()
+}
+
 // cached returns the cached table and the keys that were written between it and the view, or nil.
 func (v *View) cached() (t *table, written []byte) {
-	if v.latest != nil {
-		t = v.latest.Load()
-	}
+	t = v.latestTable()
 	if t == nil {
 		return nil, nil
 	}

@@ -16,7 +16,7 @@ import (
 type keyCountIndexes [slot.Single + 1]*keycounts.Index
 
 // record invalidates the cached key counts that an applied effect changes. A write of one record is journaled in the
-// index of its database. A range deletion or a full journal discards the index. c may be nil.
+// index of its database. A range deletion discards the index. c may be nil.
 func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 	switch {
 	case c == nil || !layout.IsRecordKey(key):
@@ -26,8 +26,9 @@ func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 	case kind == layout.EffectDeleteRange:
 		clear(c[1:])
 	default:
-		if db := layout.DatabaseOf(key); !slot.Internal(db) && c[db] != nil && !c[db].Written(key) {
-			c[db] = nil
+		db := layout.DatabaseOf(key)
+		if !slot.Internal(db) && c[db] != nil {
+			c[db].Written(key)
 		}
 	}
 }
