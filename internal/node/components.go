@@ -66,6 +66,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.Activity = activity.New(activity.Config{
 		Shards: uncounted{n}, Send: h.Send,
 		Go: func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
+		HasLeaders: func() bool { return len(n.Health().Leaderless) == 0 },
 	})
 	n.Refusals = refusals.New()
 	n.Spool = spool.New(n.ctx, spool.Config{

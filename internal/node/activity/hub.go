@@ -24,6 +24,9 @@ type Config struct {
 	// Go runs a function in the background with a context that ends when the node stops. It returns false if the node
 	// is stopping.
 	Go func(func(context.Context)) bool
+	// HasLeaders reports whether all shards have a leader that this node can reach. Without it, a shard that is slow to
+	// count its keys is assumed to be down.
+	HasLeaders func() bool
 }
 
 // Hub records the activity of one node's clients, and collects that of the other nodes.
@@ -49,6 +52,9 @@ func New(cfg Config) *Hub {
 			go f(context.Background())
 			return true
 		}
+	}
+	if cfg.HasLeaders == nil {
+		cfg.HasLeaders = func() bool { return false }
 	}
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
 	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)

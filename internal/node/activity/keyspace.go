@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// Key counts that no client has explicitly requested are throttled to a small share of one CPU. Each record that
+	// Exact counts that no client has explicitly requested are throttled to a small share of one CPU. Each record that
 	// they read, and each request to a shard, delays the next count by about ten times its CPU time. Counts may run
 	// ahead of that budget by countBurst.
 	costPerRecord, costPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
@@ -26,6 +26,9 @@ const (
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
 	// no previous count. currentWait covers a first count of ten million keys; a shard that is down fails sooner.
 	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 30 * time.Second
+	// busyWait replaces recentWait while all shards have a leader. Even a brief request can take a second after a bulk
+	// load, because its snapshot must sort the memtables.
+	busyWait = 5 * time.Second
 	// rangesPerBatch bounds the requests of a batch, each of which holds a snapshot of the engine.
 	rangesPerBatch = 64
 )
@@ -88,17 +91,18 @@ type Keyspace struct {
 	provisional *router.Provisional
 
 	mu sync.Mutex
-	// exact has the counts that read whatever they must, and brief those that return an estimate instead.
-	exact, brief counter
+	// exact has the counts that read whatever they must, and brief those that return an estimate instead. brief.latest
+	// is the latest count of either kind.
+	exact, brief   counter
+	throttledUntil time.Duration
 	// results has each range's last result, which stands in while its shard is down. The map is never changed.
 	results map[ShardRange]keycounts.Result
 }
 
 // counter is the state of one kind of count.
 type counter struct {
-	latest         Count
-	running        *runningCount // nil: none
-	throttledUntil time.Duration
+	latest  Count
+	running *runningCount // nil: none
 }
 
 type runningCount struct {
@@ -114,7 +118,7 @@ func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace 
 // Current returns an exact count that has started after the call. If that takes over currentWait, it returns Recent.
 func (k *Keyspace) Current(ctx context.Context) Count {
 	asked := clock.Monotonic()
-	count := k.get(ctx, &k.exact, true, currentWait)
+	count := k.get(ctx, &k.exact, asked, true, currentWait)
 	if count.started < asked {
 		return k.Recent(ctx)
 	}
@@ -123,7 +127,17 @@ func (k *Keyspace) Current(ctx context.Context) Count {
 
 // Recent returns a count without waiting for shards to read many keys. It is exact if few keys were written since the
 // last count. Otherwise it is an estimate, and an exact count starts in the background.
-func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, &k.brief, false, recentWait) }
+// If a shard is down, it returns the previous count.
+func (k *Keyspace) Recent(ctx context.Context) Count {
+	asked := clock.Monotonic()
+	for wait := recentWait; ; wait += recentWait {
+		count := k.get(ctx, &k.brief, asked, true, wait)
+		done := count.started >= asked || wait >= busyWait || ctx.Err() != nil
+		if done || !k.hub.cfg.HasLeaders() {
+			return count
+		}
+	}
+}
 
 // CountSoon starts an exact count in the background, unless one is running or counting has used up its CPU budget.
 func (k *Keyspace) CountSoon() { k.start(&k.exact, clock.Monotonic(), false) }
@@ -141,12 +155,12 @@ func (k *Keyspace) Provisional(ctx context.Context, p *router.Provisional) (coun
 	return count, true
 }
 
-// get returns the databases' key counts, from a count that has started after the call if possible. It falls back to the
-// previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force ignores the
-// CPU budget for counting.
-func (k *Keyspace) get(ctx context.Context, c *counter, force bool, wait time.Duration) Count {
+// get returns the databases' key counts, from a count that has started after the time asked if possible. It falls back
+// to the previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force
+// ignores the CPU budget for counting.
+func (k *Keyspace) get(ctx context.Context, c *counter, asked time.Duration, force bool, wait time.Duration) Count {
 	// A count that was already running may miss the caller's writes. The next iteration then starts a new one.
-	for asked := clock.Monotonic(); ; {
+	for {
 		latest, running := k.start(c, asked, force)
 		if running == nil {
 			return latest
@@ -172,7 +186,8 @@ func (k *Keyspace) start(c *counter, asked time.Duration, force bool) (Count, *r
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t, now := k.hub.cfg.Shards.Topology(), clock.Monotonic()
-	if t.Map == nil || c.latest.started >= asked || !force && now+countBurst < c.throttledUntil {
+	throttled := !force && now+countBurst < k.throttledUntil
+	if t.Map == nil || c.latest.started >= asked || throttled {
 		return c.latest, nil
 	}
 	if c.running == nil {
@@ -187,7 +202,7 @@ func (k *Keyspace) start(c *counter, asked time.Duration, force bool) (Count, *r
 
 // run performs one count in the background: it queries the shards, sums their key counts by database, ranks their
 // biggest keys, and publishes the result to the waiting callers. Unless the count was forced or is the first, its cost
-// is charged to c.throttledUntil, which throttles later counts.
+// is charged to k.throttledUntil, which throttles later counts.
 func (k *Keyspace) run(
 	ctx context.Context, t *router.Topology, c *counter, r *runningCount,
 	previous map[ShardRange]keycounts.Result, forced bool,
@@ -213,12 +228,15 @@ func (k *Keyspace) run(
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !forced && c.latest.known { // the first count reads everything, and makes the next ones cheap
-		c.throttledUntil = max(c.throttledUntil, r.started) + rest
+		k.throttledUntil = max(k.throttledUntil, r.started) + rest
 	}
-	if !count.estimated || k.results == nil { // an estimate must not replace what a concurrent count has found
-		k.results = results
+	if !brief {
+		k.exact.latest = count
 	}
-	c.latest, c.running = count, nil
+	if count.started >= k.brief.latest.started { // a slow count must not replace a later one
+		k.brief.latest, k.results = count, results
+	}
+	c.running = nil
 	close(r.done)
 }
 
@@ -234,8 +252,7 @@ func countOperation(level katakv.FeatureLevel, brief bool) func(slot.Range) comm
 }
 
 // askShards fetches the key counts of all ranges from their shards, rangesPerBatch at a time. A range whose shard fails
-// keeps its previous result, and so does one with an estimate if that result is exact and has keys. It also returns the
-// delay by which this work should throttle the next count.
+// keeps its previous result. It also returns the delay by which this work should throttle the next count.
 func (k *Keyspace) askShards(
 	ctx context.Context, t *router.Topology, operation func(slot.Range) command.Operation,
 	previous map[ShardRange]keycounts.Result,
@@ -257,9 +274,6 @@ func (k *Keyspace) askShards(
 				// The reply covers only the slots before next. The others are queried in a later batch.
 				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})
 				r.Slots.Last = katakv.Slot(next - 1)
-			}
-			if last := previous[r]; result.Estimated && !last.Estimated && last.Keys > 0 {
-				result.Totals, result.Big = last.Totals, last.Big
 			}
 			results[r] = result
 		}

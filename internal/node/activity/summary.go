@@ -112,7 +112,7 @@ func (h *Hub) Summarize(ctx context.Context, v Viewer, rows int) *Summary {
 		SlowCommands: []SlowCommand{}, CrossShardScripts: []CrossShardScript{},
 	}}
 	counted := make(chan Count, 1)
-	go func() { counted <- h.bigKeys.get(ctx, &h.bigKeys.exact, false, queryTimeout) }()
+	go func() { counted <- h.bigKeys.get(ctx, &h.bigKeys.exact, clock.Monotonic(), false, queryTimeout) }()
 	responses, missing := h.gather(ctx, Cluster, query{Kind: queryReport})
 	for _, r := range responses {
 		if r.Report != nil {
