@@ -24,7 +24,8 @@ func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
 // not contain the client's key, so the cost does not depend on the size of the value. Between slots the value is
 // copied.
 func (t *tx) Move(from, to []byte) {
-	if slot.In(t.database, from) != slot.In(t.database, to) {
+	sameSlot := slot.In(t.database, from) == slot.In(t.database, to)
+	if !sameSlot || t.eval.returnsToRecord(&t.lookup(from).record) {
 		t.Transfer(from, t.database, to, true)
 		return
 	}

@@ -92,6 +92,12 @@ func (e *Evaluator) needsInRecord(size int) bool {
 	return size <= layout.ChunkBytes && (e.Journals || !e.usesPages())
 }
 
+// returnsToRecord reports whether a change of a string's TTL or name must store its value in the record again. Such a
+// string has left its record while the change feed was off.
+func (e *Evaluator) returnsToRecord(r *layout.Record) bool {
+	return r.Kind == layout.KindLong && e.needsInRecord(r.Size)
+}
+
 // storeLong writes the chunks of a new long string, and returns its record. The entry keeps value.
 func (t *tx) storeLong(s katakv.Slot, revision, creation katakv.Revision, value []byte) layout.Record {
 	r := layout.LongRecord(revision, creation, len(value))

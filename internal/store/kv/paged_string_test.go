@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/cdc"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -122,5 +124,40 @@ func wantString(t *testing.T, l *leader, value []byte) {
 	})
 	if err != nil || !bytes.Equal(exported, value) {
 		t.Fatalf("export: got %s and error %v, want %s", quoted(exported), err, quoted(value))
+	}
+}
+
+// The change feed has the dump of a short string, also if that has left its record before the feed was turned on.
+func TestFeedDumpsStringsThatWerePaged(t *testing.T) {
+	value := strings.Repeat("x", 5000) + "y"
+	for form, setup := range map[string][]command.Operation{
+		"paged":   {do("set", "k", value[:5000], "ex", "900"), do("append", "k", "y")},
+		"renewed": {do("set", "k", value, "ex", "800"), do("expire", "k", "900")},
+	} {
+		for _, change := range []command.Operation{
+			do("expire", "k", "1000"), do("persist", "k"), do("getex", "k", "ex", "1000"), do("setrange", "k", "0", "x"),
+			do("rename", "k", "{k}2"), do("renamenx", "k", "{k}2"), do("rename", "k", "other"), do("copy", "k", "{k}2"),
+		} {
+			l := newLeader(t)
+			l.evaluator.FeatureLevel = katakv.MaxFeatureLevel
+			data, _ := l.propose(t, noon, setup...)
+			l.apply(t, data)
+			l.evaluator.Journals = true
+			index := l.next
+			data, _ = l.propose(t, noon, change)
+			var dump []byte
+			hasTTL := false
+			err := logical.Changes(index, data, &cdc.Query{Dumps: true}, func(c *cdc.KeyChange) {
+				if c.Effect == cdc.KeySet {
+					dump, hasTTL = bytes.Clone(c.Dump), c.ExpireAt != 0
+				}
+			})
+			wantTTL := change.Spec.Name != "persist"
+			if err != nil || !bytes.Equal(dump, keyspace.DumpString([]byte(value))) || hasTTL != wantTTL {
+				t.Errorf("%s, %s: got a dump of %d bytes, a TTL: %v, error %v", form, change.Args, len(dump), hasTTL, err)
+			}
+			l.apply(t, data)
+			checkSubkeys(t, l.engine)
+		}
 	}
 }

@@ -432,6 +432,10 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 		return
 	}
 	r := t.lookup(key).record
+	if t.eval.returnsToRecord(&r) {
+		t.Set(key, t.readLong(key, slot.In(t.database, key), &r, 0, r.Size), expireAt)
+		return
+	}
 	if !t.mayIndex(key, &r) {
 		return
 	}
