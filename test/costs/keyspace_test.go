@@ -190,3 +190,17 @@ func TestRandomKeyFindsALargeSlot(t *testing.T) {
 		t.Errorf("%d of %d keys have the tag, want 91 %%; %d are distinct", tagged, draws, len(distinct))
 	}
 }
+
+// Until a large slot is counted, RANDOMKEY draws from its first keys.
+func TestRandomKeyVariesWithoutACount(t *testing.T) {
+	s := newShard(t)
+	s.each(keys.add[1], newDataSet(largeSize).all)
+	const draws = 50
+	distinct := make(map[string]bool)
+	for range draws {
+		distinct[string(s.try(words("randomkey")).Bytes)] = true
+	}
+	if len(distinct) < draws*3/4 {
+		t.Errorf("%d of %d keys are distinct", len(distinct), draws)
+	}
+}

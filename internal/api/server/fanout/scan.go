@@ -15,6 +15,9 @@ import (
 const (
 	// maxScanShards is how many shards one SCAN asks at most if it finds too few keys, and how many RANDOMKEY asks.
 	maxScanShards = 16
+	// randomNames is among how many keys RANDOMKEY chooses in a large slot that is not counted yet. A page of such a
+	// slot always starts at its first name.
+	randomNames = 1000
 	// cursorKeysBytes bounds each generation of cursorKeys, which then holds the last pages of thousands of scans.
 	// cursorKeyBytes is what an entry takes besides its key.
 	cursorKeysBytes, cursorKeyBytes = 512 << 10, 64
@@ -197,6 +200,10 @@ func (d Database) scanRandomKey(random *rand.Rand) (key []byte, found bool, err 
 			o := keyspace.ScanOptions{Count: 1}
 			o.SetCursor(cursor)
 			page, err := d.scanPage(o)
+			if err == nil && keyspace.IsNameCursor(page.Next) {
+				o.Count = randomNames
+				page, err = d.scanPage(o)
+			}
 			if err != nil {
 				return nil, false, err
 			}

@@ -33,9 +33,12 @@ func NameCursor(s katakv.Slot, key []byte) uint64 {
 	return nameCursorMark | uint64(s)<<digestBits | crc64.Checksum(key, ecma)%(1<<digestBits)
 }
 
+// IsNameCursor reports whether a cursor was made by [NameCursor].
+func IsNameCursor(cursor uint64) bool { return cursor/nameCursorMark == 1 }
+
 // slotOfNameCursor returns the slot of a [NameCursor]. ok is false for any other number.
 func slotOfNameCursor(cursor uint64) (s katakv.Slot, ok bool) {
-	return katakv.Slot(cursor >> digestBits % katakv.SlotCount), cursor/nameCursorMark == 1
+	return katakv.Slot(cursor >> digestBits % katakv.SlotCount), IsNameCursor(cursor)
 }
 
 // ScanNames returns the internal command that reads a page in the order of names, from the first slot with keys between
@@ -50,8 +53,8 @@ var _ = Commands.AddInternal(&command.Spec{
 	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2, 3, 4), Exec: scanNames,
 })
 
-// scanNames executes [ScanOptions.ScanNames]. The reply is an array of a [KeyPage] and the key of its next cursor, which
-// is empty unless that is a [NameCursor].
+// scanNames executes [ScanOptions.ScanNames]. The reply is an array of a [KeyPage] and the key of its next cursor,
+// which is empty unless that is a [NameCursor].
 func scanNames(tx command.Tx, args [][]byte) command.Reply {
 	cursor, _ := syntax.ParseInt(args[3])
 	count, _ := syntax.ParseInt(args[4])
