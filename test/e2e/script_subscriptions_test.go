@@ -3,6 +3,7 @@ package e2e
 import (
 	"testing"
 
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -31,4 +32,14 @@ func TestPubSubInScripts(t *testing.T) {
 			}
 		}
 	}
+	exec := func(other ...any) client.Value {
+		conn := harness.Dial(t, c.Nodes[0].Plain)
+		for _, call := range [][]any{{"MULTI"}, {"EVAL", script, 1, "a"}, other} {
+			harness.Do(t, conn, call...)
+		}
+		return harness.Do(t, conn, "EXEC").Elems[0]
+	}
+	harness.WantTold(t, "with keys of several shards", exec("MSET", "b", 1, "c", 1).Text(), want)
+	harness.WantTold(t, "with a flush", exec("FLUSHDB").Text(), "PUBSUB in a transaction with FLUSHDB")
+	harness.WantTold(t, "with KATA", exec("KATA", "GET", "b").Text(), "or a KATA command")
 }

@@ -204,9 +204,11 @@ func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.Matc
 }
 
 var (
-	errNoSubscriptions = katakv.Errorf(katakv.CodeUnsupported, "PUBSUB is not available here: send it outside the script")
-	errPubSubRepeats   = katakv.Errorf(katakv.CodeUnsupported,
-		"a script cannot call PUBSUB in a transaction with keys of several shards: run the script by itself")
+	errNoSubscriptions = katakv.Errorf(katakv.CodeUnsupported,
+		"PUBSUB is not available here: send it outside the script")
+	// Scripts run in a participant only if the cross-shard executor cannot run their transaction, as with a flush.
+	errPubSubRepeats = katakv.Errorf(katakv.CodeUnsupported,
+		"a script cannot call PUBSUB in a transaction with FLUSHDB, FLUSHALL or a KATA command: run it by itself")
 )
 
 // Subscriptions implements [scripting.Subscribed].
