@@ -2,8 +2,8 @@ package kv
 
 import (
 	"bytes"
-	"github.com/katakv/katakv"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/subkeytree"

@@ -107,7 +107,8 @@ func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Rec
 		return
 	}
 	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsMarker})
-	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at, r.MayHaveSubkeys()})
+	place := w.shard.expiryPlace(database, key)
+	w.pending.expiring = append(w.pending.expiring, expiring{place, at, r.MayHaveSubkeys()})
 }
 
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.

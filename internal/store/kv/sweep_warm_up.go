@@ -108,7 +108,8 @@ func (e *Evaluator) dueKeys(at int, from int64, all bool) (keys []candidate) {
 	steps := 2 * expireSteps
 	_ = e.tx.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
 		database, expireAt, key, err := layout.SplitExpiryKey(marker)
-		if err != nil || expireAt > e.pending.state.Time+2*expireInterval { // a place is warmed up once for both batches
+		// A place is warmed up once for both batches.
+		if err != nil || expireAt > e.pending.state.Time+2*expireInterval {
 			return false
 		}
 		if all || len(value) > 0 {

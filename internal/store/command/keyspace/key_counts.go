@@ -145,7 +145,9 @@ func DecodeSample(r *command.Reply) Sample {
 	if len(a) != 3 {
 		return Sample{Keys: 1}
 	}
-	return Sample{Key: a[0].Bulk, Found: a[0].Kind == command.ReplyBulk, Keys: max(a[1].Int, 0), Outdated: a[2].Int != 0}
+	return Sample{
+		Key: a[0].Bulk, Found: a[0].Kind == command.ReplyBulk, Keys: max(a[1].Int, 0), Outdated: a[2].Int != 0,
+	}
 }
 
 // CountSlots returns the operation that counts the keys of each slot in a range. Its reply is a [KeyPage] for

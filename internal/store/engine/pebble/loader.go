@@ -170,7 +170,8 @@ func (l loadingReader) scan(
 	if err != nil {
 		return err
 	}
-	return e.confirm(span, visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip, &e.writer.pace.usage))
+	err = visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip, &e.writer.pace.usage)
+	return e.confirm(span, err)
 }
 
 // Derived implements engine.Keeper.

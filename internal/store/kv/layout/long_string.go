@@ -101,13 +101,13 @@ func (r *Record) ChunkedBytes() int {
 func (r *Record) Chunks() uint32 { return uint32((r.ChunkedBytes() + ChunkBytes - 1) / ChunkBytes) }
 
 // ChunkKey appends the engine key of a chunk of the long string.
-func (v ValueID) ChunkKey(dst []byte, number int) []byte {
-	return AppendChunkKey(dst, v.Database, v.Slot, v.Creation, uint32(number))
+func (of ValueID) ChunkKey(dst []byte, number int) []byte {
+	return AppendChunkKey(dst, of.Database, of.Slot, of.Creation, uint32(number))
 }
 
 // PageKey appends the engine key of a page of the long string.
-func (v ValueID) PageKey(dst []byte, number int) []byte {
-	return AppendChunkKey(dst, v.Database, v.Slot, v.Creation, firstPageName+uint32(number))
+func (of ValueID) PageKey(dst []byte, number int) []byte {
+	return AppendChunkKey(dst, of.Database, of.Slot, of.Creation, firstPageName+uint32(number))
 }
 
 // PageNumber is the inverse of [ValueID.PageKey].
