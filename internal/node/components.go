@@ -65,7 +65,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	h := host{n}
 	n.Activity = activity.New(activity.Config{
 		Shards: uncounted{n}, Send: h.Send,
-		Go: func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
+		Go:         func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
 		HasLeaders: func() bool { return len(n.Health().Leaderless) == 0 },
 	})
 	n.Refusals = refusals.New()
