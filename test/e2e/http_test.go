@@ -439,7 +439,7 @@ func TestHTTPGarbage(t *testing.T) {
 	for request, want := range map[string]string{
 		"GET /v1/kv/%zz HTTP/1.1\r\nHost: x\r\n\r\n":                                                                           "400",
 		"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: -1\r\n\r\n":                                                       "400",
-		"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 9437184\r\nExpect: 100-continue\r\n\r\n":                          "413",
+		"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 68157440\r\nExpect: 100-continue\r\n\r\n":                         "413",
 		"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n":                                   "400",
 		"GET /v1/kv/" + strings.Repeat("x", 600<<10) + " HTTP/1.1\r\nHost: x\r\n\r\n":                                          "431",
 		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 is how TLS begins\r\n\r\n":                                               "400",
@@ -479,7 +479,7 @@ func rawStatus(t *testing.T, address, request string) string {
 // memory does not grow with it.
 func TestHTTPEndlessBody(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, localcluster.Options{})
+	c := harness.Start(t, localcluster.Options{MaxValueBytes: 8 << 20})
 	node := c.Nodes[0]
 	before := peakMemory(t, node.PID())
 	conn, err := net.Dial("tcp", node.HTTP)

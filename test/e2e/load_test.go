@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
 // TestLoadHashes loads, resumes and verifies CSV and JSON as hashes.
 func TestLoadHashes(t *testing.T) {
-	node := harness.Borrow(t).Nodes[0]
+	// With the default limit, no row that can be read has a value that is rejected.
+	node := harness.Start(t, localcluster.Options{MaxValueBytes: 8 << 20}).Nodes[0]
 	conn, file := harness.Dial(t, node.Plain), filepath.Join(t.TempDir(), "USERS.CSV")
 	load := func(text, flags string, code int, words ...string) {
 		t.Helper()
@@ -70,7 +72,7 @@ func TestLoadHashes(t *testing.T) {
 	load(`{"key":"a","revision":"7-0","value":"x"}`, "--hash --key key --skip-bad", 1, "without --hash")
 
 	// A rejected record leaves the old hash in place.
-	load("id\tName\n001\t"+strings.Repeat("x", 65<<20)+"\n041\tAnn\n", "--hash --delimiter tab --skip-bad", 0, "1 records written", "1 bad")
+	load("id\tName\n001\t"+strings.Repeat("x", 9<<20)+"\n041\tAnn\n", "--hash --delimiter tab --skip-bad", 0, "1 records written", "1 bad")
 	wantHash("u:001", "ID", "001", "Name", "René\nRoy")
 	wantHash("u:041", "id", "041", "Name", "Ann")
 }

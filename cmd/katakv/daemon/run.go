@@ -153,7 +153,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
-		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
+		MaxCommandBytes: memory.CommandBytes,
+		Activity:        n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),

@@ -11,6 +11,17 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
+// readValue is readBody for the value of a key. A small node accepts less than its cluster may.
+func (x *exchange) readValue(held *share) ([]byte, *Problem) {
+	limit, fitting := x.limits().MaxValueBytes, x.api.config.MaxCommandBytes
+	value, problem := x.api.readBody(x.w, x.r, min(limit, fitting), held)
+	if problem != nil && problem.Status == http.StatusRequestEntityTooLarge && fitting < limit {
+		problem = problemOf(katakv.Errorf(katakv.CodeTooLarge, "the value is over the limit of %d bytes that this "+
+			"node's memory allows: send less at a time, or give its container 512 MiB", fitting))
+	}
+	return value, problem
+}
+
 // readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but
 // refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
 // which the caller must shrink when the value is no longer needed.
@@ -31,7 +42,10 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 	due := 0 // length at which the read deadline is extended next
 	for {
 		if len(value) == cap(value) {
-			capacity := min(max(2*cap(value), chunkBytes), declared+1) // one byte more, to see the end
+			capacity := max(2*cap(value), chunkBytes)
+			if capacity >= declared {
+				capacity = declared + 1 // one byte more, to see the end
+			}
 			if !held.grow(r.Context(), capacity) {
 				return nil, problemOf(errNoMemory)
 			}

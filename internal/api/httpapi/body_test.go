@@ -289,3 +289,13 @@ func TestSlowReaderLosesItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestSmallNodeRefusesLargeValues(t *testing.T) {
+	const fitting = 1000
+	d := open(t, httpapi.Config{MaxCommandBytes: fitting})
+	d.ask("PUT", "/v1/kv/k", strings.Repeat("x", fitting)).want(t, "a value that fits", 200, "")
+	a := d.ask("PUT", "/v1/kv/k", strings.Repeat("x", fitting+1))
+	if a.status != 413 || !strings.Contains(a.body, "this node's memory") {
+		t.Errorf("got %d %s, want a refusal for lack of memory", a.status, a.body)
+	}
+}

@@ -65,9 +65,11 @@ type Config struct {
 	Backend Backend
 	// MaxMemoryBytes must be at least katakv.MaxValueBytes, or the largest values could never be read or written.
 	MaxMemoryBytes int
-	MemoryWait     time.Duration
-	Stall          time.Duration
-	StopGrace      time.Duration
+	// MaxCommandBytes is the largest write that the node's memory allows.
+	MaxCommandBytes int
+	MemoryWait      time.Duration
+	Stall           time.Duration
+	StopGrace       time.Duration
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
 	// FollowAge returns a standby's replication lag, which is negative during the initial copy. follows is false if the
@@ -84,6 +86,7 @@ type Config struct {
 // value of the maximum size.
 func (c Config) withDefaults() Config {
 	c.MaxMemoryBytes = cmp.Or(c.MaxMemoryBytes, DefaultMaxMemoryBytes)
+	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, katakv.MaxCommandBytes)
 	c.MemoryWait = cmp.Or(c.MemoryWait, DefaultMemoryWait)
 	c.Stall = cmp.Or(c.Stall, DefaultStall)
 	c.StopGrace = cmp.Or(c.StopGrace, DefaultStopGrace)

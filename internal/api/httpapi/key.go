@@ -126,7 +126,7 @@ func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry)
 	}
 	held := share{memory: &x.api.memory}
 	defer held.shrink(0)
-	value, problem := x.api.readBody(x.w, x.r, x.limits().MaxValueBytes, &held)
+	value, problem := x.readValue(&held)
 	if problem != nil {
 		return problem
 	}
