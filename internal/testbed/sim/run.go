@@ -63,6 +63,8 @@ type Result struct {
 
 // Run executes a plan.
 func Run(p Plan) Result {
+	// The faults of a drawn plan may have been replaced.
+	p.Options.DeferredSyncs = p.Options.DeferredSyncs && p.keepsPageCache()
 	r := Result{Plan: p}
 	if r.Err = simformation.Run(p.Options.Seed); r.Err != nil {
 		return r
