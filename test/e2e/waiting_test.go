@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -196,5 +198,36 @@ func unblock(t *testing.T, address, how string) {
 	harness.Do(t, operator, "RPUSH", "none", "a")
 	if value := harness.Do(t, conn, "BLPOP", "none", 0); value.Elems[1].Text() != "a" {
 		t.Errorf("after %s: got %v", how, value)
+	}
+}
+
+// The input behind the blocking command exceeds the node's receive buffer, and so precedes the end of the stream.
+func TestClosedClientWithMuchInputTakesNoElement(t *testing.T) {
+	t.Parallel()
+	addr := harness.Start(t, localcluster.Options{Nodes: 1}).Nodes[0].Plain
+	conn := harness.Dial(t, addr)
+	awaitBlocked := func(clients string) {
+		harness.Eventually(t, func() error {
+			info := harness.Do(t, conn, "INFO", "clients").Text()
+			if !strings.Contains(info, "blocked_clients:"+clients) {
+				return errors.New(info)
+			}
+			return nil
+		})
+	}
+	waiter, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = io.WriteString(waiter, "BLPOP q 0\r\n"+strings.Repeat("INCR behind\r\n", 30_000))
+	awaitBlocked("1")
+	err = errors.Join(err, waiter.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitBlocked("0")
+	harness.Do(t, conn, "RPUSH", "q", "job")
+	if got := harness.Do(t, conn, "EXISTS", "q", "behind").Int; got != 1 {
+		t.Errorf("%d of the list and the counter exist, want only the list", got)
 	}
 }

@@ -113,7 +113,7 @@ func (r *request) awaitElements(ctx context.Context, batch router.Batch, drainin
 	r.server.group.Go(func() {
 		defer close(ended)
 		began := clock.Monotonic()
-		switch gone := !r.dismissed() && !draining && r.net.awaitDisconnect(); {
+		switch gone := !r.dismissed() && !draining && r.socket.awaitDisconnect(); {
 		case gone && clock.Monotonic()-began > staleInput: // it has given up, so no further leader may get the command
 			cancel(nil)
 		case gone, r.dismissed():

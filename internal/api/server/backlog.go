@@ -19,6 +19,9 @@ const backlogChunkBytes = 64 << 10
 // the client is still reading.
 const deliverBytes = 64 << 10
 
+// crowdingBytes is less than the receive buffer of any socket holds.
+const crowdingBytes = 16 << 10
+
 // backlog holds commands that arrived while the client read no replies.
 type backlog struct {
 	chunks [][]byte
@@ -68,29 +71,59 @@ func (b *backlog) drop() {
 	b.chunks = nil
 }
 
-// WriteAll implements [Transport]. Meanwhile a second goroutine reads further commands into the backlog.
-func (t *socketTransport) WriteAll(replies []byte) error {
-	s := t.conn.server
+// WriteAll implements [Transport].
+func (t *socketTransport) WriteAll(replies []byte) (err error) {
+	t.readAheadDuring(func(taken *atomic.Int64) {
+		for len(replies) > 0 && err == nil {
+			chunk := replies[:min(len(replies), deliverBytes)]
+			err = t.WriteWithin(t.conn.server.config.WriteTimeout, chunk)
+			replies = replies[len(chunk):]
+			taken.Add(1)
+		}
+	})
+	_ = t.SetWriteDeadline(time.Time{})
+	return err
+}
+
+// readAheadDuring calls wait, which waits for the client to read replies, and may count their chunks. Meanwhile a
+// second goroutine reads further commands into the backlog. It leaves a read deadline.
+func (t *socketTransport) readAheadDuring(wait func(taken *atomic.Int64)) {
 	_ = t.SetReadDeadline(time.Time{}) // if it fails, so does the write
 	var taken atomic.Int64
 	delivered, ended := make(chan struct{}), make(chan struct{})
-	s.group.Go(func() {
+	t.conn.server.group.Go(func() {
 		defer close(ended)
 		t.readAhead(&taken, delivered)
 	})
-	var err error
-	for len(replies) > 0 && err == nil {
-		chunk := replies[:min(len(replies), deliverBytes)]
-		err = t.WriteWithin(s.config.WriteTimeout, chunk)
-		replies = replies[len(chunk):]
-		taken.Add(1)
-	}
+	wait(&taken)
 	close(delivered)
 	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
 	t.wake()
 	<-ended
-	_ = t.SetWriteDeadline(time.Time{})
-	return err
+}
+
+// awaitDisconnect returns true once the client has disconnected, or false when wake is called. Further commands stay in
+// the socket, unless they may fill it: the end of the stream could then not arrive. Those move to the backlog.
+func (t *socketTransport) awaitDisconnect() (gone bool) {
+	for limit := crowdingBytes; ; {
+		gone, crowded := t.awaitDisconnectOrInput(limit)
+		if !crowded {
+			return gone
+		}
+		var space []byte
+		if !t.backlog.lost {
+			space = t.backlog.space()
+		}
+		if space == nil {
+			limit = 0
+			continue
+		}
+		n, err := t.Read(space)
+		t.backlog.add(n)
+		if err != nil {
+			return !isTimeout(err)
+		}
+	}
 }
 
 // readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies

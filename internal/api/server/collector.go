@@ -68,7 +68,11 @@ func (c collector) rejectCommand(args [][]byte, err *katakv.Error) {
 // Any other error means that the input is not valid RESP, and the connection must end.
 func (c collector) collect(topology *router.Topology) error {
 	w := c.w
+	paused := c.server.pauses.active()
 	for !w.full() {
+		if paused && c.writeFollowsReads() {
+			break // the pause would hold back their replies too
+		}
 		args, err := c.parser.Next()
 		if err != nil {
 			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch
@@ -113,6 +117,20 @@ func (c collector) collect(topology *router.Topology) error {
 		}
 	}
 	return nil
+}
+
+// writeFollowsReads reports whether the next command may be the first write of a batch that has other commands.
+func (c collector) writeFollowsReads() bool {
+	if len(c.w.calls)+len(c.w.deferred) == 0 || router.AnyWrites(c.w.calls) {
+		return false
+	}
+	defer c.parser.Rewind(c.parser.Bookmark())
+	args := c.parser.Lookahead()
+	if args == nil {
+		return false
+	}
+	spec, refusal := c.resolve(args)
+	return refusal == nil && mayWrite(spec)
 }
 
 // addCall adds a data command to the batch. It returns false if the command must be executed alone: it may wait for

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net"
 	"sync/atomic"
 
@@ -18,9 +19,11 @@ import (
 // conn is the state of one client's connection. Its fields belong to the goroutine that runs its [driver], except for
 // the atomic ones and where their types say otherwise.
 type conn struct {
-	server    *Server
-	net       clientSocket
+	server *Server
+	net    clientSocket
+	// transport is socket, except in the simulator.
 	transport Transport
+	socket    *socketTransport
 	status    clientStatus
 
 	session session.Session
@@ -69,10 +72,8 @@ type conn struct {
 // protected mode, a client on another machine starts with its commands restricted. A nil transport means the socket.
 func newConn(s *Server, nc net.Conn, transport Transport) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
-	c.transport, c.output.conn = transport, c
-	if transport == nil {
-		c.transport = newSocketTransport(c)
-	}
+	c.socket, c.output.conn = newSocketTransport(c), c
+	c.transport = cmp.Or[Transport](transport, c.socket)
 	c.push = s.pubsub.NewClient(c.net.Conn, c.wakeForRedirect)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
 	c.replies = replyShare{

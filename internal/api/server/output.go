@@ -1,6 +1,8 @@
 package server
 
 import (
+	"sync/atomic"
+
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
@@ -75,6 +77,10 @@ func (o *output) deliver(replies []byte) error {
 	}
 	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {
+		if c.push.IsFull() {
+			c.hasReadDeadline = true
+			c.socket.readAheadDuring(func(*atomic.Int64) { c.push.AwaitCapacity() })
+		}
 		return c.push.Reply(replies)
 	}
 	replies = replies[c.transport.WriteNow(replies):]

@@ -49,13 +49,13 @@ func TestPauseHoldsBackNoEarlierReply(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
 			operator, c := run(t, n.address(), "CLIENT PAUSE 3600000 WRITE => +OK"), connect(t, n.address())
-			text := encode("ECHO", "early")
+			text := encode("ECHO", "early") + encode("GET", "n")
 			for line := range strings.SplitSeq(held, "; ") {
 				text += encode(strings.Fields(line)...)
 			}
 			c.send(text)
-			if got := c.next(); got != `"early"` {
-				t.Errorf("%s: got %s, want the reply before it", held, got)
+			if got := c.next() + c.next(); got != `"early"nil` {
+				t.Errorf("%s: got %s, want the replies before it", held, got)
 			}
 			synctest.Wait()
 			clients := operator.do("INFO", "clients")

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"io"
 	"runtime"
 	"time"
 
@@ -48,9 +49,7 @@ func (d *driver) close() {
 	d.endTransaction()
 	d.push.Close(lingerTimeout)
 	d.server.input.tryResize(d.inputShare, 0)
-	if t, ok := d.transport.(*socketTransport); ok {
-		t.backlog.drop()
-	}
+	d.socket.backlog.drop()
 }
 
 // read waits until the session has work that needs the connection's own goroutine. It charges the parser's buffer to
@@ -65,6 +64,9 @@ func (d *driver) read() bool {
 		err := d.receive()
 		if err == nil {
 			return true
+		}
+		if errors.Is(err, io.EOF) { // the client may have closed only its sending side, and wait for queued replies
+			d.push.Close(d.server.config.WriteTimeout)
 		}
 		if !d.survives(err) {
 			break

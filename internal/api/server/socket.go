@@ -80,27 +80,29 @@ func (s clientSocket) failed() bool {
 	return closed || errno != 0
 }
 
-// awaitDisconnect returns true once the client has disconnected, or false when wake is called. It reads nothing, so
-// further commands stay in the socket.
-func (s clientSocket) awaitDisconnect() (gone bool) {
+// awaitDisconnectOrInput waits until the client has disconnected, or so many bytes wait to be read, or wake is called.
+// Zero bytes mean no limit. It reads nothing.
+func (s clientSocket) awaitDisconnectOrInput(bytes int) (gone, hasInput bool) {
 	raw, err := s.raw()
 	if raw == nil {
-		return err != nil
+		return err != nil, false
 	}
 	err = raw.Read(func(uintptr) bool { // called again whenever bytes have arrived
 		gone = s.Gone()
-		return gone
+		hasInput = !gone && bytes > 0 && s.hasInput(1) && s.hasInput(bytes)
+		return gone || hasInput
 	})
-	return gone || err != nil && !isTimeout(err)
+	return gone || err != nil && !isTimeout(err), hasInput
 }
 
-// hasInput reports whether the kernel has received bytes that the connection has not read.
-func (s clientSocket) hasInput() bool {
+// hasInput reports whether the kernel has received at least so many bytes that the connection has not read.
+func (s clientSocket) hasInput(bytes int) bool {
 	waiting := 0
 	s.control(func(fd uintptr) {
-		waiting, _, _ = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK) // never blocks; negative after an error
+		// It never blocks, and is negative after an error.
+		waiting, _, _ = unix.Recvfrom(int(fd), make([]byte, bytes), unix.MSG_PEEK)
 	})
-	return waiting > 0
+	return waiting >= bytes
 }
 
 // descriptor returns the file descriptor, or -1 if the socket is closed.

@@ -59,7 +59,7 @@ func (t *socketTransport) Receive(buffer []byte, use func(n int) (next []byte)) 
 	return nil
 }
 
-func (t *socketTransport) HasInput() bool { return !t.backlog.empty() || t.Buffered() || t.hasInput() }
+func (t *socketTransport) HasInput() bool { return !t.backlog.empty() || t.Buffered() || t.hasInput(1) }
 func (t *socketTransport) WasReset() bool { return t.failed() }
 func (t *socketTransport) Park()          { <-t.unparked }
 func (t *socketTransport) Unpark()        { t.unparked <- struct{}{} }

@@ -99,10 +99,10 @@ func (p *Plan) standAlone(rng *rand.Rand) {
 	o.Nodes, o.Replicas, o.Shards, o.Splits = 1, 1, 1, placement.SplitLimits{}
 	p.Moves, p.Severed, p.Slow = Moves{}, SeveredNot, SlowNothing
 	o.Timeout, o.Disk.Stall = between(rng, 300*time.Millisecond, 1500*time.Millisecond), 0.004
-	ending := processFaults
+	ending := cacheKeepingFaults
 	o.DeferredSyncs = chance(rng, 0.25)
 	if !o.DeferredSyncs {
-		ending = slices.Concat(processFaults, []string{"power", "crash-at-sync"})
+		ending = slices.Concat(cacheKeepingFaults, []string{"power", "crash-at-sync"})
 	}
 	p.Faults = drawFaults(rng, kindsNamed(ending), 1+rng.IntN(3), themeFactor)
 	if !o.DeferredSyncs && chance(rng, 0.3) {
@@ -110,10 +110,10 @@ func (p *Plan) standAlone(rng *rand.Rand) {
 	}
 }
 
-// processFaults are faults that the page cache survives.
-var processFaults = []string{"kill", "terminate", "pause"}
+// cacheKeepingFaults are faults that the page cache survives.
+var cacheKeepingFaults = []string{"kill", "terminate", "pause"}
 
 // keepsPageCache reports whether the plan has only such faults.
 func (p *Plan) keepsPageCache() bool {
-	return !slices.ContainsFunc(p.Faults, func(f Fault) bool { return !slices.Contains(processFaults, f.Name) })
+	return !slices.ContainsFunc(p.Faults, func(f Fault) bool { return !slices.Contains(cacheKeepingFaults, f.Name) })
 }

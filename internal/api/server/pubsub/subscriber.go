@@ -158,9 +158,33 @@ func (s *subscriber) accountLocked(bytes int) {
 	s.port.pushed.Add(int64(bytes))
 }
 
+// IsFull reports whether the connection must call AwaitCapacity before Reply. The client must be active.
+func (c *Client) IsFull() bool {
+	s := c.subscriber.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isFullLocked()
+}
+
+// AwaitCapacity waits until the client has read enough of its queue, or the connection is closed.
+func (c *Client) AwaitCapacity() {
+	s := c.subscriber.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.isFullLocked() {
+		s.changed.Wait()
+	}
+}
+
+func (s *subscriber) isFullLocked() bool {
+	// s.queued includes the held messages, which only a reply can release. So waiting with an empty queue could
+	// deadlock.
+	return s.queued > s.port.QueuedReplyBytes && len(s.queue) > 0 && !s.closed
+}
+
 // Reply queues a copy of encoded command replies on a connection that also receives push messages, so that both reach
 // the client in order. Messages that Hold has kept back are queued after the replies, unless Pin is in force. Reply
-// waits while the queue is full, and fails if the connection is closed. The client must be active.
+// fails if the connection is closed. The client must be active.
 func (c *Client) Reply(replies []byte) error {
 	s := c.subscriber.Load()
 	// Once a subscription is confirmed, PUBLISH on every node must count it. Waiting for the other nodes here, and not
@@ -168,11 +192,6 @@ func (c *Client) Reply(replies []byte) error {
 	c.awaitAnnounced()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// s.queued includes the held messages, which only this reply can release. So waiting with an empty queue could
-	// deadlock.
-	for s.queued > s.port.QueuedReplyBytes && len(s.queue) > 0 && !s.closed {
-		s.changed.Wait()
-	}
 	if s.closed {
 		return errSubscriberGone
 	}
