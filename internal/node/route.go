@@ -160,14 +160,14 @@ func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
 // tryRead answers a batch of reads on the caller's goroutine, if this node holds read leases for all its shards.
 // Otherwise it returns false with the batch unchanged. Scripts and SORT may read keys that they do not name, and so
 // always need [Node.Run].
-func (n *Node) tryRead(batch router.Batch) bool {
+func (n *Node) tryRead(batch *router.Batch) bool {
 	for i := range batch.Calls {
 		if pipeline.MayUseOtherKeys(&batch.Calls[i].Operation) {
 			return false
 		}
 	}
 	w := waiters.Get().(*waiter)
-	w.batch = batch
+	w.batch = *batch
 	begun := clock.Wall()
 	answered := n.read(&w.batch, w, begun)
 	w.batch = router.Batch{}

@@ -45,11 +45,11 @@ func (n *Node) StartBatch(ctx context.Context, batch router.Batch, done func()) 
 	switch {
 	case batch.Provisional != nil || n.fence.Needed(&batch):
 	case router.AnyWrites(batch.Calls):
-		lone, submitted := n.trySubmit(ctx, batch, done)
+		lone, submitted := n.trySubmit(ctx, &batch, done)
 		if submitted {
 			return lone
 		}
-	case n.tryRead(batch):
+	case n.tryRead(&batch):
 		done()
 		return nil
 	}
@@ -66,9 +66,9 @@ func (n *Node) runLater(ctx context.Context, batch router.Batch, done func()) (e
 
 // trySubmit passes a batch with writes to the router, or returns the function that executes a lone write. It returns
 // false if it would have to wait.
-func (n *Node) trySubmit(ctx context.Context, batch router.Batch, done func()) (lone func(), ok bool) {
+func (n *Node) trySubmit(ctx context.Context, batch *router.Batch, done func()) (lone func(), ok bool) {
 	m := n.backend.Load()
-	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(&batch) {
+	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(batch) {
 		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)
@@ -80,7 +80,7 @@ func (n *Node) trySubmit(ctx context.Context, batch router.Batch, done func()) (
 		return nil, false
 	}
 	s, _ := submissions.Get().(*submission)
-	s.sequence = pipeline.New(batch)
+	s.sequence = pipeline.New(*batch)
 	if s.stage, ok = s.sequence.SingleStage(n.Topology()); !ok {
 		n.inflight.release(share)
 		s.release()

@@ -20,9 +20,9 @@ type collector struct{ *conn }
 // collectBatch performs [session.Collect].
 func (c collector) collectBatch() {
 	w, topology := c.w, c.server.config.Backend.Topology()
-	w.clear()
 	w.topology = topology
-	w.publishes = c.push.Subscribed() // a script's messages to this client must follow the script's reply
+	// A script's messages to this client must follow the script's reply.
+	w.publishes = c.push.Active() && c.push.Subscribed()
 	if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
 		control.WriteError(w.writer, topology, errGone)
 		c.session.End()
@@ -31,11 +31,7 @@ func (c collector) collectBatch() {
 	}
 	c.useSettings(topology)
 	c.identity.changed = false
-	err := c.collect(topology)
-	w.last = errors.Is(err, resp.ErrIncomplete)
-	if !w.last {
-		w.malformed = err
-	}
+	w.last, w.malformed = c.collect(topology)
 	b := session.Batch{
 		Commands: len(w.calls) + len(w.deferred), HasCalls: len(w.calls) > 0, HasControl: w.control != nil,
 		Last: w.last, TrackedCalls: c.push.Tracking().On(),
@@ -63,10 +59,10 @@ func (c collector) rejectCommand(args [][]byte, err *katakv.Error) {
 }
 
 // collect parses buffered commands into a batch of data commands, and records an error for each command that it
-// rejects. A control command, which the server answers itself, ends the batch and is left in w.control. collect returns
-// nil after a control command or when the batch is full, and resp.ErrIncomplete when all complete commands were read.
-// Any other error means that the input is not valid RESP, and the connection must end.
-func (c collector) collect(topology *router.Topology) error {
+// rejects. A control command, which the server answers itself, ends the batch and is left in w.control. collect reports
+// whether all complete commands were read. An error means that the input is not valid RESP, and the connection must
+// end.
+func (c collector) collect(topology *router.Topology) (last bool, malformed error) {
 	w := c.w
 	paused := c.server.pauses.active()
 	for !w.full() {
@@ -76,13 +72,13 @@ func (c collector) collect(topology *router.Topology) error {
 		args, err := c.parser.Next()
 		if err != nil {
 			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch
-				return err
+				return true, nil
 			}
 			if tooLarge, ok := errors.AsType[*resp.TooLargeError](err); ok {
 				c.rejectTooLarge(tooLarge)
 				continue
 			}
-			return err
+			return false, err
 		}
 		spec, refusal := c.resolve(args)
 		// The prefix KATA IN selects a database for one command only.
@@ -95,7 +91,7 @@ func (c collector) collect(topology *router.Topology) error {
 		// An EXEC with wrong arguments still goes to its handler, because it must end the transaction.
 		case refusal != nil && isExec(args) && len(args) > 1:
 			w.control, w.controlArgs = execSpec, args
-			return nil
+			return false, nil
 		case refusal != nil:
 			c.rejectCommand(args, refusal)
 		case topology.Map == nil && !spec.Flags.Has(command.SpecLoading) && !c.endsTransaction(spec, args):
@@ -113,10 +109,10 @@ func (c collector) collect(topology *router.Topology) error {
 		// batch, so it sees the effects of all earlier commands, and its reply follows theirs.
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(spec, args, topology):
 			w.control, w.controlArgs = spec, args
-			return nil
+			return false, nil
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // writeFollowsReads reports whether the next command may be the first write of a batch that has other commands.

@@ -23,7 +23,7 @@ type conn struct {
 	net    clientSocket
 	// transport is socket, except in the simulator.
 	transport Transport
-	socket    *socketTransport
+	socket    socketTransport
 	status    clientStatus
 
 	session session.Session
@@ -73,7 +73,7 @@ type conn struct {
 func newConn(s *Server, nc net.Conn, transport Transport) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
 	c.socket, c.output.conn = newSocketTransport(c), c
-	c.transport = cmp.Or[Transport](transport, c.socket)
+	c.transport = cmp.Or[Transport](transport, &c.socket)
 	c.push = s.pubsub.NewClient(c.net.Conn, c.wakeForRedirect)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
 	c.replies = replyShare{

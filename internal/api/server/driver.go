@@ -126,11 +126,15 @@ func (d *driver) endTurn() {
 	w.release()
 	d.releaseReplies()
 	d.answering.Store(false)
-	d.extendGrace(d.server.config.StopGrace)
+	if d.dismissed() {
+		d.extendGrace(d.server.config.StopGrace)
+	}
 }
 
 func (d *driver) releaseReplies() {
-	d.outbox.Release()
+	if d.outbox.InUse() || d.outbox.Len() > 0 {
+		d.outbox.Release()
+	}
 	d.replies.release()
 }
 
@@ -139,6 +143,7 @@ func (d *driver) collect() {
 	if d.w == nil {
 		d.w = d.takeWorkspace()
 	} else {
+		d.w.clear()
 		d.releaseReplies()
 	}
 	// After a turn of reads the next is likely to be like it, so its arguments go into reusable memory.
@@ -204,9 +209,11 @@ func (d *driver) nextBatch(mayWait bool) (router.Batch, *katakv.Error) {
 	if mayWait && !d.replies.awaitCapacity(calls) {
 		return router.Batch{Calls: calls, Order: order}, errUnread
 	}
-	denial := d.recheck(&calls[0].Operation)
-	if denial != nil {
-		return router.Batch{Calls: calls[:1], Order: order}, denial
+	if d.identity.changed || !d.identity.current(d.server.config.Backend.Topology()) {
+		denial := d.recheck(&calls[0].Operation)
+		if denial != nil {
+			return router.Batch{Calls: calls[:1], Order: order}, denial
+		}
 	}
 	e, n := envelopes[0], 1
 	mode, alone := d.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
@@ -239,7 +246,7 @@ func (d *driver) complete() {
 	}
 	callsLeft := w.started < w.until
 	d.session.Completed(session.Completion{
-		CallsLeft: callsLeft, NeedsSync: !callsLeft && d.cannotWithhold(w.calls[w.encoded:]),
+		CallsLeft: callsLeft, NeedsSync: d.shared != nil && !callsLeft && d.cannotWithhold(w.calls[w.encoded:]),
 	})
 }
 
@@ -317,7 +324,7 @@ const (
 
 // progress describes the connection after commands were answered.
 func (c *conn) progress() session.Progress {
-	if c.outOfTime(c.server.config.StopGrace) {
+	if c.dismissed() && c.outOfTime(c.server.config.StopGrace) {
 		c.session.End()
 	}
 	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len()) || c.push.MessagesDue()}

@@ -101,7 +101,9 @@ func (e encoder) encodeCall(i int) {
 	if call.KeepsMessages && call.Multi == router.NoMulti {
 		e.publishMessages(&call.Reply) // writeMulti merges those of a transaction with its PUBLISH commands
 	}
-	e.absorb(call)
+	if e.replies.excess {
+		e.absorb(call)
+	}
 	before, result := e.outbox.Len()+w.writer.Len(), w.writer.Len()
 	if call.Multi != router.NoMulti {
 		result = e.writeMulti(&call.Reply, w.topology)

@@ -87,7 +87,9 @@ func (d *driver) handOver(batch *router.Batch, r runner) bool {
 	} else {
 		d.readAtOnce = !d.w.writes
 	}
-	d.caller.ReportDenials(d.w.running)
+	if !d.readAtOnce { // scripts are never answered at once
+		d.caller.ReportDenials(d.w.running)
+	}
 	d.complete()
 	return true
 }

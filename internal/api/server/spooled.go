@@ -38,10 +38,10 @@ func (o *output) writeReply(w *resp.Writer, topology *router.Topology, reply *co
 	}
 }
 
-// absorb moves a large reply to the spool before it is encoded, if the replies exceed the port's budget.
+// absorb moves a large reply to the spool before it is encoded. It is for replies that exceed the port's budget.
 func (o *output) absorb(call *router.Call) {
 	switch {
-	case !o.replies.excess || !o.maySpool():
+	case !o.maySpool():
 	case call.Multi == router.NoMulti:
 		o.outbox.Absorb(&call.Reply)
 	default:

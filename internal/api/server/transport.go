@@ -39,8 +39,8 @@ type socketTransport struct {
 
 var errBacklogLost = errors.New("the backlog was dropped")
 
-func newSocketTransport(c *conn) *socketTransport {
-	return &socketTransport{c.net, c, backlog{budget: c.server.backlogs}, make(chan struct{}, 1)}
+func newSocketTransport(c *conn) socketTransport {
+	return socketTransport{c.net, c, backlog{budget: c.server.backlogs}, make(chan struct{}, 1)}
 }
 
 // Receive implements [Transport]. Input that was read ahead into the backlog comes before the socket.

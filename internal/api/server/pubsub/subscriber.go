@@ -233,11 +233,10 @@ func (c *Client) holdOwnMessages() {
 //
 // The connection asks after each complete reply, and before each command that may change its subscriptions or protocol.
 // While Pin is in force, no messages are due.
-func (c *Client) MessagesDue() bool {
+func (c *Client) MessagesDue() bool { return c.Active() && c.messagesDue() }
+
+func (c *Client) messagesDue() bool {
 	s := c.subscriber.Load()
-	if s == nil {
-		return false
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.held) == 0 {
