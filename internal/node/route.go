@@ -175,7 +175,7 @@ func (n *Node) tryRead(batch *router.Batch) bool {
 	if answered {
 		// SCRIPT EXISTS must also find the scripts that are only in this node's cache.
 		n.scripts.Observe(batch.Calls)
-		n.traffic.record(batch.Mode, batch.Calls, clock.Wall().Sub(begun))
+		n.traffic.record(batch.Mode, batch.Calls, clock.Since(begun))
 	}
 	return answered
 }

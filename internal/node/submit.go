@@ -41,19 +41,19 @@ var submissions = sync.Pool{New: func() any { return new(submission) }}
 // the batch must wait, for example for a script's source, or needs a transaction or several stages. It is also so for a
 // lone write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's
 // disk.
-func (n *Node) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (n *Node) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	switch {
-	case batch.Provisional != nil || n.fence.Needed(&batch):
+	case batch.Provisional != nil || n.fence.Needed(batch):
 	case router.AnyWrites(batch.Calls):
-		lone, submitted := n.trySubmit(ctx, &batch, done)
+		lone, submitted := n.trySubmit(ctx, batch, done)
 		if submitted {
 			return lone
 		}
-	case n.tryRead(&batch):
+	case n.tryRead(batch):
 		done()
 		return nil
 	}
-	return n.runLater(ctx, batch, done)
+	return n.runLater(ctx, *batch, done)
 }
 
 // runLater is a function of its own, so that only its batches escape to the heap.

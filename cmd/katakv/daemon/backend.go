@@ -62,7 +62,7 @@ func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
 	b.Steering.CountPlain(len(batch.Calls))
 }
 
-func (b plainBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (b plainBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	b.Steering.CountPlain(len(batch.Calls))
 	return b.Node.StartBatch(ctx, batch, done)
 }

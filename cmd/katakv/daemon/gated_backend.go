@@ -30,7 +30,7 @@ func (b gatedBackend) Run(ctx context.Context, batch router.Batch) {
 	}
 }
 
-func (b gatedBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (b gatedBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	calls, client := batch.Calls, batch.Client
 	return b.plainBackend.StartBatch(ctx, batch, func() {
 		if !anyUnavailable(calls) {

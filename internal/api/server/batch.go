@@ -62,9 +62,8 @@ type batchState struct {
 	// The calls before position encoded are answered, and those from started up to until are to be started. answered
 	// counts the deferred commands that are answered.
 	encoded, started, until, answered int
-	// running has the calls that were started last, and order their [router.Batch.Order].
-	running []router.Call
-	order   router.Order
+	// running is the batch of the calls that were started last.
+	running router.Batch
 	// counted is set once the statistics have the batch. hasShare is set while calls run again with a share of the
 	// budget for their replies, and resumed when postponed calls are about to start.
 	counted, hasShare, resumed bool

@@ -50,6 +50,6 @@ func BenchmarkSet(b *testing.B) {
 	}
 }
 
-func (b *okBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	return runLater(ctx, b, batch, done)
+func (b *okBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, *batch, done)
 }

@@ -237,7 +237,8 @@ type Backend interface {
 	// StartBatch is Run without blocking. It calls done once the calls have their replies: at once, or later on any
 	// goroutine, which done must not block. If execute is not nil, the batch has not begun: the caller must call it,
 	// where it may block. done may also come before execute returns.
-	StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func())
+	// The batch belongs to the backend until done.
+	StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func())
 
 	// IsReadOnlyScript reports whether op is a script or function that declares no-writes.
 	IsReadOnlyScript(ctx context.Context, op command.Operation) bool

@@ -185,6 +185,6 @@ func TestJoinedScriptsKeepTheirRules(t *testing.T) {
 	}
 }
 
-func (b *batchCounter) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	return runLater(ctx, b, batch, done)
+func (b *batchCounter) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, *batch, done)
 }

@@ -167,35 +167,35 @@ func (d *driver) start(r runner) bool {
 	if !usual && r != onOwnGoroutine {
 		return false
 	}
-	batch, refusal := d.nextBatch(!usual)
+	batch, refusal := &w.running, d.nextBatch(!usual)
 	usual = usual && len(batch.Calls) == len(w.calls) && !runsApart(&batch.Calls[0])
 	if refusal == nil && !usual && r != onOwnGoroutine {
 		return false
 	}
-	w.running, w.order, d.readAtOnce = batch.Calls, batch.Order, false
+	d.readAtOnce = false
 	d.session.Started()
 	switch {
 	case refusal != nil:
 		batch.Refuse(refusal)
-	case d.overtakesFailedWrite(&batch):
+	case d.overtakesFailedWrite(batch):
 		batch.Refuse(pipeline.ErrSkipped)
-		w.order = router.Unordered // so that it counts as no new failure
+		batch.Order = router.Unordered // so that it counts as no new failure
 	case usual:
-		return d.handOver(&batch, r)
+		return d.handOver(batch, r)
 	default:
 		d.shareSyncBetween(batch.Calls, w.calls[w.started+len(batch.Calls):w.until], w.topology)
-		d.joinSharedSync(&batch)
+		d.joinSharedSync(batch)
 		w.publishes = w.publishes || d.shared != nil // the encoder then publishes the messages of scripts
-		d.caller.Run(d.server.ctx, batch)
+		d.caller.Run(d.server.ctx, *batch)
 	}
 	d.complete()
 	return true
 }
 
-// nextBatch returns the calls that start next, and the error if they must be refused. They have the same routing mode
-// (forward or redirect) and envelope, and end before one whose permission was revoked. A KATA TRANSACTION over several
-// slots is a batch of its own. With mayWait it first waits for capacity for the replies.
-func (d *driver) nextBatch(mayWait bool) (router.Batch, *katakv.Error) {
+// nextBatch sets [batchState.running] to the calls that start next, and returns the error if they must be refused. They
+// have the same routing mode (forward or redirect) and envelope, and end before one whose permission was revoked. A
+// KATA TRANSACTION over several slots is a batch of its own. With mayWait it first waits for capacity for the replies.
+func (d *driver) nextBatch(mayWait bool) *katakv.Error {
 	w := d.w
 	calls, envelopes, topology := w.calls[w.started:w.until], w.envelopes[w.started:w.until], w.topology
 	order := router.OrderStrict // writes with other commands between them are no bulk write
@@ -207,12 +207,14 @@ func (d *driver) nextBatch(mayWait bool) (router.Batch, *katakv.Error) {
 		d.replies.release() // connections that waited for capacity while holding some could deadlock
 	}
 	if mayWait && !d.replies.awaitCapacity(calls) {
-		return router.Batch{Calls: calls, Order: order}, errUnread
+		w.running = router.Batch{Calls: calls, Order: order}
+		return errUnread
 	}
 	if d.identity.changed || !d.identity.current(d.server.config.Backend.Topology()) {
 		denial := d.recheck(&calls[0].Operation)
 		if denial != nil {
-			return router.Batch{Calls: calls[:1], Order: order}, denial
+			w.running = router.Batch{Calls: calls[:1], Order: order}
+			return denial
 		}
 	}
 	e, n := envelopes[0], 1
@@ -224,7 +226,8 @@ func (d *driver) nextBatch(mayWait bool) (router.Batch, *katakv.Error) {
 	}
 	o := d.options(mode, order, e, topology)
 	o.Receiver = d.receiver()
-	return d.caller.Batch(calls[:n], &o), nil
+	w.running = d.caller.Batch(calls[:n], &o)
+	return nil
 }
 
 func runsApart(call *router.Call) bool {
@@ -235,11 +238,11 @@ func runsApart(call *router.Call) bool {
 func (d *driver) complete() {
 	w := d.w
 	if w.writes {
-		d.recordFailure(w.running, w.order)
+		d.recordFailure(w.running.Calls, w.running.Order)
 	}
-	w.started += len(w.running)
+	w.started += len(w.running.Calls)
 	// A postponed call starts again when the encoder reaches it. The calls after it must not overtake it.
-	if w.started < w.until && anyPostponed(w.running) {
+	if w.started < w.until && anyPostponed(w.running.Calls) {
 		for ; w.started < w.until; w.started++ {
 			w.calls[w.started].Postpone()
 		}

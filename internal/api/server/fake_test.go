@@ -193,13 +193,13 @@ func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 }
 
 // StartBatch answers reads at once if it can. Writes run on another goroutine, and every other one is lone.
-func (b *fakeBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (b *fakeBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	execute = func() {
-		b.Run(ctx, batch)
+		b.Run(ctx, *batch)
 		done()
 	}
 	switch writes := router.AnyWrites(batch.Calls); {
-	case !writes && b.readsAtOnce(batch):
+	case !writes && b.readsAtOnce(*batch):
 		execute()
 	case writes && b.index.Load()%2 == 0:
 		go execute()

@@ -109,6 +109,6 @@ func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, 
 	return conn, b, n.address()
 }
 
-func (b *watchingBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	return runLater(ctx, b, batch, done)
+func (b *watchingBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, *batch, done)
 }

@@ -71,7 +71,7 @@ func (d *driver) isUsualTurn() bool {
 func (d *driver) handOver(batch *router.Batch, r runner) bool {
 	h := &d.handover
 	h.state.Store(starting)
-	execute := d.server.config.Backend.StartBatch(d.server.ctx, *batch, h.done)
+	execute := d.server.config.Backend.StartBatch(d.server.ctx, batch, h.done)
 	if h.isRunning() {
 		h.execute = execute
 		h.readsMeanwhile = r == inReceive && execute == nil && !d.hasLargeBuffer()
@@ -88,7 +88,7 @@ func (d *driver) handOver(batch *router.Batch, r runner) bool {
 		d.readAtOnce = !d.w.writes
 	}
 	if !d.readAtOnce { // scripts are never answered at once
-		d.caller.ReportDenials(d.w.running)
+		d.caller.ReportDenials(d.w.running.Calls)
 	}
 	d.complete()
 	return true
@@ -105,7 +105,7 @@ func (d *driver) completed() {
 	finished := false
 	defer func() { d.handBack(finished) }() // last, and even after a panic
 	defer panics.Recover("Redis connection", d.session.Abort)
-	d.caller.ReportDenials(d.w.running)
+	d.caller.ReportDenials(d.w.running.Calls)
 	d.complete()
 	finished = d.advance(inCompletion)
 }

@@ -138,7 +138,7 @@ func TestReaderIsKilled(t *testing.T) {
 // stalledDisk lets each lone write time out, while its connection waits until the server stops.
 type stalledDisk struct{ *fakeBackend }
 
-func (stalledDisk) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (stalledDisk) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	return func() {
 		batch.Refuse(katakv.Errorf(katakv.CodeUnknown, "timeout"))
 		go done()

@@ -110,6 +110,6 @@ func TestKataOnceIsRedirected(t *testing.T) {
 	}
 }
 
-func (r *recording) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	return runLater(ctx, r, batch, done)
+func (r *recording) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, r, *batch, done)
 }

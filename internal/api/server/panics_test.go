@@ -29,8 +29,8 @@ func (b panickingBackend) Run(ctx context.Context, batch router.Batch) {
 	b.fakeBackend.Run(ctx, batch)
 }
 
-func (b panickingBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	b.check(batch)
+func (b panickingBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	b.check(*batch)
 	return b.fakeBackend.StartBatch(ctx, batch, done)
 }
 

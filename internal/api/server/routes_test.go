@@ -243,9 +243,9 @@ func (s *spyBackend) execute(ctx context.Context, entry string, batch router.Bat
 
 func (s *spyBackend) Run(ctx context.Context, batch router.Batch) { s.execute(ctx, "Run", batch) }
 
-func (s *spyBackend) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (s *spyBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	go func() {
-		s.execute(ctx, "StartBatch", batch)
+		s.execute(ctx, "StartBatch", *batch)
 		done()
 	}()
 	return nil

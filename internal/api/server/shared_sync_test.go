@@ -29,8 +29,8 @@ func (l *slowLog) Run(ctx context.Context, batch router.Batch) {
 	}
 }
 
-func (l *slowLog) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
-	return runLater(ctx, l, batch, done)
+func (l *slowLog) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, l, *batch, done)
 }
 
 func (l *slowLog) Publish(channels.Kind, []byte, []byte) int {

@@ -14,6 +14,9 @@ func Monotonic() time.Duration { return time.Since(start) }
 // Wall returns the time of the wall clock, which can jump.
 func Wall() time.Time { return time.Now() }
 
+// Since returns the time since a result of Wall. It reads one clock, whereas Wall reads two.
+func Since(t time.Time) time.Duration { return time.Since(t) }
+
 // NewTicker returns a ticker of the real clock.
 func NewTicker(d time.Duration) *time.Ticker { return time.NewTicker(d) }
 

@@ -97,9 +97,9 @@ func (p *sessionPort) Publish(_ channels.Kind, _, data []byte) int {
 }
 
 // StartBatch implements [server.Backend]. It chooses at random among the ways in which a batch may complete.
-func (p *sessionPort) StartBatch(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (p *sessionPort) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	execute = func() {
-		p.Run(ctx, batch)
+		p.Run(ctx, *batch)
 		done()
 	}
 	switch {
@@ -109,12 +109,12 @@ func (p *sessionPort) StartBatch(ctx context.Context, batch router.Batch, done f
 		execute() // to the connection it looks like a read that was answered at once
 		return nil
 	}
-	s := p.inspect(&batch)
+	s := p.inspect(batch)
 	s.abandonBatch = func() {
 		batch.Refuse(errNodeEnded)
 		done()
 	}
-	p.node.submitInStages(s.client, &batch, func([]router.Call) {
+	p.node.submitInStages(s.client, batch, func([]router.Call) {
 		s.abandonBatch = nil
 		done()
 	})
