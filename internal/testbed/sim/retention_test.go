@@ -29,7 +29,7 @@ func TestNodeCatchesUpUnderSteadyWrites(t *testing.T) {
 			c.Node(2).Kill()
 			must(t, c.Run(tt.away))
 			c.Node(2).Start()
-			must(t, c.Run(30*time.Second))
+			must(t, c.Run(45*time.Second)) // enough for a second snapshot
 			if got := c.Installs(); got != tt.snapshots {
 				t.Errorf("got %d snapshots, want %d", got, tt.snapshots)
 			}
