@@ -153,8 +153,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	kv := httpapi.New(httpapi.Config{
 		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
-		MaxCommandBytes: memory.CommandBytes,
-		Activity:        n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
+		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
 	})
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),

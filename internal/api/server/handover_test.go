@@ -23,7 +23,7 @@ func hold(t *testing.T, c *testClient, key, value string) {
 	}
 }
 
-// TestReadsAmongOthers sends, in one write, reads mixed with commands that must wait or that end the fast path.
+// TestReadsAmongOthers sends, in one write, reads mixed with commands that must wait or that the socket's callback cannot answer.
 func TestReadsAmongOthers(t *testing.T) {
 	n := startNode(t, router.Forward, nil)
 	c := connect(t, n.address())

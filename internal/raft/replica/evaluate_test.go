@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"reflect"
 	"strings"
 	"testing"
@@ -229,8 +230,9 @@ func TestDroppedProposalsTakeEffectOnce(t *testing.T) {
 	const size, many = 5 << 20, 7
 	a := newAlone(t)
 	var requests []*Request
+	value := bytes.Repeat([]byte("x"), size) // zeros would not be logged
 	for range many {
-		requests = append(requests, a.submit(do("incr", "n"), command.New("kata|set", []byte("large"), make([]byte, size))))
+		requests = append(requests, a.submit(do("incr", "n"), command.New("kata|set", []byte("large"), value)))
 	}
 	if got, want := len(a.logged), maxUncommittedBytes/size; got != want {
 		t.Fatalf("raft took %d entries; want %d", got, want)

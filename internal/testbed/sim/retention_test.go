@@ -8,7 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
-// A node returns while clients keep writing. Each snapshot takes so long that the window overflows many times.
+// A node returns while clients keep writing. Each snapshot takes so long that the window overflows many times,
+// but the writes meanwhile fit into RetainedBytes.
 func TestNodeCatchesUpUnderSteadyWrites(t *testing.T) {
 	for name, tt := range map[string]struct {
 		away      time.Duration
@@ -20,7 +21,7 @@ func TestNodeCatchesUpUnderSteadyWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, sim.Options{
 				Seed: 7, Shards: 1, WindowBytes: 4 << 10, RetainedBytes: 400 << 10,
-				ChunkBytes: 256, ChunkInterval: 500 * time.Millisecond, Loads: []string{},
+				ChunkBytes: 256, ChunkInterval: 250 * time.Millisecond, Loads: []string{},
 			})
 			must(t, c.AwaitLeaders(5*time.Second))
 			workload := quiet(7).Workload
@@ -29,7 +30,7 @@ func TestNodeCatchesUpUnderSteadyWrites(t *testing.T) {
 			c.Node(2).Kill()
 			must(t, c.Run(tt.away))
 			c.Node(2).Start()
-			must(t, c.Run(45*time.Second)) // enough for a second snapshot
+			must(t, c.Run(30*time.Second)) // enough for several snapshots
 			if got := c.Installs(); got != tt.snapshots {
 				t.Errorf("got %d snapshots, want %d", got, tt.snapshots)
 			}
