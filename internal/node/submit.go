@@ -42,24 +42,27 @@ var submissions = sync.Pool{New: func() any { return new(submission) }}
 // lone write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's
 // disk.
 func (n *Node) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
-	switch {
-	case batch.Provisional != nil || n.fence.Needed(batch):
-	case router.AnyWrites(batch.Calls):
-		lone, submitted := n.trySubmit(ctx, batch, done)
-		if submitted {
-			return lone
-		}
-	case n.tryRead(batch):
-		done()
-		return nil
+	if batch.Provisional != nil || n.fence.Needed(batch) {
+		return n.runLater(ctx, batch, done)
 	}
-	return n.runLater(ctx, *batch, done)
+	if router.AnyWrites(batch.Calls) {
+		lone, submitted := n.trySubmit(ctx, batch, done)
+		if !submitted {
+			return n.runLater(ctx, batch, done)
+		}
+		return lone
+	}
+	answered := n.tryRead(batch)
+	if !answered {
+		return n.runLater(ctx, batch, done)
+	}
+	done()
+	return nil
 }
 
-// runLater is a function of its own, so that only its batches escape to the heap.
-func (n *Node) runLater(ctx context.Context, batch router.Batch, done func()) (execute func()) {
+func (n *Node) runLater(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	return func() {
-		n.Run(ctx, batch)
+		n.Run(ctx, *batch)
 		done()
 	}
 }

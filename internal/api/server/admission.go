@@ -34,7 +34,7 @@ type gate struct{ *conn }
 func (g gate) admit() { g.session.Admitted(g.beginAnswering() && g.beginWriting()) }
 
 // beginAnswering sets the flag for which Suspend waits. It returns false, and leaves the flag unset, if the port is
-// suspended already. A turn that has begun before is finished.
+// suspended already and the turn does not only read. A turn that has begun before is finished.
 func (g gate) beginAnswering() bool {
 	if g.answering.Load() {
 		return true

@@ -121,10 +121,12 @@ func (r *request) awaitElements(ctx context.Context, batch router.Batch, drainin
 		}
 	})
 	w := &blockingCall{op: batch.Calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
+	defer func() { // also after a panic, since awaitDisconnect uses the backlog
+		r.net.wake()
+		<-ended
+		r.hasReadDeadline = true // wake has set one
+	}()
 	w.run(ctx, r, batch)
-	r.net.wake() // ends awaitDisconnect
-	<-ended
-	r.hasReadDeadline = true // wake has set one
 	return w.withError.Load()
 }
 

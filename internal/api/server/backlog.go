@@ -44,6 +44,13 @@ func (b *backlog) space() []byte {
 	return last[len(last):cap(last)]
 }
 
+// hasSpareCapacity reports whether the backlog of a blocked client may grow. That may wait for ever, so such clients
+// together get no more than a quarter of the budget, and one of them no more than a socket can have in flight.
+func (b *backlog) hasSpareCapacity() bool {
+	const maxBlockedBytes = 8 << 20
+	return !b.lost && len(b.chunks)*backlogChunkBytes < maxBlockedBytes && b.budget.used() < b.budget.total/4
+}
+
 func (b *backlog) add(n int) {
 	last := &b.chunks[len(b.chunks)-1]
 	*last = (*last)[:len(*last)+n]
@@ -73,7 +80,8 @@ func (b *backlog) drop() {
 
 // WriteAll implements [Transport].
 func (t *socketTransport) WriteAll(replies []byte) (err error) {
-	t.readAheadDuring(func(taken *atomic.Int64) {
+	var taken atomic.Int64
+	t.readAheadDuring(taken.Load, func() {
 		for len(replies) > 0 && err == nil {
 			chunk := replies[:min(len(replies), deliverBytes)]
 			err = t.WriteWithin(t.conn.server.config.WriteTimeout, chunk)
@@ -85,51 +93,25 @@ func (t *socketTransport) WriteAll(replies []byte) (err error) {
 	return err
 }
 
-// readAheadDuring calls wait, which waits for the client to read replies, and may count their chunks. Meanwhile a
-// second goroutine reads further commands into the backlog. It leaves a read deadline.
-func (t *socketTransport) readAheadDuring(wait func(taken *atomic.Int64)) {
+// readAheadDuring calls wait, which waits for the client to read replies. Meanwhile a second goroutine reads further
+// commands into the backlog. progress must change while the client reads. It leaves a read deadline.
+func (t *socketTransport) readAheadDuring(progress func() int64, wait func()) {
 	_ = t.SetReadDeadline(time.Time{}) // if it fails, so does the write
-	var taken atomic.Int64
 	delivered, ended := make(chan struct{}), make(chan struct{})
 	t.conn.server.group.Go(func() {
 		defer close(ended)
-		t.readAhead(&taken, delivered)
+		t.readAhead(progress, delivered)
 	})
-	wait(&taken)
+	wait()
 	close(delivered)
 	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
 	t.wake()
 	<-ended
 }
 
-// awaitDisconnect returns true once the client has disconnected, or false when wake is called. Further commands stay in
-// the socket, unless they may fill it: the end of the stream could then not arrive. Those move to the backlog.
-func (t *socketTransport) awaitDisconnect() (gone bool) {
-	for limit := crowdingBytes; ; {
-		gone, crowded := t.awaitDisconnectOrInput(limit)
-		if !crowded {
-			return gone
-		}
-		var space []byte
-		if !t.backlog.lost {
-			space = t.backlog.space()
-		}
-		if space == nil {
-			limit = 0
-			continue
-		}
-		n, err := t.Read(space)
-		t.backlog.add(n)
-		if err != nil {
-			return !isTimeout(err)
-		}
-	}
-}
-
-// readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies
-// that the client has accepted. Once the backlog was dropped for lack of memory, input is read and discarded, so that
-// the client finishes sending and starts to read the replies.
-func (t *socketTransport) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
+// readAhead reads the client's commands into the backlog until delivered is closed. Once the backlog was dropped for
+// lack of memory, input is read and discarded, so that the client finishes sending and starts to read the replies.
+func (t *socketTransport) readAhead(progress func() int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
 		space := forgotten
@@ -137,13 +119,16 @@ func (t *socketTransport) readAhead(taken *atomic.Int64, delivered <-chan struct
 			space = t.backlog.space()
 		}
 		if space == nil {
-			if !t.awaitReader(taken, delivered) {
+			if !t.awaitReader(progress, delivered) {
 				return
 			}
 			forgotten = make([]byte, backlogChunkBytes)
 			continue
 		}
 		n, err := t.Read(space)
+		if isTimeout(err) && t.resumesReading(delivered) {
+			continue
+		}
 		if n == 0 || err != nil {
 			return // the next read returns the error again
 		}
@@ -156,21 +141,58 @@ func (t *socketTransport) readAhead(taken *atomic.Int64, delivered <-chan struct
 	}
 }
 
+// resumesReading follows a wake, and reports whether that had another reason than the end of the delivery, such as a
+// dismissal. The connection notices those by their flags.
+func (t *socketTransport) resumesReading(delivered <-chan struct{}) bool {
+	_ = t.SetReadDeadline(time.Time{}) // before the check, or it could undo the wake that follows the delivery
+	select {
+	case <-delivered:
+		return false
+	default:
+		return true
+	}
+}
+
 // awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
-// delivered. taken counts the chunks of replies that the client has accepted. A client that accepts none in that time
-// will not read until it has sent everything, so its buffered commands are dropped.
-func (t *socketTransport) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
-	before := taken.Load()
+// delivered. A client that reads none in that time, and has more to send, will not read until it has sent everything.
+// So its buffered commands are dropped.
+func (t *socketTransport) awaitReader(progress func() int64, delivered <-chan struct{}) bool {
+	before := progress()
 	select {
 	case <-delivered:
 		return false
 	case <-clock.After(t.conn.server.config.InputWait):
 	}
-	if taken.Load() == before {
+	if progress() == before && t.mayHaveInput() {
 		t.backlog.lost = true
 		t.backlog.drop()
 	}
 	return true
+}
+
+// awaitDisconnect returns true once the client has disconnected, or false when wake is called. Further commands stay in
+// the socket, unless they may fill it: the end of the stream could then not arrive. Those move to the backlog, as far
+// as [backlog.hasSpareCapacity].
+func (t *socketTransport) awaitDisconnect() (gone bool) {
+	for limit := crowdingBytes; ; {
+		gone, crowded := t.awaitDisconnectOrInput(limit)
+		if !crowded {
+			return gone
+		}
+		var space []byte
+		if t.backlog.hasSpareCapacity() {
+			space = t.backlog.space()
+		}
+		if space == nil {
+			limit = 0
+			continue
+		}
+		n, err := t.Read(space)
+		t.backlog.add(n)
+		if err != nil {
+			return !isTimeout(err)
+		}
+	}
 }
 
 // backlogError is the reply in place of a lost backlog. All commands before the backlog were answered.

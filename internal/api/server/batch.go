@@ -64,9 +64,9 @@ type batchState struct {
 	encoded, started, until, answered int
 	// running is the batch of the calls that were started last.
 	running router.Batch
-	// counted is set once the statistics have the batch. hasShare is set while calls run again with a share of the
-	// budget for their replies, and resumed when postponed calls are about to start.
-	counted, hasShare, resumed bool
+	// counted is set once the statistics have the batch. rerunsWithShare is set while calls run again with a share of
+	// the budget for their replies, and resumed when postponed calls are about to start.
+	counted, rerunsWithShare, resumed bool
 	// failed is set once a write among the answered calls has failed, so that later messages must not be published.
 	failed bool
 }

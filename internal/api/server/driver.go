@@ -162,15 +162,15 @@ func (d *driver) collect() {
 // may block, or it has handed the connection over.
 func (d *driver) start(r runner) bool {
 	w := d.w
-	// Calls start a second time only after their replies were postponed or dropped.
-	usual := !w.counted && d.isUsualTurn()
-	if !usual && r != onOwnGoroutine {
+	isRerun := w.counted // after the replies were postponed or dropped
+	usualTurn := !isRerun && d.isUsualTurn()
+	if !usualTurn && r != onOwnGoroutine {
 		return false
 	}
-	batch, refusal := &w.running, d.nextBatch(!usual)
-	usual = usual && len(batch.Calls) == len(w.calls) && !runsApart(&batch.Calls[0])
-	if refusal == nil && !usual && r != onOwnGoroutine {
-		return false
+	batch, refusal := &w.running, d.nextBatch(!usualTurn)
+	handsOver := usualTurn && len(batch.Calls) == len(w.calls) && !runsApart(&batch.Calls[0])
+	if refusal == nil && !handsOver && r != onOwnGoroutine {
+		return false // the own goroutine chooses the same calls again
 	}
 	d.readAtOnce = false
 	d.session.Started()
@@ -180,7 +180,7 @@ func (d *driver) start(r runner) bool {
 	case d.overtakesFailedWrite(batch):
 		batch.Refuse(pipeline.ErrSkipped)
 		batch.Order = router.Unordered // so that it counts as no new failure
-	case usual:
+	case handsOver:
 		return d.handOver(batch, r)
 	default:
 		d.shareSyncBetween(batch.Calls, w.calls[w.started+len(batch.Calls):w.until], w.topology)
@@ -271,7 +271,7 @@ func (d *driver) reserve(mayBlock bool) bool {
 		d.countBatch()
 	}
 	dropped := false
-	if w.hasShare {
+	if w.rerunsWithShare {
 		d.keepReplies(calls)
 	} else if !small {
 		dropped = d.holdReplies(calls)
@@ -279,7 +279,7 @@ func (d *driver) reserve(mayBlock bool) bool {
 	if dropped {
 		w.started, w.until = w.encoded, len(w.calls)
 	}
-	w.hasShare = dropped
+	w.rerunsWithShare = dropped
 	d.session.Reserved(dropped)
 	return true
 }

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"sync/atomic"
-
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
@@ -79,7 +77,10 @@ func (o *output) deliver(replies []byte) error {
 	if c.push.Active() {
 		if c.push.IsFull() {
 			c.hasReadDeadline = true
-			c.socket.readAheadDuring(func(*atomic.Int64) { c.push.AwaitCapacity() })
+			c.socket.readAheadDuring(func() int64 {
+				_, bytes := c.push.Queued()
+				return bytes
+			}, c.push.AwaitCapacity)
 		}
 		return c.push.Reply(replies)
 	}

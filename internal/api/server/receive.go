@@ -128,7 +128,8 @@ func (d *driver) receive() error {
 		}
 		handedOver := d.catchUp() // even after an error: the connection must not close while a completion can use it
 		switch {
-		case handedOver:
+		case handedOver: // there was input, and so no error
+			continue
 		case d.session.Next() != session.Read:
 			return nil // an error other than that of wake is returned by the next read
 		case err != nil || d.hasLargeBuffer():

@@ -187,7 +187,8 @@ func (r *request) limitSharedSync(calls []router.Call) {
 }
 
 // confirm performs [session.Confirm]. If the sync fails, the provisional replies become errors, also those of the calls
-// that are not encoded yet.
+// that are not encoded yet. Only the elements that a blocking command has taken make it wait further: see
+// [output.awaitPop].
 func (o *output) confirm(w *workspace) (durable bool) {
 	c, s := o.conn, o.shared
 	o.shared = nil // from here on, publishMessage and deliver no longer hold anything back

@@ -105,6 +105,12 @@ func (s clientSocket) hasInput(bytes int) bool {
 	return waiting >= bytes
 }
 
+// mayHaveInput reports whether input is waiting, or that cannot be known because the connection is no socket.
+func (s clientSocket) mayHaveInput() bool {
+	raw, _ := s.raw()
+	return raw == nil || s.Buffered() || s.hasInput(1)
+}
+
 // descriptor returns the file descriptor, or -1 if the socket is closed.
 func (s clientSocket) descriptor() int {
 	number := -1

@@ -83,9 +83,12 @@ func (s *Session) Collected(b Batch) {
 	}
 	s.step = Encode
 	if b.HasCalls {
-		s.step, s.admission = Start, unchecked
+		s.admitFor(Start)
 	}
 }
+
+// admitFor continues with a step that executes commands, once those have passed CLIENT PAUSE.
+func (s *Session) admitFor(step Effect) { s.step, s.admission = step, unchecked }
 
 // Started reports that calls are running.
 func (s *Session) Started() { s.step = Await }
@@ -117,9 +120,11 @@ func (s *Session) Encoded(stop Stop, p Progress) {
 	case s.gone:
 		s.close()
 	case stop == AtPostponedCall:
-		s.step, s.writeDue, s.admission = Start, true, unchecked
+		s.writeDue = true // the earlier replies must free their memory, and a pause may begin while they are sent
+		s.admitFor(Start)
 	case s.batch.HasControl:
-		s.step, s.writeDue, s.admission = Handle, p.OutputDue, unchecked
+		s.writeDue = p.OutputDue
+		s.admitFor(Handle)
 		s.holdsPushes = s.batch.TrackedControl
 		if p.ControlNeedsSync {
 			s.WantSync()
