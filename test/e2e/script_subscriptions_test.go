@@ -13,8 +13,12 @@ func TestPubSubInScripts(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{Shards: 3})
 	for i, subscription := range [][]any{
-		{"SUBSCRIBE", "news"}, {"SUBSCRIBE", "news"}, {"SUBSCRIBE", "other"}, {"SSUBSCRIBE", "shard"},
-		{"PSUBSCRIBE", "n*"}, {"PSUBSCRIBE", "n*"},
+		{"SUBSCRIBE", "news"},
+		{"SUBSCRIBE", "news"},
+		{"SUBSCRIBE", "other"},
+		{"SSUBSCRIBE", "shard"},
+		{"PSUBSCRIBE", "n*"},
+		{"PSUBSCRIBE", "n*"},
 	} {
 		harness.Do(t, harness.Dial(t, c.Nodes[i%3].Plain), subscription...)
 	}

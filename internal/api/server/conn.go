@@ -72,7 +72,7 @@ type conn struct {
 // protected mode, a client on another machine starts with its commands restricted. A nil transport means the socket.
 func newConn(s *Server, nc net.Conn, transport Transport) *conn {
 	c := &conn{server: s, net: clientSocket{socket.Wrap(nc)}, limits: s.config.Limits, protocol: resp.Protocol2}
-	c.socket, c.output.conn = newSocketTransport(c), c
+	c.socket, c.conn = newSocketTransport(c), c
 	c.transport = cmp.Or[Transport](transport, &c.socket)
 	c.push = s.pubsub.NewClient(c.net.Conn, c.wakeForRedirect)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
