@@ -223,8 +223,10 @@ func (p *sessionPipeline) checkEffects(applied map[string]bool) error {
 			return fmt.Errorf("c%d at %v: %.20q with %v and messages %v: %w",
 				p.client, p.sent, c.args, c.appends, c.messages, err)
 		}
-		// Without a reply, an EXEC may also have met a changed key.
-		mayHaveFailed := c.interrupts() || c.reply == nil && c.watch == 0
+		// If its outcome is unknown, an EXEC may also have met a changed key, which is no failure.
+		unknown := c.reply == nil || c.failedWith("UNKNOWN")
+		mayHaveAborted := unknown && c.watch > 0
+		mayHaveFailed := (unknown || c.interrupts()) && !mayHaveAborted
 		if failedWrite == nil && len(c.appends) > 0 && !tookEffect && mayHaveFailed {
 			failedWrite = c
 		}

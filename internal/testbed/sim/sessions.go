@@ -224,6 +224,9 @@ func (s *sessions) check() error {
 	if len(final) < len(s.keys) {
 		return fmt.Errorf("the keys of sessions could not be read within %v", readTime)
 	}
+	if s.cluster.trace.hasLog() {
+		s.cluster.logf("the keys of sessions end as %v", final)
+	}
 	applied := maps.Clone(s.published)
 	for _, key := range s.keys {
 		for _, token := range final[key] {
