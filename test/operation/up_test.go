@@ -169,7 +169,12 @@ func TestUpGoesOnWithoutLostData(t *testing.T) {
 		}
 		r := harness.RunKatakv(t, "status", "--wait", "--addr", u.Nodes[0].HTTP)
 		if want := fmt.Sprintf("n1 n2 n%d", c.newest); !strings.Contains(r.Stdout, want) {
-			t.Errorf("no shard has its replicas on %s: %s", want, r.Stdout)
+			t.Errorf("no shard has its replicas on %s: %+v", want, r)
+		}
+		// A request to join could outlive the lost node, and add a member that never answers.
+		lostLog, _ := os.ReadFile(filepath.Join(dir, fmt.Sprintf("node-%d", c.gone), "log"))
+		if bytes.Contains(lostLog, []byte("joining the cluster")) {
+			t.Errorf("the lost node %d has asked to join again:\n%s", c.gone, lostLog)
 		}
 		u.stop(t)
 		harness.WantFailure(t, 1, "as its max-value-bytes, not", "up", "--data", dir, "--max-value-bytes", "16MiB")

@@ -29,7 +29,14 @@ func (c *Cluster) Join(ctx context.Context) (*Node, error) {
 	if err := place.assignSentinel(&c.options); err != nil {
 		return nil, err
 	}
+	var peers []string
+	for _, other := range c.Nodes {
+		peers = append(peers, other.Peer)
+	}
 	n := c.add(place)
+	// A resumed node gets no --join. If its data is lost, its request could take effect after resumeChanged has killed
+	// it, and add a member that never answers.
+	n.join = strings.Join(peers, ",")
 	if err := n.Start(); err != nil {
 		return nil, err
 	}
@@ -121,20 +128,12 @@ func (c *Cluster) joinAll(ctx context.Context, count int) (*Cluster, error) {
 	return c, nil
 }
 
-// add appends a Node for an entry of the layout, without starting its process. A node that is not one of the cluster's
-// original nodes gets the peer addresses of all earlier ones, for its --join flag.
+// add appends a Node for an entry of the layout, without starting its process.
 func (c *Cluster) add(place layoutNode) *Node {
 	dir := filepath.Join(c.options.Dir, fmt.Sprintf("node-%d", place.ID))
 	n := &Node{
 		ID: place.ID, Addresses: place.Addresses, cluster: c, Log: filepath.Join(dir, "log"),
 		Data: nth(c.options.DataDirs, place.ID, filepath.Join(dir, "data")), Sentinel: place.Sentinel,
-	}
-	if place.Joined {
-		var peers []string
-		for _, other := range c.Nodes {
-			peers = append(peers, other.Peer)
-		}
-		n.join = strings.Join(peers, ",")
 	}
 	c.Nodes = append(c.Nodes, n)
 	return n

@@ -29,7 +29,7 @@ type Node struct {
 	Data, Log string
 
 	cluster *Cluster
-	join    string // peers through which it joins; "" for nodes with which the cluster was created
+	join    string // peers through which it joins; "" unless Cluster.Join has added it
 	gate    *gate  // proxy for its peer port; nil if it has none
 	mu      struct {
 		sync.Mutex
