@@ -16,8 +16,7 @@ func (x *exchange) readValue(held *share) ([]byte, *Problem) {
 	limit, fitting := x.limits().MaxValueBytes, x.api.config.MaxCommandBytes
 	value, problem := x.api.readBody(x.w, x.r, min(limit, fitting), held)
 	if problem != nil && problem.Status == http.StatusRequestEntityTooLarge && fitting < limit {
-		problem = problemOf(katakv.Errorf(katakv.CodeTooLarge, "the value is over the limit of %d bytes that this "+
-			"node's memory allows: send less at a time, or give its container 512 MiB", fitting))
+		problem = problemOf(command.TooLargeForMemory("the value", fitting))
 	}
 	return value, problem
 }

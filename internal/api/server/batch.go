@@ -53,8 +53,7 @@ type batchState struct {
 	controlArgs [][]byte
 	// unbatched is set if control is a data command outside MULTI.
 	unbatched *unbatched
-	// last is set if the batch has ended for lack of input, and malformed if it has at input that is not RESP.
-	last      bool
+	// malformed is set if the batch has ended at input that is not RESP.
 	malformed error
 	// candidate is what must pass CLIENT PAUSE next.
 	candidate candidate
@@ -97,6 +96,17 @@ func (w *workspace) clear() {
 	clear(w.deferred)
 	w.calls, w.envelopes, w.deferred, w.multis = w.calls[:0], w.envelopes[:0], w.deferred[:0], nil
 	w.tally.Clear()
+}
+
+// add appends a call to the batch, and returns it.
+func (w *workspace) add(op *command.Operation, e envelope) *router.Call {
+	w.bytes += op.Bytes()
+	w.writes = w.writes || op.Writes()
+	w.envelopes = append(w.envelopes, e)
+	w.calls = append(w.calls, router.Call{})
+	call := &w.calls[len(w.calls)-1]
+	call.Operation, call.KeepsMessages = *op, w.publishes
+	return call
 }
 
 func (w *workspace) full() bool {

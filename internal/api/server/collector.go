@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
@@ -31,10 +32,11 @@ func (c collector) collectBatch() {
 	}
 	c.useSettings(topology)
 	c.identity.changed = false
-	w.last, w.malformed = c.collect(topology)
+	last, malformed := c.collect(topology)
+	w.malformed, w.until = malformed, len(w.calls)
 	b := session.Batch{
 		Commands: len(w.calls) + len(w.deferred), HasCalls: len(w.calls) > 0, HasControl: w.control != nil,
-		Last: w.last, TrackedCalls: c.push.Tracking().On(),
+		Last: last, TrackedCalls: c.push.Tracking().On(),
 	}
 	if b.HasControl {
 		b.Commands++
@@ -45,7 +47,6 @@ func (c collector) collectBatch() {
 		c.meter.Report(&w.tally) // rejected commands, for hot keys and MONITOR
 	}
 	c.session.Collected(b)
-	w.until, w.writes = len(w.calls), router.AnyWrites(w.calls)
 	w.candidate = candidate{
 		calls: w.calls, writes: w.writes, passesSuspension: !w.writes && c.session.HasOneBatch(), reportsClose: true,
 	}
@@ -117,16 +118,29 @@ func (c collector) collect(topology *router.Topology) (last bool, malformed erro
 
 // writeFollowsReads reports whether the next command may be the first write of a batch that has other commands.
 func (c collector) writeFollowsReads() bool {
-	if len(c.w.calls)+len(c.w.deferred) == 0 || router.AnyWrites(c.w.calls) {
+	onlyReads := len(c.w.calls)+len(c.w.deferred) > 0 && !c.w.writes
+	if !onlyReads {
 		return false
 	}
+	found, _ := c.findWrite(1)
+	return found
+}
+
+// findWrite looks for a write among the next commands, at most limit, and consumes none. pending is set if it has found
+// none, and input is left that it has not examined.
+func (c collector) findWrite(limit int) (found, pending bool) {
 	defer c.parser.Rewind(c.parser.Bookmark())
-	args := c.parser.Lookahead()
-	if args == nil {
-		return false
+	for range limit {
+		args := c.parser.Lookahead()
+		if args == nil {
+			break
+		}
+		spec, refusal := c.resolve(args)
+		if refusal == nil && mayWrite(spec) {
+			return true, false
+		}
 	}
-	spec, refusal := c.resolve(args)
-	return refusal == nil && mayWrite(spec)
+	return false, c.parser.Pending()
 }
 
 // addCall adds a data command to the batch. It returns false if the command must be executed alone: it may wait for
@@ -151,9 +165,7 @@ func (c collector) addCall(spec *command.Spec, args [][]byte, topology *router.T
 	c.meter.PickCall(&w.tally, &op, args, len(w.calls)) // samples it for hot keys and MONITOR
 	// OBJECT FREQ may need an estimate from other nodes after the batch has run.
 	w.asksFrequency = w.asksFrequency || op.Spec == frequencySpec
-	w.bytes += op.Bytes()
-	w.calls = append(w.calls, router.Call{Operation: op, Tracked: c.push.TracksReads(), KeepsMessages: w.publishes})
-	w.envelopes = append(w.envelopes, e)
+	w.add(&op, e).Tracked = c.push.TracksReads()
 	c.endCachingChoice() // CLIENT CACHING applies to one command only
 	return true
 }
@@ -198,7 +210,7 @@ func (c collector) tooLarge(err *resp.TooLargeError) *katakv.Error {
 			"command of %d arguments is over the limit of %d: send fewer keys at a time",
 			err.Args, err.LimitArgs)
 	case err.Arg < 0 && err.Bytes <= katakv.MaxCommandBytes:
-		return tooLargeForMemory("command", err.Bytes, err.LimitBytes)
+		return command.TooLargeForMemory(fmt.Sprintf("command of %d bytes", err.Bytes), err.LimitBytes)
 	case err.Arg < 0:
 		return katakv.Errorf(katakv.CodeTooLarge,
 			"command of %d bytes is over the limit of %d bytes: send fewer keys at a time",

@@ -47,7 +47,7 @@ func (c collector) deferControl(q queuedCommand, topology *router.Topology) bool
 
 // betweenWrites reports whether the command that was parsed last follows a write of the batch, and may precede another.
 func (c collector) betweenWrites() bool {
-	return c.parser.Pending() && (c.w.defers || router.AnyWrites(c.w.calls))
+	return c.parser.Pending() && (c.w.defers || c.w.writes)
 }
 
 // answerDeferred writes the reply to a deferred command.

@@ -132,9 +132,7 @@ func (d *driver) endTurn() {
 }
 
 func (d *driver) releaseReplies() {
-	if d.outbox.InUse() || d.outbox.Len() > 0 {
-		d.outbox.Release()
-	}
+	d.outbox.Release()
 	d.replies.release()
 }
 
@@ -210,12 +208,10 @@ func (d *driver) nextBatch(mayWait bool) *katakv.Error {
 		w.running = router.Batch{Calls: calls, Order: order}
 		return errUnread
 	}
-	if d.identity.changed || !d.identity.current(d.server.config.Backend.Topology()) {
-		denial := d.recheck(&calls[0].Operation)
-		if denial != nil {
-			w.running = router.Batch{Calls: calls[:1], Order: order}
-			return denial
-		}
+	denial := d.recheck(&calls[0].Operation)
+	if denial != nil {
+		w.running = router.Batch{Calls: calls[:1], Order: order}
+		return denial
 	}
 	e, n := envelopes[0], 1
 	mode, alone := d.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
@@ -331,7 +327,8 @@ func (c *conn) progress() session.Progress {
 		c.session.End()
 	}
 	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len()) || c.push.MessagesDue()}
-	if collectsNext := !c.w.last && c.w.control == nil; collectsNext {
+	collectsNext := !c.session.InLastBatch() && c.w.control == nil
+	if collectsNext {
 		p.InputLeft = c.parser.Pending()
 		waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
 		p.MayHaveGone = p.InputLeft && waited > int64(staleInput) && c.transport.Gone()

@@ -50,11 +50,11 @@ func (c collector) addMulti(topology *router.Topology) (added bool) {
 	c.pickQueued(&w.tally, len(w.calls), queuedCommand{multiSpec, multiArgs})
 	c.pickQueued(&w.tally, len(w.calls), queued...)
 	c.pickQueued(&w.tally, len(w.calls), queuedCommand{execSpec, execArgs})
-	w.bytes += call.Operation.Bytes()
 	w.publishes = w.publishes || len(queued) > len(commands)
-	call.Tracked, call.KeepsMessages = c.push.TracksReads(), w.publishes
+	packed := w.add(&call.Operation, envelope{})
+	packed.Multi, packed.Tracked = call.Multi, c.push.TracksReads()
+	w.multis = append(w.multis, queued)
 	c.endCachingChoice()
-	w.calls, w.envelopes, w.multis = append(w.calls, call), append(w.envelopes, envelope{}), append(w.multis, queued)
 	return true
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -58,7 +59,7 @@ func (c collector) shareSyncAround() {
 	if !c.mayBeginSharedSync(w.topology) || c.needsConfirmation() {
 		return
 	}
-	before, itself := router.AnyWrites(w.calls), mayWrite(w.control)
+	before, itself := w.writes, mayWrite(w.control)
 	if c.transaction.open {
 		itself = c.endsTransaction(w.control, w.controlArgs) &&
 			slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return mayWrite(q.spec) })
@@ -108,13 +109,8 @@ func mayWrite(spec *command.Spec) bool {
 
 // writeMayFollow looks for a write in the input after the command that was parsed last.
 func (c collector) writeMayFollow() bool {
-	defer c.parser.Rewind(c.parser.Bookmark())
-	for args := c.parser.Lookahead(); args != nil; args = c.parser.Lookahead() {
-		if spec, refusal := c.resolve(args); refusal == nil && mayWrite(spec) {
-			return true
-		}
-	}
-	return c.parser.Pending() // an inline command
+	found, pending := c.findWrite(math.MaxInt)
+	return found || pending // an inline command may be one
 }
 
 // needsConfirmation reports whether the control command of the batch cannot be part of a shared sync.

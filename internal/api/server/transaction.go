@@ -1,6 +1,8 @@
 package server
 
 import (
+	"fmt"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -123,17 +125,11 @@ func (r *request) enqueue() *katakv.Error {
 		return errLargeTransaction
 	}
 	if limit := r.server.config.MaxCommandBytes; t.bytes > limit {
-		return tooLargeForMemory("transaction", t.bytes, limit)
+		return command.TooLargeForMemory(fmt.Sprintf("transaction of %d bytes", t.bytes), limit)
 	}
 	t.writes = t.writes || r.Spec.Flags.Has(command.SpecWrite)
 	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})
 	return nil
-}
-
-// tooLargeForMemory refuses a command or transaction that a node with more memory would accept.
-func tooLargeForMemory(what string, bytes, limit int) *katakv.Error {
-	return katakv.Errorf(katakv.CodeTooLarge, "%s of %d bytes is over the limit of %d bytes that this node's memory "+
-		"allows: send less at a time, or give its container 512 MiB", what, bytes, limit)
 }
 
 // checkQueued returns an error for a command that cannot be in a transaction. On the cluster port it also redirects

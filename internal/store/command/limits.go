@@ -44,6 +44,12 @@ func (l Limits) CheckKey(key []byte) *katakv.Error {
 	return nil
 }
 
+// TooLargeForMemory refuses a value, command or transaction that a node with more memory would accept.
+func TooLargeForMemory(what string, limit int) *katakv.Error {
+	return katakv.Errorf(katakv.CodeTooLarge, "%s is over the limit of %d bytes that this node's memory allows: "+
+		"send less at a time, or give its container 512 MiB", what, limit)
+}
+
 // KeyTooLarge returns the error for a key of size bytes.
 func KeyTooLarge(size, limit int) *katakv.Error {
 	return katakv.Errorf(katakv.CodeTooLarge,

@@ -248,10 +248,8 @@ func (s *Session) WantAdmission() { s.admission = unchecked }
 // End makes the connection close after the replies of the present batch.
 func (s *Session) End() { s.ending = true }
 
-// Abort makes the connection close without further replies. Only Confirm may still be due, for its messages.
-func (s *Session) Abort() {
-	*s = Session{step: Close, sharing: s.sharing, confirmDue: true, ending: true, gone: true}
-}
+// Abort makes the connection close without further replies.
+func (s *Session) Abort() { *s = Session{step: Close, ending: true, gone: true} }
 
 // Ending reports whether the connection closes after the present batch.
 func (s *Session) Ending() bool { return s.ending }
@@ -261,6 +259,9 @@ func (s *Session) Closed() bool { return s.step == Close }
 
 // Gone reports whether replies can no longer reach the client.
 func (s *Session) Gone() bool { return s.gone }
+
+// InLastBatch reports whether the parser has no complete command after the present batch.
+func (s *Session) InLastBatch() bool { return s.batch.Last }
 
 // HasOneBatch reports whether the present batch is the whole turn.
 func (s *Session) HasOneBatch() bool { return s.turn.batches == 1 && s.batch.Last }

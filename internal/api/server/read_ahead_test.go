@@ -1,0 +1,95 @@
+package server
+
+import (
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/testbed/require"
+)
+
+// connectTransport returns the server's end of a loopback connection with a backlog budget, and the client's end.
+func connectTransport(t *testing.T, budgetBytes int) (*socketTransport, net.Conn) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close() })
+	accepted, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = accepted.Close() })
+	s := &Server{
+		config:   Config{InputWait: time.Millisecond, WriteTimeout: time.Minute},
+		backlogs: newInputBudget(budgetBytes, 0),
+	}
+	transport := newSocketTransport(&conn{server: s, net: clientSocket{socket.Wrap(accepted)}})
+	return &transport, client
+}
+
+func TestBacklogIsDroppedOnlyIfTheClientSendsMore(t *testing.T) {
+	transport, client := connectTransport(t, 0)
+	noProgress := func() int64 { return 0 }
+	transport.awaitReader(noProgress, nil)
+	if transport.backlog.lost {
+		t.Fatal("the backlog of a client that has sent everything was dropped")
+	}
+	_, err := client.Write([]byte("PING\r\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	require.Eventually(t, time.Minute, func() error {
+		transport.awaitReader(noProgress, nil)
+		if !transport.backlog.lost {
+			return errors.New("the backlog of a client that only sends was kept")
+		}
+		return nil
+	})
+}
+
+func TestReadAheadContinuesAfterAnUnrelatedWake(t *testing.T) {
+	transport, client := connectTransport(t, backlogChunkBytes)
+	transport.backlog.lost = true // input is discarded, so that any amount can be read
+	transport.readAheadDuring(func() int64 { return 0 }, func() {
+		transport.wake()
+		const moreThanSocketsHold = 32 << 20
+		_ = client.SetWriteDeadline(time.Now().Add(time.Minute))
+		_, err := client.Write(make([]byte, moreThanSocketsHold))
+		if err != nil {
+			t.Errorf("the server has stopped reading: %v", err)
+		}
+	})
+}
+
+func TestBacklogOfABlockedClientIsCapped(t *testing.T) {
+	for _, c := range []struct{ budget, want int }{{budget: 4 << 20, want: 1 << 20}, {budget: 256 << 20, want: 8 << 20}} {
+		transport, client := connectTransport(t, c.budget)
+		go func() { _, _ = client.Write(make([]byte, 32<<20)) }() // it ends when the test closes the client
+		gone := make(chan bool)
+		go func() { gone <- transport.awaitDisconnect() }()
+		require.Eventually(t, time.Minute, func() error {
+			capped := transport.backlog.budget.used() >= c.want && transport.hasInput(crowdingBytes)
+			if !capped {
+				return errors.New("the backlog is below its cap")
+			}
+			return nil
+		})
+		transport.wake()
+		if <-gone {
+			t.Error("a client that is still sending counts as disconnected")
+		}
+		used := transport.backlog.budget.used()
+		if used != c.want {
+			t.Errorf("with a budget of %d bytes the backlog has %d, want %d", c.budget, used, c.want)
+		}
+	}
+}
