@@ -114,8 +114,11 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	}
 	r.replies = r.replies[:0]
 	for i, lease := range r.leases {
+		if i == 0 || lease != r.current {
+			lease.Prepare(&r.answers, now)
+		}
 		r.current = lease
-		r.replies = append(r.replies, lease.Read(&r.answers, &r.batch.Calls[i].Operation, now))
+		r.replies = append(r.replies, lease.Read(&r.answers, &r.batch.Calls[i].Operation))
 	}
 }
 

@@ -34,17 +34,21 @@ type ReadLeases interface {
 	Put(shard katakv.ShardID, t *ReadLease)
 }
 
-// Read executes a read under the read lease, outside the core. answers gives access to the engine. now is the time
-// after the read was received. If the read meets a key that may have expired since the last entry, or that a
-// transaction has locked, [kv.NeedsLeader] is true of its reply, and the leader must answer instead. The same holds for
-// a read of all keys while any may be locked.
-func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation, now Time) command.Reply {
-	if t.recent.HasLocks() && op.UsesKeyspace() {
-		return kv.AskLeader()
-	}
+// Prepare makes answers ready for reads under the read lease. now is a time after they were received.
+func (t *ReadLease) Prepare(answers *kv.Answers, now Time) {
 	answers.SetRecent(&t.recent) // the locks and latest writes as of the read lease
 	// The highest time that the shard's expiry clock may have reached decides which keys may have expired.
 	answers.SetLatestTime(t.keyPace.highest(now.Judged(t.agreement, t.ahead)))
+}
+
+// Read executes a read under the read lease, outside the core. answers gives access to the engine, and must have been
+// prepared by this lease last. If the read meets a key that may have expired since the last entry, or that a
+// transaction has locked, [kv.NeedsLeader] is true of its reply, and the leader must answer instead. The same holds for
+// a read of all keys while any may be locked.
+func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation) command.Reply {
+	if t.recent.HasLocks() && op.UsesKeyspace() {
+		return kv.AskLeader()
+	}
 	return answers.Read(t.state, op)
 }
 
