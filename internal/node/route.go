@@ -167,10 +167,8 @@ func (n *Node) tryRead(batch *router.Batch) bool {
 		}
 	}
 	w := waiters.Get().(*waiter)
-	w.batch = *batch
 	begun := clock.Wall()
-	answered := n.read(&w.batch, w, begun)
-	w.batch = router.Batch{}
+	answered := n.read(batch, w, begun)
 	waiters.Put(w)
 	if answered {
 		// SCRIPT EXISTS must also find the scripts that are only in this node's cache.

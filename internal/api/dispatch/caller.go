@@ -58,7 +58,13 @@ type Options struct {
 }
 
 // Batch returns the batch that executes calls.
-func (c *Caller) Batch(calls []router.Call, o *Options) router.Batch {
+func (c *Caller) Batch(calls []router.Call, o *Options) (batch router.Batch) {
+	c.SetBatch(&batch, calls, o)
+	return batch
+}
+
+// SetBatch is Batch without a copy of the result, which is large.
+func (c *Caller) SetBatch(b *router.Batch, calls []router.Call, o *Options) {
 	// The commands that a script calls are checked while it runs, so the user's rules travel with the operation.
 	restricted := o.User != nil && (!o.User.HasFullAccess() || !c.Renames.Empty())
 	for i := 0; i < len(calls) && (restricted || o.NoTouch); i++ {
@@ -67,11 +73,10 @@ func (c *Caller) Batch(calls []router.Call, o *Options) router.Batch {
 			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = c.scriptRules(o.User) })
 		}
 	}
-	return router.Batch{
-		Calls: calls, Mode: o.Mode, Read: o.Read, Order: o.Order, Journey: o.Journey, Atomic: o.Atomic,
-		Receiver: o.Receiver, Session: cmp.Or(o.Session, &c.Session), Client: c.Client, RetryWrites: c.RetryWrites,
-		TornReads: &c.tornReads,
-	}
+	*b = router.Batch{}
+	b.Calls, b.Mode, b.Read, b.Order = calls, o.Mode, o.Read, o.Order
+	b.Journey, b.Atomic, b.Receiver, b.Session = o.Journey, o.Atomic, o.Receiver, cmp.Or(o.Session, &c.Session)
+	b.Client, b.RetryWrites, b.TornReads = c.Client, c.RetryWrites, &c.tornReads
 }
 
 func (c *Caller) scriptRules(user *access.User) []byte {

@@ -67,12 +67,15 @@ func (c collector) collect(topology *router.Topology) (last bool, malformed erro
 	w := c.w
 	paused := c.server.pauses.active()
 	for !w.full() {
+		if !c.parser.Pending() { // the usual end of a batch
+			return true, nil
+		}
 		if paused && c.writeFollowsReads() {
 			break // the pause would hold back their replies too
 		}
 		args, err := c.parser.Next()
 		if err != nil {
-			if errors.Is(err, resp.ErrIncomplete) { // the usual end of a batch
+			if errors.Is(err, resp.ErrIncomplete) {
 				return true, nil
 			}
 			if tooLarge, ok := errors.AsType[*resp.TooLargeError](err); ok {
@@ -190,7 +193,7 @@ func (c collector) parse(
 		op.PerShard = op.PerShard || !op.OneSlot()
 	}
 	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.crossSlotOn)
-	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.waitsCrossSlot(&op, topology) {
+	if err == nil && !divisible && !op.OneSlot() && !c.isAtomic(&op, topology) && !c.waitsCrossSlot(&op, topology) {
 		if err = c.crossSlot(); op.Idempotent != nil && mayBlock(&op) && c.allowsCrossSlot(topology) {
 			err = errCrossSlotIdempotent
 		}

@@ -120,6 +120,13 @@ func (r *request) Forward(calls []router.Call) {
 // itself if the connection is READONLY, if readsFollower recognizes a client that reads from followers, or if KATA WITH
 // allows any replica. After KATA CROSSSLOT ON it forwards transactions, and commands on several slots.
 func (c *conn) mode(op *command.Operation, options *withOptions, topology *router.Topology) router.Mode {
+	if !c.server.clustered() {
+		return router.Forward
+	}
+	return c.modeAtClusterPort(op, options, topology)
+}
+
+func (c *conn) modeAtClusterPort(op *command.Operation, options *withOptions, topology *router.Topology) router.Mode {
 	if op.NumKeys() == 0 && op.Spec.Flags.Has(command.SpecScript) {
 		return router.Forward // a script without keys may run on any node
 	}
@@ -127,9 +134,9 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 		return router.Forward
 	}
 	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()
-	// The usual case, in which the port's own mode applies, needs no lookup of the shard.
-	if !anywhere && c.redirected.shards == nil || op.Writes() || !c.server.clustered() {
-		return c.server.config.Mode
+	// The usual case needs no lookup of the shard.
+	if !anywhere && c.redirected.shards == nil || op.Writes() {
+		return router.Redirect
 	}
 	shard, _ := topology.ShardAt(op.Slot())
 	if !anywhere && (options != nil || !c.redirected.readsFollower(shard.ID, topology)) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/session"
 	"github.com/katakv/katakv/internal/base/resp"
@@ -132,7 +133,9 @@ func (d *driver) endTurn() {
 }
 
 func (d *driver) releaseReplies() {
-	d.outbox.Release()
+	if d.outbox.InUse() || d.outbox.Len() > 0 {
+		d.outbox.Release()
+	}
 	d.replies.release()
 }
 
@@ -205,13 +208,16 @@ func (d *driver) nextBatch(mayWait bool) *katakv.Error {
 		d.replies.release() // connections that waited for capacity while holding some could deadlock
 	}
 	if mayWait && !d.replies.awaitCapacity(calls) {
-		w.running = router.Batch{Calls: calls, Order: order}
+		d.caller.SetBatch(&w.running, calls, &dispatch.Options{Order: order})
 		return errUnread
 	}
-	denial := d.recheck(&calls[0].Operation)
-	if denial != nil {
-		w.running = router.Batch{Calls: calls[:1], Order: order}
-		return denial
+	userChanged := d.identity.changed || !d.identity.current(d.server.config.Backend.Topology())
+	if userChanged {
+		denial := d.recheck(&calls[0].Operation)
+		if denial != nil {
+			d.caller.SetBatch(&w.running, calls[:1], &dispatch.Options{Order: order})
+			return denial
+		}
 	}
 	e, n := envelopes[0], 1
 	mode, alone := d.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
@@ -222,7 +228,7 @@ func (d *driver) nextBatch(mayWait bool) *katakv.Error {
 	}
 	o := d.options(mode, order, e, topology)
 	o.Receiver = d.receiver()
-	w.running = d.caller.Batch(calls[:n], &o)
+	d.caller.SetBatch(&w.running, calls[:n], &o)
 	return nil
 }
 

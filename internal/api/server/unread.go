@@ -139,7 +139,14 @@ func (s *replyShare) reserve(calls []router.Call) (again bool) {
 
 // release returns the connection's share of the budget: its replies are delivered.
 func (s *replyShare) release() {
-	s.unwritten, s.excess = 0, false
+	s.unwritten = 0
+	if s.taken > 0 || s.excess {
+		s.releaseAll()
+	}
+}
+
+func (s *replyShare) releaseAll() {
+	s.excess = false
 	s.outbox.Expect(0)
 	s.releaseSent()
 }
