@@ -109,11 +109,11 @@ func (r *request) awaitElements(ctx context.Context, batch router.Batch, drainin
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	_ = r.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
-	ended := make(chan struct{})
+	ended, inPipeline := make(chan struct{}), r.parser.Pending()
 	r.server.group.Go(func() {
 		defer close(ended)
 		began := clock.Monotonic()
-		switch gone := !r.dismissed() && !draining && r.socket.awaitDisconnect(); {
+		switch gone := !r.dismissed() && !draining && r.socket.awaitDisconnect(inPipeline); {
 		case gone && clock.Monotonic()-began > staleInput: // it has given up, so no further leader may get the command
 			cancel(nil)
 		case gone, r.dismissed():

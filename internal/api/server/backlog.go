@@ -172,9 +172,15 @@ func (t *socketTransport) awaitReader(progress func() int64, delivered <-chan st
 
 // awaitDisconnect returns true once the client has disconnected, or false when wake is called. Further commands stay in
 // the socket, unless they may fill it: the end of the stream could then not arrive. Those move to the backlog, as far
-// as [backlog.hasSpareCapacity].
-func (t *socketTransport) awaitDisconnect() (gone bool) {
-	for limit := crowdingBytes; ; {
+// as [backlog.hasSpareCapacity]. inPipeline says that some of them have been read already.
+func (t *socketTransport) awaitDisconnect(inPipeline bool) (gone bool) {
+	// The kernel charges a partly read segment in full. So after a read, even one byte may fill the socket.
+	const afterRead = 1
+	limit := crowdingBytes
+	if inPipeline {
+		limit = afterRead
+	}
+	for {
 		gone, crowded := t.awaitDisconnectOrInput(limit)
 		if !crowded {
 			return gone
@@ -192,6 +198,7 @@ func (t *socketTransport) awaitDisconnect() (gone bool) {
 		if err != nil {
 			return !isTimeout(err)
 		}
+		limit = afterRead
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -75,11 +76,11 @@ func TestBacklogOfABlockedClientIsCapped(t *testing.T) {
 		transport, client := connectTransport(t, c.budget)
 		go func() { _, _ = client.Write(make([]byte, 32<<20)) }() // it ends when the test closes the client
 		gone := make(chan bool)
-		go func() { gone <- transport.awaitDisconnect() }()
+		go func() { gone <- transport.awaitDisconnect(false) }()
 		require.Eventually(t, time.Minute, func() error {
-			capped := transport.backlog.budget.used() >= c.want && transport.hasInput(crowdingBytes)
+			capped := transport.backlog.budget.used() >= c.want && transport.hasInput(1)
 			if !capped {
-				return errors.New("the backlog is below its cap")
+				return fmt.Errorf("the backlog has %d bytes, or the socket is empty", transport.backlog.budget.used())
 			}
 			return nil
 		})
