@@ -25,8 +25,8 @@ const coldKeys, coldClients = 1200, 8
 // evictionKeys is how many keys are used between two evictions of the page cache.
 const evictionKeys = 100
 
-// coldCase has a command that creates a key, and commands that read it from the disk. In their words, K is the key, V
-// a value that does not compress, and N a number that rises within a command.
+// coldCase has a command that creates a key, and commands that read it from the disk. In their words, K is the key, L a
+// second one, V a value that does not compress, and N a number that rises within a command.
 type coldCase struct {
 	name, create string
 	commands     []string
@@ -43,6 +43,22 @@ var coldCases = []coldCase{
 	{"json", `JSON.SET K $ {"a":"VVVV","b":"VVVV","n":1}`, []string{"JSON.NUMINCRBY K $.n 1", "JSON.GET K $.b"}},
 	{"script", "HSET K" + strings.Repeat(" N V", 8), []string{"EVAL return(redis.call('hset',ARGV[1],3,4)) 0 K"}},
 	{"transaction", "HSET K" + strings.Repeat(" N V", 8), []string{"MULTI;HGET K 3;HSET K 4 V;EXEC"}},
+}
+
+// twice returns the commands that create both keys.
+func twice(create string) string { return create + ";" + strings.Replace(create, " K", " L", 1) }
+
+// crossShardCases have their two keys in different shards most of the time.
+var crossShardCases = []coldCase{
+	{"mset", twice("SET K VVVVVVVV"), []string{"MSET K V L V", "MGET K L", "DEL K L"}},
+	{"rename", twice("HSET K" + strings.Repeat(" N V", 8)), []string{"RENAME K L", "COPY K L REPLACE"}},
+	{"lmove", twice("RPUSH K" + strings.Repeat(" V", 8)), []string{"LMOVE K L LEFT RIGHT"}},
+	{"store", twice("SADD K" + strings.Repeat(" V", 8)), []string{"SUNIONSTORE K K L", "SINTER K L"}},
+	{"multi", twice("HSET K" + strings.Repeat(" N V", 8)), []string{"MULTI;HSET K 3 V;HDEL L 5;EXEC"}},
+	{"watch", twice("HSET K" + strings.Repeat(" N V", 8)), []string{"WATCH K L;MULTI;HSET K 3 V;EXEC"}},
+	{"eval", twice("ZADD K" + strings.Repeat(" N V", 8)), []string{
+		"EVAL return{redis.call('zpopmin',KEYS[1]),redis.call('zadd',KEYS[2],3,'m')} 2 K L",
+	}},
 }
 
 // send runs one of the commands for each key of the case, in turn. Meanwhile it keeps evicting the tables of some nodes,
@@ -74,6 +90,8 @@ func sendCold(t *testing.T, conn *client.Conn, command, key string) {
 		switch word {
 		case "K":
 			word = key
+		case "L":
+			word = key + "b"
 		case "N":
 			word = fmt.Sprint(i)
 		}
@@ -123,39 +141,64 @@ func evictTables(t *testing.T, nodes []*localcluster.Node) {
 func TestCoresDoNotWaitForColdData(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
-		c := harness.Start(t, localcluster.Options{Nodes: nodes, Shards: 1, ServeArgs: []string{"--memory", "96MiB"}})
-		harness.SpreadLeaders(t, c) // or the follower would become the leader
-		for _, test := range coldCases {
-			test.send(t, c.Nodes[0].Plain, []string{test.create})
-		}
-		for _, n := range c.Nodes { // empties the node's own caches
-			check(t, n.Terminate())
-		}
-		harness.StartAll(t, c)
-		harness.WaitReady(t, c)
-		entry := c.Nodes[0]
-		if nodes > 1 && harness.View(t, entry).Shards[1].Leader == 1 {
-			entry = c.Nodes[1]
-		}
-		total := func(metric string) (sum float64) {
-			for _, n := range c.Nodes {
-				sum += harness.Metric(t, n, metric)
-			}
-			return sum
-		}
-		for _, test := range coldCases {
-			all, onCores := total("katakv_state_disk_reads_total"), total("katakv_state_core_disk_reads_total")
-			test.send(t, entry.Plain, test.commands, c.Nodes...)
-			all, onCores = total("katakv_state_disk_reads_total")-all, total("katakv_state_core_disk_reads_total")-onCores
-			t.Logf("%d nodes, %s: %v reads of the disk, %v of them on a core", nodes, test.name, all, onCores)
-			if all == 0 && test.name == coldCases[0].name {
-				t.Skip("the file system is in memory, or cannot tell which reads wait")
-			}
-			if all < coldKeys/10 || onCores >= coldKeys/100 {
-				t.Errorf("%d nodes, %s: of %d commands, %v have read the disk and %v on a core, want under 1 %% there",
-					nodes, test.name, coldKeys, all, onCores)
+		for i, onCores := range countCoreReads(t, nodes, 1, coldCases) {
+			if onCores >= coldKeys/100 {
+				t.Errorf("%d nodes, %s: of %d commands, %d have read the disk on a core, want under 1 %%",
+					nodes, coldCases[i].name, coldKeys, onCores)
 			}
 		}
-		harness.KillAll(t, c)
 	}
+}
+
+// TestCoresDoNotWaitForColdDataAcrossShards has one node. With more, the count includes sweeps of the ids of forwarded
+// requests, whose number follows the duration of the test.
+func TestCoresDoNotWaitForColdDataAcrossShards(t *testing.T) {
+	t.Parallel()
+	commands, onCores := coldKeys*len(crossShardCases), 0
+	for _, reads := range countCoreReads(t, 1, 4, crossShardCases) {
+		onCores += reads
+	}
+	if onCores >= commands/100 {
+		t.Errorf("of %d commands, %d have read the disk on a core, want under 1 %%", commands, onCores)
+	}
+}
+
+// countCoreReads runs the cases on a new cluster, and returns for each how often cores have read the disk.
+func countCoreReads(t *testing.T, nodes, shards int, cases []coldCase) (counts []int) {
+	t.Helper()
+	c := harness.Start(t, localcluster.Options{Nodes: nodes, Shards: shards, ServeArgs: []string{"--memory", "96MiB"}})
+	harness.SpreadLeaders(t, c) // or the follower would become the leader
+	for _, test := range cases {
+		test.send(t, c.Nodes[0].Plain, []string{test.create})
+	}
+	for _, n := range c.Nodes { // empties the node's own caches
+		check(t, n.Terminate())
+	}
+	harness.StartAll(t, c)
+	harness.WaitReady(t, c)
+	entry := c.Nodes[0]
+	if nodes > 1 && harness.View(t, entry).Shards[1].Leader == 1 {
+		entry = c.Nodes[1]
+	}
+	total := func(metric string) (sum int) {
+		for _, n := range c.Nodes {
+			sum += int(harness.Metric(t, n, metric))
+		}
+		return sum
+	}
+	for i, test := range cases {
+		all, onCores := total("katakv_state_disk_reads_total"), total("katakv_state_core_disk_reads_total")
+		test.send(t, entry.Plain, test.commands, c.Nodes...)
+		all, onCores = total("katakv_state_disk_reads_total")-all, total("katakv_state_core_disk_reads_total")-onCores
+		t.Logf("%d nodes, %s: %d reads of the disk, %d of them on a core", nodes, test.name, all, onCores)
+		if all == 0 && i == 0 && !t.Failed() {
+			t.Skip("the file system is in memory, or cannot tell which reads wait")
+		}
+		if all < coldKeys/10 {
+			t.Errorf("%d nodes, %s: %d commands have read the disk only %d times", nodes, test.name, coldKeys, all)
+		}
+		counts = append(counts, onCores)
+	}
+	harness.KillAll(t, c)
+	return counts
 }

@@ -1,11 +1,14 @@
 package replica
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -23,6 +26,8 @@ const (
 	// lockedLong is after what time locked keys are reported to operators: nearly all transactions are finished far
 	// earlier, also when leaders are lost.
 	lockedLong = 5 * time.Second
+	// unfinishedWarmUp is how long a scan is postponed while its records are loaded: enough for several disk reads.
+	unfinishedWarmUp = 20 * time.Millisecond
 )
 
 // Unfinished is a transaction over several slots whose coordinator has left it unfinished. The node must finish it:
@@ -33,6 +38,8 @@ type Unfinished = kv.Transaction
 type unfinished struct {
 	seen map[txn.ID]sighting
 	look time.Duration
+	// warmUps counts those since the last scan.
+	warmUps uint8
 	// lockedSince is that of [Replica.LockedSince].
 	lockedSince int64
 }
@@ -78,7 +85,13 @@ func (r *Replica) reportUnfinished(out *Output) error {
 		patience = leaderPatience
 	}
 	now := clocks.Monotonic
-	all, err := r.raft.state.Transactions(r.cfg.Engine)
+	all, err := r.raft.state.Transactions(cmp.Or(r.cfg.cachedAfter(r.unfinished.warmUps), engine.Reader(r.cfg.Engine)))
+	if errors.Is(err, engine.ErrNotCached) {
+		out.WarmUps = append(out.WarmUps, WarmUp{WarmUp: r.raft.state.WarmUpTransactions()})
+		r.unfinished.look = now + unfinishedWarmUp
+		r.unfinished.warmUps++
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("%v: look for unfinished transactions: %w", r.raft.shard, err)
 	}

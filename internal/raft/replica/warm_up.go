@@ -14,7 +14,7 @@ const maxWarmUps = 3
 // WarmUp is a request that needs data from the disk, and has had no effect. Other goroutines load the data, and then
 // submit the request again. Meanwhile other requests overtake it, as they overtake one that waits for a locked key.
 //
-// The warm-up of a leader's sweeps has no request.
+// The warm-ups of sweeps, and of the scan for unfinished transactions, have no request.
 type WarmUp struct {
 	Request *Request
 	*kv.WarmUp
@@ -45,11 +45,15 @@ func (w *writePath) warmUpSweeps() {
 // cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine. A
 // blocked client would lose its place by leaving the core, and the trace of a request belongs to one goroutine.
 func (c *Config) cachedFor(req *Request) engine.Reader {
-	if c.Loader == nil || !c.Loader.WaitsForDisk() {
+	if req.wait != nil || req.Leg != nil {
 		return nil
 	}
-	mayLeave := req.warmUps < maxWarmUps && req.wait == nil && req.Leg == nil
-	if !mayLeave {
+	return c.cachedAfter(req.warmUps)
+}
+
+// cachedAfter is cachedFor for any work that has had so many warm-ups.
+func (c *Config) cachedAfter(warmUps uint8) engine.Reader {
+	if c.Loader == nil || !c.Loader.WaitsForDisk() || warmUps >= maxWarmUps {
 		return nil
 	}
 	return c.Loader.Cached()

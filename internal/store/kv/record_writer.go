@@ -46,7 +46,9 @@ func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 		block := slot.Range{First: max(first, owned.First), Last: min(first+extraKeysBlock-1, owned.Last)}
 		w.searchExtraKeys(block, extraKeysNearby)
 	}
-	if *at == extraKeysNearby && w.waiting == nil {
+	// The commit of a participant reads the old record instead, which its trial run has brought into memory.
+	mayWaitForDisk := w.waiting == nil && w.pending.trial == nil
+	if *at == extraKeysNearby && mayWaitForDisk {
 		w.searchExtraKeys(slot.Range{First: s, Last: s}, extraKeysSome)
 	}
 	return *at != extraKeysNone

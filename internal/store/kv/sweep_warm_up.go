@@ -53,6 +53,16 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	return w
 }
 
+// WarmUpTransactions returns the warm-up for a call of [ShardState.Transactions].
+func (m *ShardState) WarmUpTransactions() *WarmUp {
+	w := m.newWarmUp(nil, layout.Stamp{}, nil)
+	w.evaluation = &evaluation{}
+	w.sweeps = append(w.sweeps, func(scratch *Evaluator) {
+		_, _ = scratch.shard.Transactions(scratch.tx.view.reader) // the real scan will meet any error too
+	})
+	return w
+}
+
 // expiryWarmUps returns one function for each place that the next two batches will probably visit.
 func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 	x, soon := &e.expiries, now+expiryLead

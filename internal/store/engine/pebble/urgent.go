@@ -31,6 +31,12 @@ func (u urgent) end(waitsBefore int64) {
 
 // Get implements engine.Reader.
 func (u urgent) Get(key []byte) ([]byte, error) {
+	if u.WaitsForDisk() {
+		value, err := u.Cached().Get(key)
+		if !errors.Is(err, engine.ErrNotCached) {
+			return value, err
+		}
+	}
 	defer u.end(u.begin())
 	return u.Engine.Get(key)
 }
