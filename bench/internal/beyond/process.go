@@ -80,6 +80,10 @@ func (p *process) awaitWrites(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := p.tryWrite(ctx)
+		// The first election of the cluster map's shard may end later, and must not count as one during a workload.
+		if err == nil && sumOfSeries(p.metrics(ctx), leaderlessMetric) > 0 {
+			err = errors.New("a shard has no leader yet")
+		}
 		if err == nil {
 			return nil
 		}

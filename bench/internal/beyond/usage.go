@@ -20,10 +20,11 @@ import (
 )
 
 const (
-	stallsMetric    = "katakv_state_write_stalls_total"
-	coreReadsMetric = "katakv_state_core_disk_reads_total"
-	electionsMetric = "katakv_replica_elections_total"
-	metricsTimeout  = 10 * time.Second
+	stallsMetric     = "katakv_state_write_stalls_total"
+	coreReadsMetric  = "katakv_state_core_disk_reads_total"
+	electionsMetric  = "katakv_replica_elections_total"
+	leaderlessMetric = "katakv_replicas_without_leader"
+	metricsTimeout   = 10 * time.Second
 
 	// statBlockBytes is the unit of st_blocks in stat(2).
 	statBlockBytes = 512
