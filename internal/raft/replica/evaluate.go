@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -95,6 +96,7 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.Supervise(w.cfg.Scripts)
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
 		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)
+		w.evaluator.CachedForSweeps = func() engine.Reader { return w.cfg.cachedAfter(0) }
 	}
 	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
 	// command read the old values.

@@ -28,14 +28,9 @@ func newWarmUp(req *Request, run *kv.WarmUp) WarmUp {
 
 // warmUpSweeps starts reading ahead for the evaluator's sweeps, if that is due.
 func (w *writePath) warmUpSweeps() {
-	if !w.evaluable || w.cfg.Loader == nil {
+	if !w.evaluable || w.cfg.Loader == nil || !w.cfg.Loader.WaitsForDisk() {
 		return
 	}
-	if !w.cfg.Loader.WaitsForDisk() {
-		w.evaluator.CachedVictims = nil
-		return
-	}
-	w.evaluator.CachedVictims = w.cfg.Loader.Cached()
 	run := w.evaluator.WarmUpSweeps(w.clocks.keys.next(w.cfg.now()))
 	if run != nil {
 		w.warmUps = append(w.warmUps, WarmUp{WarmUp: run})

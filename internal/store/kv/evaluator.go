@@ -73,9 +73,9 @@ type Evaluator struct {
 	// Cached, unless nil, is what clients' commands read instead of the engine. At a miss Execute stops: see
 	// [Evaluator.BlockedByDisk].
 	Cached engine.Reader
-	// CachedVictims, unless nil, tells whether the eviction of a key would wait for the disk. The caller must then run
-	// [Evaluator.WarmUpSweeps].
-	CachedVictims engine.Reader
+	// CachedForSweeps, unless nil, returns a reader that tells whether expiry or eviction would wait for the disk, or
+	// nil while no reads wait. The caller must then run [Evaluator.WarmUpSweeps] between entries.
+	CachedForSweeps func() engine.Reader
 	// Seed is that of the request's last warm-up, or zero.
 	Seed Seed
 	// MaxValueBytes is the cluster's limit on the size of values.

@@ -71,6 +71,10 @@ type expiries struct {
 	// warmed is set once the next batch has its warm-up. batchPlaces is how many places it will probably visit.
 	warmed      bool
 	batchPlaces int
+	// cold is set if the last batch has stopped at markers that were not in memory. coldSince is when the sweep first
+	// did so after its last progress, or zero.
+	cold      bool
+	coldSince int64
 	// visited are the new states of the places that the pending entry has looked into. They count once the entry is
 	// proposed.
 	visited []visited
@@ -179,7 +183,7 @@ func (e *Evaluator) expiryDue(now int64) bool {
 func (e *Evaluator) expire() {
 	x, now, left := &e.expiries, e.pending.state.Time, expireSteps
 	x.prepare(e.shard)
-	x.visited = make([]visited, 0, expireSteps/placeSteps)
+	x.visited, x.cold = make([]visited, 0, expireSteps/placeSteps), false
 	e.tx.begin()
 	if e.shard.meta.Step.Pending {
 		x.rebasing = e.rebase()
@@ -199,6 +203,10 @@ func (e *Evaluator) expire() {
 			if left <= 0 {
 				break
 			}
+			if e.awaitsWarmUp(e.shard.expirySpan(x.nextPlace, p.first), left) {
+				e.pending.logsTime = true // as below
+				break
+			}
 			e.expireIn(x.nextPlace, p.first, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
@@ -211,6 +219,9 @@ func (e *Evaluator) expire() {
 		x.batchPlaces = len(x.visited)
 	}
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
+	if x.cold {
+		x.retryAfterWarmUp(now)
+	}
 }
 
 // pause schedules the next batch of the expiry sweep. left is the work budget that the last batch has not used. seen is
@@ -282,12 +293,14 @@ func (e *Evaluator) findExpiries(left *int) {
 		}
 	}
 	for x.unseen < slots.Len() && *left > 0 {
-		*left -= placeSteps
 		from := slots.First + katakv.Slot(x.unseen)
+		span := layout.SlotSpan(layout.PrefixExpiry, slot.Range{First: from, Last: slots.Last})
+		if e.awaitsWarmUp(span, 0) {
+			return
+		}
+		*left -= placeSteps
 		x.unseen = slots.Len()
-		err := e.tx.view.reader.Scan(layout.SlotSpan(
-			layout.PrefixExpiry, slot.Range{First: from, Last: slots.Last},
-		), func(at, _ []byte) bool {
+		err := e.tx.view.reader.Scan(span, func(at, _ []byte) bool {
 			_, expireAt, key, err := layout.SplitExpiryKey(at)
 			e.tx.fail(err, "look for what expires")
 			if err == nil {

@@ -2,6 +2,8 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"math"
 
 	"github.com/katakv/katakv/internal/store/engine"
@@ -9,7 +11,8 @@ import (
 )
 
 // The sweeps for expiry, eviction and remembered requests each follow a cursor, so what they will read is known. Their
-// warm-ups run ahead of the cursors. A sweep never waits for one: it reads the disk itself if it has caught up.
+// warm-ups run ahead of the cursors. The expiry sweep reads many places in one batch, so it pauses if it has caught up
+// with its warm-up. The others follow one span, and then read the disk themselves.
 
 const (
 	// expiryLead is how long before a batch of the expiry sweep its warm-up starts, in milliseconds.
@@ -18,6 +21,9 @@ const (
 	warmedSteps = 2048
 	// databaseStripes is how many goroutines load the expired records of one database: two batches in about 50 ms.
 	databaseStripes = 16
+	// coldRest is the pause of an expiry sweep that has caught up with its warm-up: several reads of a rented disk.
+	// After coldPatience without progress it reads one place from the disk, so that it cannot starve.
+	coldRest, coldPatience = 30, 1000 // ms
 )
 
 // sweepLead counts the steps that a sweep has taken since its last warm-up.
@@ -33,6 +39,44 @@ func (l *sweepLead) takeDue() bool {
 		*l = sweepLead{begun: true}
 	}
 	return due
+}
+
+// misses reports whether a sweep's read would wait for the disk. It asks each time, because the first wait may be that
+// of the same batch.
+func (e *Evaluator) misses(read func(engine.Reader) error) bool {
+	if e.CachedForSweeps == nil {
+		return false
+	}
+	cached := e.CachedForSweeps()
+	return cached != nil && errors.Is(read(cached), engine.ErrNotCached)
+}
+
+// awaitsWarmUp reports whether the expiry sweep must pause before it scans the due markers of a span, at most steps.
+func (e *Evaluator) awaitsWarmUp(span engine.Span, steps int) bool {
+	x, now := &e.expiries, e.pending.state.Time
+	starves := x.coldSince != 0 && now >= x.coldSince+coldPatience
+	cold := !starves && e.misses(func(cached engine.Reader) error {
+		return cached.Scan(span, func(marker, _ []byte) bool {
+			_, expireAt, _, err := layout.SplitExpiryKey(marker)
+			steps--
+			return err == nil && expireAt <= now && steps >= 0
+		})
+	})
+	if cold {
+		x.cold, x.coldSince = true, cmp.Or(x.coldSince, now)
+	} else {
+		x.coldSince = 0
+	}
+	return cold
+}
+
+// retryAfterWarmUp schedules the rest of a batch that has met cold markers. The engine may have emptied its cache, so
+// earlier warm-ups do not count.
+func (x *expiries) retryAfterWarmUp(now int64) {
+	x.rest, x.alone, x.promptRest = now+coldRest, now+coldRest, now+coldRest
+	for i := range x.places {
+		x.places[i].warmed = false
+	}
 }
 
 // WarmUpSweeps returns the warm-up for the next batches of the sweeps, or nil if none is due. now is the shard's time.

@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
@@ -121,7 +122,8 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 			cold++
 		}
 	}}, c.machine)
-	c.evaluator.Cached, c.evaluator.CachedVictims = c.engine, loadedReader{c.engine, loaded}
+	cached := loadedReader{c.engine, loaded}
+	c.evaluator.Cached, c.evaluator.CachedForSweeps = c.engine, func() engine.Reader { return cached }
 	c.evaluator.SetLimits(limit(6*mebibyte, placement.VolatileLRU, 0))
 	c.measure(t)
 	persisted := ""
@@ -129,9 +131,9 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 		loaded[string(key)] = true
 		if persisted == "" && layout.IsRecordKey(key) {
 			persisted = string(layout.ClientKey(key))
-			c.evaluator.CachedVictims = loadedReader{c.engine, nil} // the warm-up has not finished
+			cached.loaded = nil // the warm-up has not finished
 			c.do(t, do("persist", persisted))
-			c.evaluator.CachedVictims = loadedReader{c.engine, loaded}
+			cached.loaded = loaded
 		}
 	}}
 	for _, key := range names("new", writes) {
@@ -148,5 +150,63 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 	}
 	if got := c.do(t, do("llen", persisted)); got != "5; " {
 		t.Errorf("%s has lost its TTL, and has %s elements, want 5", persisted, got)
+	}
+}
+
+// loadedSpans fails for scans that meet a key that was not loaded.
+type loadedSpans struct{ loadedReader }
+
+func (r loadedSpans) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	var missed error
+	err := r.Reader.Scan(span, func(key, value []byte) bool {
+		if !r.loaded[string(key)] {
+			missed = engine.ErrNotCached
+			return false
+		}
+		return visit(key, value)
+	})
+	return errors.Join(err, missed)
+}
+
+// A new leader sweeps cold keys of many slots. Its warm-ups are late, and the cache is emptied often, as under heavy
+// writes. Or they never end.
+func TestExpiryWaitsForWarmUps(t *testing.T) {
+	const keys, entriesPerWarmUp, entriesPerFlush = 1500, 5, 50
+	for _, warmUpsEnd := range []bool{true, false} {
+		c := &cache{newLeader(t), noon}
+		for _, key := range names("key", keys) {
+			c.do(t, do("set", key, "v", "ex", "2"))
+		}
+		c.now += 2000
+		loaded, cold := map[string]bool{}, 0
+		c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
+			if layout.PrefixOf(key) == layout.PrefixExpiry && !loaded[string(key)] {
+				cold++
+			}
+		}}, c.machine)
+		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
+		var running []kv.WarmUpPart
+		const entries, millisPerEntry = 6000, 10
+		for entry := range entries {
+			c.now += millisPerEntry
+			c.do(t, do("sadd", "hot", "v"))
+			if entry%entriesPerFlush == 0 {
+				clear(loaded)
+			}
+			w := c.evaluator.WarmUpSweeps(c.now)
+			if w != nil && warmUpsEnd {
+				running = append(running, w.Parts()...)
+			}
+			for ; entry%entriesPerWarmUp == 0 && len(running) > 0; running = running[1:] {
+				running[0].Run(watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
+			}
+		}
+		expired, seconds := c.evaluator.TakeExpired(), entries*millisPerEntry/1000
+		switch {
+		case warmUpsEnd && (cold > 0 || expired != keys):
+			t.Errorf("%d of %d keys were deleted, with %d reads of the disk", expired, keys, cold)
+		case !warmUpsEnd && (cold == 0 || cold > 2*seconds):
+			t.Errorf("without warm-ups: %d reads of the disk in %d s, want about one a second", cold, seconds)
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/engine"
@@ -73,7 +72,7 @@ func (e *Evaluator) evictWaiting() {
 }
 
 func (e *Evaluator) isCold(v victim) bool {
-	return e.CachedVictims != nil && errors.Is(v.read(e.CachedVictims), engine.ErrNotCached)
+	return e.misses(v.read)
 }
 
 // load is read in a warm-up. The deletion will meet any error too.
