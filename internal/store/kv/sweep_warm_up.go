@@ -5,7 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"sync/atomic"
 
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -24,6 +27,8 @@ const (
 	// coldRest is the pause of an expiry sweep that has caught up with its warm-up: several reads of a rented disk.
 	// After coldPatience without progress it reads one place from the disk, so that it cannot starve.
 	coldRest, coldPatience = 30, 1000 // ms
+	// warmedSlots is how many slots with markers the next two batches of a new leader find.
+	warmedSlots = expireSteps / placeSteps
 )
 
 // sweepLead counts the steps that a sweep has taken since its last warm-up.
@@ -39,6 +44,24 @@ func (l *sweepLead) takeDue() bool {
 		*l = sweepLead{begun: true}
 	}
 	return due
+}
+
+// runningParts counts the parts of a warm-up that have not ended. They end on other goroutines.
+type runningParts struct{ count *atomic.Int32 }
+
+func (r runningParts) exist() bool { return r.count != nil && r.count.Load() > 0 }
+
+// countParts makes each of the parts report its end to the result.
+func countParts(parts []func(*Evaluator)) runningParts {
+	count := new(atomic.Int32)
+	for i, part := range parts {
+		count.Add(1)
+		parts[i] = func(scratch *Evaluator) {
+			defer count.Add(-1)
+			part(scratch)
+		}
+	}
+	return runningParts{count}
 }
 
 // misses reports whether a sweep's read would wait for the disk. It asks each time, because the first wait may be that
@@ -107,11 +130,12 @@ func (m *ShardState) WarmUpTransactions() *WarmUp {
 	return w
 }
 
-// expiryWarmUps returns one function for each place that the next two batches will probably visit.
+// expiryWarmUps returns one function for each place that the next two batches will probably visit. It returns none
+// while the previous ones run: repeating a slow warm-up would only make it slower, and take CPU time from the core.
 func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 	x, soon := &e.expiries, now+expiryLead
 	due := x.places != nil && !e.shard.meta.Step.Pending && e.expiryDue(soon)
-	if !due || x.warmed {
+	if !due || x.warmed || x.warming.exist() {
 		return nil
 	}
 	x.warmed = true
@@ -133,6 +157,7 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 			sweeps = e.appendExpiredRecords(sweeps, at, from)
 		}
 	}
+	x.warming = countParts(sweeps)
 	return sweeps
 }
 
@@ -175,14 +200,28 @@ func (e *Evaluator) dueKeys(at int, from int64, all bool) (keys []candidate) {
 	return keys
 }
 
-// expireUnseen does what the next batch of a new leader does, which searches the slots from unseen on.
+// expireUnseen loads what the next two batches of a new leader read, which search the slots from unseen on. It uses one
+// scan, because after a bulk load each new one opens hundreds of files.
 func (e *Evaluator) expireUnseen(unseen int) {
-	x, searchSteps, left := &e.expiries, expireSteps, 2*expireSteps
-	x.unseen = unseen
-	e.findExpiries(&searchSteps)
-	for at := unseen; at < x.unseen && x.places != nil; at++ {
-		if p := x.places[at]; p.first != 0 {
-			e.expireIn(at, p.first, &left)
+	all, left := *e.shard.meta.Slots, 2*expireSteps
+	from := func(place int) engine.Span {
+		return layout.SlotSpan(layout.PrefixExpiry, slot.Range{First: all.First + katakv.Slot(place), Last: all.Last})
+	}
+	var firsts []expiring
+	visit := func(marker, _ []byte) bool {
+		_, expireAt, key, err := layout.SplitExpiryKey(marker)
+		if err != nil {
+			return false
+		}
+		place := e.shard.expiryPlace(0, key)
+		firsts, unseen = append(firsts, expiring{place: place, at: expireAt}), place+1
+		return len(firsts) < warmedSlots && unseen < all.Len()
+	}
+	toNextSlot := func([]byte) []byte { return from(unseen).Start }
+	_ = engine.ScanSkipping(e.tx.view.reader, from(unseen), visit, toNextSlot) // the real sweep will meet any error too
+	for _, first := range firsts {
+		if first.at <= e.pending.state.Time {
+			e.expireIn(first.place, first.at, &left)
 		}
 	}
 }

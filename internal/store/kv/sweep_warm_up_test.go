@@ -210,3 +210,48 @@ func TestExpiryWaitsForWarmUps(t *testing.T) {
 		}
 	}
 }
+
+// countedScans counts the scans of a reader that can skip within one.
+type countedScans struct {
+	engine.Reader
+	scans *int
+}
+
+func (c countedScans) Scan(span engine.Span, visit func(key, value []byte) bool) error {
+	return c.ScanSkipping(span, visit, nil)
+}
+
+func (c countedScans) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
+	*c.scans++
+	return engine.ScanSkipping(c.Reader, span, visit, skip)
+}
+
+// A new leader searches for cold markers that are not due. After a bulk load, each new scan opens hundreds of files, so
+// warm-ups that pile up would take all CPU time from the core.
+func TestSlowExpiryWarmUpIsNotRepeated(t *testing.T) {
+	c := &cache{newLeader(t), noon}
+	for _, key := range names("key", 500) {
+		c.do(t, do("set", key, "v", "ex", "1000"))
+	}
+	c.evaluator = kv.NewEvaluator(c.engine, c.machine)
+	c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, nil}} }
+	for round := range 3 {
+		var started []kv.WarmUpPart
+		for range 50 {
+			c.now += 10
+			c.do(t, do("sadd", "hot", "v"))
+			w := c.evaluator.WarmUpSweeps(c.now)
+			if w != nil {
+				started = append(started, w.Parts()...)
+			}
+		}
+		scans := 0
+		for _, part := range started {
+			part.Run(countedScans{c.engine, &scans})
+		}
+		// The first warm-up also scans the other databases.
+		if round > 0 && (len(started) != 1 || scans != 1) {
+			t.Errorf("round %d: %d warm-ups with %d scans, want one with one", round, len(started), scans)
+		}
+	}
+}
