@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -11,16 +12,19 @@ import (
 // maxLoaders is how many goroutines run warm-ups: enough reads under way to keep a fast SSD busy.
 const maxLoaders = 128
 
-// WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one submits any request.
+// WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one informs the core.
 func (l *coreLoop) WarmUp(w replica.WarmUp) {
 	m, parts := l.node.backend.Load(), w.Parts()
-	resubmit := func() {
+	finish := func() {
 		if w.Request != nil {
 			l.Submit([]*replica.Request{w.Request})
 		}
+		if w.Ended != nil {
+			l.Put(machine.WarmedUp(w))
+		}
 	}
 	if len(parts) == 0 {
-		resubmit()
+		finish()
 		return
 	}
 	var finished atomic.Int32
@@ -28,7 +32,7 @@ func (l *coreLoop) WarmUp(w replica.WarmUp) {
 		m.loaders.Go(func() {
 			m.load(part)
 			if int(finished.Add(1)) == len(parts) {
-				resubmit()
+				finish()
 			}
 		})
 	}

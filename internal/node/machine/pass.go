@@ -28,6 +28,14 @@ type Event struct {
 	tick bool
 }
 
+// WarmedUp returns the event that calls the Ended function of a warm-up on its core.
+func WarmedUp(w replica.WarmUp) Event {
+	return Event{Do: func(*core.Core) error {
+		w.Ended()
+		return nil
+	}}
+}
+
 // deliver passes the event to the core, which only records it: the next Pass does the work.
 func (e *Event) deliver(c *core.Core) error {
 	switch {

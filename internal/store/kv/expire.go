@@ -71,7 +71,8 @@ type expiries struct {
 	// warmed is set once the next batch has its warm-up. batchPlaces is how many places it will probably visit.
 	warmed      bool
 	batchPlaces int
-	warming     runningParts
+	// warming is set until the last warm-up has ended.
+	warming bool
 	// cold is set if the last batch has stopped at markers that were not in memory. coldSince is when the sweep first
 	// did so after its last progress, or zero.
 	cold      bool

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"math"
-	"sync/atomic"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -44,24 +43,6 @@ func (l *sweepLead) takeDue() bool {
 		*l = sweepLead{begun: true}
 	}
 	return due
-}
-
-// runningParts counts the parts of a warm-up that have not ended. They end on other goroutines.
-type runningParts struct{ count *atomic.Int32 }
-
-func (r runningParts) exist() bool { return r.count != nil && r.count.Load() > 0 }
-
-// countParts makes each of the parts report its end to the result.
-func countParts(parts []func(*Evaluator)) runningParts {
-	count := new(atomic.Int32)
-	for i, part := range parts {
-		count.Add(1)
-		parts[i] = func(scratch *Evaluator) {
-			defer count.Add(-1)
-			part(scratch)
-		}
-	}
-	return runningParts{count}
 }
 
 // misses reports whether a sweep's read would wait for the disk. It asks each time, because the first wait may be that
@@ -108,7 +89,8 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	if e.shard.meta.Slots == nil {
 		return nil
 	}
-	sweeps := e.appendEvictionWarmUps(e.expiryWarmUps(now))
+	forExpiry := e.expiryWarmUps(now)
+	sweeps := e.appendEvictionWarmUps(forExpiry)
 	if e.requests.lead.takeDue() {
 		sweeps = append(sweeps, sweepRequestsAhead)
 	}
@@ -117,6 +99,10 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	}
 	w := e.WarmUp(nil)
 	w.sweeps, w.stamp.Time = sweeps, max(w.stamp.Time, now+expiryLead)
+	if len(forExpiry) > 0 {
+		e.expiries.warming = true
+		w.Ended = func() { e.expiries.warming = false }
+	}
 	return w
 }
 
@@ -135,7 +121,7 @@ func (m *ShardState) WarmUpTransactions() *WarmUp {
 func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 	x, soon := &e.expiries, now+expiryLead
 	due := x.places != nil && !e.shard.meta.Step.Pending && e.expiryDue(soon)
-	if !due || x.warmed || x.warming.exist() {
+	if !due || x.warmed || x.warming {
 		return nil
 	}
 	x.warmed = true
@@ -157,7 +143,6 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 			sweeps = e.appendExpiredRecords(sweeps, at, from)
 		}
 	}
-	x.warming = countParts(sweeps)
 	return sweeps
 }
 

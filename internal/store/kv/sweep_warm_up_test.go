@@ -39,6 +39,19 @@ func (w watchedReader) Scan(span engine.Span, visit func(key, value []byte) bool
 	})
 }
 
+// runWarmUp does what a node does with a warm-up, which may be nil.
+func runWarmUp(w *kv.WarmUp, loading engine.Reader) {
+	if w == nil {
+		return
+	}
+	for _, part := range w.Parts() {
+		part.Run(loading)
+	}
+	if w.Ended != nil {
+		w.Ended()
+	}
+}
+
 // Each case fills a shard, and then has a new leader sweep it, with a write in each entry.
 func TestSweepsReadWhatWarmUpsHaveLoaded(t *testing.T) {
 	const keys = 6000
@@ -79,11 +92,7 @@ func TestSweepsReadWhatWarmUpsHaveLoaded(t *testing.T) {
 		for range 1500 {
 			c.now += 200
 			c.do(t, set("hot", "v"))
-			if w := c.evaluator.WarmUpSweeps(c.now); w != nil {
-				for _, part := range w.Parts() {
-					part.Run(loading)
-				}
-			}
+			runWarmUp(c.evaluator.WarmUpSweeps(c.now), loading)
 		}
 		if reads < keys || cold > reads/100 {
 			t.Errorf("%s: %d of %d keys that the sweep has read were not loaded", name, cold, reads)
@@ -139,11 +148,7 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 	for _, key := range names("new", writes) {
 		c.now += 10
 		c.do(t, set(key, strings.Repeat(value, 6)))
-		if w := c.evaluator.WarmUpSweeps(c.now); w != nil {
-			for _, part := range w.Parts() {
-				part.Run(loading)
-			}
-		}
+		runWarmUp(c.evaluator.WarmUpSweeps(c.now), loading)
 	}
 	if reads < writes || cold > reads/100 {
 		t.Errorf("%d of %d keys that eviction has read were not loaded", cold, reads)
@@ -185,7 +190,7 @@ func TestExpiryWaitsForWarmUps(t *testing.T) {
 			}
 		}}, c.machine)
 		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
-		var running []kv.WarmUpPart
+		var running []*kv.WarmUp
 		const entries, millisPerEntry = 6000, 10
 		for entry := range entries {
 			c.now += millisPerEntry
@@ -195,10 +200,10 @@ func TestExpiryWaitsForWarmUps(t *testing.T) {
 			}
 			w := c.evaluator.WarmUpSweeps(c.now)
 			if w != nil && warmUpsEnd {
-				running = append(running, w.Parts()...)
+				running = append(running, w)
 			}
 			for ; entry%entriesPerWarmUp == 0 && len(running) > 0; running = running[1:] {
-				running[0].Run(watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
+				runWarmUp(running[0], watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
 			}
 		}
 		expired, seconds := c.evaluator.TakeExpired(), entries*millisPerEntry/1000
@@ -236,18 +241,18 @@ func TestSlowExpiryWarmUpIsNotRepeated(t *testing.T) {
 	c.evaluator = kv.NewEvaluator(c.engine, c.machine)
 	c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, nil}} }
 	for round := range 3 {
-		var started []kv.WarmUpPart
+		var started []*kv.WarmUp
 		for range 50 {
 			c.now += 10
 			c.do(t, do("sadd", "hot", "v"))
 			w := c.evaluator.WarmUpSweeps(c.now)
 			if w != nil {
-				started = append(started, w.Parts()...)
+				started = append(started, w)
 			}
 		}
 		scans := 0
-		for _, part := range started {
-			part.Run(countedScans{c.engine, &scans})
+		for _, w := range started {
+			runWarmUp(w, countedScans{c.engine, &scans})
 		}
 		// The first warm-up also scans the other databases.
 		if round > 0 && (len(started) != 1 || scans != 1) {

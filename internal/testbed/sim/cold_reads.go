@@ -54,6 +54,9 @@ func (h host) WarmUp(w replica.WarmUp) {
 		for _, part := range w.Parts() {
 			part.Run(h.loader.Loading())
 		}
+		if w.Ended != nil {
+			h.Put(machine.WarmedUp(w))
+		}
 		if w.Request == nil {
 			return
 		}
