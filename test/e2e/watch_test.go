@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,6 +54,33 @@ func TestWatchAbsentKey(t *testing.T) {
 	}
 	harness.Settled(t, c.Nodes[0])
 	wantExec(t, watcher, "INCR {k}n", true, "after a split")
+}
+
+// TestWatchExpiringField watches a hash. A field expires without a new revision of its key.
+func TestWatchExpiringField(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Nodes: 3, Shards: 3})
+	watcher, other := dialPush(t, c.Nodes[0].Plain, 0), dialPush(t, c.Nodes[1].Plain, 0)
+	for _, commands := range watchedTransactions {
+		watcher.run("DEL k; HSETEX k EX 3600 FIELDS 1 late 1; WATCH k")
+		wantExec(t, watcher, commands, false, "no field has expired")
+
+		harness.Eventually(t, func() error {
+			live := watcher.run("UNWATCH; HSETEX k PX 200 FIELDS 1 brief 1; WATCH k; HEXISTS k brief")
+			if live.Int == 0 {
+				return errors.New("the field may have expired before WATCH")
+			}
+			return nil
+		})
+		harness.Eventually(t, func() error {
+			live := other.run("HEXISTS k brief")
+			if live.Int != 0 {
+				return errors.New("the field has not expired")
+			}
+			return nil
+		})
+		wantExec(t, watcher, commands, true, "a field has expired")
+	}
 }
 
 // TestWatchAbsentKeyAcrossFailover kills the leader between WATCH and EXEC.

@@ -199,8 +199,10 @@ func (r *request) collectTransaction() *crossSlotTxn {
 	keys := slices.SortedFunc(maps.Keys(r.transaction.watched),
 		func(a, b watchedKey) int { return cmp.Compare(a.key, b.key) })
 	for _, k := range keys {
+		state := r.transaction.watched[k]
 		t.watched = append(t.watched, txn.WatchedIn{DB: k.database, Watched: txn.Watched{
-			Key: []byte(k.key), Revision: r.transaction.watched[k], AbsentSince: r.transaction.absent.since(k),
+			Key: []byte(k.key), Revision: state.revision, Until: state.until,
+			AbsentSince: r.transaction.absent.since(k),
 		}})
 	}
 	for _, q := range r.transaction.commands {

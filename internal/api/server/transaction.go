@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -20,8 +19,8 @@ type transaction struct {
 	commands     []queuedCommand
 	args, bytes  int  // of the commands
 	writes       bool // one of the commands may change keys
-	// watched has the revisions of the watched keys; nil: none are watched.
-	watched      map[watchedKey]katakv.Revision
+	// watched has the states of the watched keys; nil: none are watched.
+	watched      map[watchedKey]watchedState
 	watchedBytes int
 	// absent has those of them that WATCH has found absent; nil: there are none.
 	absent *absentKeys
@@ -36,6 +35,12 @@ type queuedCommand struct {
 type watchedKey struct {
 	database uint8
 	key      string
+}
+
+// watchedState has the fields of [txn.Watched] that stay the same until EXEC.
+type watchedState struct {
+	revision katakv.Revision
+	until    int64
 }
 
 const (
@@ -199,7 +204,8 @@ func (r *request) watch() {
 		r.Fail("WATCH inside MULTI is not allowed")
 		return
 	}
-	op := r.watchOperation()
+	op := txn.BeginWatch(r.Args[1:], r.Topology.Map.FeatureLevel)
+	op.DB = r.db.current()
 	err := r.checkOperation(&op, r.Topology)
 	if err == nil && len(op.Args) > katakv.MaxCommandArgs {
 		err = errManyWatched
@@ -215,7 +221,7 @@ func (r *request) watch() {
 	}
 	t := &r.transaction
 	if t.watched == nil {
-		t.watched = make(map[watchedKey]katakv.Revision) // set before the read, which makes it a strong one
+		t.watched = make(map[watchedKey]watchedState) // set before the read, which makes it a strong one
 	}
 	// The reads need no order, because EXEC validates the revisions.
 	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), router.Unordered, envelope{}, r.Topology)
@@ -234,27 +240,11 @@ func (r *request) watch() {
 		}
 	}
 	for i := range calls {
-		for k, state := range calls[i].Reply.Array {
-			r.watchKey(txn.WatchedAs(calls[i].Operation.Key(k), state.Int))
+		for k := range calls[i].Reply.Array {
+			r.watchKey(txn.Began(calls[i].Operation.Key(k), &calls[i].Reply.Array[k]))
 		}
 	}
 	r.answerWatch()
-}
-
-// watchOperation returns the operation that reads the revisions of WATCH's keys. From feature.WatchLimits on, it also
-// returns the log index since which each absent key is known to be absent.
-func (r *request) watchOperation() (op command.Operation) {
-	if r.Topology.Map.FeatureLevel < feature.WatchLimits {
-		op = txn.Revisions(r.Args[1:])
-	} else {
-		keys := make([]txn.Watched, len(r.Args)-1)
-		for i := range keys {
-			keys[i].Key = r.Args[1+i]
-		}
-		op = txn.Watch(keys)
-	}
-	op.DB = r.db.current()
-	return op
 }
 
 // revisionsBySlot returns the reads for WATCH on keys in several slots. They need not see the same moment, because EXEC
@@ -290,13 +280,13 @@ func (r *request) kataWatch() {
 func (r *request) watchKey(w txn.Watched) {
 	t := &r.transaction
 	if t.watched == nil {
-		t.watched = make(map[watchedKey]katakv.Revision)
+		t.watched = make(map[watchedKey]watchedState)
 	}
 	at := watchedKey{r.db.current(), string(w.Key)}
 	if _, known := t.watched[at]; known {
 		return
 	}
-	t.watched[at] = w.Revision
+	t.watched[at] = watchedState{w.Revision, w.Until}
 	t.watchedBytes += argBytes + len(w.Key)
 	// Shards remember only their latest writes, so a key's absence must be confirmed periodically.
 	if w.AbsentSince != 0 {

@@ -276,4 +276,6 @@ const (
 	SavedKeyCounts katakv.FeatureLevel = 15
 	// ScriptPubSub adds PUBSUB to scripts. An older node reports its subscribed channels without their names.
 	ScriptPubSub katakv.FeatureLevel = 15
+	// WatchedFields adds the internal command that tells WATCH when the next field of a hash expires.
+	WatchedFields katakv.FeatureLevel = 15
 )

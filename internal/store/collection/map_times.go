@@ -102,6 +102,24 @@ func (m *Map) countExpired() (n int) {
 	return n
 }
 
+// NextLiveExpiry returns when the next element expires that has not expired yet; 0 if none does.
+func (m *Map) NextLiveExpiry() (next int64) {
+	first := NextExpiry(m.head)
+	if !m.isExpired(first) {
+		return first
+	}
+	m.visitExpiring(func(at int64, _ []byte) bool {
+		if m.isExpired(at) {
+			return true
+		}
+		if next == 0 || at < next {
+			next = at
+		}
+		return !m.hasSubkeys()
+	})
+	return next
+}
+
 // AllWithExpiry is [Map.All] with the expiry time of each element, in milliseconds since 1970; 0 means never.
 func (m *Map) AllWithExpiry(visit func(name, value []byte, expireAt int64) bool) {
 	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value, e.expireAt) })

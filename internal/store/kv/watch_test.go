@@ -2,8 +2,10 @@ package kv_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -67,6 +69,25 @@ func TestWatchExpiredKey(t *testing.T) {
 	p.clock += 10_000
 	p.want("other writes", "OK", set("a", "1"))
 	p.want("the key had expired before WATCH", "[OK ]", execIf(w))
+}
+
+// TestWatchEndsWithNextLiveField watches a hash that still stores an expired field, in its head or in subkeys.
+func TestWatchEndsWithNextLiveField(t *testing.T) {
+	for _, value := range []string{"v", strings.Repeat("v", 5000)} {
+		p := newPlace(t)
+		p.want("fields", "1; 1; 1",
+			do("hsetex", "k", "px", "9000", "fields", "1", "a", value),
+			do("hsetex", "k", "px", "5", "fields", "1", "b", value),
+			do("hsetex", "k", "px", "5000", "fields", "1", "c", value))
+		want := p.clock + 5000
+		p.clock += 10
+		key := []byte("k")
+		_, replies := evaluateAndApply(p, txn.BeginWatch([][]byte{key}, katakv.MaxFeatureLevel))
+		w := txn.Began(key, &replies[0].Array[0])
+		if w.Revision == 0 || w.Until != want {
+			t.Errorf("values of %d bytes: got %+v, want a revision until %d", len(value), w, want)
+		}
+	}
 }
 
 // TestWatchOutlastsForgottenWrites writes more than a replica remembers.

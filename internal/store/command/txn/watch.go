@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -37,8 +38,11 @@ type Watched struct {
 // the key was absent and may have been created and deleted since, or if the shard's time is outside From and Until.
 func (w *Watched) Invalidated(tx command.Tx) bool {
 	return w.AbsentSince != 0 && tx.WrittenAfter(w.Key, w.AbsentSince) ||
-		w.From != 0 && !tx.TimeReached(w.From) || w.Until != 0 && tx.TimeReached(w.Until)
+		w.From != 0 && !tx.TimeReached(w.From) || w.HasExpired(tx)
 }
+
+// HasExpired reports whether the time of tx has reached Until.
+func (w *Watched) HasExpired(tx command.Tx) bool { return w.Until != 0 && tx.TimeReached(w.Until) }
 
 // state returns the state as an element of a reply: the revision, or the negative index of AbsentSince.
 func (w *Watched) state() int64 {
@@ -121,6 +125,9 @@ var _ = Commands.AddInternal(&command.Spec{
 		return command.Reply{Kind: command.ReplyArray, Array: revisions}
 	},
 }, &command.Spec{
+	Name: "beginwatch", Arity: -2, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -1, Step: 1,
+	FeatureLevel: feature.WatchedFields, Exec: beginWatch,
+}, &command.Spec{
 	Name: "watchkeys", Arity: -3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2,
 	FeatureLevel: feature.WatchLimits, Exec: watchKeys,
 	Options: func(args [][]byte) *katakv.Error {
@@ -140,7 +147,7 @@ var _ = Commands.AddInternal(&command.Spec{
 // It is for clusters below feature level 11.
 func Revisions(keys [][]byte) command.Operation { return command.New("revisions", keys...) }
 
-// Watch returns the operation that reads the current state of keys, to begin or renew a WATCH. Its reply has an integer
+// Watch returns the operation that reads the current state of keys, to check or renew a WATCH. Its reply has an integer
 // for each key, which [WatchedAs] decodes. The element is nil instead if the key has an AbsentSince and may have
 // existed since that index.
 func Watch(keys []Watched) command.Operation {
@@ -161,11 +168,61 @@ func watchKeys(tx command.Tx, args [][]byte) command.Reply {
 		if earlier, _ := parseState(key, args[2+2*i]); earlier.Invalidated(tx) {
 			continue
 		}
-		now := Watched{Revision: tx.Find(key).Revision}
-		if now.Revision == 0 {
-			now.AbsentSince = tx.AbsentSince(key)
-		}
-		states[i] = command.IntReply(now.state())
+		states[i] = stateReply(tx, key, tx.Find(key).Revision)
 	}
 	return command.Reply{Kind: command.ReplyArray, Array: states}
+}
+
+// stateReply returns the integer that [WatchedAs] decodes, for a key with a revision, or with zero for an absent one.
+func stateReply(tx command.Tx, key []byte, revision katakv.Revision) command.Reply {
+	now := Watched{Revision: revision}
+	if revision == 0 {
+		now.AbsentSince = tx.AbsentSince(key)
+	}
+	return command.IntReply(now.state())
+}
+
+// BeginWatch returns the operation that begins a client's WATCH in a cluster with a feature level. [Began] decodes the
+// elements of its reply.
+func BeginWatch(keys [][]byte, level katakv.FeatureLevel) command.Operation {
+	if level >= feature.WatchedFields {
+		return command.New("beginwatch", keys...)
+	}
+	if level < feature.WatchLimits {
+		return Revisions(keys)
+	}
+	watched := make([]Watched, len(keys))
+	for i := range watched {
+		watched[i].Key = keys[i]
+	}
+	return Watch(watched)
+}
+
+// beginWatch returns the state of each key, as watchKeys does. For a hash with fields that will expire, it returns a
+// pair instead: the state, and when the next field expires.
+func beginWatch(tx command.Tx, args [][]byte) command.Reply {
+	states := make([]command.Reply, len(args)-1)
+	for i, key := range args[1:] {
+		info := tx.Find(key)
+		states[i] = stateReply(tx, key, info.Revision)
+		if info.Type != command.TypeHash {
+			continue
+		}
+		until := collection.OpenMap(tx.Collection(key, command.TypeHash)).NextLiveExpiry()
+		if until != 0 {
+			pair := []command.Reply{states[i], command.IntReply(until)}
+			states[i] = command.Reply{Kind: command.ReplyArray, Array: pair}
+		}
+	}
+	return command.Reply{Kind: command.ReplyArray, Array: states}
+}
+
+// Began builds a watched key from its element in the reply to [BeginWatch].
+func Began(key []byte, element *command.Reply) Watched {
+	if len(element.Array) != 2 {
+		return WatchedAs(key, element.Int)
+	}
+	w := WatchedAs(key, element.Array[0].Int)
+	w.Until = element.Array[1].Int
+	return w
 }

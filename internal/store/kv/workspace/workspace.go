@@ -240,7 +240,7 @@ func (w *Workspace) maxKeys(m *Member) int {
 func (w *Workspace) executeMember(m *Member) (result Result) {
 	for _, watched := range m.Watched {
 		if w.sandbox.Revision(watched.DB, watched.Key) != watched.Revision ||
-			w.sandbox.Written(watched.DB, watched.Key) {
+			w.sandbox.Written(watched.DB, watched.Key) || watched.HasExpired(w.sandbox.Tx()) {
 			result.Changed = true
 		}
 	}
@@ -248,9 +248,14 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 		return result
 	}
 	for _, watched := range m.Watched {
+		r := w.group.byKey[keyOf(watched.DB, watched.Key)]
+		if r == nil {
+			continue
+		}
+		r.until = firstExpiry(r.until, watched.Until)
 		// Only the shard can tell whether a key that WATCH found absent has existed since. So the commit validates
 		// that, from the earliest index of all members.
-		if r := w.group.byKey[keyOf(watched.DB, watched.Key)]; r != nil && watched.AbsentSince != 0 {
+		if watched.AbsentSince != 0 {
 			r.absentSince = min(cmp.Or(r.absentSince, watched.AbsentSince), watched.AbsentSince)
 		}
 	}
