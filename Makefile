@@ -155,7 +155,7 @@ redis-suite:
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
 
-COMMAND_BENCHMARK = $(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands
+COMMAND_BENCHMARK = $(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -args -bench-commands
 SERVERS ?= everysec,redis-server:KATAKV_SYNC=everysec
 
 ## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; six minutes.
