@@ -139,6 +139,12 @@ func (m *ShardState) expirySpan(place int, from int64) engine.Span {
 	}
 }
 
+// expirySpanOfSlots returns the engine keys of the expiry markers of database 0, from a place to the shard's last slot.
+func (m *ShardState) expirySpanOfSlots(place int) engine.Span {
+	slots := slot.Range{First: m.meta.Slots.First + katakv.Slot(place), Last: m.meta.Slots.Last}
+	return layout.SlotSpan(layout.PrefixExpiry, slots)
+}
+
 func (x *expiries) prepare(m *ShardState) {
 	if x.places == nil {
 		x.places = make([]place, m.meta.Slots.Len()+slot.Single)
@@ -295,8 +301,7 @@ func (e *Evaluator) findExpiries(left *int) {
 		}
 	}
 	for x.unseen < slots.Len() && *left > 0 {
-		from := slots.First + katakv.Slot(x.unseen)
-		span := layout.SlotSpan(layout.PrefixExpiry, slot.Range{First: from, Last: slots.Last})
+		span := e.shard.expirySpanOfSlots(x.unseen)
 		if e.awaitsWarmUp(span, 0) {
 			return
 		}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"math"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -188,10 +186,7 @@ func (e *Evaluator) dueKeys(at int, from int64, all bool) (keys []candidate) {
 // expireUnseen loads what the next two batches of a new leader read, which search the slots from unseen on. It uses one
 // scan, because after a bulk load each new one opens hundreds of files.
 func (e *Evaluator) expireUnseen(unseen int) {
-	all, left := *e.shard.meta.Slots, 2*expireSteps
-	from := func(place int) engine.Span {
-		return layout.SlotSpan(layout.PrefixExpiry, slot.Range{First: all.First + katakv.Slot(place), Last: all.Last})
-	}
+	from, left := e.shard.expirySpanOfSlots, 2*expireSteps
 	var firsts []expiring
 	visit := func(marker, _ []byte) bool {
 		_, expireAt, key, err := layout.SplitExpiryKey(marker)
@@ -200,7 +195,7 @@ func (e *Evaluator) expireUnseen(unseen int) {
 		}
 		place := e.shard.expiryPlace(0, key)
 		firsts, unseen = append(firsts, expiring{place: place, at: expireAt}), place+1
-		return len(firsts) < warmedSlots && unseen < all.Len()
+		return len(firsts) < warmedSlots && unseen < e.shard.meta.Slots.Len()
 	}
 	toNextSlot := func([]byte) []byte { return from(unseen).Start }
 	_ = engine.ScanSkipping(e.tx.view.reader, from(unseen), visit, toNextSlot) // the real sweep will meet any error too
