@@ -67,7 +67,7 @@ func bindOptions(flags *flag.FlagSet) *beyond.Options {
 	flags.BoolVar(&o.DelayLoad, "delay-load", false, "delay the slow disk's reads during the load, too")
 	flags.DurationVar(&o.Pause, "pause", 20*time.Second, "time between the load and the first workload")
 	flags.DurationVar(&o.Duration, "duration", 15*time.Second, "time for each workload")
-	flags.DurationVar(&o.TTL, "ttl", time.Minute, "TTL of the expiring keys, whose workload takes 2.25 times as long")
+	flags.DurationVar(&o.TTL, "ttl", time.Minute, "TTL of the expiring keys, which are written at least 2.25 times as long")
 	flags.IntVar(&o.Rounds, "rounds", 1, "repetitions, each with a new load")
 	return o
 }

@@ -49,7 +49,7 @@ type Options struct {
 	Pause time.Duration
 	// Duration is the time for each workload, except that of expiring keys.
 	Duration time.Duration
-	// TTL is the lifetime of expiring keys, in whole seconds. Their workload runs for 2.25 times as long.
+	// TTL is the lifetime of expiring keys, in whole seconds. Their workload runs at least 2.25 times as long.
 	TTL time.Duration
 	// Settle adds the phase "settled".
 	Settle bool

@@ -128,7 +128,8 @@ func (t *trial) runWorkload(ctx context.Context, phase string, w workload) error
 	}
 	duration := t.options.Duration
 	if w.expires {
-		duration = t.options.TTL * 9 / 4 // keys expire as fast as they arrive for more than half of the time
+		// Keys expire as fast as they arrive for more than half of the time.
+		duration = max(duration, t.options.TTL*9/4)
 	}
 	for _, disk := range t.disks {
 		if phase == settledPhase {
