@@ -286,6 +286,7 @@ func (e *Evaluator) Congested() bool {
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.pending
 	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
+	e.expiries.addMarkers(len(d.expiring), d.state.Time)
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
 	}

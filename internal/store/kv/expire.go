@@ -24,7 +24,7 @@ import (
 // many keys expire, it lets some accumulate in a place before it returns.
 
 const (
-	// expireSteps limits the work of one entry: about half a millisecond, during which requests wait.
+	// expireSteps is the usual work of one entry: about half a millisecond, during which requests wait.
 	expireSteps = 400
 	// placeSteps is the cost of looking into a place, in steps. Deleting a record is one step.
 	placeSteps = 8
@@ -35,6 +35,10 @@ const (
 	// Batches then come each expireInterval until the oldest record has been due for expireLag, and then more and more
 	// often, up to one each expireRest at expireMaxLag.
 	expireLag, expireMaxLag, expireRest = 30_000, 120_000, 10 // ms
+	// stepsPerMarker is the work that each new expiry marker adds to a sweep that is behind. These steps do not wait
+	// for any pause, so records are deleted faster than clients can write them. maxEarnedSteps keeps up with the
+	// markers of a full entry.
+	stepsPerMarker, maxEarnedSteps = 2, 16 << 10
 	// expirePatience is how long due deletions wait for an entry with requests, while there are any: an entry of their
 	// own costs more than all its deletions.
 	expirePatience = 100 // ms
@@ -68,9 +72,15 @@ type expiries struct {
 	prompt, promptRest int64
 	// busy is set if there were requests since the last batch.
 	busy bool
-	// warmed is set once the next batch has its warm-up. batchPlaces is how many places it will probably visit.
-	warmed      bool
-	batchPlaces int
+	// behind is set if the last batch may have left records that are due. earned counts the steps that new markers
+	// have added since.
+	behind bool
+	earned int
+	// warmed is set once the next batch has its warm-up. reach is how far that reads.
+	warmed bool
+	reach  expiryReach
+	// recordsRead counts the markers of the last batch whose records had to be read.
+	recordsRead int
 	// warming is set until the last warm-up has ended.
 	warming bool
 	// cold is set if the last batch has stopped at markers that were not in memory. coldSince is when the sweep first
@@ -170,6 +180,16 @@ func (x *expiries) promptDue(now int64) bool {
 	return x.prompt != 0 && max(x.prompt, x.promptRest) <= now
 }
 
+// addMarkers lets the markers that an entry writes pay for deletions.
+func (x *expiries) addMarkers(count int, now int64) {
+	if x.behind && x.next <= now {
+		x.earned = min(x.earned+stepsPerMarker*count, maxEarnedSteps)
+	}
+}
+
+// hasEarnedBatch reports whether new markers have paid for a whole batch, and that need not wait for a warm-up.
+func (x *expiries) hasEarnedBatch() bool { return x.earned >= expireSteps && !x.cold }
+
 // ExpiryDue reports whether the core should make an entry to delete expired records, when now is the shard's time. The
 // entry may find none.
 func (e *Evaluator) ExpiryDue(now int64) bool {
@@ -182,14 +202,16 @@ func (e *Evaluator) expiryDue(now int64) bool {
 		return !e.Rebased()
 	}
 	x := &e.expiries
-	return e.shard.meta.Slots != nil && x.next <= now && (x.rest <= now || x.promptDue(now))
+	return e.shard.meta.Slots != nil && x.next <= now && (x.rest <= now || x.promptDue(now) || x.hasEarnedBatch())
 }
 
 // expire is the active expiry sweep: it adds a bounded batch of deletions of expired keys to the pending entry, and
 // schedules the next batch. It visits the places (the expiry indexes of slots and databases) round-robin. After a clock
 // step it converts expiry times instead, and on a standby it deletes nothing.
 func (e *Evaluator) expire() {
-	x, now, left := &e.expiries, e.pending.state.Time, expireSteps
+	x, now := &e.expiries, e.pending.state.Time
+	earned, wasBehind := x.earned, x.behind
+	x.earned, x.behind, x.recordsRead = 0, false, 0
 	x.prepare(e.shard)
 	x.visited, x.cold = make([]visited, 0, expireSteps/placeSteps), false
 	e.tx.begin()
@@ -203,15 +225,16 @@ func (e *Evaluator) expire() {
 		return
 	}
 	// A new leader must first find the slots with expiry markers. That gets at most half of the work budget.
-	look := left / 2
+	look := expireSteps / 2
 	e.findExpiries(&look)
-	left -= expireSteps/2 - look
+	budget := max(expireSteps, earned) - (expireSteps/2 - look)
+	left := budget
 	for range x.places {
 		if p := &x.places[x.nextPlace]; p.due() <= now {
 			if left <= 0 {
 				break
 			}
-			if e.awaitsWarmUp(e.shard.expirySpan(x.nextPlace, p.first), left) {
+			if e.awaitsWarmUp(e.shard.expirySpan(x.nextPlace, p.first), &left) {
 				e.pending.logsTime = true // as below
 				break
 			}
@@ -222,23 +245,23 @@ func (e *Evaluator) expire() {
 		}
 		x.nextPlace = (x.nextPlace + 1) % len(x.places)
 	}
-	x.warmed, x.batchPlaces = false, expireSteps/placeSteps
-	if left <= 0 {
-		x.batchPlaces = len(x.visited)
-	}
-	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
+	x.behind = left <= 0 || x.cold && wasBehind
+	x.warmed = false
+	used := budget - left
+	x.reach.update(earned, batchWork{steps: used, places: len(x.visited), records: x.recordsRead})
+	x.pause(now, used, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 	if x.cold {
 		x.retryAfterWarmUp(now)
 	}
 }
 
-// pause schedules the next batch of the expiry sweep. left is the work budget that the last batch has not used. seen is
+// pause schedules the next batch of the expiry sweep. used is the number of steps of the last batch. seen is
 // set once the expiry markers of all slots are known, and subscribed if clients subscribe to events of expired keys,
 // which shortens the pause.
-func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
+func (x *expiries) pause(now int64, used int, seen, subscribed bool) {
 	// The sweep has caught up. Wait until half a batch should be due, at the rate at which keys have just expired.
-	if left > 0 && seen {
-		x.rest = now + min(max((now-x.last)*expireSteps/2/int64(expireSteps-left+1), expireRest), expireInterval)
+	if !x.behind && seen {
+		x.rest = now + min(max((now-x.last)*expireSteps/2/int64(used+1), expireRest), expireInterval)
 	}
 	x.alone = x.rest
 	// Client requests have priority. The sweep also waits a little longer before it gets a Raft entry of its own,
@@ -251,7 +274,7 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 		x.rest, x.alone = min(x.rest, now+expiredRest), min(x.alone, now+expiredRest)
 	}
 	x.promptRest = now
-	if left > 0 {
+	if !x.behind {
 		x.promptRest += promptRest
 	}
 	x.last = now
@@ -302,7 +325,7 @@ func (e *Evaluator) findExpiries(left *int) {
 	}
 	for x.unseen < slots.Len() && *left > 0 {
 		span := e.shard.expirySpanOfSlots(x.unseen)
-		if e.awaitsWarmUp(span, 0) {
+		if e.awaitsWarmUp(span, new(0)) {
 			return
 		}
 		*left -= placeSteps
@@ -403,6 +426,9 @@ func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left
 			return true // an entry that is not applied yet deletes the marker
 		}
 		value = p.value
+	}
+	if len(value) > 0 {
+		e.expiries.recordsRead++
 	}
 	if len(value) > 0 && value[0] == fieldsMarker {
 		return e.expireFields(database, bytes.Clone(key), bytes.Clone(marker), left)

@@ -287,3 +287,28 @@ func TestSetDeletesMarkerAfterNeighborWasSearched(t *testing.T) {
 		}
 	}
 }
+
+// Clients write keys with a short TTL, faster than a sweep with pauses could delete them. Entries have few writes or
+// many.
+func TestExpiryKeepsPaceWithWrites(t *testing.T) {
+	const keysPerMilli, ttlMillis, millis = 50, 100, 5000
+	for _, keysPerEntry := range []int{keysPerMilli, 50 * keysPerMilli} {
+		c := &cache{newLeader(t), noon}
+		stored := 0
+		for written := 0; written < keysPerMilli*millis; written += keysPerEntry {
+			ops := make([]command.Operation, keysPerEntry)
+			for i := range ops {
+				key := fmt.Sprintf("{%d}%d", i%10, written+i)
+				ops[i] = do("set", key, "v", "px", fmt.Sprint(ttlMillis))
+			}
+			c.now = noon + int64(written/keysPerMilli)
+			c.do(t, ops...)
+			stored += keysPerEntry - c.evaluator.TakeExpired()
+		}
+		// A sweep that has caught up pauses for a second.
+		if most := keysPerMilli * (ttlMillis + 1200); stored > most {
+			t.Errorf("with %d keys per entry, %d keys are stored, want at most %d", keysPerEntry, stored, most)
+		}
+		checkMarkers(t, c.engine)
+	}
+}

@@ -2,10 +2,13 @@ package kv_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -258,5 +261,85 @@ func TestSlowExpiryWarmUpIsNotRepeated(t *testing.T) {
 		if round > 0 && (len(started) != 1 || scans != 1) {
 			t.Errorf("round %d: %d warm-ups with %d scans, want one with one", round, len(started), scans)
 		}
+	}
+}
+
+// adjacentTags returns hash tags that have their slots among the first 256.
+func adjacentTags() (tags []string) {
+	const slots = 256
+	for i := 0; len(tags) < slots; i++ {
+		tag := fmt.Sprintf("{%d}", i)
+		if slot.Of([]byte(tag)) < slots {
+			tags = append(tags, tag)
+		}
+	}
+	return tags
+}
+
+// Clients write cold keys with a short TTL, in adjacent slots or in one other database. Some keys are lists, whose
+// records the sweep must read. Each warm-up takes as long as several entries.
+func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
+	const entries, keysPerEntry, millisPerEntry, ttlMillis = 600, 200, 10, 3000
+	const entriesPerWarmUp, keysPerList = 5, 100
+	tags, element := adjacentTags(), strings.Repeat("v", 2000)
+	for _, database := range []uint8{0, 3} {
+		c := &cache{newLeader(t), noon}
+		loaded, cold := map[string]bool{}, 0
+		c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
+			if !loaded[string(key)] {
+				cold++
+			}
+		}}, c.machine)
+		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
+		c.do(t, set("first", "v"))
+		c.now += 20_000 // the new leader has found the database empty, and leaves it alone for a while
+		var running *kv.WarmUp
+		for entry := range entries {
+			var ops []command.Operation
+			for i := entry * keysPerEntry; i < (entry+1)*keysPerEntry; i++ {
+				key := tags[i%len(tags)] + fmt.Sprint(i)
+				write := set(key, "v")
+				if i%keysPerList == 0 {
+					write = do("rpush", key, element)
+				}
+				ops = append(ops, in(database, write), in(database, do("pexpire", key, fmt.Sprint(ttlMillis))))
+			}
+			c.now += millisPerEntry - 1
+			c.do(t, ops...)
+			running = cmp.Or(running, c.evaluator.WarmUpSweeps(c.now))
+			if entry%entriesPerWarmUp == 0 {
+				runWarmUp(running, watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
+				running = nil
+			}
+		}
+		// A sweep that has caught up pauses for a second.
+		least := (entries - (ttlMillis+1200)/millisPerEntry) * keysPerEntry
+		expired := c.evaluator.TakeExpired()
+		if expired < least || cold > 0 {
+			t.Errorf("database %d: %d keys were deleted with %d reads of the disk, want at least %d without any",
+				database, expired, cold, least)
+		}
+	}
+}
+
+// Each scan looks into all layers of the engine, which costs more than the few due markers of a slot.
+func TestAdjacentSlotsShareAnExpiryScan(t *testing.T) {
+	c := &cache{newLeader(t), noon}
+	for _, tag := range adjacentTags() {
+		c.do(t, do("set", tag+"due", "v", "ex", "10"), do("set", tag+"later", "v", "ex", "1000"))
+	}
+	c.now += 20_000
+	c.do(t, get("other")) // the first batch
+	c.now += 1000
+	loaded, scans := map[string]bool{}, 0
+	loading := watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }}
+	runWarmUp(c.evaluator.WarmUpSweeps(c.now), countedScans{loading, &scans})
+	c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
+	c.evaluator.TakeExpired()
+	c.do(t, get("other"))
+	const most = 5
+	expired := c.evaluator.TakeExpired()
+	if scans > most || expired < 10*most {
+		t.Errorf("%d scans have loaded %d keys, want at most %d scans for at least %d", scans, expired, most, 10*most)
 	}
 }

@@ -1,0 +1,258 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+const (
+	// expiryLead is how long before a batch of the expiry sweep its warm-up starts, in milliseconds.
+	expiryLead = 300
+	// expiryHorizon is how far ahead of the shard's time a warm-up runs. A place has one for the next two batches.
+	expiryHorizon = expiryLead + 2*expireInterval
+	// databaseStripes is how many goroutines load the expired records of one database: two batches in about 50 ms.
+	databaseStripes = 16
+	// coldRest is the pause of an expiry sweep that has caught up with its warm-up: several reads of a rented disk.
+	// After coldPatience without progress it reads one place from the disk, so that it cannot starve.
+	coldRest, coldPatience = 30, 1000 // ms
+	// warmedSlots is how many slots with markers the next two batches of a new leader find.
+	warmedSlots = expireSteps / placeSteps
+	// A warm-up of the expiry sweep reads two batches. Those that writes have earned follow each other without a pause,
+	// so it reads earnedBatches of them. maxWarmedPlaces limits the memory of its concurrent scans.
+	earnedBatches, maxWarmedPlaces = 8, 2 * expireSteps / placeSteps
+	// Starting a scan costs as much as reading hundreds of markers, since it looks into each layer of the engine. So up
+	// to groupSlots adjacent slots share one. Its goroutine then reads their collections one after the other, so the
+	// groups shrink until each has about groupRecords of those.
+	groupSlots, groupRecords = 32, 16
+)
+
+// expiryReach estimates from the last batches of the expiry sweep how far its next warm-up must read.
+type expiryReach struct {
+	earned        int // steps that new markers had added to the last batch
+	stepsPerPlace int
+	// groupSlots is how many adjacent slots share a scan, or zero before the first batch.
+	groupSlots int
+}
+
+// batchWork is what a batch of the expiry sweep has done.
+type batchWork struct {
+	steps, places int
+	// records counts the markers whose records had to be read.
+	records int
+}
+
+func (r *expiryReach) update(earned int, done batchWork) {
+	r.earned = earned
+	if done.places > 0 {
+		r.stepsPerPlace = done.steps / done.places
+		r.groupSlots = min(groupRecords*done.places/max(done.records, 1), groupSlots)
+	}
+}
+
+func (r *expiryReach) steps() int {
+	if r.earned < expireSteps {
+		return 2 * expireSteps
+	}
+	return min(earnedBatches*r.earned, maxEarnedSteps)
+}
+
+func (r *expiryReach) places() int {
+	return min(1+r.steps()/max(r.stepsPerPlace, placeSteps), maxWarmedPlaces)
+}
+
+// awaitsWarmUp reports whether the expiry sweep must pause before it scans the due markers of a span within the work
+// budget *left. If only a part of them is in memory, but at least a usual batch, it reduces the budget instead.
+func (e *Evaluator) awaitsWarmUp(span engine.Span, left *int) bool {
+	x, now := &e.expiries, e.pending.state.Time
+	starves := x.coldSince != 0 && now >= x.coldSince+coldPatience
+	inMemory := 0
+	cold := !starves && e.misses(func(cached engine.Reader) error {
+		return cached.Scan(span, func(marker, _ []byte) bool {
+			_, expireAt, _, err := layout.SplitExpiryKey(marker)
+			inMemory++
+			return err == nil && expireAt <= now && inMemory <= *left
+		})
+	})
+	if cold && inMemory > expireSteps {
+		cold, *left = false, inMemory-1 // the scan also reads the marker at which it stops
+	}
+	if cold {
+		x.cold, x.coldSince = true, cmp.Or(x.coldSince, now)
+	} else {
+		x.coldSince = 0
+	}
+	return cold
+}
+
+// retryAfterWarmUp schedules the rest of a batch that has met cold markers. The engine may have emptied its cache, so
+// earlier warm-ups do not count.
+func (x *expiries) retryAfterWarmUp(now int64) {
+	x.rest, x.alone, x.promptRest = now+coldRest, now+coldRest, now+coldRest
+	for i := range x.places {
+		x.places[i].warmed = false
+	}
+}
+
+// expiryWarmUps returns functions that load the places which the next batches will probably visit. It returns none
+// while the previous ones run: repeating a slow warm-up would only make it slower, and take CPU time from the core.
+func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
+	x, soon := &e.expiries, now+expiryLead
+	due := x.places != nil && !e.shard.meta.Step.Pending && e.expiryDue(soon)
+	if !due || x.warmed || x.warming {
+		return nil
+	}
+	x.warmed = true
+	if unseen := x.unseen; unseen < e.shard.meta.Slots.Len() {
+		sweeps = append(sweeps, func(scratch *Evaluator) { scratch.expireUnseen(unseen) })
+	}
+	places, steps := x.takeColdPlaces(soon), x.reach.steps()
+	for _, p := range places {
+		sweeps = e.appendExpiredRecords(sweeps, p.place, p.at)
+	}
+	for len(places) > 0 {
+		group := places[:x.reach.groupSize(places, e.shard.meta.Slots.Len())]
+		places = places[len(group):]
+		sweeps = append(sweeps, func(scratch *Evaluator) { scratch.loadPlaces(group, steps) })
+	}
+	return sweeps
+}
+
+// takeColdPlaces returns the first markers of the places that are due by a time, are within the reach of a warm-up, and
+// have not had one.
+func (x *expiries) takeColdPlaces(by int64) (firsts []expiring) {
+	wanted := x.reach.places()
+	for i := 0; i < len(x.places) && wanted > 0; i++ {
+		at := (x.nextPlace + i) % len(x.places)
+		p := &x.places[at]
+		if p.due() > by {
+			continue
+		}
+		wanted--
+		if !p.warmed {
+			p.warmed = true
+			firsts = append(firsts, expiring{place: at, at: p.first})
+		}
+	}
+	return firsts
+}
+
+// groupSize returns how many of the leading places share a scan. The places from slots on are other databases.
+func (r *expiryReach) groupSize(places []expiring, slots int) int {
+	first := places[0].place
+	end := min(first+r.groupSlots, slots)
+	size := 1
+	for size < len(places) && first < places[size].place && places[size].place < end {
+		size++
+	}
+	return size
+}
+
+// loadPlaces loads what so many steps of the sweep read in ascending places, from their first markers on.
+func (e *Evaluator) loadPlaces(firsts []expiring, steps int) {
+	if len(firsts) > 1 {
+		firsts = e.loadMarkers(firsts, steps)
+	}
+	for _, first := range firsts {
+		e.expireIn(first.place, first.at, new(steps))
+	}
+}
+
+// loadMarkers loads the due markers of ascending slots with one scan. It returns the slots in which the sweep will read
+// records too.
+func (e *Evaluator) loadMarkers(firsts []expiring, steps int) (withRecords []expiring) {
+	spanOf := func(first expiring) engine.Span { return e.shard.expirySpan(first.place, first.at) }
+	span := engine.Span{Start: spanOf(firsts[0]).Start, End: spanOf(firsts[len(firsts)-1]).End}
+	var continueAt []byte
+	visit := func(marker, value []byte) bool {
+		_, expireAt, key, err := layout.SplitExpiryKey(marker)
+		if err != nil {
+			return false
+		}
+		place := e.shard.expiryPlace(0, key)
+		unfinished := place
+		if expireAt > e.pending.state.Time {
+			unfinished++
+		}
+		for len(firsts) > 0 && firsts[0].place < unfinished {
+			firsts = firsts[1:]
+		}
+		if len(firsts) == 0 {
+			return false
+		}
+		next := firsts[0]
+		if place < next.place || expireAt < next.at {
+			continueAt = spanOf(next).Start
+			return true
+		}
+		if len(value) > 0 && !slices.Contains(withRecords, next) {
+			withRecords = append(withRecords, next)
+		}
+		continueAt = nil
+		steps--
+		return steps > 0
+	}
+	skip := func([]byte) []byte { return continueAt }
+	_ = engine.ScanSkipping(e.tx.view.reader, span, visit, skip) // the real sweep will meet any error too
+	return withRecords
+}
+
+// appendExpiredRecords appends the functions that load the records which the sweep will delete in a place. Size
+// accounting reads them all. A database other than 0 is a single place, so several goroutines share its records.
+func (e *Evaluator) appendExpiredRecords(sweeps []func(*Evaluator), at int, from int64) []func(*Evaluator) {
+	all, stripes, steps := e.limited != nil, 1, e.expiries.reach.steps()
+	if at >= e.shard.meta.Slots.Len() {
+		stripes = databaseStripes
+	} else if !all {
+		return sweeps
+	}
+	for stripe := range stripes {
+		sweeps = append(sweeps, func(scratch *Evaluator) {
+			for i, c := range scratch.dueKeys(at, from, steps, all) {
+				if i%stripes == stripe {
+					c.load(scratch.tx.view.reader)
+				}
+			}
+		})
+	}
+	return sweeps
+}
+
+// dueKeys returns the keys that so many steps will delete in a place: all, or those that may have subkeys.
+func (e *Evaluator) dueKeys(at int, from int64, steps int, all bool) (keys []candidate) {
+	_ = e.tx.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
+		database, expireAt, key, err := layout.SplitExpiryKey(marker)
+		if err != nil || expireAt > e.pending.state.Time {
+			return false
+		}
+		if all || len(value) > 0 {
+			keys = append(keys, candidate{database: database, key: bytes.Clone(key)})
+		}
+		steps--
+		return steps > 0
+	})
+	return keys
+}
+
+// expireUnseen loads what the next two batches of a new leader read, which search the slots from unseen on. It uses one
+// scan, because after a bulk load each new one opens hundreds of files.
+func (e *Evaluator) expireUnseen(unseen int) {
+	from := e.shard.expirySpanOfSlots
+	var firsts []expiring
+	visit := func(marker, _ []byte) bool {
+		_, expireAt, key, err := layout.SplitExpiryKey(marker)
+		if err != nil {
+			return false
+		}
+		place := e.shard.expiryPlace(0, key)
+		firsts, unseen = append(firsts, expiring{place: place, at: expireAt}), place+1
+		return len(firsts) < warmedSlots && unseen < e.shard.meta.Slots.Len()
+	}
+	toNextSlot := func([]byte) []byte { return from(unseen).Start }
+	_ = engine.ScanSkipping(e.tx.view.reader, from(unseen), visit, toNextSlot) // the real sweep will meet any error too
+	isLater := func(first expiring) bool { return first.at > e.pending.state.Time }
+	e.loadPlaces(slices.DeleteFunc(firsts, isLater), 2*expireSteps)
+}
