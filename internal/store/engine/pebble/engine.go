@@ -192,22 +192,27 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 // openScan returns the memtables and an iterator over Pebble's keys in a span. It opens both while commits are blocked,
 // so that they show the state between the same commits.
 //
-// While reads wait for the disk, the map of tables scans collections: it reads only the tables that have the
-// collection. Otherwise Pebble is faster, which has the blocks in its cache.
+// While reads wait for the disk or level 0 is deep, the map of tables scans collections: it reads only the tables that
+// have the collection. Otherwise Pebble is faster, which has the blocks in its cache.
 func (e *Engine) openScan(span engine.Span) (memtable.View, iterator, error) {
-	usage := &e.writer.pace.usage
-	if e.WaitsForDisk() && span.Collection() != nil {
+	prefersMap := e.WaitsForDisk() || e.writer.budget.layers.Load() >= mappedLayers
+	if prefersMap && span.Collection() != nil {
 		var mapped *tablemap.Iterator
 		view := e.memtables.ViewOf(span, func() { mapped = e.tables.NewIterator(span) })
 		if mapped != nil && mapped.Open() {
-			usage.mapReads.Add(1)
+			e.writer.pace.usage.mapReads.Add(1)
 			return view, mapped, nil
 		}
 		if mapped != nil {
 			_ = mapped.Close() // it returns no error
 		}
 	}
-	usage.fileReads.Add(1)
+	return e.openInPebble(span)
+}
+
+// openInPebble is openScan without the map of tables.
+func (e *Engine) openInPebble(span engine.Span) (memtable.View, *pebble.Iterator, error) {
+	e.writer.pace.usage.fileReads.Add(1)
 	var iter *pebble.Iterator
 	var err error
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })

@@ -63,6 +63,10 @@ const (
 	// l0CompactionThreshold is the read amplification of level 0 that starts a compaction.
 	l0CompactionThreshold = 4
 
+	// mappedLayers is the depth of level 0 from which the map of tables scans even collections that are in memory.
+	// Pebble would look into each layer.
+	mappedLayers = 4 * l0CompactionThreshold
+
 	// neverStopWrites replaces l0StopWrites in an engine without automatic compactions.
 	neverStopWrites = 1 << 20
 
