@@ -28,6 +28,9 @@ const (
 	expireSteps = 400
 	// placeSteps is the cost of looking into a place, in steps. Deleting a record is one step.
 	placeSteps = 8
+	// batchGroupSlots is how many adjacent slots share the start of their scans, which looks into each layer of the
+	// engine. Slots that are further apart have few blocks in common.
+	batchGroupSlots = 256
 	// expireInterval is the longest time between two batches of deletions. If less than a full batch is due, the next
 	// one comes when it should be half full.
 	expireInterval = 1000 // ms
@@ -63,8 +66,8 @@ type expiries struct {
 	places []place
 	// unseen is the first slot whose markers the leader has not looked for yet, counted from the shard's first one.
 	unseen int
-	// nextPlace is the position of the next place to scan.
-	nextPlace int
+	// nextPlace is the position of the next place to scan, and nextPrompt that for fields of large hashes.
+	nextPlace, nextPrompt int
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
 	// records, and alone until when no entry is made for that purpose only. last is when the last batch was deleted.
 	next, rest, alone, last int64
@@ -73,7 +76,7 @@ type expiries struct {
 	// busy is set if there were requests since the last batch.
 	busy bool
 	// behind is set if the last batch may have left records that are due. earned counts the steps that new markers
-	// have added since.
+	// have added, and no batch has used.
 	behind bool
 	earned int
 	// warmed is set once the next batch has its warm-up. reach is how far that reads.
@@ -187,8 +190,11 @@ func (x *expiries) addMarkers(count int, now int64) {
 	}
 }
 
-// hasEarnedBatch reports whether new markers have paid for a whole batch, and that need not wait for a warm-up.
-func (x *expiries) hasEarnedBatch() bool { return x.earned >= expireSteps && !x.cold }
+// regularDue reports whether the pause of the sweep is over. New markers that have paid for a whole batch end it early,
+// unless it is for a warm-up.
+func (x *expiries) regularDue(now int64) bool {
+	return x.rest <= now || x.earned >= expireSteps && !x.cold
+}
 
 // ExpiryDue reports whether the core should make an entry to delete expired records, when now is the shard's time. The
 // entry may find none.
@@ -202,7 +208,7 @@ func (e *Evaluator) expiryDue(now int64) bool {
 		return !e.Rebased()
 	}
 	x := &e.expiries
-	return e.shard.meta.Slots != nil && x.next <= now && (x.rest <= now || x.promptDue(now) || x.hasEarnedBatch())
+	return e.shard.meta.Slots != nil && x.next <= now && (x.regularDue(now) || x.promptDue(now))
 }
 
 // expire is the active expiry sweep: it adds a bounded batch of deletions of expired keys to the pending entry, and
@@ -210,49 +216,102 @@ func (e *Evaluator) expiryDue(now int64) bool {
 // step it converts expiry times instead, and on a standby it deletes nothing.
 func (e *Evaluator) expire() {
 	x, now := &e.expiries, e.pending.state.Time
-	earned, wasBehind := x.earned, x.behind
-	x.earned, x.behind, x.recordsRead = 0, false, 0
+	isRegular := x.regularDue(now)
 	x.prepare(e.shard)
-	x.visited, x.cold = make([]visited, 0, expireSteps/placeSteps), false
+	x.visited, x.cold, x.recordsRead = make([]visited, 0, expireSteps/placeSteps), false, 0
 	e.tx.begin()
-	if e.shard.meta.Step.Pending {
+	switch {
+	case e.shard.meta.Step.Pending:
 		x.rebasing = e.rebase()
-		return
-	}
-	if e.IsFollowing() {
+	case e.IsFollowing():
 		x.warmed, x.promptRest = true, now+expireInterval // a standby scans no places
+		x.behind, x.earned = false, 0
 		e.hideExpired()
-		return
+	case isRegular:
+		e.expireRegularly(now)
+	default:
+		e.expirePromptly(now)
 	}
+}
+
+// expireRegularly adds a batch from all places that are due.
+func (e *Evaluator) expireRegularly(now int64) {
+	x := &e.expiries
 	// A new leader must first find the slots with expiry markers. That gets at most half of the work budget.
 	look := expireSteps / 2
 	e.findExpiries(&look)
-	budget := max(expireSteps, earned) - (expireSteps/2 - look)
+	budget := max(expireSteps, x.earned) - (expireSteps/2 - look)
 	left := budget
-	for range x.places {
-		if p := &x.places[x.nextPlace]; p.due() <= now {
-			if left <= 0 {
-				break
-			}
-			if e.awaitsWarmUp(e.shard.expirySpan(x.nextPlace, p.first), &left) {
-				e.pending.logsTime = true // as below
-				break
-			}
-			e.expireIn(x.nextPlace, p.first, &left)
-		} else if p.first != 0 && p.first <= now {
-			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
-			e.pending.logsTime = true
-		}
-		x.nextPlace = (x.nextPlace + 1) % len(x.places)
-	}
-	x.behind = left <= 0 || x.cold && wasBehind
-	x.warmed = false
+	due, someRest := x.duePlaces(now, 1+budget/placeSteps)
+	// Some records stay for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
+	e.pending.logsTime = e.pending.logsTime || someRest
+	e.expirePlaces(due, &left)
+	x.nextPlace = x.afterVisited(x.nextPlace)
+
 	used := budget - left
-	x.reach.update(earned, batchWork{steps: used, places: len(x.visited), records: x.recordsRead})
-	x.pause(now, used, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
-	if x.cold {
-		x.retryAfterWarmUp(now)
+	x.reach.update(x.earned, batchWork{steps: used, places: len(x.visited), records: x.recordsRead})
+	x.behind = left <= 0 || x.cold && x.behind
+	x.earned = max(x.earned-used, 0)
+	if !x.behind {
+		x.earned = 0
 	}
+	x.pause(now, used, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
+	x.pausePrompts(now, left)
+	if x.cold {
+		x.rest, x.alone = now+coldRest, now+coldRest
+	}
+}
+
+// expirePromptly adds a batch during a pause of the sweep. It visits only places in which fields of large hashes are
+// due, so that all others still leave priority to requests.
+func (e *Evaluator) expirePromptly(now int64) {
+	x, left := &e.expiries, expireSteps
+	e.expirePlaces(x.promptPlaces(now), &left)
+	x.nextPrompt = x.afterVisited(x.nextPrompt)
+	x.pausePrompts(now, left)
+}
+
+// pausePrompts schedules the next batch for fields of large hashes, and the next warm-up. left is the work budget that
+// the last batch has not used.
+func (x *expiries) pausePrompts(now int64, left int) {
+	x.warmed = false
+	switch {
+	case x.cold:
+		x.promptRest = now + coldRest
+		x.forgetWarmUps()
+	case left > 0:
+		x.promptRest = now + promptRest
+	default:
+		x.promptRest = now
+	}
+}
+
+// expirePlaces deletes the expired keys of places, from their first markers on, until the work budget *left is used or
+// a place must wait for its warm-up.
+func (e *Evaluator) expirePlaces(firsts []expiring, left *int) {
+	paused := false
+	for group := range e.shard.expiryGroups(firsts, batchGroupSlots) {
+		if *left <= 0 || paused {
+			break
+		}
+		e.shareScans(group, func(scan engine.ScanFunc) {
+			for _, first := range group {
+				paused = *left > 0 && e.awaitsWarmUp(e.shard.expirySpan(first.place, first.at), left)
+				if *left <= 0 || paused {
+					return
+				}
+				e.expireIn(scan, first.place, first.at, left)
+			}
+		})
+	}
+	e.pending.logsTime = e.pending.logsTime || paused // as for a place that rests
+}
+
+// shareScans calls use with a function that scans the places of a group.
+func (e *Evaluator) shareScans(group []expiring, use func(engine.ScanFunc)) {
+	first, last := group[0].place, group[len(group)-1].place
+	within := engine.Span{Start: e.shard.expirySpan(first, 0).Start, End: e.shard.expirySpan(last, 0).End}
+	e.tx.fail(engine.ShareScans(e.tx.view.reader, within, use), "delete what has expired")
 }
 
 // pause schedules the next batch of the expiry sweep. used is the number of steps of the last batch. seen is
@@ -272,10 +331,6 @@ func (x *expiries) pause(now int64, used int, seen, subscribed bool) {
 	}
 	if subscribed {
 		x.rest, x.alone = min(x.rest, now+expiredRest), min(x.alone, now+expiredRest)
-	}
-	x.promptRest = now
-	if !x.behind {
-		x.promptRest += promptRest
 	}
 	x.last = now
 	x.busy = false
@@ -348,12 +403,12 @@ func (e *Evaluator) findExpiries(left *int) {
 // times, beginning at from, and within the work budget *left. It records the time of the first marker that remains, and
 // when to scan the place again. Keys that a cross-shard transaction has locked are skipped, and so are the fields of
 // reserved hashes.
-func (e *Evaluator) expireIn(at int, from int64, left *int) {
+func (e *Evaluator) expireIn(scan engine.ScanFunc, at int, from int64, left *int) {
 	t, x, now := &e.tx, &e.expiries, e.pending.state.Time
 	before := *left
 	next := visited{at: at}
 	var locked int64 // expiry time of the first skipped key, at which the next scan must start
-	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
+	err := scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
 		database, expireAt, key, err := layout.SplitExpiryKey(marker)
 		t.fail(err, "delete what has expired")
 		if err != nil {

@@ -121,3 +121,27 @@ func TestHashWithoutFieldsIsNoKey(t *testing.T) {
 		})
 	}
 }
+
+// Fields of a large hash are deleted without the pauses for requests. Other keys that are due still wait for those.
+func TestPromptFieldsDoNotHurryOtherKeys(t *testing.T) {
+	const keys, fields, millis = 5000, 300, 500
+	c := &cache{newLeader(t), noon}
+	for _, key := range names("key", keys) {
+		c.do(t, set(key, "v"), expireAt(key, 60_000))
+	}
+	for i, field := range names("field", fields) {
+		c.do(t, do("hsetex", "large", "pxat", fmt.Sprint(noon+60_000+i), "fields", "1", field, "value"))
+	}
+	if len(subkeysIn(t, c.engine)) == 0 {
+		t.Fatal("the hash is not large")
+	}
+	c.now = noon + 60_000
+	for range millis {
+		c.do(t, get("other"))
+	}
+	isStored := len(subkeysIn(t, c.engine)) > 0
+	expired := c.evaluator.TakeExpired()
+	if isStored || expired > keys/10 {
+		t.Errorf("the hash is stored: %t; %d other keys were deleted; want false, and one batch", isStored, expired)
+	}
+}

@@ -24,17 +24,16 @@ const (
 	// A warm-up of the expiry sweep reads two batches. Those that writes have earned follow each other without a pause,
 	// so it reads earnedBatches of them. maxWarmedPlaces limits the memory of its concurrent scans.
 	earnedBatches, maxWarmedPlaces = 8, 2 * expireSteps / placeSteps
-	// Starting a scan costs as much as reading hundreds of markers, since it looks into each layer of the engine. So up
-	// to groupSlots adjacent slots share one. Its goroutine then reads their collections one after the other, so the
-	// groups shrink until each has about groupRecords of those.
-	groupSlots, groupRecords = 32, 16
+	// One goroutine of a warm-up reads up to warmedGroupSlots adjacent slots, which share the start of their scans. It
+	// reads their collections one after the other, so the groups shrink until each has about groupRecords of those.
+	warmedGroupSlots, groupRecords = 32, 16
 )
 
 // expiryReach estimates from the last batches of the expiry sweep how far its next warm-up must read.
 type expiryReach struct {
 	earned        int // steps that new markers had added to the last batch
 	stepsPerPlace int
-	// groupSlots is how many adjacent slots share a scan, or zero before the first batch.
+	// groupSlots is how many adjacent slots one goroutine reads, or zero before the first batch.
 	groupSlots int
 }
 
@@ -49,7 +48,7 @@ func (r *expiryReach) update(earned int, done batchWork) {
 	r.earned = earned
 	if done.places > 0 {
 		r.stepsPerPlace = done.steps / done.places
-		r.groupSlots = min(groupRecords*done.places/max(done.records, 1), groupSlots)
+		r.groupSlots = min(groupRecords*done.places/max(done.records, 1), warmedGroupSlots)
 	}
 }
 
@@ -88,10 +87,9 @@ func (e *Evaluator) awaitsWarmUp(span engine.Span, left *int) bool {
 	return cold
 }
 
-// retryAfterWarmUp schedules the rest of a batch that has met cold markers. The engine may have emptied its cache, so
-// earlier warm-ups do not count.
-func (x *expiries) retryAfterWarmUp(now int64) {
-	x.rest, x.alone, x.promptRest = now+coldRest, now+coldRest, now+coldRest
+// forgetWarmUps is called when a batch has met cold markers. The engine may have emptied its cache, so earlier warm-ups
+// do not count.
+func (x *expiries) forgetWarmUps() {
 	for i := range x.places {
 		x.places[i].warmed = false
 	}
@@ -113,9 +111,7 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 	for _, p := range places {
 		sweeps = e.appendExpiredRecords(sweeps, p.place, p.at)
 	}
-	for len(places) > 0 {
-		group := places[:x.reach.groupSize(places, e.shard.meta.Slots.Len())]
-		places = places[len(group):]
+	for group := range e.shard.expiryGroups(places, x.reach.groupSlots) {
 		sweeps = append(sweeps, func(scratch *Evaluator) { scratch.loadPlaces(group, steps) })
 	}
 	return sweeps
@@ -123,81 +119,25 @@ func (e *Evaluator) expiryWarmUps(now int64) (sweeps []func(*Evaluator)) {
 
 // takeColdPlaces returns the first markers of the places that are due by a time, are within the reach of a warm-up, and
 // have not had one.
-func (x *expiries) takeColdPlaces(by int64) (firsts []expiring) {
-	wanted := x.reach.places()
-	for i := 0; i < len(x.places) && wanted > 0; i++ {
-		at := (x.nextPlace + i) % len(x.places)
-		p := &x.places[at]
-		if p.due() > by {
-			continue
-		}
-		wanted--
+func (x *expiries) takeColdPlaces(by int64) (cold []expiring) {
+	due, _ := x.duePlaces(by, x.reach.places())
+	for _, first := range append(due, x.promptPlaces(by)...) {
+		p := &x.places[first.place]
 		if !p.warmed {
 			p.warmed = true
-			firsts = append(firsts, expiring{place: at, at: p.first})
+			cold = append(cold, first)
 		}
 	}
-	return firsts
+	return cold
 }
 
-// groupSize returns how many of the leading places share a scan. The places from slots on are other databases.
-func (r *expiryReach) groupSize(places []expiring, slots int) int {
-	first := places[0].place
-	end := min(first+r.groupSlots, slots)
-	size := 1
-	for size < len(places) && first < places[size].place && places[size].place < end {
-		size++
-	}
-	return size
-}
-
-// loadPlaces loads what so many steps of the sweep read in ascending places, from their first markers on.
-func (e *Evaluator) loadPlaces(firsts []expiring, steps int) {
-	if len(firsts) > 1 {
-		firsts = e.loadMarkers(firsts, steps)
-	}
-	for _, first := range firsts {
-		e.expireIn(first.place, first.at, new(steps))
-	}
-}
-
-// loadMarkers loads the due markers of ascending slots with one scan. It returns the slots in which the sweep will read
-// records too.
-func (e *Evaluator) loadMarkers(firsts []expiring, steps int) (withRecords []expiring) {
-	spanOf := func(first expiring) engine.Span { return e.shard.expirySpan(first.place, first.at) }
-	span := engine.Span{Start: spanOf(firsts[0]).Start, End: spanOf(firsts[len(firsts)-1]).End}
-	var continueAt []byte
-	visit := func(marker, value []byte) bool {
-		_, expireAt, key, err := layout.SplitExpiryKey(marker)
-		if err != nil {
-			return false
+// loadPlaces loads what so many steps of the sweep read in each place of a group.
+func (e *Evaluator) loadPlaces(group []expiring, steps int) {
+	e.shareScans(group, func(scan engine.ScanFunc) {
+		for _, first := range group {
+			e.expireIn(scan, first.place, first.at, new(steps))
 		}
-		place := e.shard.expiryPlace(0, key)
-		unfinished := place
-		if expireAt > e.pending.state.Time {
-			unfinished++
-		}
-		for len(firsts) > 0 && firsts[0].place < unfinished {
-			firsts = firsts[1:]
-		}
-		if len(firsts) == 0 {
-			return false
-		}
-		next := firsts[0]
-		if place < next.place || expireAt < next.at {
-			continueAt = spanOf(next).Start
-			return true
-		}
-		if len(value) > 0 && !slices.Contains(withRecords, next) {
-			withRecords = append(withRecords, next)
-		}
-		continueAt = nil
-		steps--
-		return steps > 0
-	}
-	skip := func([]byte) []byte { return continueAt }
-	_ = engine.ScanSkipping(e.tx.view.reader, span, visit, skip) // the real sweep will meet any error too
-	return withRecords
+	})
 }
 
 // appendExpiredRecords appends the functions that load the records which the sweep will delete in a place. Size
@@ -254,5 +194,8 @@ func (e *Evaluator) expireUnseen(unseen int) {
 	toNextSlot := func([]byte) []byte { return from(unseen).Start }
 	_ = engine.ScanSkipping(e.tx.view.reader, from(unseen), visit, toNextSlot) // the real sweep will meet any error too
 	isLater := func(first expiring) bool { return first.at > e.pending.state.Time }
-	e.loadPlaces(slices.DeleteFunc(firsts, isLater), 2*expireSteps)
+	due := slices.DeleteFunc(firsts, isLater)
+	if len(due) > 0 {
+		e.loadPlaces(due, 2*expireSteps)
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -420,5 +421,24 @@ func TestRepeatedPipelineAfterRefusedWrite(t *testing.T) {
 	}
 	if got, want := texts(applyAt(t, w, m, noon, own)), "1; "; got != want {
 		t.Errorf("a client's retry of a refused request id: got %s, want %s", got, want)
+	}
+}
+
+// The cursor behind the last slot of database 0 is also the start of the other databases.
+func TestForgettingContinuesBehindTheLastSlot(t *testing.T) {
+	last := 0
+	for slot.Of([]byte(fmt.Sprint(last))) != katakv.SlotCount-1 {
+		last++
+	}
+	c := &cache{newLeader(t), noon}
+	c.do(t, idempotent("stays", time.Hour, set(fmt.Sprint(last), "v")))
+	want := c.machine.Meta().Remembered
+	c.do(t, idempotent("goes", time.Second, in(3, set("k", "v"))))
+	before := c.machine.Meta().Remembered
+	c.now += minute
+	c.do(t, set("k", "v"))
+	after := c.machine.Meta().Remembered
+	if after != want || before <= want {
+		t.Errorf("%d of %d bytes are remembered, want %d", after, before, want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -96,8 +97,8 @@ func (q *requestTable) sweepDue() bool {
 func (q *requestTable) sweep(steps int) {
 	s := &q.pending.state
 	q.lead.steps += steps
-	for steps > 0 && q.failure == nil && q.pending.bytes <= maxSweptBytes {
-		if !q.sweepFrom(&steps) {
+	for q.maySweep(steps) {
+		if !q.sweepHalf(&steps) {
 			continue
 		}
 		// A round has two halves: database 0, and then the other databases, for which SweepSlot is offset by SlotCount.
@@ -110,22 +111,56 @@ func (q *requestTable) sweep(steps int) {
 	}
 }
 
-// sweepFrom deletes stored requests whose retention has ended, from the cursor SweepSlot on, and subtracts its work
-// from *steps. It stops at the first request that is still retained, or when the steps run out, and advances the
-// cursor. It returns true at the end of a half of the round: the slots of database 0, or those of the other databases,
-// for which the cursor is offset by SlotCount.
-func (q *requestTable) sweepFrom(steps *int) (done bool) {
-	s, slots := &q.pending.state, *q.meta.Slots
-	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
-	if s.SweepSlot >= katakv.SlotCount {
-		prefix, half = layout.PrefixForget-layout.Capital, katakv.SlotCount
+// sweepHalf deletes stored requests whose retention has ended, from the cursor SweepSlot on, and subtracts its work
+// from *steps. It returns true at the end of a half of the round: the slots of database 0, or those of the other
+// databases, for which the cursor is offset by SlotCount.
+func (q *requestTable) sweepHalf(steps *int) (done bool) {
+	within, half := q.unswept(), q.half()
+	err := engine.ShareScans(q.reader, within, func(scan engine.ScanFunc) {
+		// Behind the last slot of database 0, the cursor is already in the second half.
+		for !done && q.maySweep(*steps) && q.half() == half {
+			done = q.sweepFrom(scan, steps)
+		}
+	})
+	q.fail(err, "look for requests to forget")
+	return done
+}
+
+func (q *requestTable) maySweep(steps int) bool {
+	return steps > 0 && q.failure == nil && q.pending.bytes <= maxSweptBytes
+}
+
+// half returns the offset of the half of the round that the cursor is in.
+func (q *requestTable) half() katakv.Slot {
+	if q.pending.state.SweepSlot >= katakv.SlotCount {
+		return katakv.SlotCount
 	}
-	slots.First = max(slots.First, s.SweepSlot-half)
+	return 0
+}
+
+// unswept returns the keys from the cursor to the end of its half of the round, or the zero span if there are none.
+func (q *requestTable) unswept() engine.Span {
+	prefix, slots := byte(layout.PrefixForget), *q.meta.Slots
+	if q.half() != 0 {
+		prefix -= layout.Capital
+	}
+	slots.First = max(slots.First, q.pending.state.SweepSlot-q.half())
 	if slots.First > slots.Last {
+		return engine.Span{}
+	}
+	return layout.SlotSpan(prefix, slots)
+}
+
+// sweepFrom is one scan of sweepHalf. It stops at the first request that is still retained, or when the steps run out,
+// and advances the cursor.
+func (q *requestTable) sweepFrom(scan engine.ScanFunc, steps *int) (done bool) {
+	s := &q.pending.state
+	span, half := q.unswept(), q.half()
+	if span.End == nil {
 		return true
 	}
 	done = true
-	err := q.reader.Scan(layout.SlotSpan(prefix, slots), func(key, _ []byte) bool {
+	err := scan(span, func(key, _ []byte) bool {
 		id, until, err := layout.SplitForgetKey(key)
 		q.fail(err, "look for requests to forget")
 		if err != nil || *steps == 0 {

@@ -219,7 +219,7 @@ func TestExpiryWaitsForWarmUps(t *testing.T) {
 	}
 }
 
-// countedScans counts the scans of a reader that can skip within one.
+// countedScans counts the scans of a reader that can skip within one, and share one.
 type countedScans struct {
 	engine.Reader
 	scans *int
@@ -232,6 +232,12 @@ func (c countedScans) Scan(span engine.Span, visit func(key, value []byte) bool)
 func (c countedScans) ScanSkipping(span engine.Span, visit func(key, value []byte) bool, skip engine.Skip) error {
 	*c.scans++
 	return engine.ScanSkipping(c.Reader, span, visit, skip)
+}
+
+func (c countedScans) ShareScans(_ engine.Span, use func(engine.ScanFunc)) error {
+	*c.scans++
+	use(c.Reader.Scan)
+	return nil
 }
 
 // A new leader searches for cold markers that are not due. After a bulk load, each new scan opens hundreds of files, so
@@ -293,8 +299,11 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
 		c.do(t, set("first", "v"))
 		c.now += 20_000 // the new leader has found the database empty, and leaves it alone for a while
+		// The first keys expire together, because a slot in which only one was due is left alone too.
+		firstDeadline := c.now + ttlMillis + 500
 		var running *kv.WarmUp
 		for entry := range entries {
+			deadline := fmt.Sprint(max(c.now+ttlMillis, firstDeadline))
 			var ops []command.Operation
 			for i := entry * keysPerEntry; i < (entry+1)*keysPerEntry; i++ {
 				key := tags[i%len(tags)] + fmt.Sprint(i)
@@ -302,7 +311,7 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 				if i%keysPerList == 0 {
 					write = do("rpush", key, element)
 				}
-				ops = append(ops, in(database, write), in(database, do("pexpire", key, fmt.Sprint(ttlMillis))))
+				ops = append(ops, in(database, write), in(database, do("pexpireat", key, deadline)))
 			}
 			c.now += millisPerEntry - 1
 			c.do(t, ops...)
@@ -312,8 +321,8 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 				running = nil
 			}
 		}
-		// A sweep that has caught up pauses for a second.
-		least := (entries - (ttlMillis+1200)/millisPerEntry) * keysPerEntry
+		// A sweep that has caught up pauses for a second, and a slot rests until some keys are due.
+		least := (entries - (ttlMillis+1500)/millisPerEntry) * keysPerEntry
 		expired := c.evaluator.TakeExpired()
 		if expired < least || cold > 0 {
 			t.Errorf("database %d: %d keys were deleted with %d reads of the disk, want at least %d without any",
