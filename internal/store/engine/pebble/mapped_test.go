@@ -96,3 +96,37 @@ func TestCollectionsThroughTheMap(t *testing.T) {
 		}
 	}
 }
+
+// Although no read waits for the disk, a scan of a collection must not look into each layer of a deep level 0.
+func TestDeepLevel0IsScannedThroughTheMap(t *testing.T) {
+	e, err := Open("state", Options{FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.writer.suspended.Store(true) // no compactions
+	const scans = 300              // more than the map needs to open its tables
+	for layer := range mappedLayers + 1 {
+		b := e.NewBatch()
+		b.Set(subkeyOf(0, 0), []byte{byte(layer)})
+		err = errors.Join(e.Commit(b), e.Flush())
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.writer.countLayers()
+		for range scans {
+			recordsOf(t, e, 0, 0)
+		}
+		e.tables.Ingested(mappedLayers + 1) // the map opens its tables now, instead of soon
+		before := e.writer.pace.usage.mapReads.Load()
+		got := recordsOf(t, e, 0, 0)
+		usesMap := e.writer.pace.usage.mapReads.Load() > before
+		isDeep := layer+1 >= mappedLayers
+		if usesMap != isDeep || got[1] != string([]byte{byte(layer)}) {
+			t.Errorf("%d layers: got %q, and the map has scanned: %t", layer+1, got, usesMap)
+		}
+	}
+	err = e.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
