@@ -47,7 +47,7 @@ type Options struct {
 
 	// Pause is the time between the load and the first workload.
 	Pause time.Duration
-	// Duration is the time for each workload, except that of expiring keys.
+	// Duration is the time for each workload. That of expiring keys may take longer: see TTL.
 	Duration time.Duration
 	// TTL is the lifetime of expiring keys, in whole seconds. Their workload runs at least 2.25 times as long.
 	TTL time.Duration

@@ -257,6 +257,7 @@ func (e *Evaluator) expireRegularly(now int64) {
 	}
 	x.pause(now, used, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 	x.pausePrompts(now, left)
+	x.requestWarmUp()
 	if x.cold {
 		x.rest, x.alone = now+coldRest, now+coldRest
 	}
@@ -269,16 +270,15 @@ func (e *Evaluator) expirePromptly(now int64) {
 	e.expirePlaces(x.promptPlaces(now), &left)
 	x.nextPrompt = x.afterVisited(x.nextPrompt)
 	x.pausePrompts(now, left)
+	x.requestWarmUp()
 }
 
-// pausePrompts schedules the next batch for fields of large hashes, and the next warm-up. left is the work budget that
-// the last batch has not used.
+// pausePrompts schedules the next batch for fields of large hashes. left is the work budget that the last batch has not
+// used.
 func (x *expiries) pausePrompts(now int64, left int) {
-	x.warmed = false
 	switch {
 	case x.cold:
 		x.promptRest = now + coldRest
-		x.forgetWarmUps()
 	case left > 0:
 		x.promptRest = now + promptRest
 	default:
@@ -289,22 +289,30 @@ func (x *expiries) pausePrompts(now int64, left int) {
 // expirePlaces deletes the expired keys of places, from their first markers on, until the work budget *left is used or
 // a place must wait for its warm-up.
 func (e *Evaluator) expirePlaces(firsts []expiring, left *int) {
-	paused := false
 	for group := range e.shard.expiryGroups(firsts, batchGroupSlots) {
-		if *left <= 0 || paused {
-			break
+		hasRoom := false
+		e.shareScans(group, func(scan engine.ScanFunc) { hasRoom = e.expireGroup(scan, group, left) })
+		if !hasRoom {
+			return
 		}
-		e.shareScans(group, func(scan engine.ScanFunc) {
-			for _, first := range group {
-				paused = *left > 0 && e.awaitsWarmUp(e.shard.expirySpan(first.place, first.at), left)
-				if *left <= 0 || paused {
-					return
-				}
-				e.expireIn(scan, first.place, first.at, left)
-			}
-		})
 	}
-	e.pending.logsTime = e.pending.logsTime || paused // as for a place that rests
+}
+
+// expireGroup is expirePlaces for places that share a scan. It reports whether the batch can go on.
+func (e *Evaluator) expireGroup(scan engine.ScanFunc, group []expiring, left *int) bool {
+	for _, first := range group {
+		steps, isCold := e.stepsInMemory(e.shard.expirySpan(first.place, first.at), *left)
+		if isCold {
+			e.pending.logsTime = true // as for a place that rests
+			return false
+		}
+		*left = steps
+		e.expireIn(scan, first.place, first.at, left)
+		if *left <= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // shareScans calls use with a function that scans the places of a group.
@@ -380,7 +388,8 @@ func (e *Evaluator) findExpiries(left *int) {
 	}
 	for x.unseen < slots.Len() && *left > 0 {
 		span := e.shard.expirySpanOfSlots(x.unseen)
-		if e.awaitsWarmUp(span, new(0)) {
+		_, isCold := e.stepsInMemory(span, 0)
+		if isCold {
 			return
 		}
 		*left -= placeSteps

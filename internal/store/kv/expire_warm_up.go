@@ -14,7 +14,7 @@ const (
 	expiryLead = 300
 	// expiryHorizon is how far ahead of the shard's time a warm-up runs. A place has one for the next two batches.
 	expiryHorizon = expiryLead + 2*expireInterval
-	// databaseStripes is how many goroutines load the expired records of one database: two batches in about 50 ms.
+	// databaseStripes is how many goroutines load the expired records of one database: 400 in about 25 ms.
 	databaseStripes = 16
 	// coldRest is the pause of an expiry sweep that has caught up with its warm-up: several reads of a rented disk.
 	// After coldPatience without progress it reads one place from the disk, so that it cannot starve.
@@ -22,7 +22,8 @@ const (
 	// warmedSlots is how many slots with markers the next two batches of a new leader find.
 	warmedSlots = expireSteps / placeSteps
 	// A warm-up of the expiry sweep reads two batches. Those that writes have earned follow each other without a pause,
-	// so it reads earnedBatches of them. maxWarmedPlaces limits the memory of its concurrent scans.
+	// so it reads earnedBatches of them. maxWarmedPlaces limits the memory of its concurrent scans. The places of one
+	// batch for fields of large hashes come in addition.
 	earnedBatches, maxWarmedPlaces = 8, 2 * expireSteps / placeSteps
 	// One goroutine of a warm-up reads up to warmedGroupSlots adjacent slots, which share the start of their scans. It
 	// reads their collections one after the other, so the groups shrink until each has about groupRecords of those.
@@ -63,33 +64,38 @@ func (r *expiryReach) places() int {
 	return min(1+r.steps()/max(r.stepsPerPlace, placeSteps), maxWarmedPlaces)
 }
 
-// awaitsWarmUp reports whether the expiry sweep must pause before it scans the due markers of a span within the work
-// budget *left. If only a part of them is in memory, but at least a usual batch, it reduces the budget instead.
-func (e *Evaluator) awaitsWarmUp(span engine.Span, left *int) bool {
+// stepsInMemory returns how much of a work budget the expiry sweep may use for the due markers of a span: all of it, or
+// the part that is in memory. If that part is less than a usual batch, it marks the sweep as cold, and the sweep must
+// wait for a warm-up.
+func (e *Evaluator) stepsInMemory(span engine.Span, budget int) (steps int, isCold bool) {
 	x, now := &e.expiries, e.pending.state.Time
 	starves := x.coldSince != 0 && now >= x.coldSince+coldPatience
 	inMemory := 0
-	cold := !starves && e.misses(func(cached engine.Reader) error {
+	misses := !starves && e.misses(func(cached engine.Reader) error {
 		return cached.Scan(span, func(marker, _ []byte) bool {
 			_, expireAt, _, err := layout.SplitExpiryKey(marker)
 			inMemory++
-			return err == nil && expireAt <= now && inMemory <= *left
+			return err == nil && expireAt <= now && inMemory <= budget
 		})
 	})
-	if cold && inMemory > expireSteps {
-		cold, *left = false, inMemory-1 // the scan also reads the marker at which it stops
-	}
-	if cold {
+	if misses && inMemory <= expireSteps {
 		x.cold, x.coldSince = true, cmp.Or(x.coldSince, now)
-	} else {
-		x.coldSince = 0
+		return 0, true
 	}
-	return cold
+	x.coldSince = 0
+	if misses {
+		return inMemory - 1, false // the scan also reads the marker at which it stops
+	}
+	return budget, false
 }
 
-// forgetWarmUps is called when a batch has met cold markers. The engine may have emptied its cache, so earlier warm-ups
-// do not count.
-func (x *expiries) forgetWarmUps() {
+// requestWarmUp ends a batch: the next one needs a warm-up. If this batch has met cold markers, the engine may have
+// emptied its cache, so earlier warm-ups do not count.
+func (x *expiries) requestWarmUp() {
+	x.warmed = false
+	if !x.cold {
+		return
+	}
 	for i := range x.places {
 		x.places[i].warmed = false
 	}

@@ -285,10 +285,21 @@ func adjacentTags() (tags []string) {
 // Clients write cold keys with a short TTL, in adjacent slots or in one other database. Some keys are lists, whose
 // records the sweep must read. Each warm-up takes as long as several entries.
 func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
-	const entries, keysPerEntry, millisPerEntry, ttlMillis = 600, 200, 10, 3000
+	const keysPerEntry, millisPerEntry, ttlMillis = 200, 10, 3000
 	const entriesPerWarmUp, keysPerList = 5, 100
 	tags, element := adjacentTags(), strings.Repeat("v", 2000)
-	for _, database := range []uint8{0, 3} {
+	for name, test := range map[string]struct {
+		database uint8
+		entries  int
+		// The keys of the first togetherMillis expire at once.
+		togetherMillis int64
+	}{
+		"slots":            {entries: 600, togetherMillis: 500},
+		"another database": {database: 3, entries: 600, togetherMillis: 500},
+		// A slot in which only one key was due is left alone for 15 s, and then catches up.
+		"slots with a gradual start": {entries: 2200},
+	} {
+		database, entries := test.database, test.entries
 		c := &cache{newLeader(t), noon}
 		loaded, cold := map[string]bool{}, 0
 		c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
@@ -299,8 +310,7 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
 		c.do(t, set("first", "v"))
 		c.now += 20_000 // the new leader has found the database empty, and leaves it alone for a while
-		// The first keys expire together, because a slot in which only one was due is left alone too.
-		firstDeadline := c.now + ttlMillis + 500
+		firstDeadline := c.now + ttlMillis + test.togetherMillis
 		var running *kv.WarmUp
 		for entry := range entries {
 			deadline := fmt.Sprint(max(c.now+ttlMillis, firstDeadline))
@@ -325,8 +335,8 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 		least := (entries - (ttlMillis+1500)/millisPerEntry) * keysPerEntry
 		expired := c.evaluator.TakeExpired()
 		if expired < least || cold > 0 {
-			t.Errorf("database %d: %d keys were deleted with %d reads of the disk, want at least %d without any",
-				database, expired, cold, least)
+			t.Errorf("%s: %d keys were deleted with %d reads of the disk, want at least %d without any",
+				name, expired, cold, least)
 		}
 	}
 }
