@@ -30,9 +30,9 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 	}
 	defer m.store.Pass(m.store.Pass(true))
 	drawn := make([]Element, 0, n)
-	if m.hasSubkeys() && n < m.size/drawCost {
+	if m.canSample(size) && n < size/drawCost {
 		for len(drawn) < n {
-			name, value, found := m.Random(random)
+			name, value, found := m.sample(random)
 			if !found || !m.store.Hold(len(name)+len(value)) {
 				return nil
 			}
@@ -73,10 +73,10 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	}
 	defer m.store.Pass(m.store.Pass(true))
 	drawn := make([]Element, 0, n)
-	if m.hasSubkeys() && n < m.size/drawCost {
+	if m.canSample(left) && n < left/drawCost {
 		seen := make(map[string]bool, n)
 		for range 2*n + drawCost { // few are drawn twice, unless names were chosen to have similar hashes
-			name, value, found := m.Random(random)
+			name, value, found := m.sample(random)
 			if found && !seen[string(name)] && m.store.Hold(len(name)+len(value)) {
 				seen[string(name)] = true
 				drawn = append(drawn, Element{name, value})

@@ -47,6 +47,8 @@ const (
 	maxWindow = 64
 	// maxWindows is how many windows are tried. Some seven are needed on average.
 	maxWindows = 256
+	// maxStoredPerLive is how many times more windows may be needed because elements have expired.
+	maxStoredPerLive = 4
 )
 
 // Random returns a uniformly random element, if there is any. The result is valid until the next change. Subkeys are
@@ -57,16 +59,27 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 	if n == 0 {
 		return nil, nil, false
 	}
-	if !m.hasSubkeys() {
-		skip := int(random() % uint64(n))
-		m.All(func(n, v []byte) bool {
-			name, value, found = n, v, skip == 0
-			skip--
-			return !found
-		})
-		return name, value, found
-	}
 	defer m.store.Pass(m.store.Pass(true))
+	if m.canSample(n) {
+		return m.sample(random)
+	}
+	skip := int(random() % uint64(n))
+	m.All(func(n, v []byte) bool {
+		if skip == 0 {
+			name, value, found = bytes.Clone(n), bytes.Clone(v), true
+		}
+		skip--
+		return !found
+	})
+	return name, value, found
+}
+
+// canSample reports whether sample is fair for a map with so many elements that have not expired. Among many expired
+// ones it would reject all its windows.
+func (m *Map) canSample(live int) bool { return m.hasSubkeys() && live >= m.size/maxStoredPerLive }
+
+// sample is [Map.Random] for a map with subkeys. It does not count the elements.
+func (m *Map) sample(random func() uint64) (name, value []byte, found bool) {
 	// Below feature level 12, where there is no budget, an older leader may have to repeat the draw. So the draw must
 	// use that leader's method, which follows.
 	if m.isSet && m.store.Budget() != nil {

@@ -81,7 +81,7 @@ func HeadWithoutOffset(head []byte) []byte { return headWithSubkeys(head[0], Nex
 // of the expiry index has the time in its name, and a field has it at the start of its value. The order of names is
 // preserved.
 func ShiftSubkey(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
-	if len(name) >= 1+timeBytes && name[0] == expiryPrefix {
+	if IsExpirySubkey(name) {
 		return expirySubkey(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
 	}
 	at, end, ok := readTime(value, 0)

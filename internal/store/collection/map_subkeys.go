@@ -83,6 +83,7 @@ func (m *Map) setSubkey(e *element, before int64) {
 	}
 	if e.expireAt != 0 {
 		m.store.SetSubkey(expirySubkey(m.storedTime(e.expireAt), name), nil)
+		m.lowerNextExpiry(e.expireAt)
 	}
 }
 

@@ -12,6 +12,9 @@ const (
 // subkey.
 func expirySubkey(at int64, subkey []byte) []byte { return append(timeBound(at), subkey...) }
 
+// IsExpirySubkey reports whether the name of a hash's subkey is that of an entry in its expiry index.
+func IsExpirySubkey(name []byte) bool { return len(name) >= 1+timeBytes && name[0] == expiryPrefix }
+
 func timeBound(at int64) []byte {
 	return binary.BigEndian.AppendUint64(
 		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), expiryPrefix), uint64(at))
@@ -64,8 +67,7 @@ func (m *Map) updateNextExpiry() {
 		m.setHasTimes(false)
 		return
 	}
-	m.makeHeadWritable()
-	binary.BigEndian.PutUint64(m.head[1:], uint64(next))
+	m.putNextExpiry(next)
 }
 
 // visitExpiring visits the elements that have an expiry time until visit returns false. In a map with subkeys they come
@@ -73,7 +75,7 @@ func (m *Map) updateNextExpiry() {
 func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 	if m.hasSubkeys() {
 		defer m.store.Pass(m.store.Pass(true))
-		m.store.Ascend([]byte{expiryPrefix}, nil, func(subkey, _ []byte) bool {
+		m.store.Ascend(m.expiryIndexStart(), nil, func(subkey, _ []byte) bool {
 			if len(subkey) < 1+timeBytes {
 				m.store.Damaged("corrupt expiry index: truncated time")
 				return false
@@ -83,6 +85,28 @@ func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 		return
 	}
 	m.each(func(e element) bool { return e.expireAt == 0 || visit(e.expireAt, e.Name) })
+}
+
+// expiryIndexStart returns a lower bound for the names in the expiry index. A scan from the index's prefix would pass
+// the tombstones of all fields that have expired lately.
+func (m *Map) expiryIndexStart() []byte {
+	next := NextExpiry(m.head)
+	if next <= minShiftedTime { // the head has no time yet, or a step of the clock has clamped it
+		return []byte{expiryPrefix}
+	}
+	return timeBound(m.storedTime(next))
+}
+
+// lowerNextExpiry keeps the head's time a lower bound until Save, when an entry is added to the expiry index.
+func (m *Map) lowerNextExpiry(at int64) {
+	if at < NextExpiry(m.head) {
+		m.putNextExpiry(at)
+	}
+}
+
+func (m *Map) putNextExpiry(at int64) {
+	m.makeHeadWritable()
+	binary.BigEndian.PutUint64(m.head[1:], uint64(at))
 }
 
 // countExpired returns how many expired elements are still stored, so that Len can leave them out. The expiry index of
