@@ -48,6 +48,13 @@ func (u urgent) GetShared(key []byte) ([]byte, error) {
 	if value != nil {
 		return value, nil
 	}
+	// The lookup of a new key reads no file either, and must not be counted because another goroutine waits.
+	if u.WaitsForDisk() {
+		_, err := u.getWithoutDisk(key)
+		if errors.Is(err, engine.ErrNotFound) {
+			return nil, err
+		}
+	}
 	defer u.end(u.begin())
 	return u.getUncached(key, place)
 }
