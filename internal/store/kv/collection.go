@@ -219,6 +219,9 @@ func (c *elements) SetSubkey(name, value []byte) {
 	// Written saturates at ManySubkeys, from which on the subkeys are deleted as one range.
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.eval.records.addsExtraKeys(c.slot)
+	if c.kind == layout.KindHash && collection.IsExpirySubkey(name) {
+		t.eval.pending.expiringFields++
+	}
 	t.meter.step()
 	t.eval.pending.set(c.engineKey(name), value)
 }

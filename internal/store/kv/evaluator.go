@@ -117,6 +117,8 @@ type pendingEntry struct {
 	expiring []expiring
 	expired  layout.Expired
 	growth   *growth // of the databases with a limit; nil if there are none
+	// expiringFields counts the TTLs that the entry gives to fields of hashes with subkeys.
+	expiringFields int
 	// trial is set while a committed transaction participant is applied: its writes get the revisions of its trial run.
 	trial *locks.Trial
 }
@@ -190,6 +192,7 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.logsTime =
 		index, before, before, 0, 0, 0, false, false, false
 	d.expiring, d.awaited, d.growth, d.locks = nil, e.Awaited, nil, before.locks
+	d.expiringFields = 0
 	d.state.Clock, d.state.Time = max(before.Clock, stamp.Clock), max(before.Time, stamp.Time)
 	e.tx.begin()
 }
@@ -286,7 +289,7 @@ func (e *Evaluator) Congested() bool {
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.pending
 	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
-	e.expiries.addMarkers(len(d.expiring), d.state.Time)
+	e.expiries.addMarkers(len(d.expiring) + d.expiringFields)
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
 	}

@@ -102,7 +102,8 @@ type expiries struct {
 // prompt, when fields of a large hash expire; zero means that none are known to.
 type place struct {
 	first, rest, prompt int64
-	warmed              bool // a warm-up has read it since the last scan
+	warmed              bool  // a warm-up has read it since the last scan
+	added               uint8 // markers since the last scan, up to placeGathers
 }
 
 // due returns when to look for expired records in the place.
@@ -173,6 +174,11 @@ func (x *expiries) record(m *ShardState, n expiring) {
 		p.first = n.at
 	}
 	x.next = min(x.next, p.first)
+	// The rest was estimated from the past. It ends sooner if the place has become busy since.
+	p.added = min(p.added+1, placeGathers)
+	if p.added == placeGathers {
+		p.rest = min(p.rest, n.at)
+	}
 	if n.prompt {
 		p.prompt, x.prompt = earliest(p.prompt, n.at), earliest(x.prompt, n.at)
 	}
@@ -183,9 +189,9 @@ func (x *expiries) promptDue(now int64) bool {
 	return x.prompt != 0 && max(x.prompt, x.promptRest) <= now
 }
 
-// addMarkers lets the markers that an entry writes pay for deletions.
-func (x *expiries) addMarkers(count int, now int64) {
-	if x.behind && x.next <= now {
+// addMarkers lets the markers that an entry writes pay for deletions. A field of a large hash counts as a marker too.
+func (x *expiries) addMarkers(count int) {
+	if x.behind {
 		x.earned = min(x.earned+stepsPerMarker*count, maxEarnedSteps)
 	}
 }
@@ -250,7 +256,7 @@ func (e *Evaluator) expireRegularly(now int64) {
 
 	used := budget - left
 	x.reach.update(x.earned, batchWork{steps: used, places: len(x.visited), records: x.recordsRead})
-	x.behind = left <= 0 || x.cold && x.behind
+	x.behind = left <= 0 || x.behind && (x.cold || e.overlay.hasDueFields(now))
 	x.earned = max(x.earned-used, 0)
 	if !x.behind {
 		x.earned = 0
@@ -269,6 +275,7 @@ func (e *Evaluator) expirePromptly(now int64) {
 	x, left := &e.expiries, expireSteps
 	e.expirePlaces(x.promptPlaces(now), &left)
 	x.nextPrompt = x.afterVisited(x.nextPrompt)
+	x.behind = x.behind || left <= 0
 	x.pausePrompts(now, left)
 	x.requestWarmUp()
 }
@@ -497,13 +504,13 @@ func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left
 	if len(value) > 0 && value[0] == fieldsMarker {
 		return e.expireFields(database, bytes.Clone(key), bytes.Clone(marker), left)
 	}
-	e.expiredKeys++
 	// The value is subkeysMarker: the record must be read to delete its subkeys. Other records are deleted unread.
 	if len(value) > 0 {
 		e.tx.database, e.tx.last = database, found{}
 		e.tx.Delete(bytes.Clone(key))
 		return true
 	}
+	e.expiredKeys++
 	e.pending.expired.Add(database, key, marker)
 	e.tx.database = database
 	e.tx.Event(keyevent.Expired, "expired", key)

@@ -145,3 +145,38 @@ func TestPromptFieldsDoNotHurryOtherKeys(t *testing.T) {
 		t.Errorf("the hash is stored: %t; %d other keys were deleted; want false, and one batch", isStored, expired)
 	}
 }
+
+// setExpiringFields returns an HSETEX of count numbered fields, from first on.
+func setExpiringFields(key string, ttlMillis, first, count int) command.Operation {
+	args := []string{key, "px", fmt.Sprint(ttlMillis), "fields", fmt.Sprint(count)}
+	for i := range count {
+		args = append(args, fmt.Sprint("field", first+i), "value")
+	}
+	return do("hsetex", args...)
+}
+
+// Each entry adds more fields with a short TTL to a large hash than a usual batch deletes. Entries are applied late,
+// as in a cluster, so most of them cannot see the hash's marker.
+func TestFieldExpiryKeepsPaceWithWrites(t *testing.T) {
+	const entries, fieldsPerEntry, millisPerEntry, ttlMillis, maxUnapplied = 100, 1000, 10, 100, 2
+	l := newLeader(t)
+	var unapplied [][]byte
+	for entry := range entries {
+		now := noon + int64(entry*millisPerEntry)
+		data, _ := l.propose(t, now, setExpiringFields("large", ttlMillis, entry*fieldsPerEntry, fieldsPerEntry))
+		unapplied = append(unapplied, data)
+		if len(unapplied) > maxUnapplied {
+			l.apply(t, unapplied[0])
+			unapplied = unapplied[1:]
+		}
+	}
+	stored := 0
+	for _, subkeys := range subkeysIn(t, l.engine) {
+		stored += subkeys / 2 // a field and its entry in the expiry index
+	}
+	// A sweep that has caught up pauses for 50 ms.
+	const most = (ttlMillis + 100) / millisPerEntry * fieldsPerEntry
+	if stored == 0 || stored > most {
+		t.Errorf("%d fields are stored, want some, and at most %d", stored, most)
+	}
+}

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/engine"
@@ -71,12 +72,9 @@ func (e *Evaluator) stepsInMemory(span engine.Span, budget int) (steps int, isCo
 	x, now := &e.expiries, e.pending.state.Time
 	starves := x.coldSince != 0 && now >= x.coldSince+coldPatience
 	inMemory := 0
-	misses := !starves && e.misses(func(cached engine.Reader) error {
-		return cached.Scan(span, func(marker, _ []byte) bool {
-			_, expireAt, _, err := layout.SplitExpiryKey(marker)
-			inMemory++
-			return err == nil && expireAt <= now && inMemory <= budget
-		})
+	misses := !starves && e.misses(func(cached engine.Reader) (err error) {
+		inMemory, err = e.readMarkers(cached.Scan, cached, span, budget)
+		return err
 	})
 	if misses && inMemory <= expireSteps {
 		x.cold, x.coldSince = true, cmp.Or(x.coldSince, now)
@@ -87,6 +85,30 @@ func (e *Evaluator) stepsInMemory(span engine.Span, budget int) (steps int, isCo
 		return inMemory - 1, false // the scan also reads the marker at which it stops
 	}
 	return budget, false
+}
+
+// readMarkers reads the markers of a span that the sweep may reach within a work budget, and the records that it needs
+// for them from r. It returns how many markers it has read, also after an error.
+func (e *Evaluator) readMarkers(scan engine.ScanFunc, r engine.Reader, span engine.Span, budget int) (int, error) {
+	count := 0
+	var missed error
+	err := scan(span, func(marker, value []byte) bool {
+		database, expireAt, key, err := layout.SplitExpiryKey(marker)
+		count++
+		if err != nil || expireAt > e.pending.state.Time || count > budget {
+			return false
+		}
+		needsRecord := len(value) > 0 || e.limited != nil && e.limited.counts(database)
+		if !needsRecord {
+			return true
+		}
+		_, err = r.GetShared(layout.AppendRecordKey(nil, database, key))
+		if errors.Is(err, engine.ErrNotCached) {
+			missed = err
+		}
+		return missed == nil
+	})
+	return count, errors.Join(err, missed)
 }
 
 // requestWarmUp ends a batch: the next one needs a warm-up. If this batch has met cold markers, the engine may have
@@ -141,7 +163,15 @@ func (x *expiries) takeColdPlaces(by int64) (cold []expiring) {
 func (e *Evaluator) loadPlaces(group []expiring, steps int) {
 	e.shareScans(group, func(scan engine.ScanFunc) {
 		for _, first := range group {
+			recordsBefore := e.expiries.recordsRead
 			e.expireIn(scan, first.place, first.at, new(steps))
+			// The fields of one hash can use all steps. The core cannot know that, and waits for the markers behind it.
+			stoppedAt := e.expiries.visited[len(e.expiries.visited)-1].first
+			hasStoppedEarly := stoppedAt != 0 && stoppedAt <= e.pending.state.Time
+			if hasStoppedEarly && e.expiries.recordsRead > recordsBefore {
+				span := e.shard.expirySpan(first.place, first.at)
+				_, _ = e.readMarkers(scan, e.tx.view.reader, span, steps) // the real sweep will meet any error too
+			}
 		}
 	})
 }

@@ -215,10 +215,11 @@ func (e *Evaluator) endGrowth() *growth {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}
 	}
-	// The expiry sweep's deletions are not in the list of writes, so countGrowth has not seen them.
+	// The expiry sweep's deletions are not in the list of writes, so countGrowth has not seen them. Their warm-up has
+	// put the records into the cache of values, which only GetShared reads.
 	for _, key := range e.pending.expired.Records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
-			if old, present := e.tx.view.readBeforePending(key, engine.Reader.Get); present {
+			if old, present := e.tx.view.readBeforePending(key, engine.Reader.GetShared); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))
 				l.growth.keys[database]--
 			}

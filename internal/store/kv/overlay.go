@@ -58,6 +58,18 @@ type keyEffect struct {
 	value   []byte
 }
 
+// hasDueFields reports whether an unapplied entry leaves expired fields in a large hash. The expiry sweep does not see
+// their marker yet.
+func (o *overlay) hasDueFields(now int64) bool {
+	isDue := func(n expiring) bool { return n.prompt && n.at <= now }
+	for i := range o.layers {
+		if slices.ContainsFunc(o.layers[i].expiring, isDue) {
+			return true
+		}
+	}
+	return false
+}
+
 // UnappliedBytes returns the size of the effects that were proposed and are not applied yet.
 func (e *Evaluator) UnappliedBytes() int { return e.overlay.bytes }
 

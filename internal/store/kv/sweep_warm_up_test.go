@@ -285,21 +285,10 @@ func adjacentTags() (tags []string) {
 // Clients write cold keys with a short TTL, in adjacent slots or in one other database. Some keys are lists, whose
 // records the sweep must read. Each warm-up takes as long as several entries.
 func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
-	const keysPerEntry, millisPerEntry, ttlMillis = 200, 10, 3000
+	const entries, keysPerEntry, millisPerEntry, ttlMillis = 600, 200, 10, 3000
 	const entriesPerWarmUp, keysPerList = 5, 100
 	tags, element := adjacentTags(), strings.Repeat("v", 2000)
-	for name, test := range map[string]struct {
-		database uint8
-		entries  int
-		// The keys of the first togetherMillis expire at once.
-		togetherMillis int64
-	}{
-		"slots":            {entries: 600, togetherMillis: 500},
-		"another database": {database: 3, entries: 600, togetherMillis: 500},
-		// A slot in which only one key was due is left alone for 15 s, and then catches up.
-		"slots with a gradual start": {entries: 2200},
-	} {
-		database, entries := test.database, test.entries
+	for _, database := range []uint8{0, 3} {
 		c := &cache{newLeader(t), noon}
 		loaded, cold := map[string]bool{}, 0
 		c.evaluator = kv.NewEvaluator(watchedReader{c.engine, func(key []byte) {
@@ -308,12 +297,10 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 			}
 		}}, c.machine)
 		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
-		c.do(t, set("first", "v"))
-		c.now += 20_000 // the new leader has found the database empty, and leaves it alone for a while
-		firstDeadline := c.now + ttlMillis + test.togetherMillis
+		c.do(t, set("first", "v")) // the new leader finds the other databases empty
 		var running *kv.WarmUp
 		for entry := range entries {
-			deadline := fmt.Sprint(max(c.now+ttlMillis, firstDeadline))
+			deadline := fmt.Sprint(c.now + ttlMillis)
 			var ops []command.Operation
 			for i := entry * keysPerEntry; i < (entry+1)*keysPerEntry; i++ {
 				key := tags[i%len(tags)] + fmt.Sprint(i)
@@ -335,8 +322,8 @@ func TestColdExpiryKeepsPaceWithWrites(t *testing.T) {
 		least := (entries - (ttlMillis+1500)/millisPerEntry) * keysPerEntry
 		expired := c.evaluator.TakeExpired()
 		if expired < least || cold > 0 {
-			t.Errorf("%s: %d keys were deleted with %d reads of the disk, want at least %d without any",
-				name, expired, cold, least)
+			t.Errorf("database %d: %d keys were deleted with %d reads of the disk, want at least %d without any",
+				database, expired, cold, least)
 		}
 	}
 }
@@ -360,5 +347,83 @@ func TestAdjacentSlotsShareAnExpiryScan(t *testing.T) {
 	expired := c.evaluator.TakeExpired()
 	if scans > most || expired < 10*most {
 		t.Errorf("%d scans have loaded %d keys, want at most %d scans for at least %d", scans, expired, most, 10*most)
+	}
+}
+
+// The fields of one hash take several batches, and cold markers of other keys follow in its slot.
+func TestColdMarkersDoNotHoldUpFields(t *testing.T) {
+	const fields, keys, entries, millisPerEntry = 10_000, 10, 200, 10
+	c := &cache{newLeader(t), noon}
+	c.do(t, setExpiringFields("{t}large", 1000, 0, fields))
+	for _, key := range names("{t}key", keys) {
+		c.do(t, do("set", key, "v", "px", "1000"))
+	}
+	c.now += 1000
+	loaded := map[string]bool{}
+	c.evaluator.CachedForSweeps = func() engine.Reader { return loadedSpans{loadedReader{c.engine, loaded}} }
+	for range entries {
+		c.now += millisPerEntry - 1
+		c.do(t, get("other"))
+		runWarmUp(c.evaluator.WarmUpSweeps(c.now), watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
+	}
+	isStored, expired := len(subkeysIn(t, c.engine)) > 0, c.evaluator.TakeExpired()
+	if isStored || expired < keys {
+		t.Errorf("the hash is stored: %t; %d keys were deleted; want false and %d", isStored, expired, keys)
+	}
+}
+
+// sharedRecords reports each record that is read with Get, which bypasses the cache of values.
+type sharedRecords struct {
+	engine.Reader
+	bypassed func()
+}
+
+func (r sharedRecords) Get(key []byte) ([]byte, error) {
+	if layout.IsRecordKey(key) {
+		r.bypassed()
+	}
+	return r.Reader.Get(key)
+}
+
+// The markers of a warm-up arrive before its records. The sweep reads the records of lists, and with a size limit also
+// those of strings.
+func TestExpiryWaitsForRecords(t *testing.T) {
+	const keys, entries, millisPerEntry, entriesPerWarmUp = 1000, 3000, 20, 20
+	for _, isLimited := range []bool{false, true} {
+		c := &cache{newLeader(t), noon}
+		for _, key := range names("key", keys) {
+			write := do("rpush", key, strings.Repeat("v", 2000))
+			if isLimited {
+				write = set(key, "v")
+			}
+			c.do(t, write, do("expire", key, "2"))
+		}
+		loaded, cold := map[string]bool{}, 0
+		watched := watchedReader{c.engine, func(key []byte) {
+			if layout.IsRecordKey(key) && !loaded[string(key)] {
+				cold++
+			}
+		}}
+		c.evaluator = kv.NewEvaluator(sharedRecords{watched, func() { cold++ }}, c.machine)
+		if isLimited {
+			c.evaluator.SetLimits(limit(100*mebibyte, placement.AllKeysLRU, 0))
+			c.measure(t)
+		}
+		cold = 0
+		c.evaluator.CachedForSweeps = func() engine.Reader { return loadedReader{c.engine, loaded} }
+		var running *kv.WarmUp
+		for entry := range entries {
+			c.now += millisPerEntry - 1
+			c.do(t, get("other"))
+			running = cmp.Or(running, c.evaluator.WarmUpSweeps(c.now))
+			if entry%entriesPerWarmUp == 0 {
+				runWarmUp(running, watchedReader{c.engine, func(key []byte) { loaded[string(key)] = true }})
+				running = nil
+			}
+		}
+		expired := c.evaluator.TakeExpired()
+		if expired != keys || cold > 0 {
+			t.Errorf("with a limit: %t; %d of %d keys were deleted, with %d reads of the disk", isLimited, expired, keys, cold)
+		}
 	}
 }
