@@ -160,7 +160,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: katakv } }
       containers:
         - name: katakv
-          image: "katakv:0.8.0"
+          image: "katakv:0.9.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

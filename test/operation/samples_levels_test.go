@@ -71,3 +71,26 @@ func checkSampleLevel13(t *testing.T, conn *client.Conn) {
 		"FT.SEARCH", "quotes", "*=>[KNN 1 @v $q]", "PARAMS", 2, "q", vector, "NOCONTENT", "DIALECT", 2)
 	wantReply(t, conn, []string{"3"}, "GET", "sequenced")
 }
+
+// checkSampleLevel15 checks paged strings, a sparse bitmap, and a count of keys that was saved before some were deleted.
+func checkSampleLevel15(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	harness.Do(t, conn, "SELECT", 5)
+	data := make([]byte, 80*256)
+	for i := range data {
+		data[i] = byte(i)
+	}
+	text := string(data)
+	wantReply(t, conn, []string{text + "tail", text[:9000] + "patch" + text[9005:], text},
+		"MGET", "appended", "patched", "renewed")
+	wantReply(t, conn, []string{sampleExpiry}, "PEXPIRETIME", "renewed")
+	wantReply(t, conn, []string{"3"}, "BITCOUNT", "sparse")
+	wantReply(t, conn, []string{"5000001"}, "STRLEN", "sparse")
+	for _, bit := range []int{7, 2_000_000, 40_000_001} {
+		wantReply(t, conn, []string{"1"}, "GETBIT", "sparse", bit)
+	}
+	keys := harness.Do(t, conn, "DBSIZE").Int
+	if keys != 2904 {
+		t.Errorf("DBSIZE: got %d, want 2904", keys)
+	}
+}

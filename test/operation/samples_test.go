@@ -35,6 +35,7 @@ var samples = []sample{
 	{"9d47cae9", 12, "127.0.7.4", "21001"},
 	{"c77f5db1", 13, "127.0.7.5", "31334"},
 	{"1069c957", 14, "127.0.7.6", "12147"},
+	{"5c099de9", 15, "127.0.7.7", "25603"},
 }
 
 func TestSampleData(t *testing.T) {
@@ -78,6 +79,9 @@ func TestSampleBackupAndArchive(t *testing.T) {
 // checkSample compares a cluster with what a release of some feature level stored.
 func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 	t.Helper()
+	if level >= 15 {
+		checkSampleLevel15(t, harness.Dial(t, addr))
+	}
 	if level >= 13 {
 		checkSampleLevel13(t, harness.Dial(t, addr))
 	}
@@ -216,15 +220,15 @@ func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, com
 // on the first snapshot of that data.
 func TestSampleVolume(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"c77f5db1", "1069c957"} {
+	for commit, level := range map[string]katakv.FeatureLevel{"c77f5db1": 13, "1069c957": 14, "5c099de9": 15} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			checkSampleVolume(t, unpackSample(t, "volume-"+commit))
+			checkSampleVolume(t, unpackSample(t, "volume-"+commit), level)
 		})
 	}
 }
 
-func checkSampleVolume(t *testing.T, dir string) {
+func checkSampleVolume(t *testing.T, dir string, level katakv.FeatureLevel) {
 	for range 2 {
 		port := require.FreePort(t)
 		server := exec.CommandContext(t.Context(), harness.Executable, "redis-server", "--dir", dir, "--bind", "127.0.0.1",
@@ -244,6 +248,9 @@ func checkSampleVolume(t *testing.T, dir string) {
 		wantReply(t, harness.Dial(t, addr), []string{"redis", "katakv", ""}, "MGET", "adopted", "changed", "deleted")
 		checkSampleBasics(t, addr)
 		checkSampleLevel13(t, harness.Dial(t, addr))
+		if level >= 15 {
+			checkSampleLevel15(t, harness.Dial(t, addr))
+		}
 		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait(), os.RemoveAll(dir+"/katakv")); err != nil {
 			t.Fatal(err)
 		}

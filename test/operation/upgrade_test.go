@@ -27,10 +27,13 @@ type upgradeSource struct {
 }
 
 // upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
-// take the oldest. The others are the last release, and those that lack a feature whose refusal is tested.
+// take all. The others take the last release, and two that lack a feature whose refusal is tested.
 func upgradeSources() []upgradeSource {
-	all := []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"9d47cae9", 12}, {"c77f5db1", 13}, {"1069c957", 14}}
-	return all[len(all)-harness.Sized(3, len(all)):]
+	always := []upgradeSource{{"9d47cae9", 12}, {"c77f5db1", 13}, {"5c099de9", 15}}
+	if !require.Full() {
+		return always
+	}
+	return append(always, upgradeSource{"e2608343", 10}, upgradeSource{"ec684568", 11}, upgradeSource{"1069c957", 14})
 }
 
 // jsonAndSearchLevel is the feature level that added JSON documents and search indexes.
@@ -143,9 +146,12 @@ func (r *release) replace(t *testing.T, n *localcluster.Node, program string) {
 	}
 }
 
-// wantLevel waits until every node knows of a feature level, and checks why it does not rise.
+// wantLevel waits until every node knows of a feature level, and checks why it does not rise, unless it is the highest.
 func (r *release) wantLevel(t *testing.T, level katakv.FeatureLevel, why string) {
 	t.Helper()
+	if level == katakv.MaxFeatureLevel {
+		why = ""
+	}
 	for _, n := range r.Nodes {
 		harness.Eventually(t, func() error {
 			if v := harness.View(t, n); v.FeatureLevel != level || !strings.Contains(v.FeatureLevelNote, why) || (v.FeatureLevelNote == "") != (why == "") {
@@ -232,6 +238,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	harness.ArchivedAfter(t, archive, finished)
 	r.wantRestored(t, archive, "--scratch", t.TempDir())
 
+	if previousLevel == katakv.MaxFeatureLevel { // the level has not risen, so a rollback is still possible
+		r.replace(t, r.Nodes[2], previous)
+		return
+	}
 	if err := r.Nodes[2].Terminate(); err != nil {
 		t.Fatal(err)
 	}

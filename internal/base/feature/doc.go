@@ -3,7 +3,7 @@
 // first compares the cluster's level with the feature's constant.
 //
 // Level 0 is the first release, whose log entries hold commands. A new feature gets a constant with the level of the
-// next release, which is [katakv.MaxFeatureLevel]. docs/formats.md names the commit of each level.
+// next release: the first such feature raises [katakv.MaxFeatureLevel]. docs/formats.md names the commit of each level.
 //
 // # Concurrency
 //
