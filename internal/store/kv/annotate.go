@@ -37,6 +37,7 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 	}
 	d := &e.pending
 	a := logical.AppliedParticipant{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
+	d.sealed = len(d.list) // a record that replaced an earlier one would lie before a.From
 	apply()
 	a.To, d.sealed = d.count(), len(d.list)
 	d.annotations.Participants = append(d.annotations.Participants, a)

@@ -1,8 +1,6 @@
 package kv
 
 import (
-	"slices"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -36,20 +34,15 @@ func (w *writes) dropTemporaries() {
 		deleted[of] = true
 	}
 	// Writes from before the operation stay, for a rollback. So do range deletions, which w.ranges repeats.
-	from := max(w.kept, w.sealed)
-	rest := slices.DeleteFunc(w.list[from:], func(write layout.Write) bool {
+	w.remove(max(w.kept, w.sealed), func(write *layout.Write) bool {
 		if write.Effect == layout.EffectDeleteRange || !layout.IsSubkey(write.Key) {
 			return false
 		}
 		of, _ := layout.SplitSubkey(write.Key)
-		if deleted[of] {
-			w.bytes -= write.Size()
-		}
 		return deleted[of]
 	})
-	w.list, w.temporaries = w.list[:from+len(rest)], nil
+	w.temporaries = nil
 	w.cache.Clear() // a rollback would not find the dropped writes that it has to undo there
-	w.positionsChanged()
 }
 
 // mustFitSoFar is [tx.mustFit] between the commands of a transaction or script. Those may still delete what they have

@@ -33,9 +33,9 @@ type writes struct {
 	// often written before anybody looks for one of its subkeys.
 	subkeys, others index
 	// kept is the length of list at the current savepoint. replaced holds the earlier values of writes below kept that
-	// were replaced since, to roll them back.
-	kept     int
-	replaced []replaced
+	// were replaced since, to roll them back. Its first replacedBefore belong to the enclosing savepoints.
+	kept, replacedBefore int
+	replaced             []replaced
 	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
 	// collection.
 	unapplied *subkeytree.Tree
@@ -54,7 +54,8 @@ type writes struct {
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks.Table
-	// sealed is the length of list after the last annotated transaction participant. Records below it are not replaced.
+	// sealed is the position at which an annotated transaction participant has last begun or ended. Records below it
+	// are not replaced.
 	sealed      int
 	annotations logical.Annotations
 	footprint   footprint
@@ -108,6 +109,9 @@ func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 // clearRanges adds the deletion of whole ranges of engine keys to the pending entry, for FLUSHDB and FLUSHALL. It
 // rewrites the entry's earlier writes in those ranges, and resets the indexes and caches that depend on them.
 func (w *writes) clearRanges(spans []engine.Span) {
+	if len(spans) == 0 { // a rollback recognizes a flush by its ranges
+		return
+	}
 	w.cleared = append(w.cleared, spans...)
 	w.cache.Clear()
 	w.changes++
@@ -122,26 +126,38 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	}
 	// The ranges are encoded before the list, so earlier writes in them must go. Writes of records become deletions
 	// instead, so that WATCH sees that the keys existed.
-	obsolete := func(old layout.Write) bool { return within(spans, old.Key) && !layout.IsRecordKey(old.Key) }
-	w.list = slices.DeleteFunc(w.list, obsolete)
+	w.remove(0, func(old *layout.Write) bool { return within(spans, old.Key) && !layout.IsRecordKey(old.Key) })
 	for i := range w.list {
-		if key := w.list[i].Key; within(spans, key) {
-			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
+		if old := &w.list[i]; within(spans, old.Key) {
+			w.bytes -= old.Size()
+			*old = layout.Write{Effect: layout.EffectDelete, Key: old.Key}
+			w.bytes += old.Size()
 		}
 	}
-	w.positionsChanged()
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
-	w.bytes = 0
-	for i := range w.list {
-		w.bytes += w.list[i].Size()
-	}
 }
 
-// positionsChanged resets the indexes of the list after writes were removed from it.
-func (w *writes) positionsChanged() {
+// remove removes the obsolete writes from a position on, which must not be below kept. Nothing else moves writes within
+// the list, so every position in it must be corrected or reset here. Records must stay: CDC annotations count them.
+func (w *writes) remove(from int, obsolete func(*layout.Write) bool) {
+	rest, sealed, afterRanges := w.list[:from], w.sealed, w.afterRanges
+	for at := from; at < len(w.list); at++ {
+		if !obsolete(&w.list[at]) {
+			rest = append(rest, w.list[at])
+			continue
+		}
+		w.bytes -= w.list[at].Size()
+		if at < sealed {
+			w.sealed--
+		}
+		if at < afterRanges {
+			w.afterRanges--
+		}
+	}
+	clear(w.list[len(rest):])
+	w.list, w.unapplied = rest, nil
 	w.subkeys.clear()
 	w.others.clear()
-	w.unapplied, w.afterRanges = nil, min(w.afterRanges, len(w.list))
 }
 
 // memorySince returns the memory of the writes since a savepoint.
@@ -162,7 +178,7 @@ func within(spans []engine.Span, key []byte) bool {
 // releaseSavepoints ends all savepoints and keeps the writes.
 func (w *writes) releaseSavepoints() {
 	clear(w.replaced)
-	w.kept, w.replaced = 0, w.replaced[:0]
+	w.kept, w.replacedBefore, w.replaced = 0, 0, w.replaced[:0]
 }
 
 // putBack undoes the in-place replacements of writes for a rollback, newest first. It leaves the first but of them,
@@ -184,7 +200,7 @@ type savepoint struct {
 // beginSavepoint begins a savepoint. [writes.endSavepoint] must follow.
 func (w *writes) beginSavepoint() savepoint {
 	before := savepoint{*w, len(w.replaced)}
-	w.kept = len(w.list)
+	w.kept, w.replacedBefore = len(w.list), len(w.replaced)
 	return before
 }
 
@@ -209,8 +225,29 @@ func (w *writes) endSavepoint(before savepoint, keep bool) {
 			w.cache.Undo(&undone[i], w.view.rawWaiting)
 		}
 		w.subkeys.clear() // which writes are merged must not depend on the cache's look-ups
-	case w.kept > 0: // it is zero if clearRanges has copied the list
-		w.kept = before.kept
+	default:
+		w.mergeSavepoint(&before)
+	}
+}
+
+// mergeSavepoint ends a savepoint whose writes are kept. It passes on only the replaced writes that the enclosing
+// savepoint needs. If a flush came between the two, it needs none: their positions are in a copy of its list.
+func (w *writes) mergeSavepoint(before *savepoint) {
+	all, copied := w.replaced, w.kept == 0
+	w.kept, w.replacedBefore, w.replaced = before.kept, before.replacedBefore, all[:before.replacements]
+	for _, r := range all[before.replacements:] {
+		w.retire(r)
+	}
+	clear(all[len(w.replaced):])
+	if copied {
+		w.kept = 0
+	}
+}
+
+// retire takes a write that was replaced, and keeps it if a rollback needs it.
+func (w *writes) retire(r replaced) {
+	if r.at < w.kept {
+		w.replaced = append(w.replaced, r)
 	}
 }
 
@@ -302,11 +339,8 @@ func (w *writes) put(next layout.Write) {
 	// Replacing in place only shortens the entry, and is not worth building an index for.
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
-			if at < w.kept {
-				// The replaced write is older than the savepoint, so a rollback must restore it.
-				w.replaced = append(w.replaced, replaced{at, w.list[at]})
-			}
 			w.bytes -= w.list[at].Size()
+			w.retire(replaced{at, w.list[at]})
 			w.list[at] = next
 			return
 		}
