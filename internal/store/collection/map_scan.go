@@ -61,12 +61,15 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 	}
 	defer m.store.Pass(m.store.Pass(true))
 	if m.canSample(n) {
-		return m.sample(random)
+		name, value, found = m.sample(random)
+		m.store.Hold(len(name) + len(value)) // a refusal replaces the reply
+		return name, value, found
 	}
 	skip := int(random() % uint64(n))
 	m.All(func(n, v []byte) bool {
 		if skip == 0 {
-			name, value, found = bytes.Clone(n), bytes.Clone(v), true
+			e := m.keep(n, v)
+			name, value, found = e.Name, e.Value, true
 		}
 		skip--
 		return !found

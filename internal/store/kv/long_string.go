@@ -101,7 +101,7 @@ func (e *Evaluator) returnsToRecord(r *layout.Record) bool {
 // storeLong writes the chunks of a new long string, and returns its record. The entry keeps value.
 func (t *tx) storeLong(s katakv.Slot, revision, creation katakv.Revision, value []byte) layout.Record {
 	r := layout.LongRecord(revision, creation, len(value))
-	omitted := t.eval.records.writeChunks(r.ValueID(t.database, s), 0, value, t.eval.usesPages())
+	omitted := t.eval.records.writeChunks(r.ValueID(t.database, s), value, t.eval.usesPages())
 	if !omitted {
 		return r
 	}
@@ -148,22 +148,20 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 		copy(value[at:], data)
 		t.Set(key, value, old.ExpireAt)
 	case isLong && !old.IsPaged() && cheap(endChunked-firstChunked):
-		changed := make([]byte, endChunked-firstChunked)
-		t.rewriteChunks(key, &old, firstChunked, changed, at, data)
+		t.rewriteChunks(key, &old, firstChunked, endChunked, at, data)
 	default:
 		t.writePaged(key, &old, at, data)
 	}
 }
 
-// rewriteChunks is Write for a string in chunks alone. changed is memory for the affected chunks, which begin at the
-// position first.
-func (t *tx) rewriteChunks(key []byte, old *layout.Record, first int, changed []byte, at int, data []byte) {
+// rewriteChunks is Write for a string in chunks alone. The affected chunks lie between the positions first and end.
+func (t *tx) rewriteChunks(key []byte, old *layout.Record, first, end, at int, data []byte) {
 	s := slot.In(t.database, key)
-	copy(changed, t.readLong(key, s, old, first, min(at, old.Size)))
-	if end := at + len(data); end < old.Size {
-		copy(changed[end-first:], t.readLong(key, s, old, end, first+len(changed)))
+	before := t.readLong(key, s, old, first, min(at, old.Size))
+	var after []byte
+	if at+len(data) < old.Size {
+		after = t.readLong(key, s, old, at+len(data), end)
 	}
-	copy(changed[at-first:], data)
 	if t.refusal != nil {
 		return
 	}
@@ -172,7 +170,23 @@ func (t *tx) rewriteChunks(key []byte, old *layout.Record, first int, changed []
 	next.ExpireAt = old.ExpireAt
 	t.eval.noteGrowth(t.database, s, old, &next)
 	t.eval.pending.setRecord(t.database, key, next)
-	t.eval.records.writeChunks(next.ValueID(t.database, s), first, changed, false)
+	t.eval.records.addsExtraKeys(s)
+	of := next.ValueID(t.database, s)
+	// Each chunk has its own memory, because a later write may replace all the others.
+	for from := first; from < end; from += layout.ChunkBytes {
+		chunk := make([]byte, min(layout.ChunkBytes, end-from))
+		copyAt(chunk, first-from, before)
+		copyAt(chunk, at-from, data)
+		copyAt(chunk, at+len(data)-from, after)
+		t.eval.pending.set(of.ChunkKey(nil, from/layout.ChunkBytes), chunk)
+	}
+}
+
+// copyAt copies src to an offset in dst, as far as they overlap. The offset may lie outside dst.
+func copyAt(dst []byte, offset int, src []byte) {
+	if offset < len(dst) && offset+len(src) > 0 {
+		copy(dst[max(offset, 0):], src[max(-offset, 0):])
+	}
 }
 
 // writePaged is Write for a string that is paged afterwards. A value that was in its record becomes the chunks.

@@ -128,16 +128,20 @@ func (w *recordWriter) deleteFieldsMarker(database uint8, key []byte, r *layout.
 	}
 }
 
-// writeChunks writes whole chunks of a long string. value begins at the position at, the start of a chunk. The entry
-// keeps value, which must not change. If sparse is set, it omits chunks of zeros, and reports whether there were any.
-func (w *recordWriter) writeChunks(of layout.ValueID, at int, value []byte, sparse bool) (omitted bool) {
+// writeChunks writes the chunks of a new long string. The entry keeps value, which must not change. If sparse is set,
+// it omits chunks of zeros, and reports whether there were any.
+func (w *recordWriter) writeChunks(of layout.ValueID, value []byte, sparse bool) (omitted bool) {
 	w.addsExtraKeys(of.Slot)
-	number := at / layout.ChunkBytes
 	for chunk := range slices.Chunk(value, layout.ChunkBytes) {
-		if sparse && layout.IsZero(chunk) {
-			omitted = true
-		} else {
+		omitted = omitted || sparse && layout.IsZero(chunk)
+	}
+	number := 0
+	for chunk := range slices.Chunk(value, layout.ChunkBytes) {
+		switch {
+		case !omitted:
 			w.pending.set(of.ChunkKey(nil, number), chunk)
+		case !layout.IsZero(chunk): // a slice of value would keep the zeros alive, which no limit counts
+			w.pending.set(of.ChunkKey(nil, number), bytes.Clone(chunk))
 		}
 		number++
 	}

@@ -335,7 +335,12 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 	if !t.meter.addToReply(to-from) || !t.meter.hold(to-from) {
 		return nil
 	}
-	return t.readString(key, f, from, to)
+	value := t.readString(key, f, from, to)
+	// A small part would keep its whole record or chunk alive for as long as the reply.
+	if 2*len(value) < min(f.record.Size, layout.ChunkBytes) {
+		return bytes.Clone(value)
+	}
+	return value
 }
 
 // Peek implements [command.Tx].

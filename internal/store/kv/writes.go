@@ -122,7 +122,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 		}
 	}
 	if w.kept > 0 { // a savepoint shares the list, and needs it unchanged for a rollback
-		w.list, w.kept = slices.Clone(w.list), 0
+		w.copyList()
 	}
 	// The ranges are encoded before the list, so earlier writes in them must go. Writes of records become deletions
 	// instead, so that WATCH sees that the keys existed.
@@ -130,11 +130,22 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	for i := range w.list {
 		if old := &w.list[i]; within(spans, old.Key) {
 			w.bytes -= old.Size()
+			releasePayload(old)
 			*old = layout.Write{Effect: layout.EffectDelete, Key: old.Key}
 			w.bytes += old.Size()
 		}
 	}
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
+}
+
+// copyList replaces the list by a copy that shares no write and no record with a savepoint.
+func (w *writes) copyList() {
+	w.list, w.records, w.kept = slices.Clone(w.list), nil, 0
+	for i := range w.list {
+		if r := w.list[i].Record; r != nil {
+			w.list[i].Record = new(*r)
+		}
+	}
 }
 
 // remove removes the obsolete writes from a position on, which must not be below kept. Nothing else moves writes within
@@ -177,6 +188,9 @@ func within(spans []engine.Span, key []byte) bool {
 
 // releaseSavepoints ends all savepoints and keeps the writes.
 func (w *writes) releaseSavepoints() {
+	for i := range w.replaced {
+		releasePayload(&w.replaced[i].was)
+	}
 	clear(w.replaced)
 	w.kept, w.replacedBefore, w.replaced = 0, 0, w.replaced[:0]
 }
@@ -211,7 +225,7 @@ func (w *writes) endSavepoint(before savepoint, keep bool) {
 	case !keep:
 		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
 		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
-		undone := w.undoneBy(&before)
+		undone, added := w.undoneBy(&before), w.changes-before.changes
 		w.subkeys.clear()
 		w.others.clear()
 		before.subkeys, before.others, before.keys, before.unapplied, before.replaced =
@@ -225,6 +239,8 @@ func (w *writes) endSavepoint(before savepoint, keep bool) {
 			w.cache.Undo(&undone[i], w.view.rawWaiting)
 		}
 		w.subkeys.clear() // which writes are merged must not depend on the cache's look-ups
+		clearSpare(w.list, added)
+		clearSpare(w.records, added)
 	default:
 		w.mergeSavepoint(&before)
 	}
@@ -244,12 +260,33 @@ func (w *writes) mergeSavepoint(before *savepoint) {
 	}
 }
 
-// retire takes a write that was replaced, and keeps it if a rollback needs it.
+// smallWriteBytes is the size up to which a rollback may keep many earlier values of a write: 4 MiB in all. Searching
+// for the first would take longer than writing so little.
+const smallWriteBytes = 1 << 10
+
+// retire takes a write that was replaced, and keeps it if a rollback needs it. That is only the first of a position.
 func (w *writes) retire(r replaced) {
-	if r.at < w.kept {
+	needed := r.at < w.kept
+	if needed && r.was.Size() > smallWriteBytes {
+		samePosition := func(first replaced) bool { return first.at == r.at }
+		needed = !slices.ContainsFunc(w.replaced[w.replacedBefore:], samePosition)
+	}
+	if needed {
 		w.replaced = append(w.replaced, r)
+		return
+	}
+	releasePayload(&r.was)
+}
+
+// releasePayload frees the value of a write that nobody reads again. Its record stays in the buffer of records.
+func releasePayload(old *layout.Write) {
+	if old.Record != nil {
+		old.Record.Payload = nil
 	}
 }
+
+// clearSpare zeroes up to n elements beyond the length of a buffer, so that they keep no values alive.
+func clearSpare[T any](buffer []T, n int) { clear(buffer[len(buffer):min(len(buffer)+n, cap(buffer))]) }
 
 // undoneBy returns the writes that a rollback to a savepoint must undo in the subkey cache: those appended since, and
 // those replaced in place. If they are too many, or a flush has rewritten the list, it clears the cache instead.
@@ -267,29 +304,34 @@ func (w *writes) undoneBy(before *savepoint) []layout.Write {
 
 // recordKey returns the engine key for a client's key, valid until the next clear.
 func (w *writes) recordKey(database uint8, key []byte) []byte {
-	w.reserveKeyBytes(layout.DatabaseKeyBytes + len(key))
-	from := len(w.keys)
-	w.keys = layout.AppendRecordKey(w.keys, database, key)
-	return w.keys[from:len(w.keys):len(w.keys)]
+	return slices.Clip(layout.AppendRecordKey(w.keySpace(layout.DatabaseKeyBytes+len(key)), database, key))
 }
 
 // subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
 func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
-	w.reserveKeyBytes(layout.CreationBytes + 1 + len(name))
-	from := len(w.keys)
-	w.keys = append(layout.AppendSubkeyPrefix(w.keys, database, s, creation), name...)
-	return w.keys[from:len(w.keys):len(w.keys)]
+	space := w.keySpace(layout.CreationBytes + 1 + len(name))
+	return slices.Clip(append(layout.AppendSubkeyPrefix(space, database, s, creation), name...))
 }
 
 // maxKeyBufferBytes ends the doubling of the buffer for keys. A script may replace the same few writes millions of
 // times, and only their latest keys are needed.
 const maxKeyBufferBytes = 256 << 10
 
-// reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
-func (w *writes) reserveKeyBytes(size int) {
+// maxBufferedKeyBytes is the size of the longest key in that buffer. Longer ones would leave much of it unused, and
+// a few short keys would keep them alive after their writes are gone.
+const maxBufferedKeyBytes = 1 << 10
+
+// keySpace returns an empty slice with capacity for a key of that size. Earlier keys stay valid.
+func (w *writes) keySpace(size int) []byte {
+	if size > maxBufferedKeyBytes {
+		return make([]byte, 0, size)
+	}
 	if cap(w.keys)-len(w.keys) < size {
 		w.keys = make([]byte, 0, max(min(2*cap(w.keys), maxKeyBufferBytes), size))
 	}
+	from := len(w.keys)
+	w.keys = w.keys[:from+size]
+	return w.keys[from:from:len(w.keys)]
 }
 
 // setRecord writes the record of a client's key, without expiry markers.
@@ -340,6 +382,7 @@ func (w *writes) put(next layout.Write) {
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			w.bytes -= w.list[at].Size()
+			next.Key = w.list[at].Key // the indexes keep this copy alive anyway
 			w.retire(replaced{at, w.list[at]})
 			w.list[at] = next
 			return

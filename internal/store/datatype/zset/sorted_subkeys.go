@@ -83,7 +83,12 @@ func (s *SortedSet) Fill(elements []Scored) {
 // save allocations.
 func (s *SortedSet) fillSubkeys(keys []sortKey) {
 	slices.SortFunc(keys, func(a, b sortKey) int { return bytes.Compare(a.key, b.key) })
-	name, values := []byte(nil), make([]byte, 0, scoreBytes*len(keys))
+	// The buffer must not grow: the earlier values would keep each outgrown copy alive.
+	size := 0
+	for _, p := range keys {
+		size += scoreValueBytes(p.scored().Member)
+	}
+	name, values := []byte(nil), make([]byte, 0, size)
 	for _, p := range keys {
 		e := p.scored()
 		name = collection.AppendSubkeyName(name[:0], e.Member)
@@ -103,6 +108,14 @@ func (s *SortedSet) addSubkeys(member []byte, score float64, p sortKey) {
 
 func (s *SortedSet) setScore(member []byte, score float64) {
 	s.store.SetSubkey(collection.SubkeyName(member), appendScoreValue(nil, member, score))
+}
+
+// scoreValueBytes returns how much appendScoreValue appends.
+func scoreValueBytes(member []byte) int {
+	if len(member) > collection.MaxShortName {
+		return scoreBytes + len(member)
+	}
+	return scoreBytes
 }
 
 // appendScoreValue appends the value of a member's subkey.
