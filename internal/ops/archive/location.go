@@ -21,6 +21,8 @@ type Location struct {
 	// Endpoint is HOST or HOST:PORT of the server, Insecure whether it speaks HTTP without TLS.
 	Endpoint string
 	Insecure bool
+	// ExplicitEndpoint is set if the URL names the endpoint.
+	ExplicitEndpoint bool
 	// Region is empty if the environment or the server is to say it.
 	Region string
 	// Style is how requests name the bucket: "path", "host", or "" to choose by the endpoint.
@@ -138,6 +140,6 @@ func (l *Location) setEndpoint(text string) error {
 		u.Scheme != "http" && u.Scheme != "https" {
 		return errors.New("invalid endpoint in the archive URL: write HOST, HOST:PORT or http://HOST:PORT")
 	}
-	l.Endpoint, l.Insecure = u.Host, u.Scheme == "http"
+	l.Endpoint, l.Insecure, l.ExplicitEndpoint = u.Host, u.Scheme == "http", true
 	return nil
 }

@@ -55,6 +55,7 @@ func TestRoleEndpoint(t *testing.T) {
 	for region, want := range map[string]string{
 		"": "https://sts.amazonaws.com", "auto": "https://sts.amazonaws.com",
 		"eu-west-1": "https://sts.eu-west-1.amazonaws.com", "cn-north-1": "https://sts.cn-north-1.amazonaws.com.cn",
+		"eusc-de-east-1": "https://sts.eusc-de-east-1.amazonaws.eu",
 	} {
 		env := map[string]string{"AWS_REGION": region}
 		if got := stsEndpoint(func(name string) string { return env[name] }, ""); got != want {

@@ -61,12 +61,9 @@ func stsEndpoint(getenv func(string) string, archiveRegion string) string {
 	if custom := getenv("AWS_ENDPOINT_URL_STS"); custom != "" {
 		return custom
 	}
-	switch region := cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), archiveRegion); {
-	case !awsRegion.MatchString(region):
+	region := cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), archiveRegion)
+	if !awsRegion.MatchString(region) {
 		return "https://sts.amazonaws.com"
-	case strings.HasPrefix(region, "cn-"):
-		return "https://sts." + region + ".amazonaws.com.cn"
-	default:
-		return "https://sts." + region + ".amazonaws.com"
 	}
+	return "https://sts." + region + "." + awsDomain(region)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"regexp"
@@ -37,6 +38,8 @@ type s3 struct {
 	endpoint    string
 	bucket      string
 	prefix      string
+	// signsAgain is set if requests pass an [amazonTransport].
+	signsAgain bool
 }
 
 func newS3(l Location) (*s3, error) {
@@ -52,16 +55,23 @@ func newS3(l Location) (*s3, error) {
 func newS3Over(l Location, transport *completeTransport) (*s3, error) {
 	provider := &nodeCredentials{region: namedRegion(l)}
 	s := &s3{credentials: credentials.New(provider), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
+	var first http.RoundTripper = transport
+	s.signsAgain = needsAmazonTransport(l)
+	if s.signsAgain {
+		first = &amazonTransport{next: transport, location: l, credentials: s.credentials}
+	}
 	styles := map[string]minio.BucketLookupType{
 		"path": minio.BucketLookupPath, "host": minio.BucketLookupDNS, "": minio.BucketLookupAuto,
 	}
 	client, err := minio.New(l.Endpoint, &minio.Options{
-		Creds: s.credentials, Secure: !l.Insecure, Transport: transport, Region: signingRegion(l),
+		Creds: s.credentials, Secure: !l.Insecure, Transport: first, Region: signingRegion(l),
 		BucketLookup: styles[l.Style], MaxRetries: s3Attempts,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the archive at %s: %w", l.Endpoint, err)
 	}
+	// Without an endpoint, the dual-stack hosts let nodes that have only IPv6 reach the bucket.
+	client.SetS3EnableDualstack(!l.ExplicitEndpoint || strings.Contains(l.Endpoint, "dualstack."))
 	client.SetAppInfo("katakv", "archive")
 	s.client = minio.Core{Client: client}
 	return s, nil
@@ -72,7 +82,13 @@ var awsRegion = regexp.MustCompile(`^[a-z]+(-[a-z]+)+-[0-9]+$`)
 
 // namedRegion returns the region in a location's parameters or host name, or "".
 func namedRegion(l Location) string {
-	return cmp.Or(l.Region, awsRegion.FindString(s3utils.GetRegionFromURL(url.URL{Host: l.Endpoint})))
+	return cmp.Or(l.Region, endpointRegion(l.Endpoint))
+}
+
+// endpointRegion returns the region in the name of an Amazon S3 endpoint, or "".
+func endpointRegion(endpoint string) string {
+	host := strings.Replace(endpoint, ".amazonaws.eu", ".amazonaws.com", 1) // the S3 client does not know that domain
+	return awsRegion.FindString(s3utils.GetRegionFromURL(url.URL{Host: host}))
 }
 
 // signingRegion returns the region for which S3 requests are signed: that of the location, or else of the environment.
@@ -94,6 +110,8 @@ func (s *s3) Put(ctx context.Context, name string, data []byte) error {
 	}
 	options := minio.PutObjectOptions{
 		ContentType: "application/octet-stream", DisableMultipart: true, SendContentMd5: true,
+		// Without TLS the client would sign each chunk of the body, with a chain that begins at its own signature.
+		DisableContentSha256: s.signsAgain,
 	}
 	return s.do(func() error {
 		stored, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),

@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/signer"
+
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
 	"github.com/katakv/katakv/internal/testbed/require"
@@ -200,6 +202,86 @@ func TestRegion(t *testing.T) {
 			t.Errorf("%+v: signed as %s", test, got)
 		}
 	}
+}
+
+// TestAmazonHost checks the host of each kind of request, and that the signature is valid for it. Nothing is dialed.
+func TestAmazonHost(t *testing.T) {
+	const privateLink = "bucket.vpce-1a2b.s3.eu-west-1.vpce.amazonaws.com"
+	// The client library does not know the region eu-west-9, which a lookup returns.
+	for _, test := range []struct{ location, host, region string }{
+		{"bkt?endpoint=s3.eu-west-1.amazonaws.com", "bkt.s3.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?endpoint=s3.eu-west-1.amazonaws.com:443", "bkt.s3.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?endpoint=s3.eu-west-1.amazonaws.com:8443", "bkt.s3.eu-west-1.amazonaws.com:8443", "eu-west-1"},
+		{"bkt?endpoint=s3.dualstack.eu-west-1.amazonaws.com", "bkt.s3.dualstack.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?endpoint=s3-eu-west-1.amazonaws.com", "bkt.s3-eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?endpoint=s3-fips.us-east-2.amazonaws.com", "bkt.s3-fips.us-east-2.amazonaws.com", "us-east-2"},
+		{"bkt?endpoint=s3-accelerate.amazonaws.com&region=us-west-2", "bkt.s3-accelerate.amazonaws.com", "us-west-2"},
+		{"bkt?endpoint=" + privateLink, "bkt." + privateLink, "eu-west-1"},
+		{"bkt?endpoint=s3.eu-west-9.amazonaws.com&style=path", "s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"bkt?endpoint=http://s3.eu-west-9.amazonaws.com", "bkt.s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"a.b?endpoint=s3.eu-west-9.amazonaws.com", "s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"bkt?endpoint=s3.eusc-de-east-1.amazonaws.eu", "s3.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"},
+		{"bkt?endpoint=s3.eu-west-1.amazonaws.com&region=eu-north-1", "bkt.s3.eu-north-1.amazonaws.com", "eu-north-1"},
+		{"bkt?endpoint=s3.amazonaws.com&region=us-east-1", "bkt.s3.amazonaws.com", "us-east-1"},
+		{"bkt?endpoint=s3.amazonaws.com&region=eu-west-1", "bkt.s3.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?endpoint=s3.amazonaws.com", "bkt.s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"bkt", "bkt.s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"s3.b?region=eu-west-9", "s3.eu-west-9.amazonaws.com", "eu-west-9"},
+		{"bkt?region=us-east-1", "bkt.s3.dualstack.us-east-1.amazonaws.com", "us-east-1"},
+		{"bkt?region=eu-west-1", "bkt.s3.dualstack.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"bkt?region=us-iso-east-1", "bkt.s3.us-iso-east-1.c2s.ic.gov", "us-iso-east-1"},
+		{"bkt?region=cn-south-9", "bkt.s3.cn-south-9.amazonaws.com.cn", "cn-south-9"},
+		{"bkt?region=eusc-de-east-1", "bkt.s3.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"},
+		{"bkt?endpoint=minio.example:9000&region=eu-west-9", "minio.example:9000", "eu-west-9"},
+	} {
+		synctest.Test(t, func(t *testing.T) { // a signature depends on the time
+			for _, r := range requestsTo(t, "s3://"+test.location) {
+				if r.URL.Host != test.host || r.Host != test.host {
+					t.Errorf("%s: %s goes to %s with Host %s, want %s", test.location, r.Method, r.URL.Host, r.Host, test.host)
+				}
+				want := signer.SignV4(*r.Clone(t.Context()), "me", "secret", "token", test.region).Header.Get("Authorization")
+				got := r.Header.Get("Authorization")
+				signsChunks := strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING")
+				if got != want || signsChunks {
+					t.Errorf("%s: %s is signed as %s, in chunks: %t, want %s", test.location, r.Method, got, signsChunks, want)
+				}
+			}
+		})
+	}
+}
+
+// requestsTo returns the requests of each operation on a store, without the lookup of its region.
+func requestsTo(t *testing.T, text string) (requests []*http.Request) {
+	t.Helper()
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": "me", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": "token",
+		"AWS_REGION": "", "AWS_DEFAULT_REGION": "",
+	} {
+		t.Setenv(name, value)
+	}
+	location, err := archive.ParseLocation(text)
+	must(t, err)
+	store, err := archive.OpenS3(location, &link{fault: func(_ int, r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Has("location") {
+			return respond(r, http.StatusOK, "<LocationConstraint>eu-west-9</LocationConstraint>"), nil
+		}
+		requests = append(requests, r)
+		response := respond(r, http.StatusOK, "<ListBucketResult></ListBucketResult>")
+		response.Header.Set("ETag", `"0"`)
+		response.Header.Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		if r.Method == http.MethodDelete {
+			response.StatusCode = http.StatusNoContent
+		}
+		return response, nil
+	}}, stallTimeout)
+	must(t, err)
+	_, err = store.Get(t.Context(), "a")
+	must(t, errors.Join(err, store.Put(t.Context(), "a", []byte("data")), store.Delete(t.Context(), "a"),
+		store.List(t.Context(), "", "", func(string, int64) bool { return true })))
+	if len(requests) != 4 {
+		t.Fatalf("%s: got %d requests, want 4", text, len(requests))
+	}
+	return requests
 }
 
 // TestDeleteOfMissingObject has a server that answers with 404, as Google Cloud Storage does.

@@ -248,9 +248,9 @@ func TestParseLocation(t *testing.T) {
 		"s3://bucket/a/b/":     {Bucket: "bucket", Prefix: "a/b/", Endpoint: "s3.amazonaws.com"},
 		"s3://b?region=eu-1":   {Bucket: "b", Region: "eu-1", Endpoint: "s3.amazonaws.com"},
 		"s3://b?every=30s":     {Bucket: "b", Every: 30 * time.Second, Endpoint: "s3.amazonaws.com"},
-		"s3://b?endpoint=h:90": {Bucket: "b", Endpoint: "h:90"},
+		"s3://b?endpoint=h:90": {Bucket: "b", Endpoint: "h:90", ExplicitEndpoint: true},
 		"s3://b?endpoint=http://127.0.0.1:90&style=path": {
-			Bucket: "b", Endpoint: "127.0.0.1:90", Insecure: true, Style: "path",
+			Bucket: "b", Endpoint: "127.0.0.1:90", Insecure: true, ExplicitEndpoint: true, Style: "path",
 		},
 	} {
 		want.Every = max(want.Every, time.Second)
