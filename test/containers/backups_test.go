@@ -3,7 +3,6 @@ package containers
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -58,14 +57,10 @@ func (m machine) wantState(state string) {
 	wantReply(m.t, conn, "b", "LINDEX", "queue", 1) // from before the swap
 }
 
-// wantCopy starts a new container on a directory in /backups. As in Redis, a lone dump.rdb needs `appendonly no`.
+// wantCopy starts a new container on a directory in /backups.
 func (s *site) wantCopy(name string) {
 	s.t.Helper()
-	dir, command := s.backups+"/"+name, s.command
-	if _, err := os.Stat(dir + "/appendonlydir"); err != nil {
-		command = append(slices.Clone(command), "--appendonly", "no")
-	}
-	c := s.other.run(redisImage, s.flags(dir), command...)
+	c := s.other.run(redisImage, s.flags(s.backups+"/"+name), s.command...)
 	c.wantState(name)
 	c.kill()
 }

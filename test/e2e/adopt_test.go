@@ -39,7 +39,7 @@ func TestAdoptionChoosesFilesAsRedis(t *testing.T) {
 		log   string
 	}{
 		{"snapshot beside an AOF", map[string]string{"dump.rdb": snapshot, "appendonly.aof": set}, nil, 1, "appendonly is no"},
-		{"appendonly without an AOF", map[string]string{"dump.rdb": snapshot}, appendOnly, 0, "appendonly is yes"},
+		{"empty AOF", map[string]string{"dump.rdb": snapshot, "appendonly.aof": ""}, appendOnly, 0, "appendonly is yes"},
 		{
 			"other name",
 			map[string]string{"dump.rdb": "x", "my.rdb": snapshot + "trailer"},

@@ -22,7 +22,7 @@ var (
 		(*operator).putRDB, (*operator).putRDB, (*operator).putRDB, (*operator).putAOF, (*operator).putAOF,
 		(*operator).restoreOnlyData, (*operator).moveData, (*operator).unpackOver, (*operator).newVolume,
 		(*operator).changeAppendOnly, (*operator).changeSave, (*operator).rename, (*operator).touch,
-		(*operator).runRedis, (*operator).runCache,
+		(*operator).runRedis, (*operator).runCache, (*operator).newVolumeWithRDB,
 		(*operator).followAdvice, (*operator).followAdvice, (*operator).followAdvice, (*operator).followAdvice,
 	}
 )
@@ -90,7 +90,7 @@ func (o *operator) changedFiles(includingRDB bool) {
 // changedData notes that the subdirectory katakv has come from elsewhere.
 func (o *operator) changedData(own dataSet, cleanStop bool) {
 	o.own, o.cleanStop, o.filesCameLater, o.newRDB, o.disturbed = own, cleanStop, false, true, true
-	o.choice, o.follows, o.advice = "", false, nil
+	o.choice, o.follows, o.advice, o.stopped = "", false, nil, config{}
 }
 
 // backUp copies or moves the RDB file and other entries of the volume to a new backup.
@@ -144,9 +144,35 @@ func (o *operator) backupWith(name string) int {
 
 func (o *operator) putRDB() {
 	i := o.backupWith("dump.rdb")
-	if i < 0 {
-		return
+	if i >= 0 {
+		o.putRDBOf(i)
 	}
+}
+
+// tryOtherRDB may move the RDB file out and restore another server's. The next call puts the previous one back.
+// Independent actions would almost never form that sequence. onTrial is set for the run in between.
+func (o *operator) tryOtherRDB() (onTrial bool) {
+	switch {
+	case o.previous >= 0:
+		o.putRDBOf(o.previous)
+		o.previous = -1
+	case exists(o.dir, o.dbFilename) && o.chance(3):
+		o.previous = len(o.backups)
+		o.backUp("mv")
+		o.putRDBOf(o.foreignBackup())
+	}
+	return o.previous >= 0
+}
+
+// foreignBackup adds a backup from another Redis, and returns its index.
+func (o *operator) foreignBackup() int {
+	element := o.nextElement()
+	o.note("  backup %d: %q from another server", len(o.backups), element)
+	o.backups = append(o.backups, backup{dir: filepath.Dir(redisBackup(o.t, element))})
+	return len(o.backups) - 1
+}
+
+func (o *operator) putRDBOf(i int) {
 	script := pick(o, `cp "$1" "$2"`, `cp -p "$1" "$2"`, `cp -p "$1" moved; mv moved "$2"`)
 	o.note("  put the RDB file of backup %d back: %s", i, script)
 	o.inBoth(script, filepath.Join(o.backups[i].dir, "dump.rdb"), o.dbFilename)
@@ -251,6 +277,14 @@ func (o *operator) newVolume() {
 	if i >= 0 {
 		o.restoreWhole(o.backups[i])
 	}
+}
+
+// newVolumeWithRDB restores a backup on a new host.
+func (o *operator) newVolumeWithRDB() {
+	o.changeVolume()
+	o.changedData("", false)
+	o.note("  new volume")
+	o.putRDBOf(o.foreignBackup())
 }
 
 func (o *operator) changeAppendOnly() { o.appendOnly, o.disturbed = !o.appendOnly, true }

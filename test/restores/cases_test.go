@@ -90,6 +90,7 @@ func TestRDBFileOutlivesTheAOF(t *testing.T) {
 	c.appendOnly = true
 	flush := func(s *server) {
 		s.do("SAVE")
+		awaitNextFileTime(t)
 		shell(t, c.dir, "cp dump.rdb backup")
 		s.do("FLUSHDB")
 		s.write("later").stop(shutdownNoSave)
@@ -102,7 +103,7 @@ func TestRDBFileOutlivesTheAOF(t *testing.T) {
 	flush(startKatakv(t, c, tryKatakv(t, c, "").offered("replace")).want("valuable"))
 	s := startKatakv(t, c, "").want("later")
 	s.stop(terminate)
-	startKatakv(t, c, s.find(`toLoadItInstead="KATAKV_ADOPT=(replace-[0-9a-f]+)`)).want("valuable")
+	startKatakv(t, c, s.adviceForRDB()).want("valuable")
 }
 
 // TestRDBFileThatAppearsBesideARunningNode is what a nightly redis-cli --rdb into the volume does.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,8 @@ const startsPerSequence = 6
 // TestOperators draws what operators do, and checks after each start:
 //
 //   - KataKV serves what Redis would, or its own data, or asks. It replaces its data only by files that came later.
+//   - It loads the backup in a new volume. It loads or asks about a file that was put there since the stop, unless
+//     that is as the present data has left it. Advice is not enough in these cases.
 //   - If it does not serve what Redis would, the advice in its log leads there, also after further starts.
 //   - No data set that Redis would still have in some file is gone.
 //
@@ -33,6 +36,12 @@ func TestOperators(t *testing.T) {
 				}
 			}()
 			for range startsPerSequence {
+				onTrial := o.tryOtherRDB()
+				if onTrial && !o.chance(4) { // the operator usually only looks at the data
+					o.start()
+					o.stop()
+					continue
+				}
 				o.doSome(2, stoppedActions)
 				o.start()
 				o.doSome(4, runningActions)
@@ -63,6 +72,12 @@ type operator struct {
 	filesCameLater, newRDB bool
 	// disturbed is set if the volume or the configuration was changed since the last start.
 	disturbed bool
+	// stopped is the configuration of the last stop, or zero if the data has come from elsewhere since.
+	stopped config
+	// left is what Redis's files had at the stops of the present data, since it has last replaced the RDB file.
+	left []dataSet
+	// previous is the index of the backup with the RDB file that tryOtherRDB has moved out, or -1.
+	previous int
 
 	// choice is KATAKV_ADOPT, which may be left in place. follows is set while it is that of advice.
 	choice  string
@@ -88,6 +103,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 	o := &operator{
 		t: t, random: rand.New(rand.NewPCG(seed, 0)), reference: newReference(t), config: newConfig(t),
 		twin: t.TempDir(), twinPort: require.FreePort(t), mirror: t.TempDir(), cache: cache{port: require.FreePort(t)},
+		previous: -1,
 	}
 	o.appendOnly, o.noSaves = o.chance(2), o.chance(4)
 	if o.chance(2) {
@@ -126,7 +142,11 @@ func (o *operator) start() {
 		restored = o.reference.read(filepath.Join(o.dir, o.dbFilename))
 	}
 	o.note("start with %+v and choice %q: Redis would serve %q, KataKV has %q", o.config, o.choice, would, o.own)
+	hasOnlyRDB := !exists(o.dir, dataDir) && !exists(o.dir, aofDir)
 	o.katakv = tryKatakv(o.t, o.config, o.choice)
+	if hasOnlyRDB {
+		o.katakv.mustServe().want(o.reference.read(filepath.Join(o.dir, o.dbFilename)))
+	}
 	switch {
 	case o.follows && o.katakv.conn != nil && o.katakv.data() == o.advice.want:
 	case o.follows && !o.advice.doubtful:
@@ -179,9 +199,30 @@ func (o *operator) checkServed(would, restored dataSet) {
 		o.t.Fatalf("serves %q:\n%s", served, log)
 	case served != o.own && o.own != "" && !o.filesCameLater:
 		o.t.Fatalf("files that nobody has touched have replaced the data:\n%s", log)
+	case served != would && served != restored && o.isRestore(restored):
+		o.t.Fatalf("%q was put there since the stop, but the start neither loads it nor asks:\n%s", restored, log)
 	case o.follows:
 		o.awaitLog("matches nothing")
 	}
+}
+
+// isRestore reports whether files with some data can only have been put there in order to be loaded.
+func (o *operator) isRestore(data dataSet) bool {
+	sameFiles := o.stopped.dir == o.dir && o.stopped.dbFilename == o.dbFilename && o.stopped.appendOnly == o.appendOnly
+	declined := strings.Contains(o.katakv.log(), "keeping KataKV's data") // by a choice that was left in place
+	return sameFiles && o.filesCameLater && !declined && data != "" && !slices.Contains(o.left, data)
+}
+
+// noteLeftFiles records what a stop has left in Redis's files.
+func (o *operator) noteLeftFiles() {
+	log := o.katakv.log()
+	if strings.Contains(log, "restoring Redis's files") || strings.Contains(log, "rdb=true") {
+		o.left = nil
+	}
+	for _, name := range []string{o.dbFilename, aofDir} {
+		o.left = append(o.left, o.reference.read(filepath.Join(o.dir, name)))
+	}
+	o.stopped = o.config
 }
 
 // awaitLog waits for words, because the log is written in the background.
@@ -225,6 +266,7 @@ func (o *operator) stop() {
 	o.note("stop by %s with %q", how, o.own)
 	o.katakv.stop(how)
 	o.redis.stop(how)
+	o.noteLeftFiles()
 	if how == kill && o.appendOnly { // as documented, KataKV's AOF is only as new as its last snapshot
 		shell(o.t, o.twin, `rm -rf "$1"; [ ! -e "$2/$1" ] || cp -r "$2/$1" .`, aofDir, o.dir)
 	}

@@ -158,6 +158,11 @@ func (s *server) advice() string {
 	return s.find(`(?:toLoadThemInstead|toStartEmptyInstead)="KATAKV_ADOPT=(replace-[0-9a-f]+)`)
 }
 
+// adviceForRDB returns the choice that loads the RDB file beside an AOF.
+func (s *server) adviceForRDB() string {
+	return s.find(`toLoadItInstead="KATAKV_ADOPT=(replace-[0-9a-f]+)`)
+}
+
 // offered returns the choice that a refusal offers for a verb.
 func (s *server) offered(verb string) string {
 	s.t.Helper()

@@ -75,6 +75,9 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 	switch step {
 	case loadFiles:
 		found, err = a.load(ctx, dir, cfg, record, facts, logger)
+		if facts.source == primaryFiles { // a first start has hashed them only now
+			facts.primary = found.record.Adopted
+		}
 		id, _, _ := datadir.Peek(cfg.Data) // the node reports errors
 		generation = fmt.Sprint(id.Cluster)
 	case rejoin:
@@ -91,8 +94,8 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (f
 		return found, err
 	}
 	warnOfUnmatchedChoice(facts, generation, logger)
-	startsAsRedis := !facts.state.HasData || step == loadFiles && facts.source == primaryFiles
-	if !startsAsRedis && (step == loadFiles || !facts.unidentified) {
+	formsCluster := !facts.state.HasData && cfg.Listed() // a member offers no choices
+	if !formsCluster && (step == loadFiles || !facts.unidentified) {
 		a.adviseOnFiles(facts, found.current, generation, logger)
 	}
 	return found, nil
@@ -104,6 +107,7 @@ func (a *adoption) load(
 	logger *slog.Logger,
 ) (found foundFiles, err error) {
 	record.Declined, record.Latest, record.Valkey = nil, "", a.files.FromValkey()
+	record.Snapshots = redisfiles.WithoutGone(record.Snapshots, facts.present(), a.settings)
 	if facts.source != primaryFiles { // they stay known, or the next start would take them for a restore
 		record.Declined = record.Foreign(facts.primary)
 	}
@@ -120,6 +124,7 @@ func (a *adoption) leave(
 	dir *datadir.Adoption, record redisfiles.Record, facts *adoptionFacts, logger *slog.Logger,
 ) (foundFiles, error) {
 	declined := facts.unknown()
+	record.Declined = redisfiles.WithoutGone(record.Declined, facts.present(), a.settings)
 	if len(declined) > 0 {
 		record.Declined = append(record.Declined, declined...)
 		logger.Warn("keeping KataKV's data: Redis's changed files are not loaded", "files", describeFiles(declined))
@@ -246,6 +251,9 @@ func (a *adoption) adopt(
 		}
 		if facts.state.HasData && facts.source != otherFiles && len(facts.unknown()) > 0 {
 			err = fmt.Errorf("%w. To start with KataKV's data instead, set %s", err, assignment(facts.keep()))
+		}
+		if !facts.state.HasData && facts.source == besideFiles {
+			err = fmt.Errorf("%w. To start empty instead, move %s away", err, a.settings.RDBPath())
 		}
 		return errors.Join(fmt.Errorf("cannot adopt Redis's data: %w", err), dir.Discard())
 	}

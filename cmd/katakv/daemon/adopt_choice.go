@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,7 +84,10 @@ func (f *adoptionFacts) files() []redisfiles.Fingerprint {
 	return [][]redisfiles.Fingerprint{primaryFiles: f.primary, besideFiles: f.beside, otherFiles: f.other}[f.source]
 }
 
-// unknown returns those of them that may be a restore.
+// present returns the files that Redis's dir has, as far as this start looks at them.
+func (f *adoptionFacts) present() []redisfiles.Fingerprint { return slices.Concat(f.primary, f.beside) }
+
+// unknown returns those of the source that may be a restore.
 func (f *adoptionFacts) unknown() []redisfiles.Fingerprint {
 	if f.putBack {
 		return f.files()

@@ -89,11 +89,13 @@ func (d *redisData) gather(ctx context.Context, cfg *Config, logger *slog.Logger
 	if err != nil {
 		return nil, err
 	}
+	// Redis would ignore an RDB file for the missing AOF, and start empty. But it always creates its AOF, so it has not
+	// run here with this configuration, and the file is a backup.
+	hasOnlyRDB := len(d.primary.Files) == 0 && !f.incomplete && d.beside.Size() > 0
+	if hasOnlyRDB && !f.state.HasData && cfg.NewCluster != nil { // a node that only joins cannot load files
+		d.files, f.source = d.beside, besideFiles
+	}
 	if cfg.Listed() && !f.state.HasData {
-		// Redis would ignore an RDB file for the missing AOF, and so an empty cluster would form beside its backup.
-		if len(d.primary.Files) == 0 && !f.incomplete && len(d.beside.Files) > 0 {
-			d.files, f.source = d.beside, besideFiles
-		}
 		f.snapshotOf = d.files.SnapshotOf()
 	}
 	f.primary = make([]redisfiles.Fingerprint, len(d.primary.Files))
@@ -140,6 +142,8 @@ func (d *redisData) readState(cfg *Config, logger *slog.Logger) (f *adoptionFact
 		note = stopNote{}
 	}
 	f.record.FollowRename(d.settings.DBFilename)
+	dataDir, _ := disk.ReadInode(cfg.Data) // there may be none yet
+	f.record.FollowCopy(dataDir.ID)
 	id, m, _ := datadir.Peek(cfg.Data) // the node reports errors
 	f.clustered, f.generation = m != nil && len(m.Others(id.Node)) > 0, fmt.Sprint(id.Cluster)
 	f.unidentified = id.Cluster == 0
@@ -193,39 +197,68 @@ func (d *redisData) findChosen(ctx context.Context, f *adoptionFacts) bool {
 }
 
 // chooseRestored selects the RDB file if the user has put it beside an AOF that has not changed. Redis would ignore
-// that file, and silently restore nothing. It also finds out when the selected files have arrived.
+// that file, and silently restore nothing. It also finds out whether a known RDB file was put back, and when the
+// selected files have arrived.
 func (d *redisData) chooseRestored(f *adoptionFacts, note stopNote) {
 	paths := d.paths()
 	f.watched = slices.Contains(f.record.Watched, paths[len(paths)-1])
 	// A Redis that has run here writes an RDB file too, but it may only have added an empty file to the AOF.
 	isNewAndEmpty := func(file redisfiles.Fingerprint) bool { return file.Size == 0 && !f.record.IsSnapshot(file) }
 	aofChanged := len(f.record.Unknown(f.primary)) > 0 || slices.ContainsFunc(f.primary, isNewAndEmpty)
-	hasRDB := len(redisfiles.Hashes(f.beside)) > 0 && slices.Contains(f.record.Watched, paths[0])
+	watchesRDB := f.state.HasData && slices.Contains(f.record.Watched, paths[0])
 	doubtful := false
-	if f.state.HasData && hasRDB && !aofChanged {
+	switch {
+	case !watchesRDB:
+	case !d.settings.AppendOnly && d.primary.Size() > 0:
+		change := d.rdbChange(d.primary, note)
+		isKnown := len(f.record.Unknown(f.primary)) == 0
+		f.putBack = change >= rdbRewritten && isKnown && !f.record.AreLatest(f.primary) && !f.clustered
+		doubtful = f.putBack && change == rdbRewritten
+	case d.beside.Size() > 0 && !aofChanged:
 		doubtful = d.chooseRDB(f, note)
 	}
 	f.arrivedLater = !doubtful && (slices.ContainsFunc(d.files.Listing, d.arrival.Precedes) ||
 		slices.ContainsFunc(d.files.Files, func(file *redisfiles.File) bool { return d.arrival.Precedes(file.Inode) }))
 }
 
+// rdbChange is what has happened to the RDB file since the stop.
+type rdbChange int
+
+const (
+	rdbUnknown   rdbChange = iota // the stop has left none, or the data may have come from elsewhere
+	rdbUntouched                  // it has the same times
+	rdbRewritten                  // it was overwritten or only touched, or the file system has no birth times
+	rdbReplaced                   // it is another file
+)
+
+// rdbChange compares the RDB file in a set with that of the stop. Inode numbers say nothing: see [disk.FileID].
+func (d *redisData) rdbChange(rdb *redisfiles.Set, note stopNote) rdbChange {
+	now, atStop := rdb.Files[0].Inode, note.RDB
+	switch {
+	case !d.arrival.InPlace || atStop.Modified.IsZero():
+		return rdbUnknown
+	case now.ID.Born != atStop.ID.Born:
+		return rdbReplaced
+	case !now.Modified.Equal(atStop.Modified):
+		return rdbRewritten
+	}
+	return rdbUntouched
+}
+
 // chooseRDB selects the RDB file beside an unchanged AOF, unless it was there at the stop. doubtful is set if that may
 // not be meant as a restore.
 func (d *redisData) chooseRDB(f *adoptionFacts, note stopNote) (doubtful bool) {
-	now, atStop := d.beside.Files[0].Inode, note.RDB
-	restores := len(redisfiles.Except(f.record.Unknown(f.beside), f.record.Ignored)) > 0
-	if d.arrival.InPlace && !atStop.Modified.IsZero() {
-		// Not every stop replaces the RDB file. So an unknown one may have been there for long, and a backup can be
-		// equal to the file that it overwrites.
-		rewritten := now.ID != atStop.ID || !now.Modified.Equal(atStop.Modified)
-		f.putBack = rewritten && !restores && !f.record.AreLatest(f.beside)
-		restores = rewritten && restores || f.putBack
-	}
+	// Not every stop replaces the RDB file. So an unknown one may have been there for long, and a backup can be equal
+	// to the file that it overwrites.
+	change := d.rdbChange(d.beside, note)
+	isNew := len(redisfiles.Except(f.record.Unknown(f.beside), f.record.Ignored)) > 0
+	f.putBack = change >= rdbRewritten && !isNew && !f.record.AreLatest(f.beside)
+	restores := f.putBack || isNew && change != rdbUntouched
 	if !restores {
 		return false
 	}
 	d.files, f.source, f.incomplete, f.watched = d.beside, besideFiles, false, true
-	mayBeTouched := f.putBack && now.ID == atStop.ID
+	mayBeTouched := f.putBack && change == rdbRewritten
 	// A Redis that was started here without appendonly has saved what it found, which was not all data.
 	savedByRedisSince := d.beside.SnapshotOf() == 0 && !f.beside[0].Written.Before(note.Time.Truncate(time.Second))
 	wasCurrent := f.record.IsSnapshot(redisfiles.Fingerprint{Name: d.settings.DBFilename, SHA256: f.record.Latest})
@@ -243,8 +276,5 @@ func (d *redisData) warnOfIgnored(f *adoptionFacts, logger *slog.Logger) {
 			logger.Warn("Redis would not load this file, so KataKV ignores it too", "path", ignored.Path,
 				"reason", ignored.Reason)
 		}
-	}
-	if len(unknown) > 0 && len(f.primary) == 0 {
-		logger.Warn("there is an RDB file but no AOF: to load that file, start once with appendonly no")
 	}
 }

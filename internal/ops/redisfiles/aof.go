@@ -72,6 +72,7 @@ func (p *Publisher) stageAOF(
 		if err != nil {
 			return s, err
 		}
+		pinModTime(s.temporary)
 	}
 	inode, err := disk.ReadInode(s.temporary)
 	snapshot.Name, snapshot.ModTime, snapshot.ID = filepath.Base(s.base), inode.Modified, inode.ID
@@ -161,7 +162,7 @@ func (p *Publisher) removeUnlisted() {
 			continue
 		}
 		inode, err := disk.ReadInode(path)
-		if err == nil && inode.ID == recorded.ID && inode.Modified.Equal(recorded.ModTime) {
+		if err == nil && recorded.describes(inode.ID, inode.Modified) {
 			removeAll(path)
 		}
 	}

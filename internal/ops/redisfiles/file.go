@@ -61,7 +61,7 @@ type Fingerprint struct {
 	Size    int64     `json:"size"`
 	ModTime time.Time `json:"modTime"`
 	SHA256  string    `json:"sha256"`
-	// ID is zero in the records of releases before 0.8.0.
+	// ID is zero in the records of releases before 0.8.0, and after [Record.FollowCopy].
 	ID disk.FileID `json:"id,omitzero"`
 	// Written is the time of the data: a copy has a later ModTime. It is not stored.
 	Written time.Time `json:"-"`
@@ -82,8 +82,13 @@ func (f Fingerprint) isSameSnapshot(other Fingerprint) bool {
 
 // isSameFile reports whether f is a recorded file itself, and has not been written to since.
 func (f Fingerprint) isSameFile(recorded Fingerprint) bool {
-	sameInode := f.ID == recorded.ID || recorded.ID == disk.FileID{}
-	return f.isSameSnapshot(recorded) && f.ModTime.Equal(recorded.ModTime) && sameInode
+	return f.isSameSnapshot(recorded) && recorded.describes(f.ID, f.ModTime)
+}
+
+// describes reports whether an inode has the recorded times. Its number may differ: see [disk.FileID].
+func (f Fingerprint) describes(id disk.FileID, modified time.Time) bool {
+	sameBirth := f.ID.Born == 0 || f.ID.Born == id.Born
+	return sameBirth && f.ModTime.Equal(modified)
 }
 
 // isUntouched is isSameFile for a file that has not been renamed or linked either, as far as that is known.

@@ -81,6 +81,7 @@ func (p *Publisher) Publish(ctx context.Context, file *os.File, to Selection, be
 	if err != nil {
 		return err
 	}
+	pinModTime(file.Name())
 	snapshot, err := fingerprintAt(ctx, file.Name())
 	if err != nil {
 		return err
@@ -135,7 +136,9 @@ func (p *Publisher) prepare(ctx context.Context, to Selection, written []Fingerp
 		present = append(present, old.files...)
 	}
 	// Each failed attempt would otherwise leave its files in the record.
-	isGone := func(f Fingerprint) bool { return p.selects(to, f) && !slices.ContainsFunc(present, f.isSameSnapshot) }
+	isGone := func(f Fingerprint) bool {
+		return p.Settings.selects(to, f) && !slices.ContainsFunc(present, f.isSameSnapshot)
+	}
 	p.Record.Snapshots = append(slices.DeleteFunc(p.Record.Snapshots, isGone), written...)
 	return replaced, p.SaveRecord(p.Record)
 }
@@ -143,7 +146,7 @@ func (p *Publisher) prepare(ctx context.Context, to Selection, written []Fingerp
 // finish forgets the files that were replaced, so that putting them back is a restore.
 func (p *Publisher) finish(to Selection, written []Fingerprint, latest string) {
 	r := &p.Record
-	wasReplaced := func(f Fingerprint) bool { return p.selects(to, f) }
+	wasReplaced := func(f Fingerprint) bool { return p.Settings.selects(to, f) }
 	r.Adopted = slices.DeleteFunc(r.Adopted, wasReplaced)
 	r.Declined = slices.DeleteFunc(r.Declined, wasReplaced)
 	r.Ignored = slices.DeleteFunc(r.Ignored, wasReplaced)
@@ -159,14 +162,17 @@ func (p *Publisher) finish(to Selection, written []Fingerprint, latest string) {
 	p.trimKept()
 }
 
-// selects reports whether a recorded file is of a selected kind. One under an earlier dbfilename is an RDB file too.
-func (p *Publisher) selects(selected Selection, f Fingerprint) bool {
-	s := p.Settings
-	isAOF := f.Name != s.DBFilename && (f.Name == s.AppendFilename || strings.HasPrefix(f.Name, s.AppendFilename+"."))
-	if isAOF {
+// selects reports whether a recorded file is of a selected kind.
+func (s Settings) selects(selected Selection, f Fingerprint) bool {
+	if s.isAOF(f) {
 		return selected.AOF
 	}
 	return selected.RDB
+}
+
+// isAOF reports whether a recorded file is a part of the AOF. One under an earlier dbfilename is an RDB file.
+func (s Settings) isAOF(f Fingerprint) bool {
+	return f.Name != s.DBFilename && (f.Name == s.AppendFilename || strings.HasPrefix(f.Name, s.AppendFilename+"."))
 }
 
 // found is the RDB file or the AOF as it is now. Without a file, it has no paths.

@@ -4,17 +4,21 @@ import (
 	"encoding/json"
 	"path/filepath"
 	"slices"
+
+	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // Record is what a node knows about Redis's files: the file ADOPTED. A data directory without one knows none.
 type Record struct {
 	// Adopted are the files that the data was loaded from, and Declined those that the user has chosen not to load.
-	// Both are forgotten once a snapshot has replaced them, so that putting them back is a restore.
+	// Both are forgotten once a snapshot has replaced them, so that putting them back is a restore. Declined ones are
+	// also forgotten by a start that does not find them.
 	Adopted  []Fingerprint `json:"adopted"`
 	Declined []Fingerprint `json:"declined,omitempty"`
 	// Ignored is an RDB file beside the AOF that is in use.
 	Ignored []Fingerprint `json:"ignored,omitempty"`
-	// Snapshots are the node's own files. Each is recorded before it gets its name.
+	// Snapshots are the node's own files. Each is recorded before it gets its name. A restore forgets those that are
+	// gone, since they belong to the replaced data.
 	Snapshots []Fingerprint `json:"snapshots,omitempty"`
 	// Latest is the hash of the last complete snapshot, and Sequence the number of those that were begun.
 	Latest   string `json:"latest,omitempty"`
@@ -89,6 +93,32 @@ func (r *Record) FollowRename(dbFilename string) {
 			r.Snapshots = append(r.Snapshots, f)
 		}
 	}
+}
+
+// FollowCopy forgets the inodes of snapshots that are older than the data directory. That directory is then a copy, so
+// copies of the snapshots are still the node's own.
+func (r *Record) FollowCopy(dataDir disk.FileID) {
+	for i, f := range r.Snapshots {
+		if f.ID.Born < dataDir.Born {
+			r.Snapshots[i].ID = disk.FileID{}
+		}
+	}
+}
+
+// WithoutGone returns the recorded files, except those that are not among the present ones, which a start with these
+// settings has found. An AOF that is not in use counts as present.
+func WithoutGone(recorded, present []Fingerprint, s Settings) []Fingerprint {
+	seen := Selection{RDB: true, AOF: s.AppendOnly}
+	var kept []Fingerprint
+	for _, f := range recorded {
+		hasSameData := func(other Fingerprint) bool {
+			return other.SHA256 == f.SHA256 && s.isAOF(other) == s.isAOF(f)
+		}
+		if !s.selects(seen, f) || slices.ContainsFunc(present, hasSameData) {
+			kept = append(kept, f)
+		}
+	}
+	return kept
 }
 
 // Foreign returns those of the files that are not a snapshot.

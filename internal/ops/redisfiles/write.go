@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -20,6 +21,15 @@ func renameDurably(from, to string) error {
 		return err
 	}
 	return disk.SyncDir(filepath.Dir(to))
+}
+
+// pinModTime sets the mtime of a complete file explicitly, so that later starts see the recorded one. gVisor reports
+// the time of a write by its own clock, and after a restart by the host's.
+func pinModTime(path string) {
+	info, err := os.Stat(path)
+	if err == nil {
+		_ = os.Chtimes(path, time.Time{}, info.ModTime()) // at worst, the file is later kept as if it were a backup
+	}
 }
 
 // copyStepBytes is how much of a file is copied between two syncs, which keep dirty pages from filling a container's

@@ -31,7 +31,7 @@ func (d *Dir) readPlace(marker string) (place, error) {
 type Arrival struct {
 	// since is the time of the stop, or of the latest copy, move or change of attributes.
 	since time.Time
-	// InPlace is set if the data is neither a copy nor in another directory than at the stop.
+	// InPlace is set if there is evidence that the data is neither a copy nor in another directory than at the stop.
 	InPlace bool
 	// touched is set if the marker has changed since the stop, by a copy or by chown -R.
 	touched bool
@@ -59,7 +59,6 @@ func ReadArrival(path string) Arrival {
 	}
 	a := Arrival{
 		since:   now.Inode.Changed,
-		InPlace: now.Inode.ID == then.Inode.ID && now.Parent == then.Parent,
 		touched: !legacy && !now.Inode.Changed.Equal(then.Inode.Changed),
 	}
 	// Moving a directory sets only its own ctime. So does unpacking a copy over it, which leaves a second marker.
@@ -68,6 +67,10 @@ func ReadArrival(path string) Arrival {
 	if moved && dir.Changed.After(a.since) {
 		a.since = dir.Changed
 	}
+	// Inode numbers count only together with a birth time: see [disk.FileID].
+	sameInodes := now.Inode.ID == then.Inode.ID && now.Parent == then.Parent && now.Inode.ID.Born != 0
+	undisturbed := !legacy && !a.touched && !moved && now.Parent.Born == then.Parent.Born
+	a.InPlace = sameInodes || undisturbed
 	return a
 }
 

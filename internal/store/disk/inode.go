@@ -18,6 +18,8 @@ type Inode struct {
 
 // FileID tells a file from its copies. It survives a rename within the file system.
 type FileID struct {
+	// Number alone proves nothing across starts. gVisor and some FUSE file systems count anew at each mount, so a file
+	// can have another number, and another file the same.
 	Number uint64 `json:"number,string"`
 	// Born is the time of creation in nanoseconds since 1970, or zero if that is unknown. Numbers are reused at once.
 	Born int64 `json:"born,string"`
