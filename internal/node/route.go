@@ -56,8 +56,9 @@ func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 
 // Run executes a client's batch and fills in its replies. It returns when every call has one, which takes at most the
 // request timeout after any delay for back pressure, except for blocking commands and long reads. When ctx ends, writes
-// that still wait for capacity or for a leader are dropped. The batch's session is used until Run returns. The caller
-// must not change the operations afterwards either: one with an unknown outcome may still be in a queue.
+// that still wait for capacity are dropped, and so are those that wait for a leader beyond [router.StaleTime]. The
+// batch's session is used until Run returns. The caller must not change the operations afterwards either: one with an
+// unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
 		n.execute(ctx, batch)

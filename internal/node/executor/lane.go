@@ -165,7 +165,8 @@ func mayJoin(m *member, group []*member) bool {
 
 // abandoned reports whether a member's client has given up waiting.
 func (l *Lane) abandoned(m *member) bool {
-	return l.host.Monotonic()-m.arrived > router.ProposeTimeout(l.executor.cfg.Timeout)/2 && m.gone()
+	patience := max(router.ProposeTimeout(l.executor.cfg.Timeout)/2, router.StaleTime)
+	return l.host.Monotonic()-m.arrived > patience && m.gone()
 }
 
 // remove drops the members of the current group for which leaves returns true. leaves is called once for each member,
@@ -206,6 +207,7 @@ func (l *Lane) sendCalls(calls []router.Call, atomic *router.Atomic, then func()
 		calls, l.step = calls[:maxBatchCalls], func() { l.sendCalls(rest, nil, then) }
 	}
 	l.out = &router.Batch{Mode: router.Forward, Calls: calls, Atomic: atomic, Client: clients(l.members)}
+	l.out.Connected = clients(l.members).connected()
 	l.out.Urgent = l.reservation.Priority == txn.LongReservation
 	if len(l.members) == 1 {
 		l.out.Journey, l.out.Provisional = l.members[0].batch.Journey, l.members[0].batch.Provisional

@@ -220,3 +220,13 @@ type clients []*member
 
 // Gone reports whether any member's client has disconnected. It may have sent its write again through another node.
 func (c clients) Gone() bool { return slices.ContainsFunc(c, (*member).gone) }
+
+// connected returns the [router.Batch.Connected] of the oldest connection.
+func (c clients) connected() (earliest time.Duration) {
+	for i, m := range c {
+		if i == 0 || m.batch.Connected < earliest {
+			earliest = m.batch.Connected
+		}
+	}
+	return earliest
+}

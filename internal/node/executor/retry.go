@@ -104,7 +104,8 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 		m.doubt = err
 		return m.id != nil && l.age(m) < min(timeout, m.id.Retention*2/5) // as for the router's own retries
 	case pipeline.Interrupts(err):
-		return !m.isolated && (shared || l.age(m) < router.ProposeTimeout(timeout)/2) && !m.gone()
+		gaveUp := l.abandoned(m) || err == router.ErrGone && m.gone()
+		return !m.isolated && (shared || l.age(m) < router.ProposeTimeout(timeout)/2) && !gaveUp
 	case shared:
 		return true
 	case err.Code == katakv.CodeReused: // another attempt of the same request has committed

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
@@ -44,7 +46,7 @@ func New(batch router.Batch) Sequence {
 // their order. It returns false once all calls have their replies. The previous stage must have its replies.
 //
 // If the replies exceed [katakv.MaxReplyBytes], the remaining calls are [router.Call.Postponed]: the caller delivers
-// the replies before them, and then sends them again.
+// the replies before them, and then sends them again. The same holds from a call that [router.Call.NeedsProbe].
 func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more bool) {
 	if !s.begun {
 		s.begun = true
@@ -253,12 +255,15 @@ func (s *Sequence) halt() {
 
 // limitReplies bounds the memory of a pipeline's replies: it adds the size of a stage's replies to the total, and ends
 // the sequence once that exceeds [katakv.MaxReplyBytes]. The remaining calls are marked as postponed, so the caller
-// delivers the replies so far and then sends those calls again.
+// delivers the replies so far and then sends those calls again. It also ends the sequence if the caller must use those
+// replies to probe its client.
 func (s *Sequence) limitReplies(stage []router.Call) {
 	for i := range stage {
 		s.replyBytes += stage[i].Reply.Bytes() + stage[i].Reply.Spooled().Bytes
 	}
-	if s.replyBytes <= katakv.MaxReplyBytes || s.batch.Order == router.Unordered && s.torn > 0 {
+	needsProbe := slices.ContainsFunc(stage, func(call router.Call) bool { return call.NeedsProbe() })
+	mustDeliver := needsProbe || s.replyBytes > katakv.MaxReplyBytes
+	if !mustDeliver || s.batch.Order == router.Unordered && s.torn > 0 {
 		return
 	}
 	for i := range s.batch.Calls {

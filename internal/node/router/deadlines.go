@@ -81,6 +81,7 @@ func (d *deadlines) expire(overdue func(*group)) {
 func (d *deadlines) set(g *group, b *Batch) {
 	g.deadline = *d.now + d.timeout
 	g.sendBy = g.deadline
+	g.staleAt = b.staleAt
 	if !g.writes {
 		return
 	}
@@ -196,6 +197,8 @@ const (
 	// carefulTime is for how long after a pause the router checks that clients are still connected. By then all waiting
 	// commands have been read.
 	carefulTime = 10 * time.Second
+	// acceptTime is how long after a pause the node may still accept connections that were opened during it.
+	acceptTime = time.Second
 )
 
 // ExcuseDelay says that the next Tick may be late by up to delay on purpose. That does not count as a pause.
@@ -207,16 +210,6 @@ func (r *Router) detectPause(now time.Duration) {
 	if r.ticked != 0 && now-r.ticked > standstill+r.excused {
 		r.carefulUntil = now + carefulTime
 	}
-}
-
-// routeAgain routes a group that has waited. It drops writes whose client has disconnected, because the client may have
-// sent them again through another node.
-func (r *Router) routeAgain(g *group) {
-	if g.writes && r.cluster.liveLeader(g.request.Shard) != 0 && g.batch.clientGone() {
-		r.fail(g, errGone)
-		return
-	}
-	r.route(g)
 }
 
 // Awaited reports whether a client or peer still waits for the answer to a request that a local core has.

@@ -60,10 +60,12 @@ func TestWritesOfClientsThatHaveGoneAreDropped(t *testing.T) {
 		h.router.Start(h.now, b)
 		batches = append(batches, b)
 	}
+	h.tick(router.StaleTime)
+	h.router.Start(h.now, &router.Batch{Calls: []router.Call{{Operation: set(h.key(2, 0))}}, Client: &client{gone: true}})
 	h.lead(2, 1, 6)
 	fx := h.router.Effects()
-	if len(fx.Submit) != 1 || len(fx.Done) != 1 || fx.Done[0] != batches[0] {
-		t.Fatalf("got %d submissions, %d done; want the write of the client that waits, and the other's answered", len(fx.Submit), len(fx.Done))
+	if len(fx.Submit) != 2 || len(fx.Done) != 1 || fx.Done[0] != batches[0] {
+		t.Fatalf("got %d submissions, %d done; want only the stale write of the disconnected client dropped", len(fx.Submit), len(fx.Done))
 	}
 	wantError(t, batches[0], 0, katakv.CodeClusterDown)
 }
@@ -289,6 +291,17 @@ func TestWritesThatWaitedThroughAStandstill(t *testing.T) {
 	h.tick(time.Millisecond)
 	if write(true) || !write(false) {
 		t.Error("after it: want the write of the client that is still there, and no other")
+	}
+	for range 15 {
+		h.tick(100 * time.Millisecond)
+	}
+	if write(true) {
+		t.Error("an old connection may still have stale input")
+	}
+	calls := []router.Call{{Operation: set(h.key(1, 0))}}
+	h.router.Start(h.now, &router.Batch{Calls: calls, Client: &client{gone: true}, Connected: h.now})
+	if len(h.router.Effects().Submit) != 1 {
+		t.Error("the write of a connection that is newer than the pause was dropped")
 	}
 }
 

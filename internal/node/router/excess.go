@@ -121,11 +121,7 @@ func (r *Router) releaseHeld() {
 				break // the next answer, which comes soon, releases more
 			}
 			r.admission.held--
-			if r.now-b.held > longestHold/2 && b.clientGone() {
-				r.admission.refuse(b, errGone, &r.out)
-				continue
-			}
-			r.begin(b, false)
+			r.begin(b)
 		}
 	}
 	r.admission.refuseLate(r.now, &r.out)
@@ -139,23 +135,19 @@ func (a *admission) refuseLate(now time.Duration, out *Effects) {
 	for n < len(a.late) && (a.served >= servedPerRefusal || now-a.late[n].held >= latestRefusal) {
 		a.served = max(a.served-servedPerRefusal, 0)
 		a.held--
-		a.refuse(a.late[n], errExcess, out)
+		a.refuse(a.late[n], out)
 		n++
 	}
 	clear(a.late[:n])
 	a.late = a.late[n:]
 }
 
-var (
-	errExcess = katakv.Exhaustedf(
-		"the cluster is overloaded; nothing was changed: retry with backoff")
-	errGone = katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
-)
+var errExcess = katakv.Exhaustedf("the cluster is overloaded; nothing was changed: retry with backoff")
 
 // refuse answers a batch that was not started.
-func (a *admission) refuse(b *Batch, err *katakv.Error, out *Effects) {
+func (a *admission) refuse(b *Batch, out *Effects) {
 	a.refused++
 	a.clients--
-	b.Refuse(err)
+	b.Refuse(errExcess)
 	out.Done = append(out.Done, b)
 }

@@ -172,15 +172,16 @@ func TestExcessAtOneNode(t *testing.T) {
 	}
 }
 
-// TestHeldForNobody holds the write of a client that goes: it may have been sent again elsewhere.
-func TestHeldForNobody(t *testing.T) {
+// A write is held for less than StaleTime, so it runs although its client has closed the connection.
+func TestHeldWriteOfAClosedClientRuns(t *testing.T) {
 	c := newCrowd(t, 20_000)
 	c.run(12_000, 4*time.Second)
 	b := &router.Batch{Calls: []router.Call{{Operation: c.write}}, Client: &client{gone: true}}
 	c.sent[b] = c.now
 	c.router.Start(c.now, b)
 	c.run(12_000, time.Second)
-	if err := b.Calls[0].Reply.Err; c.gone != 1 || err == nil || err.Code.Outcome() != katakv.OutcomeNotApplied {
+	_, unanswered := c.sent[b]
+	if err := b.Calls[0].Reply.Err; c.gone != 0 || err != nil || unanswered {
 		t.Errorf("got %v, %d gone", err, c.gone)
 	}
 }

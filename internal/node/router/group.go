@@ -38,6 +38,7 @@ type group struct {
 	timing
 
 	served     katakv.Served
+	staleAt    time.Duration // from when a disconnect of the client drops its writes
 	retryAt    time.Duration // in state waiting: when it is sent again
 	tried      katakv.NodeID // the node to which it was last sent
 	hops       int           // how often a leader has refused it; see maxHops

@@ -37,6 +37,15 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if rest.replyBytes > katakv.MaxReplyBytes {
 		return nil
 	}
+	if r.leavesRestToProbe(g) {
+		for i := done; i < len(replies); i++ {
+			replies[i] = command.ErrorReply(errNeedsProbe)
+		}
+		return nil
+	}
+	if !r.stalledForNobody(g) { // the pipeline makes progress
+		rest.staleAt = r.now + StaleTime
+	}
 	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
 	g.memory = groupMemory{} // the rest outlives g
 	rest.writes = rest.request.Writes()
@@ -45,6 +54,14 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	rest.request.Caller, rest.load = &rest, nil
 	r.deadlines.adjust(&rest, tailPostponed)
 	return &rest
+}
+
+// leavesRestToProbe reports whether the caller must find out if the client still waits for the rest of a group. The
+// caller sends whole calls again, and without the router's request ids. That rules out fragments, and operations that
+// an earlier attempt may execute.
+func (r *Router) leavesRestToProbe(g *group) bool {
+	isFragment := func(p fragment) bool { return p.keys != nil }
+	return g.batch.Probes && !g.doubtful && r.abandoned(g.batch) && !slices.ContainsFunc(g.fragments, isFragment)
 }
 
 func refusedForSpace(reply command.Reply) bool {

@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -78,18 +79,44 @@ func TestLargeRepliesGoFirst(t *testing.T) {
 	wantError(t, b, 1, katakv.CodeNoRoom)
 }
 
-// The rest of a pipeline is not written once its client has gone: it may have sent everything again.
+// A client that has disconnected may have sent everything again, but only if it has had to wait.
 func TestRestOfAClientThatHasGone(t *testing.T) {
-	h, c := newHarness(t), &client{}
-	b := &router.Batch{Mode: router.Forward, Client: c, Calls: []router.Call{{Operation: set(h.key(1, 0))}, {Operation: set(h.key(1, 1))}}}
-	h.router.Start(h.now, b)
-	fx := h.router.Effects()
-	c.gone = true
-	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity()}}})
-	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
-		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))
+	const brief = router.StaleTime - time.Millisecond
+	for name, tt := range map[string]struct {
+		steps  []time.Duration // how long each write takes
+		probes bool
+		want   katakv.Code // for the write after those, unless it is submitted
+	}{
+		"at once":                {steps: []time.Duration{0}},
+		"within the time":        {steps: []time.Duration{brief}, probes: true},
+		"with steady progress":   {steps: []time.Duration{brief, brief, brief}},
+		"after a stall":          {steps: []time.Duration{router.StaleTime}, want: katakv.CodeClusterDown},
+		"left to a prober":       {steps: []time.Duration{router.StaleTime}, probes: true, want: katakv.CodeNoRoom},
+		"left to a prober later": {steps: []time.Duration{brief, brief}, probes: true, want: katakv.CodeNoRoom},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, last := newHarness(t), len(tt.steps)
+			b := &router.Batch{Mode: router.Forward, Client: &client{gone: true}, Probes: tt.probes}
+			for i := range last + 1 {
+				b.Calls = append(b.Calls, router.Call{Operation: set(h.key(1, i))})
+			}
+			h.router.Start(h.now, b)
+			for i, step := range tt.steps {
+				h.now += step
+				replies := append([]command.Reply{command.OKReply()}, slices.Repeat([]command.Reply{kv.NoCapacity()}, last-i)...)
+				h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Index: 3, Replies: replies}})
+			}
+			if submitted := len(h.router.Effects().Submit) == 1; submitted != (tt.want == 0) {
+				t.Fatalf("submitted: %v; got %v", submitted, b.Calls[last].Reply.Err)
+			}
+			if tt.want != 0 {
+				wantError(t, b, last, tt.want)
+			}
+			if got := b.Calls[last].NeedsProbe(); got != (tt.want == katakv.CodeNoRoom) {
+				t.Errorf("needs a probe: %v", got)
+			}
+		})
 	}
-	wantError(t, b, 1, katakv.CodeClusterDown)
 }
 
 // The rest of a pipeline is not written after a refusal for a full disk, although the disk may have space again.

@@ -53,6 +53,11 @@ type Batch struct {
 	Dated bool
 	// Client is the connection that waits for the replies; nil: a caller that never goes away.
 	Client Client
+	// Connected is the monotonic time at which that connection was accepted; zero: unknown.
+	Connected time.Duration
+	// Probes is set if the caller can find out, by sending replies, whether a client has closed only its sending side.
+	// The rest of a slow pipeline is then left to the caller, as calls that [Call.NeedsProbe].
+	Probes bool
 	// RetryWrites gives every write a request id, so that the router can retry it after a leader failure. It is for
 	// callers that do not retry themselves, and costs a record in the shard for each write.
 	RetryWrites bool
@@ -70,6 +75,8 @@ type Batch struct {
 	request *coordinator.Request
 	// after is [replica.Request.After].
 	after replica.Barrier
+	// staleAt is from when a disconnect of the client means that it may have given up.
+	staleAt time.Duration
 	// lateAt is when the unanswered prepares of a group of transactions are abandoned; zero: never.
 	lateAt time.Duration
 
@@ -245,20 +252,20 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 		return
 	}
 	r.detectPause(now)
+	b.staleAt = r.staleAt(b)
 	if b.Waits() { // a blocking command costs nothing while it waits, so admission control ignores it
-		r.begin(b, now < r.carefulUntil)
+		r.begin(b)
 		return
 	}
 	r.admission.clients++
 	if !r.admission.hold(b, now) {
-		r.begin(b, now < r.carefulUntil)
+		r.begin(b)
 	}
 }
 
 // begin divides an admitted batch into one request (group) for each shard, sets their deadlines and routes them. An
-// atomic batch goes to the transaction coordinator instead. With careful, writes whose client has disconnected are
-// dropped, because that client may have retried elsewhere.
-func (r *Router) begin(b *Batch, careful bool) {
+// atomic batch goes to the transaction coordinator instead.
+func (r *Router) begin(b *Batch) {
 	r.SendDelayed(r.transactions.delayed)
 	if b.Atomic != nil {
 		r.beginTransaction(b)
@@ -284,11 +291,7 @@ func (r *Router) begin(b *Batch, careful bool) {
 		r.allowAnyReplica(g, b)
 		r.trace.routed(g)
 		r.deadlines.add(g)
-		if careful {
-			r.routeAgain(g)
-			continue
-		}
-		r.route(g)
+		r.routeUnlessAbandoned(g)
 	}
 }
 
@@ -381,7 +384,7 @@ func (r *Router) retryParked(due func(*group) bool) {
 		case g.sendBy <= r.now && !r.deadlines.adjust(g, sendByPassed):
 			r.fail(g, r.cluster.noLeader(g))
 		case due(g):
-			r.routeAgain(g)
+			r.routeUnlessAbandoned(g)
 		default:
 			r.parked = append(r.parked, g)
 		}
@@ -511,7 +514,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		r.fail(g, err)
 	default:
 		if overdue && r.deadlines.adjust(g, sendByPassed) {
-			r.routeAgain(g)
+			r.routeUnlessAbandoned(g)
 			return
 		}
 		// A leader cancels the blocking commands of a node that it suspects, although their clients may still wait.

@@ -191,7 +191,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	}
 	if rest != nil {
 		r.deadlines.add(rest)
-		r.routeAgain(rest)
+		r.routeUnlessAbandoned(rest)
 		return
 	}
 	b.left--

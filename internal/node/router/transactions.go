@@ -152,8 +152,8 @@ func (r *Router) SendDelayed(request *coordinator.Request) {
 }
 
 // beginRequest routes a request of the transaction coordinator, with prepares or later steps, to the shards as an
-// internal batch. Prepares inherit the earliest proposal deadline of their clients. If they were delayed, they are sent
-// only if all those clients are still connected, because a client that has given up may have retried elsewhere.
+// internal batch. Prepares inherit the earliest proposal deadline of their clients. They are not sent if one of those
+// clients may have given up, and retried elsewhere.
 func (r *Router) beginRequest(request *coordinator.Request) {
 	b := &Batch{request: request, Calls: make([]Call, len(request.Operations)), Received: r.transactions.boot}
 	for i := range request.Operations {
@@ -165,32 +165,39 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 	if request.Provisional() {
 		b.Provisional = new(Provisional) // not the client's, who may get an answer before this batch does
 	}
-	careful := r.now < r.carefulUntil
 	if t := request.Transaction; t != nil {
 		clients := t.Clients()
-		b.Client = transactionClients(clients)
+		b.Client = &transactionClients{r, clients}
 		for _, m := range clients { // the earliest deadline counts
 			if outer := m.Caller.(*Batch); outer.Urgent {
 				b.Received = 0
 			} else if m.Idempotent == nil && outer.Received != 0 {
 				b.Received = min(b.Received, outer.Received+m.Delay)
 			}
-			// Its client may have given up meanwhile.
-			careful = careful || m.Delay > 0 || r.transactions.boot-b.Received > graceTime
 		}
 	}
 	r.admission.clients++
-	r.begin(b, careful) // bypasses admission control: other requests wait for the transaction's locks
+	r.begin(b) // bypasses admission control: other requests wait for the transaction's locks
 }
 
 // transactionClients are the clients of an attempt, which may get their answers before a request has ended.
-type transactionClients []*coordinator.Transaction
+type transactionClients struct {
+	router *Router
+	all    []*coordinator.Transaction
+}
 
-// Gone reports whether any of them no longer waits.
-func (c transactionClients) Gone() bool {
-	return slices.ContainsFunc(c, func(t *coordinator.Transaction) bool {
+// Gone reports whether any of them has its answer, or may have given up. Each has its own time for that, so the batch
+// of the attempt is stale from the start.
+func (c *transactionClients) Gone() bool {
+	return slices.ContainsFunc(c.all, func(t *coordinator.Transaction) bool {
 		b, waits := t.Caller.(*Batch)
-		return !waits || b.clientGone()
+		if !waits {
+			return true
+		}
+		// Received also covers the time before the batch reached the router.
+		receivedLongAgo := b.Received != 0 && c.router.transactions.boot-b.Received >= StaleTime
+		isStale := receivedLongAgo || c.router.now >= b.staleAt
+		return isStale && b.clientGone()
 	})
 }
 

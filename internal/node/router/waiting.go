@@ -241,7 +241,7 @@ func (r *Router) endForward(o origin) {
 	switch g := r.waiting[o]; {
 	case g == nil:
 	case g.request.Searches(): // it stops once it is not [Router.Awaited]
-		r.fail(g, errGone)
+		r.fail(g, ErrGone)
 	default:
 		r.endWait(g)
 	}

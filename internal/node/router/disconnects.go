@@ -1,0 +1,51 @@
+package router
+
+import (
+	"time"
+
+	"github.com/katakv/katakv"
+)
+
+// A client that times out closes its connection, and may send its writes to another node. They must then not take
+// effect here. But clients also close right after they have sent a pipeline, or close only their sending side, and all
+// three look the same. So a disconnect counts only for writes that have waited for StaleTime.
+
+// StaleTime is how long a command may wait before a disconnect means that its client may have given up. It is well
+// below the default timeouts of clients.
+const StaleTime = 500 * time.Millisecond
+
+var (
+	// ErrGone is the reply to a write that is dropped because its client may have given up.
+	ErrGone = katakv.Errorf(katakv.CodeClusterDown, "the client disconnected; nothing was changed")
+
+	errNeedsProbe = katakv.Errorf(katakv.CodeNoRoom, "the client may have disconnected: send the command again")
+)
+
+// NeedsProbe reports whether a call was postponed because its client may have given up; see [Batch.Probes].
+func (c *Call) NeedsProbe() bool { return c.Reply.Err == errNeedsProbe }
+
+// staleAt returns from when a disconnect counts for a batch that arrives now. After a pause of the process, the batch
+// may have waited in its socket, unless its connection is newer.
+func (r *Router) staleAt(b *Batch) time.Duration {
+	pauseEnded := r.carefulUntil - carefulTime
+	connectedLater := b.Connected > pauseEnded+acceptTime
+	if r.now < r.carefulUntil && !connectedLater {
+		return r.now
+	}
+	return r.now + StaleTime
+}
+
+// abandoned reports whether a batch is stale, and its client has disconnected.
+func (r *Router) abandoned(b *Batch) bool { return r.now >= b.staleAt && b.clientGone() }
+
+// stalledForNobody reports whether a group has made no progress for StaleTime, and its client has disconnected.
+func (r *Router) stalledForNobody(g *group) bool { return r.now >= g.staleAt && g.batch.clientGone() }
+
+// routeUnlessAbandoned routes a group, but drops writes whose client may have given up.
+func (r *Router) routeUnlessAbandoned(g *group) {
+	if g.writes && r.stalledForNobody(g) && r.cluster.liveLeader(g.request.Shard) != 0 {
+		r.fail(g, ErrGone)
+		return
+	}
+	r.route(g)
+}
