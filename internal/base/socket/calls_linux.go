@@ -23,7 +23,7 @@ func transfer(way direction, fd uintptr, bytes []byte) (int, unix.Errno) {
 // receiver reads a socket repeatedly within one [syscall.RawConn.Read]. Go's poller resets its "readable" event only at
 // the beginning of that call. So the receiver may only wait, without trying to read again, if it knows that nothing is
 // left to read. The kernel reports that with the bytes (TCP_INQ). If the other side has closed the connection, it
-// reports one more byte.
+// reports one more byte; see [inqCountsEnd]. It does not report a reset.
 type receiver struct {
 	raw  syscall.RawConn
 	call func(fd uintptr) (done bool) // made once, so that a call allocates nothing
@@ -32,18 +32,18 @@ type receiver struct {
 	header  unix.Msghdr
 	vector  unix.Iovec
 	control [controlBytes]byte
-	inqSet  bool // TCP_INQ was requested; old kernels do not have it
 	failed  error
 }
-
-// controlBytes is enough for the one control message of TCP_INQ, on any architecture.
-const controlBytes = 32
 
 // newReceiver returns the state with which [Conn.Receive] reads a plain socket. It prepares one reusable recvmsg
 // header, with one data buffer and space for the control message that counts the unread bytes (TCP_INQ). The callback
 // is bound once, so that a read allocates nothing.
 func newReceiver(reader *direct) *receiver {
 	r := &receiver{raw: reader.raw}
+	// Without TCP_INQ, each wait begins with a read that finds nothing.
+	if inqCountsEnd() {
+		_ = r.raw.Control(func(fd uintptr) { requestInq(int(fd)) }) // if it fails, so does the read
+	}
 	r.call = r.readLoop
 	r.header.Iov = &r.vector
 	r.header.SetIovlen(1)
@@ -75,11 +75,6 @@ func (r *receiver) setBuffer(buffer []byte) {
 // calls, and reports each read to the callback use. It returns false when the socket is empty, so that Go's poller
 // waits and calls it again. It returns true when use returns nil, or with the error in r.failed.
 func (r *receiver) readLoop(fd uintptr) (done bool) {
-	if !r.inqSet {
-		r.inqSet = true
-		// An error is ignored: then each wait begins with a read that finds nothing.
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_INQ, 1)
-	}
 	for {
 		r.header.SetControllen(controlBytes)
 		n, _, errno := unix.RawSyscall(unix.SYS_RECVMSG, fd, uintptr(unsafe.Pointer(&r.header)), 0)
@@ -112,10 +107,6 @@ func (r *receiver) readLoop(fd uintptr) (done bool) {
 // isDrained reports whether the last recvmsg emptied the socket, according to its TCP_INQ control message, which counts
 // the unread bytes. Without that message it returns false, so that the caller reads again before it waits.
 func (r *receiver) isDrained() bool {
-	if int(r.header.Controllen) < unix.CmsgLen(4) {
-		return false
-	}
-	message := (*unix.Cmsghdr)(unsafe.Pointer(&r.control[0]))
-	left := *(*int32)(unsafe.Pointer(&r.control[unix.CmsgLen(0)]))
-	return message.Level == unix.IPPROTO_TCP && message.Type == unix.TCP_CM_INQ && left == 0
+	unread, known := unreadBytes(&r.control, int(r.header.Controllen))
+	return known && unread == 0
 }

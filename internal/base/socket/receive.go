@@ -8,6 +8,9 @@ import "io"
 // On a plain socket on Linux, the whole loop runs within one call of Go's poller. This saves a read before each wait,
 // which mostly finds nothing. Meanwhile no other goroutine can read the connection, and Close waits for use to return.
 // So use must be quick.
+//
+// Receive may miss a reset that arrives together with bytes. The next write or call of Receive finds it. So use must
+// return nil unless the bytes get a reply.
 func (c *Conn) Receive(buffer []byte, use func(n int) (next []byte)) error {
 	for buffer != nil {
 		// Checked before each read, because the first Read may only just have detected that the client uses no TLS.

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -149,6 +150,10 @@ func (c *Conn) WriteWithin(timeout time.Duration, data []byte) error {
 		data = data[len(chunk):]
 	}
 }
+
+// IsReset reports whether a write has failed because the peer has closed the connection. What the peer had sent before
+// may still be read.
+func IsReset(err error) bool { return errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET) }
 
 // direction selects reading or writing.
 type direction uint8
