@@ -31,6 +31,7 @@ func (e encoder) encodeBatch() {
 	progress := e.progress()
 	if w.control != nil {
 		progress.ControlNeedsSync = e.shared != nil && e.needsConfirmation()
+		progress.OutputDue = progress.OutputDue || e.push.MustPrecede(w.control)
 		w.candidate = candidate{
 			// EXEC and data commands ask for admission again, once it is known whether they write.
 			writes:      handlers[w.control] != nil && e.hasEffectNow(w.control),

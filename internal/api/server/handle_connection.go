@@ -60,11 +60,11 @@ func (r *request) quit() {
 // reset answers RESET: it restores the protocol, database, read options, reply mode, name and user of a new connection,
 // and ends its subscriptions and transaction.
 func (r *request) reset() {
+	r.push.Reset() // first, or a message could be held back for the new protocol, and follow the reply
 	r.setProtocol(resp.Protocol2)
 	r.setReadOnly(false)
 	r.noTouch, r.crossSlotOn = false, false
 	r.setDatabase(0)
-	r.push.Reset()
 	r.endTransaction()
 	r.reads, r.caller.Session = readState{}, session.Session{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })

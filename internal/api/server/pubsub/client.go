@@ -154,7 +154,8 @@ func (c *Client) Update(user *access.User, protocol int) {
 	if s := c.subscriber.Load(); s != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.user, s.protocol = user, protocol
+		s.user = user
+		s.setProtocolLocked(protocol)
 		s.epoch, s.deleted = 0, false // forces a refresh, since user may be from an older cluster map
 	}
 }

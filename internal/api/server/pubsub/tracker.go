@@ -125,6 +125,7 @@ func (s *subscriber) pushRedirectBroken(redirect uint64) {
 func (c *Client) startTracking(t *tracker) {
 	table := c.port.Backend.Tracking()
 	t.port, t.own = c.port, c.ensureSubscriber()
+	c.Hold() // no invalidation may overtake the reply, or that of an earlier HELLO
 	if t.node != 0 {
 		c.port.attach(t)
 	} else if target := c.port.Find(t.redirect); target != nil {
