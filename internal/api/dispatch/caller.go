@@ -3,6 +3,7 @@ package dispatch
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
@@ -22,8 +23,9 @@ type Backend interface {
 // Caller has what applies to all commands of one Redis connection or HTTP request.
 type Caller struct {
 	Backend Backend
-	// Client is [router.Batch.Client].
-	Client router.Client
+	// Client and Connected are those of [router.Batch].
+	Client    router.Client
+	Connected time.Duration
 	// Renames apply inside scripts; nil: there are none.
 	Renames *access.Renames
 	// OnDenial gets each call that the user's rules have forbidden to a script. It may be nil.
@@ -51,6 +53,8 @@ type Options struct {
 	NoTouch bool
 	// Session replaces the caller's, unless it is nil.
 	Session *session.Session
+	// Probes is [router.Batch.Probes].
+	Probes bool
 	// These are the fields of [router.Batch], and may be nil.
 	Journey  *journey.Journey
 	Atomic   *router.Atomic
@@ -77,6 +81,7 @@ func (c *Caller) SetBatch(b *router.Batch, calls []router.Call, o *Options) {
 	b.Calls, b.Mode, b.Read, b.Order = calls, o.Mode, o.Read, o.Order
 	b.Journey, b.Atomic, b.Receiver, b.Session = o.Journey, o.Atomic, o.Receiver, cmp.Or(o.Session, &c.Session)
 	b.Client, b.RetryWrites, b.TornReads = c.Client, c.RetryWrites, &c.tornReads
+	b.Connected, b.Probes = c.Connected, o.Probes
 }
 
 func (c *Caller) scriptRules(user *access.User) []byte {

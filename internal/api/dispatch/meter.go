@@ -81,6 +81,9 @@ func (m *Meter) Restart() time.Time {
 	return m.started
 }
 
+// Started returns the time of the last Restart or Finish. It is cheaper than reading the clock.
+func (m *Meter) Started() time.Time { return m.started }
+
 // Pick adds a command to t if the activity hub wants it as a sample. args are those that the client has sent.
 func (m *Meter) Pick(t *Tally, op *command.Operation, args [][]byte, at ReplyAt) {
 	// Internal operations, such as the pages of a listing, have no group and no equivalent in Redis.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
@@ -21,6 +22,8 @@ type candidate struct {
 	passesPause, passesSuspension bool
 	// reportsClose is set if the client gets errClosedWhileWaiting in place of the next reply.
 	reportsClose bool
+	// waited is for how long it has been held back.
+	waited time.Duration
 }
 
 // errClosedWhileWaiting is for a client that has closed only its sending side.
@@ -85,13 +88,16 @@ func (g gate) mayWrite(op command.Operation) bool {
 // wait performs [session.Wait]. It returns at once if the suspension or pause has ended since the check.
 func (g gate) wait() {
 	heldBySuspension := !g.answering.Load() // only a pause holds back a turn that has begun
+	began, running := g.server.config.Monotonic(), true
 	if heldBySuspension {
 		g.awaitResume()
 	} else {
-		g.awaitUnpause()
+		running = g.awaitUnpause()
 	}
 	g.meter.Restart() // the wait does not count toward the command's duration
-	connected := g.server.ctx.Err() == nil && !g.transport.Gone()
+	g.w.candidate.waited += g.server.config.Monotonic() - began
+	gaveUp := g.w.candidate.waited >= router.StaleTime && g.transport.Gone()
+	connected := running && g.server.ctx.Err() == nil && !gaveUp
 	if !connected && g.w.candidate.reportsClose {
 		g.w.writer.Error(errClosedWhileWaiting.Error())
 	}
@@ -104,12 +110,15 @@ func (g gate) awaitResume() {
 	}
 }
 
-func (g gate) awaitUnpause() {
-	if p := g.server.pauses.current.Load(); p != nil {
-		g.status.block(true)
-		g.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
-		g.status.block(false)
+// awaitUnpause returns false if the server is stopping.
+func (g gate) awaitUnpause() (running bool) {
+	p := g.server.pauses.current.Load()
+	if p == nil {
+		return true
 	}
+	g.status.block(true)
+	defer g.status.block(false)
+	return g.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
 }
 
 // setWriting sets the flag for which CLIENT PAUSE waits.

@@ -30,6 +30,10 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.flush() {
 		return
 	}
+	if op.Wait != nil && r.repliesLost() { // the elements would be lost too
+		r.session.End()
+		return
+	}
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
 	draining := inPipeline && r.net.Gone() && !r.net.failed()
@@ -114,8 +118,8 @@ func (r *request) awaitElements(ctx context.Context, batch router.Batch, drainin
 		defer close(ended)
 		began := clock.Monotonic()
 		switch gone := !r.dismissed() && !draining && r.socket.awaitDisconnect(inPipeline); {
-		case gone && clock.Monotonic()-began > staleInput: // it has given up, so no further leader may get the command
-			cancel(nil)
+		case gone && clock.Monotonic()-began > router.StaleTime:
+			cancel(nil) // it has given up, so no further leader may get the command
 		case gone, r.dismissed():
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}

@@ -87,6 +87,7 @@ func newConn(s *Server, nc net.Conn, transport Transport) *conn {
 	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.caller = dispatch.Caller{Backend: c.push, Client: c.transport, Renames: s.renames, OnDenial: c.logScriptDenial}
+	c.caller.Connected = s.config.Monotonic()
 	c.parser = resp.NewParser(c.parserLimits())
 	c.meter = dispatch.NewMeter(s.config.Activity, meteredConn{c}, s.config.Now)
 	c.status.mu.info.protocol, c.status.mu.info.user = resp.Protocol2, katakv.DefaultUser

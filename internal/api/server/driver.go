@@ -1,8 +1,6 @@
 package server
 
 import (
-	"time"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
@@ -25,6 +23,8 @@ type driver struct {
 	inputShare int
 	// readAtOnce is set if the last turn had only reads, which were answered without waiting.
 	readAtOnce bool
+	// replied is set once the turn has had replies for [output.writeNow].
+	replied bool
 }
 
 func newDriver(c *conn) *driver {
@@ -98,9 +98,7 @@ func (d *driver) performBlocking(effect session.Effect) {
 		d.transport.Sleep(session.LingerStep, nil)
 		d.session.Lingered()
 	case session.Probe:
-		d.transport.Sleep(resetWait, nil)
-		d.recordInput() // the next probe follows after staleInput
-		d.session.Probed(d.transport.WasReset())
+		d.probe()
 	default:
 		d.meet(effect)
 	}
@@ -227,7 +225,7 @@ func (d *driver) nextBatch(mayWait bool) *katakv.Error {
 		n++
 	}
 	o := d.options(mode, order, e, topology)
-	o.Receiver = d.receiver()
+	o.Receiver, o.Probes = d.receiver(), true
 	d.caller.SetBatch(&w.running, calls[:n], &o)
 	return nil
 }
@@ -269,7 +267,9 @@ func (d *driver) reserve(mayBlock bool) bool {
 	if w.asksFrequency {
 		d.estimateFrequencies(calls)
 	}
-	if !w.counted {
+	if w.counted {
+		d.meter.Restart()
+	} else {
 		d.countBatch()
 	}
 	dropped := false
@@ -319,14 +319,6 @@ func (d *driver) inspect(r runner) bool {
 	return true
 }
 
-const (
-	// staleInput is how long commands may wait for earlier ones of their connection before the server checks whether
-	// the client has disconnected. The client may have given up, and sent them to another node.
-	staleInput = 500 * time.Millisecond
-	// resetWait is how long a closed client has to answer with a TCP reset. It covers a round trip within a continent.
-	resetWait = 50 * time.Millisecond
-)
-
 // progress describes the connection after commands were answered.
 func (c *conn) progress() session.Progress {
 	if c.dismissed() && c.outOfTime(c.server.config.StopGrace) {
@@ -336,8 +328,7 @@ func (c *conn) progress() session.Progress {
 	collectsNext := !c.session.InLastBatch() && c.w.control == nil
 	if collectsNext {
 		p.InputLeft = c.parser.Pending()
-		waited := c.server.config.Now().UnixNano() - c.status.lastActive.Load()
-		p.MayHaveGone = p.InputLeft && waited > int64(staleInput) && c.transport.Gone()
 	}
+	p.MayHaveGone = c.mayHaveGone()
 	return p
 }

@@ -20,7 +20,7 @@ func (e encoder) mayBlock() bool { return len(e.w.deferred) > 0 || e.w.publishes
 func (e encoder) encodeBatch() {
 	w, stop := e.w, e.encodeReplies()
 	if stop != session.AtEnd {
-		e.session.Encoded(stop, session.Progress{})
+		e.session.Encoded(stop, session.Progress{MayHaveGone: stop == session.AtPostponedCall && e.mayHaveGone()})
 		return
 	}
 	e.replies.release() // now, because a control command may follow that waits for long
@@ -88,7 +88,7 @@ func (w *workspace) resumePostponed() {
 		w.until++
 	}
 	rest := w.calls[w.encoded:]
-	w.candidate = candidate{calls: rest, writes: router.AnyWrites(rest)}
+	w.candidate = candidate{calls: rest, writes: router.AnyWrites(rest), reportsClose: true}
 }
 
 // encodeCall writes the reply to the i-th call of the batch, after it has published the messages of its scripts.

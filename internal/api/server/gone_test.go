@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -111,4 +112,89 @@ func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, 
 
 func (b *watchingBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	return runLater(ctx, b, *batch, done)
+}
+
+// startWithStoppedClocks starts a node on which no command becomes stale, however slow the machine is.
+func startWithStoppedClocks(t *testing.T, change func(*server.Config, *fakeBackend)) fakeNode {
+	return startNode(t, router.Forward, func(config *server.Config, fake *fakeBackend) {
+		config.Now = func() time.Time { return time.Unix(1, 0) }
+		config.Monotonic = func() time.Duration { return time.Second }
+		if change != nil {
+			change(config, fake)
+		}
+	})
+}
+
+// awaitClients waits until CLIENT LIST has the text so many times.
+func awaitClients(t *testing.T, c *testClient, text string, want int) {
+	t.Helper()
+	require.Eventually(t, time.Minute, func() error {
+		if list := c.do("CLIENT", "LIST"); strings.Count(list, text) != want {
+			return fmt.Errorf("the clients are %s", list)
+		}
+		return nil
+	})
+}
+
+func TestPipelineRunsAlthoughItsRepliesAreLost(t *testing.T) {
+	const writes = 20
+	for name, before := range map[string]string{"plain": "PING", "with a message queue": subscribeOnce} {
+		t.Run(name, func(t *testing.T) {
+			closed := make(chan struct{})
+			n := startWithStoppedClocks(t, func(config *server.Config, fake *fakeBackend) {
+				config.Backend = &delayingBackend{fake, "counter", closed}
+			})
+			c, observer := connect(t, n.address()), connect(t, n.address())
+			observer.do("SET", "large", strings.Repeat("x", 2*control.FlushBytes))
+			c.doAll(before)
+			c.send(strings.Repeat(encode("INCR", "counter")+encode("GET", "large")+encode("TIME"), writes))
+			_ = c.conn.Close()
+			close(closed)
+			awaitClients(t, observer, " addr=", 1)
+			runSteps(t, observer, []step{{"INCRBY counter 0", fmt.Sprint(":", writes)}})
+		})
+	}
+}
+
+// delayingBackend holds back the batches that begin with a key, until a channel is closed.
+type delayingBackend struct {
+	*fakeBackend
+	key   string
+	until chan struct{}
+}
+
+func (b *delayingBackend) Run(ctx context.Context, batch router.Batch) {
+	if op := &batch.Calls[0].Operation; op.NumKeys() > 0 && string(op.Key(0)) == b.key {
+		<-b.until
+	}
+	b.fakeBackend.Run(ctx, batch)
+}
+
+func TestBriefPauseDropsNoCommandOfAClosedClient(t *testing.T) {
+	n := startWithStoppedClocks(t, nil)
+	c, observer := connect(t, n.address()), connect(t, n.address())
+	observer.do("CLIENT", "PAUSE", "100000", "WRITE")
+	c.send(encode("INCR", "counter"))
+	_ = c.conn.Close()
+	awaitClients(t, observer, " flags=b ", 1)
+	observer.do("CLIENT", "UNPAUSE")
+	awaitClients(t, observer, " addr=", 1)
+	runSteps(t, observer, []step{{"INCRBY counter 0", ":1"}})
+}
+
+// No reply follows these inputs, so no failed write shows the reset.
+func TestResetBehindInputEndsTheConnection(t *testing.T) {
+	n := startNode(t, router.Forward, nil)
+	observer := connect(t, n.address())
+	for _, input := range []string{"*2\r\n$3\r\nGE", "\r\n", "*0\r\n", "CLIENT REPLY OFF\r\nGET k\r\n"} {
+		for range 20 {
+			c := connect(t, n.address())
+			c.do("PING")
+			tcp, _ := c.conn.(*net.TCPConn)
+			_ = tcp.SetLinger(0)
+			c.send(input)
+			_ = tcp.Close()
+		}
+	}
+	awaitClients(t, observer, " addr=", 1)
 }

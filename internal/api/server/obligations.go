@@ -41,7 +41,11 @@ func (d *driver) tryMeet(effect session.Effect) bool {
 	switch {
 	case effect == session.Admit && d.server.pauses.current.Load() == nil:
 		gate{d.conn}.admit()
-	case effect == session.Write && !d.session.Ending() && d.writeNow(d.w.writer):
+	case effect == session.Write && !d.session.Ending():
+		d.replied = d.replied || d.w.writer.Len() > 0
+		if !d.writeNow(d.w.writer) {
+			return false
+		}
 		d.session.Written(true)
 	default:
 		return false

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
@@ -17,10 +19,12 @@ type output struct {
 	// shared is nil unless the connection accepts provisional replies.
 	shared    *sharedSync
 	replyMode replyMode
+	// resetAt is when a write has first shown that the client has closed the connection; zero: none has.
+	resetAt time.Time
 }
 
 // write performs [session.Write]. Meanwhile large replies are charged to the port's budget for unread replies, and
-// shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
+// shown in CLIENT LIST. It returns false if the connection must end: see [conn.fatal].
 func (o *output) write(w *resp.Writer) (connected bool) {
 	c := o.conn
 	o.spill(w)
@@ -36,7 +40,7 @@ func (o *output) write(w *resp.Writer) (connected bool) {
 	}
 	err := o.sendSpooled()
 	if err == nil {
-		err = o.deliver(o.outgoing(w.Bytes()))
+		err = c.fatal(o.deliver(o.outgoing(w.Bytes())))
 	}
 	if isTimeout(err) {
 		c.recordRefusal(nil, errStalledReader)

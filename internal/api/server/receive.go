@@ -170,9 +170,9 @@ func (d *driver) received(n int) (space []byte) {
 // next.
 func (d *driver) answerInput() (readsAgain bool) {
 	d.beginTurn()
-	d.handover.readsMeanwhile = false
+	d.handover.readsMeanwhile, d.replied = false, false
 	if d.advance(inReceive) {
-		return !d.hasLargeBuffer()
+		return d.replied && !d.hasLargeBuffer() // without a reply, only a new Receive would notice a reset
 	}
 	return d.handover.readsMeanwhile
 }

@@ -69,7 +69,8 @@ func (o *output) sendSpooled() error {
 	if o.conn.push.Active() { // a pushed message must not land inside a reply
 		defer o.conn.push.Pin(o.conn.push.Pin(true))
 	}
-	return o.outbox.Send(o.replies.small, func(piece []byte) error { return o.deliver(o.outgoing(piece)) })
+	send := func(piece []byte) error { return o.conn.fatal(o.deliver(o.outgoing(piece))) }
+	return o.outbox.Send(o.replies.small, send)
 }
 
 // holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -306,7 +307,10 @@ func TestClientPause(t *testing.T) {
 
 // TestPausedClientThatLeaves checks that nobody writes for a client that has given up.
 func TestPausedClientThatLeaves(t *testing.T) {
-	n := startNode(t, router.Forward, nil)
+	var now atomic.Int64
+	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+		config.Monotonic = func() time.Duration { return time.Duration(now.Load()) }
+	})
 	operator, writer := connect(t, n.address()), connect(t, n.address())
 	operator.do("CLIENT", "PAUSE", "600000", "WRITE")
 	writer.send(encode("SET", "a", "1"))
@@ -319,6 +323,7 @@ func TestPausedClientThatLeaves(t *testing.T) {
 		}
 	}
 	require.Eventually(t, patience, waiting("blocked_clients:1\r\n"))
+	now.Add(int64(router.StaleTime))
 	_ = writer.conn.Close()
 	operator.do("CLIENT", "UNPAUSE")
 	require.Eventually(t, patience, waiting("connected_clients:1\r\n"))

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -52,6 +53,8 @@ type subscriber struct {
 	pinned  bool
 	closed  bool
 	writing bool
+	// reset is the error of the write that has found the connection reset by the client.
+	reset error
 	// protocol is that of the connection.
 	protocol int
 	// user is the connection's user as of the map with this epoch; nil: the user was removed.
@@ -193,7 +196,7 @@ func (c *Client) Reply(replies []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return errSubscriberGone
+		return cmp.Or(s.reset, errSubscriberGone)
 	}
 	if len(replies) > 0 {
 		s.queue = append(s.queue, append([]byte(nil), replies...))
@@ -257,7 +260,7 @@ func (c *Client) Pin(on bool) (before bool) {
 
 // send writes the queued messages and replies to the socket until the subscriber is closed. It combines small ones into
 // one write, and releases the lock while it writes. It runs on a goroutine of its own, so that a slow client delays no
-// publisher. A failed write closes the connection.
+// publisher. A failed write ends the output.
 func (s *subscriber) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -292,6 +295,11 @@ func (s *subscriber) send() {
 			s.accountLocked(-len(chunk))
 		}
 		s.changed.Broadcast()
+		if socket.IsReset(err) { // the socket stays open, because it may still have commands
+			s.reset = err
+			s.discardLocked()
+			return
+		}
 		if err != nil {
 			s.closeLocked()
 			return
@@ -306,11 +314,18 @@ func (s *subscriber) send() {
 // closeLocked discards the queue and closes the connection.
 func (s *subscriber) closeLocked() {
 	if !s.closed {
+		s.discardLocked()
+		_ = s.net.Close()
+	}
+}
+
+// discardLocked discards the queue and all further output.
+func (s *subscriber) discardLocked() {
+	if !s.closed {
 		s.closed = true
 		s.accountLocked(-s.queued)
 		s.queue, s.held = nil, nil
 		s.changed.Broadcast()
-		_ = s.net.Close()
 	}
 }
 
@@ -331,11 +346,7 @@ func (s *subscriber) finish(timeout time.Duration) {
 	for !s.closed && (len(s.queue) > 0 || s.writing) {
 		s.changed.Wait()
 	}
-	if !s.closed {
-		s.closed = true
-		s.accountLocked(-s.queued)
-		s.changed.Broadcast()
-	}
+	s.discardLocked()
 }
 
 // encodeMessage encodes a published message as subscribers with this RESP version receive it: its type, the matching

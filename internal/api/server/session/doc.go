@@ -15,11 +15,13 @@
 //	Reserve  charges the replies to the budget    Reserved   Encode, or Start if they were dropped for it
 //	Encode   encodes replies                      Encoded    Encode if output is due, Start at a postponed call,
 //	                                                         Handle if there is a control command, otherwise as Handle
-//	Handle   runs the control command             Handled    Collect, or Probe if the client may have gone; Inspect
-//	                                                         once all input is parsed; Close if the connection ends
-//	Probe    waits for a TCP reset                Probed     Collect or Close
+//	Handle   runs the control command             Handled    Collect; Inspect once all input is parsed; Close if the
+//	                                                         connection ends
+//	Probe    waits for a TCP reset                Probed     the step that it has delayed, or Close
 //	Inspect  looks for further input              Inspected  Read, Linger or Close
 //	Linger   sleeps for [LingerStep]              Lingered   Inspect
+//
+// If the client may have gone, Probe precedes the rest of its commands: after a batch, and at a postponed call.
 //
 // Other effects are obligations. They come before the step, in this order, and a handler can cause them too:
 //
@@ -40,7 +42,8 @@
 //  5. After a failed WATCH, EXEC aborts if the client has continued before it could know of the failure.
 //  6. An invalidation does not overtake the reply to the read that it concerns: pushes are held from the start of
 //     tracked commands until their replies are encoded. A client's own message follows the reply to its PUBLISH,
-//     and precedes later replies: it makes the output due.
+//     and precedes later replies: it makes the output due. So do held pushes before a command that changes the
+//     protocol or ends subscriptions.
 //
 // # Concurrency
 //

@@ -53,7 +53,7 @@ type Progress struct {
 	ControlNeedsSync bool
 	// InputLeft is set if the parser has more input, and the batch was not the last.
 	InputLeft bool
-	// MayHaveGone is set if the remaining commands have waited long, and the client has closed at least its sending
+	// MayHaveGone is set if the commands have waited long, and the client has closed at least its sending
 	// side. It may have sent them to another node.
 	MayHaveGone bool
 }

@@ -5,6 +5,8 @@ type Session struct {
 	step  Effect
 	turn  turn
 	batch Batch
+	// afterProbe is the step that follows Probe if the client is still there.
+	afterProbe Effect
 
 	// sharing is set while a shared sync is open: replies are provisional until Confirm.
 	sharing bool
@@ -112,13 +114,15 @@ func (s *Session) Reserved(again bool) {
 	}
 }
 
-// Encoded reports where the encoder has stopped. p matters only at the end.
+// Encoded reports where the encoder has stopped. Before the end, only p.MayHaveGone matters.
 func (s *Session) Encoded(stop Stop, p Progress) {
 	switch {
 	case stop == AtDueOutput: // the step stays Encode, even if the client has gone: see Written
 		s.writeDue = true
 	case s.gone:
 		s.close()
+	case stop == AtPostponedCall && p.MayHaveGone:
+		s.probe(Start)
 	case stop == AtPostponedCall:
 		s.writeDue = true // the earlier replies must free their memory, and a pause may begin while they are sent
 		s.admitFor(Start)
@@ -142,23 +146,31 @@ func (s *Session) endBatch(p Progress) {
 	switch {
 	case s.ending:
 		s.close()
+	case p.MayHaveGone && p.InputLeft:
+		s.probe(Collect)
+	case p.MayHaveGone: // the socket may have further commands
+		s.probe(Inspect)
 	case !p.InputLeft:
 		s.step = Inspect
 		s.WantSync() // first, because its failure interrupts the pipeline
-	case p.MayHaveGone:
-		// A client that has closed only its sending side looks the same. One that has gone answers replies with a
-		// reset.
-		s.step, s.writeDue = Probe, true
 	default:
 		s.step, s.writeDue = Collect, p.OutputDue
 	}
 }
 
+// probe distinguishes a client that has gone from one that has closed only its sending side: the first one answers
+// replies with a reset.
+func (s *Session) probe(next Effect) { s.step, s.afterProbe, s.writeDue = Probe, next, true }
+
 // Probed reports whether the client has reset the connection.
 func (s *Session) Probed(reset bool) {
-	s.step = Collect
-	if reset {
+	switch {
+	case reset:
 		s.close()
+	case s.afterProbe == Start:
+		s.admitFor(Start)
+	default:
+		s.step = s.afterProbe
 	}
 }
 
@@ -204,7 +216,7 @@ func (s *Session) Confirmed(durable bool) {
 	}
 }
 
-// Written reports whether the client has taken the replies.
+// Written reports whether the connection continues after the replies.
 func (s *Session) Written(connected bool) {
 	s.writeDue = false
 	if connected {
