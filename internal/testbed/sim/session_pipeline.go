@@ -23,6 +23,11 @@ type sessionPipeline struct {
 	interrupted bool
 	// seen has the tokens that reads have returned.
 	seen []string
+
+	closing closing
+	waited  stopwatch
+	// mustRun is set if the client has closed, and the server has had no reason to drop a command.
+	mustRun bool
 }
 
 // sessionCommand is a command, the test of its reply unless that is an error, and the reply once it has one.
@@ -98,8 +103,7 @@ func (c *sessionClient) drawPipeline() *sessionPipeline {
 		key := pick(c.rng, c.keys...)
 		switch draw := c.rng.IntN(100); {
 		case draw < 35 && i%7 < 6: // a longer run would be a bulk write, which has no order
-			token := c.token()
-			p.add(isKind(resp.KindInt), "APPEND", key, token+" ").appends = []appendedToken{{key, token}}
+			c.addAppend(p, key)
 		case draw < 50:
 			p.add(c.acceptValue(p, key), "GET", key)
 		case draw < 58:
@@ -117,6 +121,11 @@ func (c *sessionClient) drawPipeline() *sessionPipeline {
 		}
 	}
 	return p
+}
+
+func (c *sessionClient) addAppend(p *sessionPipeline, key string) {
+	token := c.token()
+	p.add(isKind(resp.KindInt), "APPEND", key, token+" ").appends = []appendedToken{{key, token}}
 }
 
 // addTransaction adds MULTI ... EXEC with writes or a message. Only a key that exists is watched, because the server
@@ -214,6 +223,8 @@ func (p *sessionPipeline) checkEffects(applied map[string]bool) error {
 		tookEffect, err := c.checkOutcome(applied)
 		switch {
 		case err != nil:
+		case p.mustRun && !tookEffect && c.watch == 0 && len(c.appends)+len(c.messages) > 0:
+			err = errors.New("it was dropped because its client had closed, although it had not waited")
 		case tookEffect && failedWrite != nil:
 			err = fmt.Errorf("it has overtaken the failed write of %v", failedWrite.appends)
 		case tookEffect && c.succeeded() && c.watch > 0 && p.commands[c.watch-1].interrupts():

@@ -64,7 +64,10 @@ var loopback = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 6379}
 // accept serves a new connection.
 func (p *sessionPort) accept(s *sessionSocket) {
 	s.port, p.sockets = p, append(p.sockets, s)
-	p.tasks.start(0, func() { p.server.Serve(s, s) })
+	p.tasks.start(0, func() {
+		s.accepted = p.node.now()
+		p.server.Serve(s, s)
+	})
 }
 
 // end closes all connections, because the node has ended.
@@ -85,7 +88,7 @@ func (p *sessionPort) Topology() *router.Topology { return p.node.router.Topolog
 // Channels implements [server.Backend].
 func (p *sessionPort) Channels() *channels.Hub { return &p.hub }
 
-// IsReadOnlyScript implements [server.Backend]. The clients send no scripts.
+// IsReadOnlyScript implements [server.Backend]. No script of the clients declares no-writes.
 func (*sessionPort) IsReadOnlyScript(context.Context, command.Operation) bool { return false }
 
 // Publish implements [server.Backend].
@@ -109,13 +112,14 @@ func (p *sessionPort) StartBatch(ctx context.Context, batch *router.Batch, done 
 		execute() // to the connection it looks like a read that was answered at once
 		return nil
 	}
-	s := p.inspect(batch)
+	s, waited := p.inspect(batch), startStopwatch(p.node)
 	s.abandonBatch = func() {
 		batch.Refuse(errNodeEnded)
 		done()
 	}
 	p.node.submitInStages(s.client, batch, func([]router.Call) {
 		s.abandonBatch = nil
+		s.inspectReplies(batch.Calls, waited)
 		done()
 	})
 	return nil
@@ -123,7 +127,7 @@ func (p *sessionPort) StartBatch(ctx context.Context, batch *router.Batch, done 
 
 // Run implements [server.Backend].
 func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
-	p.inspect(&batch)
+	defer p.inspect(&batch).inspectReplies(batch.Calls, startStopwatch(p.node))
 	// A node may have a map that is out of date, and so share a sync although its cluster has grown.
 	if batch.Provisional == nil && batch.Read == (katakv.Consistency{}) && chance(p.rng, 0.1) {
 		batch.Provisional = new(router.Provisional)
@@ -149,6 +153,7 @@ func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
 func (p *sessionPort) inspect(batch *router.Batch) *sessionSocket {
 	c := p.node.cluster
 	s, _ := batch.Client.(*sessionSocket)
+	batch.Connected = s.accepted // the server has the true time, and the router the node's clock
 	if batch.Provisional != nil {
 		s.provisional = batch.Provisional
 	}
@@ -159,7 +164,11 @@ func (p *sessionPort) inspect(batch *router.Batch) *sessionSocket {
 }
 
 func (p *sessionPort) confirm(_ context.Context, shared *router.Provisional, keys kv.KeyFilter) *katakv.Error {
-	return shared.Confirm(keys, p.route)
+	err := shared.Confirm(keys, p.route)
+	for _, s := range p.sockets {
+		s.hadError = s.hadError || err != nil && s.provisional == shared
+	}
+	return err
 }
 
 func (p *sessionPort) route(batch router.Batch) {

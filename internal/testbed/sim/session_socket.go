@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/katakv/katakv/internal/node/router"
@@ -16,6 +17,8 @@ type sessionSocket struct {
 	net.Conn
 	port   *sessionPort
 	client int
+	// accepted is when the node has accepted the connection, by its own clock.
+	accepted time.Duration
 	// onReplies gets the bytes that the server writes, and onClose is called when it closes the connection.
 	onReplies func([]byte)
 	onClose   func()
@@ -24,6 +27,13 @@ type sessionSocket struct {
 	capacity int
 
 	clientGone, closed, deadlinePassed, unparked bool
+	// inputEnded is set once the client has closed at least its sending side, behind the pipeline last.
+	inputEnded bool
+	last       *sessionPipeline
+	// reset is set once the closed client has got replies. As with TCP, only the writes after that fail.
+	reset bool
+	// hadError is set once a batch has got an error, and waitedInPause once CLIENT PAUSE has held a command back.
+	hadError, waitedInPause bool
 	// resume continues the connection's coroutine, if that waits for the socket.
 	resume func()
 	// abandonBatch, unless nil, completes the running batch because the node has ended.
@@ -56,8 +66,8 @@ func (s *sessionSocket) wait() bool {
 
 func (*sessionSocket) LocalAddr() net.Addr  { return loopback }
 func (*sessionSocket) RemoteAddr() net.Addr { return loopback }
-func (s *sessionSocket) Gone() bool         { return s.clientGone || s.closed }
-func (s *sessionSocket) WasReset() bool     { return s.Gone() }
+func (s *sessionSocket) Gone() bool         { return s.clientGone || s.inputEnded || s.closed }
+func (s *sessionSocket) WasReset() bool     { return s.reset || s.closed }
 func (s *sessionSocket) HasInput() bool     { return len(s.input) > 0 }
 
 func (s *sessionSocket) Close() error {
@@ -86,7 +96,7 @@ func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
 			n := copy(buffer, s.input)
 			s.input = s.input[n:]
 			buffer = use(n)
-		case s.clientGone:
+		case s.Gone():
 			return io.EOF
 		default:
 			s.wait()
@@ -96,11 +106,15 @@ func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
 }
 
 func (s *sessionSocket) WriteNow(replies []byte) int {
-	if s.Gone() || len(replies) == 0 {
+	if s.WasReset() || len(replies) == 0 {
 		return 0
 	}
 	if s.provisional.Pending() && s.provisional.Err == nil {
 		s.port.node.cluster.fail(fmt.Errorf("c%d gets %.50q before its shared sync", s.client, replies))
+	}
+	if s.clientGone {
+		s.reset = true
+		return len(replies)
 	}
 	n := min(len(replies), s.capacity)
 	s.capacity -= n
@@ -109,19 +123,22 @@ func (s *sessionSocket) WriteNow(replies []byte) int {
 }
 
 func (s *sessionSocket) WriteAll(replies []byte) error {
-	for !s.Gone() {
+	for !s.WasReset() {
 		replies = replies[s.WriteNow(replies):]
 		if len(replies) == 0 {
 			return nil
 		}
 		s.wait()
 	}
-	return net.ErrClosed
+	if s.closed {
+		return net.ErrClosed
+	}
+	return syscall.EPIPE
 }
 
 func (s *sessionSocket) Sleep(d time.Duration, until <-chan struct{}) (running bool) {
 	if until != nil { // the caller checks again what it waits for
-		d = min(d, sleepStep)
+		d, s.waitedInPause = min(d, sleepStep), true
 	}
 	return s.port.tasks.sleep(max(d, 0))
 }

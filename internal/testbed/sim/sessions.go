@@ -14,13 +14,16 @@ import (
 )
 
 // sessions are clients that speak the Redis protocol to the real server. They send pipelines in pieces, read slowly,
-// and disconnect at any time. session_pipeline.go has their commands and the checks.
+// and disconnect at any time. session_pipeline.go has their commands and the checks, and session_closing.go the
+// rules for those that close behind a pipeline.
 type sessions struct {
 	load
 	pipelines []*sessionPipeline
 	keys      []string
 	published map[string]bool
 	tokens    int
+	// heavy are the connections that have had a large or costly pipeline.
+	heavy []*sessionSocket
 }
 
 const (
@@ -67,6 +70,9 @@ type sessionClient struct {
 }
 
 func (c *sessionClient) act() {
+	if c.socket != nil && c.socket.inputEnded {
+		c.socket = nil // the server closes it
+	}
 	if c.socket == nil && !c.connect() {
 		c.next()
 		return
@@ -75,7 +81,8 @@ func (c *sessionClient) act() {
 		c.changeKeys()
 	}
 	c.sent++
-	p := c.drawPipeline()
+	p := c.drawClosing()
+	p.waited = startStopwatch(c.socket.port.node)
 	c.pipeline, c.all.pipelines = p, append(c.all.pipelines, p)
 	c.sendInPieces(p)
 	patience := sessionPatience
@@ -113,6 +120,10 @@ func (c *sessionClient) connect() bool {
 	s := &sessionSocket{client: c.number, capacity: pick(c.rng, math.MaxInt, math.MaxInt, 40, 600)}
 	s.onReplies = func(replies []byte) { c.receive(s, replies) }
 	s.onClose = func() {
+		err := s.checkEnd()
+		if err != nil {
+			c.cluster.fail(err)
+		}
 		if c.socket == s {
 			c.disconnect()
 		}
@@ -137,10 +148,13 @@ func (c *sessionClient) disconnect() {
 func (c *sessionClient) sendInPieces(p *sessionPipeline) {
 	const minCommands = 3
 	s, delay, pieces := c.socket, time.Duration(0), 1
-	send := func(piece []byte) {
+	send := func(piece []byte, isLast bool) {
 		c.later(delay, func() {
 			if !s.clientGone {
 				s.arrive(piece)
+			}
+			if isLast {
+				c.closeBehind(s, p)
 			}
 		})
 	}
@@ -151,13 +165,13 @@ func (c *sessionClient) sendInPieces(p *sessionPipeline) {
 		commands++
 		if commands > minCommands && pieces < maxPieces && chance(c.rng, cutChance) {
 			at := pick(c.rng, 0, c.rng.IntN(len(encoded)))
-			send(append(piece, encoded[:at]...))
+			send(append(piece, encoded[:at]...), false)
 			piece, encoded, commands, pieces = nil, encoded[at:], 1, pieces+1
 			delay += between(c.rng, 0, pick(c.rng, time.Millisecond, maxPiecePause))
 		}
 		piece = append(piece, encoded...)
 	}
-	send(piece)
+	send(piece, true)
 }
 
 func encodeCommand(args []string) []byte {
