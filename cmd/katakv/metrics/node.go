@@ -119,6 +119,8 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 		counter("katakv_state_disk_reads_total", "Reads of blocks that have waited for the disk.", m.DiskWaits),
 		counter("katakv_state_core_disk_reads_total",
 			"Reads that have held up a core, and all its clients, for the disk. An upper bound.", m.UrgentWaits),
+		gauge("katakv_state_level0_layers",
+			"Overlapping layers of files that wait for a compaction. A scan reads each of them.", m.Layers),
 		counter("katakv_state_flushes_total", "Memtables that the state engine has written to disk.", m.Flushes),
 		counter("katakv_state_compactions_total", "Compactions of the state engine.", m.Compactions),
 		counter("katakv_state_write_stalls_total", "Write stalls of the state engine.", m.WriteStalls),

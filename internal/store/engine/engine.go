@@ -158,6 +158,7 @@ type Metrics struct {
 	DiskWaits              int64 // reads of blocks that were not in the kernel's page cache, or have bypassed it
 	UrgentWaits            int64 // at most so many reads of the cores have waited for the disk
 	SkippedRecords         int64 // deleted or overwritten records that scans have stepped over
+	Layers                 int64 // the depth of level 0
 	Flushes                int64
 	Compactions            int64
 	WriteStalls            int64

@@ -11,10 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// A bulk load leaves minutes of compaction work behind. Run at full speed, that work starves requests, and starved
-// requests make the engine look idle. So compactions get a budget of CPU time that follows the write rate, not the size
-// of the backlog, and they always leave gaps in which Go's scheduler polls the network. Only a level 0 that approaches
-// l0StopWrites lifts the limit.
+// Compactions at full speed starve requests, and starved requests make the engine look idle. So compactions get a
+// budget of CPU time that follows the write rate, not the size of the backlog, and they always leave gaps in which Go's
+// scheduler polls the network. Only a deep level 0 lifts the limit.
 
 // cpuShare is CPU time per unit of wall time: 1 is one CPU.
 type cpuShare float64
@@ -37,8 +36,8 @@ const (
 	// about ten times.
 	bytesPerProcessor = 16 << 20
 
-	// Between these depths of level 0 the budget rises to all CPUs, so that commits do not reach l0StopWrites.
-	urgentLayers, criticalLayers = bulkLayers + 8, bulkLayers + 48
+	// Between these depths of level 0 the budget rises to all CPUs, since every read pays for each layer.
+	urgentLayers, criticalLayers = 16, 32
 
 	// compactionsShare is how much budget each running compaction needs. More of them would only finish later, and
 	// Pebble would compact level 0 into itself while another compaction holds the level below.
@@ -70,8 +69,7 @@ func compactionShare(r rates, processors, layers int) cpuShare {
 		share = min(share, needed)
 	case idle:
 	}
-	// Pebble stalls commits when level 0 gets too deep. To prevent that, the budget rises linearly to all CPUs
-	// between urgentLayers and criticalLayers, whatever the load.
+	// The budget rises linearly to all CPUs between urgentLayers and criticalLayers, whatever the load.
 	urgency := min(max(cpuShare(layers-urgentLayers)/(criticalLayers-urgentLayers), 0), 1)
 	return share + urgency*(all-share)
 }

@@ -21,15 +21,15 @@ func TestCompactionShare(t *testing.T) {
 		processors, layers int
 		least, most        cpuShare
 	}{
-		{"writers after a bulk load", singleSets, 1, bulkLayers, 0.15, 0.3},
-		{"starved writers are not idle", rates{committed: 200 << 10, commits: 100}, 1, bulkLayers, 0.1, 0.15},
-		{"readers from memory", rates{manyReads: true}, 1, bulkLayers, 0.01, 0.05},
-		{"readers of a deep level 0", rates{manyReads: true, fileReads: 20_000}, 1, bulkLayers, 0.15, 0.3},
-		{"idle", rates{commits: 2}, 1, bulkLayers, 0.7, 0.8},
-		{"heavy writes leave gaps", rates{committed: 100 << 20, commits: 3000}, 1, bulkLayers, 0.7, 0.8},
-		{"spare processors are used", singleSets, 8, bulkLayers, 2, 4},
+		{"writers after a bulk load", singleSets, 1, urgentLayers, 0.15, 0.3},
+		{"starved writers are not idle", rates{committed: 200 << 10, commits: 100}, 1, urgentLayers, 0.1, 0.15},
+		{"readers from memory", rates{manyReads: true}, 1, urgentLayers, 0.01, 0.05},
+		{"readers of files", rates{manyReads: true, fileReads: 20_000}, 1, urgentLayers, 0.15, 0.3},
+		{"idle", rates{commits: 2}, 1, urgentLayers, 0.7, 0.8},
+		{"heavy writes leave gaps", rates{committed: 100 << 20, commits: 3000}, 1, urgentLayers, 0.7, 0.8},
+		{"spare processors are used", singleSets, 8, urgentLayers, 2, 4},
 		{"level 0 keeps growing", singleSets, 1, (urgentLayers + criticalLayers) / 2, 0.5, 0.7},
-		{"commits are about to stop", singleSets, 1, l0StopWrites - 20, 0.99, 1.01},
+		{"level 0 is deep", singleSets, 1, criticalLayers, 0.99, 1.01},
 	} {
 		if got := compactionShare(test.rates, test.processors, test.layers); got < test.least || got > test.most {
 			t.Errorf("%s: got %.2f processors, want %.2f to %.2f", test.name, got, test.least, test.most)

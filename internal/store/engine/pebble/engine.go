@@ -351,6 +351,7 @@ func (e *Engine) Metrics() engine.Metrics {
 		DiskWaits:      e.reads.waits.Load(),
 		UrgentWaits:    e.reads.urgentWaits.Load(),
 		SkippedRecords: e.writer.pace.usage.skipped.Load(),
+		Layers:         int64(m.Levels[0].Sublevels),
 		Flushes:        m.Flush.Count,
 		Compactions:    m.Compact.Count,
 		WriteStalls:    e.counters.writeStalls.Load(),

@@ -13,7 +13,7 @@ import (
 // tight, new tables therefore end at fences: keys that divide the bottom level into ranges of about Options.StepBytes.
 
 // tightBytes is more than the largest compaction that Pebble usually picks. With more free space, there are no fences.
-const tightBytes = bulkFreeBytes
+const tightBytes = 4 << 30
 
 // tightShare is the multiple of the data size that must be free to do without fences. Fences affect only new tables,
 // so they are placed well before a compaction of all data would no longer fit.

@@ -8,9 +8,9 @@ import (
 // Commits stall when maxSealed memtables wait and the newest is full too, or when level 0 has l0StopWrites layers. A
 // core that stalls serves nobody, so the engine reports how near it is to either limit, and the node slows writers.
 
-// Between these depths of level 0 the pressure rises to its maximum. Below the first, compactions may still be waiting
-// for a bulk load. The second leaves room for the memtables that are not written yet.
-const pressedLayers, blockedLayers = urgentLayers, l0StopWrites - 8
+// Between these depths of level 0 the pressure rises to its maximum. Pebble itself may leave 20 layers: see
+// lBaseMaxBytes. Writers of tens of MB/s are held at about 45, where the filters of all layers still fit into memory.
+const pressedLayers, blockedLayers = 24, 96
 
 // Pressure returns how near commits are to a stall. It takes no lock.
 func (e *Engine) Pressure() engine.Pressure {

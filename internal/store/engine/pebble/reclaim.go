@@ -21,6 +21,10 @@ import (
 // worth compacting for the values that it overwrites.
 const overwriteShare = 16
 
+// suspendedLayers is the depth of level 0 up to which compactions wait for disk space. Beyond it, back pressure would
+// all but stop the deletions that free the space.
+const suspendedLayers = 80
+
 // table describes one of Pebble's tables.
 type table struct {
 	first, last []byte // inclusive
@@ -199,7 +203,7 @@ func (e *Engine) Reclaim(ctx context.Context, spendableBytes, stepBytes int64) (
 		tooLarge = tooLarge || !fits && c.level0
 	}
 	// Flushes would block for ever on a level 0 that is too deep, so from some depth on Pebble has to try.
-	e.writer.suspended.Store(tooLarge && e.db.Metrics().Levels[0].Sublevels < bulkLayers)
+	e.writer.suspended.Store(tooLarge && e.db.Metrics().Levels[0].Sublevels < suspendedLayers)
 	return false, nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // scheduler decides when Pebble's compactions start. It works like Pebble's own scheduler, but also asks admits, so
-// that the engine can postpone compactions for a bulk load, a full disk or the CPU budget.
+// that the engine can postpone compactions for a full disk or the CPU budget.
 type scheduler struct {
 	admits func(running int) bool
 	// changed is called on the scheduler's goroutine after a compaction has ended, and at some other times.
@@ -81,7 +81,7 @@ func (s *scheduler) reserve() bool {
 
 // grant is the scheduler's goroutine, which runs until Unregister. It starts the compactions that were refused
 // earlier, since Pebble does not ask again. It tries when it is woken, and after a refusal also on a timer: no event
-// signals that the engine admits compactions again, as at the end of a bulk load.
+// signals that the engine admits compactions again, as when the disk has space again.
 func (s *scheduler) grant() {
 	var again <-chan time.Time // nil while no compaction waits
 	for {

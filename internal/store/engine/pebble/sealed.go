@@ -33,15 +33,12 @@ func (e *Engine) write(m memtable.Sealed) error {
 	if err := e.writer.barrier(); err != nil {
 		return fmt.Errorf("write to state engine: %w", err)
 	}
-	// The sample estimates how much of the data is new, which decides whether a bulk load may postpone compactions.
-	sample := &keySample{db: e.db}
 	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= e.options.MemTableSize {
-		e.writeAsTables(m, sample)
-	} else if err := e.writeAsBatch(m, sample); err != nil {
+		e.writeAsTables(m)
+	} else if err := e.writeAsBatch(m); err != nil {
 		return fmt.Errorf("write to state engine: %w", err)
 	}
 	e.spans.Reset() // before the memtable is dropped, which hides what has changed until then
-	e.writer.bulk.addSample(sample)
 	return nil
 }
 
@@ -55,9 +52,9 @@ func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 // writeAsBatch copies a sealed memtable into one batch of Pebble, throttled, and applies the batch. The change is
 // announced to the table map, which reads Pebble's files directly and must not answer for keys that are not in them
 // yet.
-func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
+func (e *Engine) writeAsBatch(m memtable.Sealed) error {
 	b := e.db.NewBatchWithSize(m.Bytes() + batchSlack) // growing the batch would copy all of it without a pause
-	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: sample}, m)
+	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}}, m)
 	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
 	err := e.db.Apply(b, pebble.NoSync)
 	if err != nil {
@@ -71,8 +68,8 @@ func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
 
 // writeAsTables writes a sealed memtable directly to table files and ingests them, bypassing Pebble's memtable. That
 // replaces a flush, so it ends like one: it calls OnFlush, or Fatal after an error.
-func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
-	w := &stripes{tables: stagedTables{engine: e, paced: true}, sample: sample}
+func (e *Engine) writeAsTables(m memtable.Sealed) {
+	w := &stripes{tables: stagedTables{engine: e, paced: true}}
 	e.copyRecords(w, m)
 	tables := len(w.tables.names)
 	// Earlier batches must reach the disk first, or a crash would not leave a prefix of the commits. Flush also waits
@@ -94,7 +91,6 @@ func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 // stripes, fixed ranges of slots; see stripePartitions.
 type stripes struct {
 	tables stagedTables
-	sample *keySample
 	stripe int    // of the last key
 	fence  []byte // at which the open table must end; nil: there is none
 	err    error  // the first one; nothing is written after it
@@ -102,7 +98,6 @@ type stripes struct {
 
 // Set implements memtable.Writer.
 func (w *stripes) Set(key, value []byte) {
-	w.sample.add(key, value)
 	if w.ensureTable(key) {
 		w.err = w.tables.set(key, value)
 	}
@@ -144,13 +139,11 @@ func (w *stripes) ensureTable(key []byte) bool {
 type batch struct {
 	b        *pebble.Batch
 	throttle throttle
-	sample   *keySample
 }
 
 // Set implements memtable.Writer.
 func (b *batch) Set(key, value []byte) {
 	b.throttle.countKey()
-	b.sample.add(key, value)
 	op := b.b.SetDeferred(len(key), len(value))
 	copy(op.Key, key)
 	copy(op.Value, value)

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Opening one of Pebble's iterators costs a few microseconds for each layer, and a bulk load leaves a hundred of those.
+// Opening one of Pebble's iterators costs a few microseconds for each layer, and heavy writes leave dozens of those.
 // New bounds keep the iterator's tables and blocks open.
 
 // ShareScans implements engine.ScanSharer.

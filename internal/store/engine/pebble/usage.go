@@ -48,17 +48,17 @@ func (u *usage) countCommit(bytes int) {
 
 // rates has the counts of usage for one second.
 type rates struct {
-	committed, commits, fileReads, mapReads float64
-	manyReads                               bool // at least idleReads in the period; only pace sets it
+	committed, commits, fileReads float64
+	manyReads                     bool // at least idleReads in the period; only pace sets it
 }
 
 // periods caches a value that is computed from the engine's load, and recomputes it once per measuring period.
 type periods[T any] struct {
 	mu sync.Mutex
 	// began is when the current period began, with the counts of that time.
-	began                                   time.Time
-	committed, commits, fileReads, mapReads int64
-	last                                    T
+	began                         time.Time
+	committed, commits, fileReads int64
+	last                          T
 }
 
 // conclude returns a value computed from the engine's load in the last completed measuring period. Throttling
@@ -71,14 +71,13 @@ func (p *periods[T]) conclude(u *usage, length time.Duration, from func(rates) T
 	now := clock.Wall()
 	if lasted := now.Sub(p.began); lasted >= length {
 		committed, commits, fileReads := u.committed.Load(), u.commits.Load(), u.fileReads.Load()
-		mapReads := u.mapReads.Load()
 		if seconds := lasted.Seconds(); !p.began.IsZero() {
 			p.last = from(rates{
 				committed: float64(committed-p.committed) / seconds, commits: float64(commits-p.commits) / seconds,
-				fileReads: float64(fileReads-p.fileReads) / seconds, mapReads: float64(mapReads-p.mapReads) / seconds,
+				fileReads: float64(fileReads-p.fileReads) / seconds,
 			})
 		}
-		p.began, p.committed, p.commits, p.fileReads, p.mapReads = now, committed, commits, fileReads, mapReads
+		p.began, p.committed, p.commits, p.fileReads = now, committed, commits, fileReads
 	}
 	return p.last
 }

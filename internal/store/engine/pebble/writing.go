@@ -53,7 +53,6 @@ type tableWriter struct {
 
 	pace   pace
 	budget budget
-	bulk   bulk
 	fences fences
 	// suspended is set while compactions must wait for disk space.
 	suspended atomic.Bool
@@ -74,7 +73,7 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 	}
-	w.bulk.usage, w.budget.pace = &w.pace.usage, &w.pace
+	w.budget.pace = &w.pace
 	if w.barrier = o.Barrier; w.barrier == nil {
 		w.barrier = func() error { return nil }
 	}
@@ -91,7 +90,7 @@ func newTableWriter(o *Options) *tableWriter {
 
 // admitsCompaction reports whether a compaction may start while so many run.
 func (w *tableWriter) admitsCompaction(running int) bool {
-	return !w.suspended.Load() && !w.bulk.postponesCompactions() && w.budget.admits(running)
+	return !w.suspended.Load() && w.budget.admits(running)
 }
 
 // countLayers records the depth of level 0. It takes Pebble's lock.
@@ -183,22 +182,15 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// updatePacing updates two throttling decisions from Pebble's current metrics, before and after a memtable is written.
-// One is whether level 0 may grow further, so that a bulk load may postpone compactions. The other is whether flushes
-// have a backlog, in which case a busy engine stops throttling them so that commits do not stall.
+// updatePacing records whether flushes have a backlog, before and after a memtable is written. A busy engine then stops
+// throttling them, so that commits do not stall. It also records the depth of level 0.
 func (e *Engine) updatePacing() {
 	w := e.writer
 	m := w.measureLayers()
-	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
-	s := sizes{
-		layers: int(m.Levels[0].Sublevels), level0Bytes: m.Levels[0].TablesSize + int64(m.MemTable.Size),
-		freeBytes: int64(usage.AvailBytes),
-	}
-	for level := 1; level < len(m.Levels); level++ {
-		s.belowBytes += m.Levels[level].TablesSize
-	}
-	w.bulk.updateMayGrow(s)
-	w.pace.backlog.Store(len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables)
+	flushesLag := len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables
+	// Pebble also compacts a deep level 0 into itself, at the pace of flushes, and no other compaction can have those
+	// tables meanwhile.
+	w.pace.backlog.Store(flushesLag || m.Levels[0].Sublevels >= urgentLayers)
 }
 
 // writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing

@@ -59,7 +59,7 @@ func NewFilterPolicy() pebble.FilterPolicy {
 	return extendedPolicy{FilterPolicy: bloom.FilterPolicy(usualBits)}
 }
 
-// NewPreciseFilterPolicy is NewFilterPolicy for level 0, where a lookup may ask a hundred filters. It takes over twice
+// NewPreciseFilterPolicy is NewFilterPolicy for level 0, where a lookup may ask dozens of filters. It takes over twice
 // the memory.
 func NewPreciseFilterPolicy() pebble.FilterPolicy {
 	return extendedPolicy{FilterPolicy: bloom.FilterPolicy(preciseBits), precise: true}
