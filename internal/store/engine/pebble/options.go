@@ -71,7 +71,7 @@ const (
 	neverStopWrites = 1 << 20
 
 	// l0StopWrites is the read amplification of level 0 at which commits wait for compactions. It is far above
-	// bulkLayers, because a core that waits cannot serve any request.
+	// the depths at which writers are slowed, because a core that waits cannot serve any request.
 	l0StopWrites = 160
 
 	// lBaseMaxBytes is the size of the first level below 0. While that level is the only one, up to ten times this
@@ -92,8 +92,9 @@ const (
 	processorsPerCompaction, leastCompactions = 2, 2
 
 	// deletedBytesPerSecond spreads the removal of a large compaction's inputs over time: where the file system
-	// discards freed blocks, a burst of removals delays the log's syncs. Pebble goes faster when space is short.
-	deletedBytesPerSecond = 256 << 20
+	// discards freed blocks, a burst of removals delays the log's syncs. It applies to each compaction that may run,
+	// and must exceed what one writes. Pebble goes faster only when space is short, so obsolete tables would pile up.
+	deletedBytesPerSecond = 512 << 20
 
 	// stagedTableBytes is about the size, uncompressed, of one table of an ingestion.
 	stagedTableBytes = 32 << 20
@@ -177,7 +178,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
 		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction, w.countLayers)
-		p.TargetByteDeletionRate = deletedBytesPerSecond
+		p.TargetByteDeletionRate = compactions * deletedBytesPerSecond
 		// Our own memtables buffer the commits, so Pebble's can be small. More of them may wait, for the same total.
 		p.MemTableSize /= pebbleShare
 		p.MemTableStopWritesThreshold *= pebbleShare
@@ -192,25 +193,13 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	}
 	p.Levels[0].FilterPolicy = throttledPolicy{tablemap.NewPreciseFilterPolicy(), &w.pace}
 	p.BlockPropertyCollectors = []func() pebble.BlockPropertyCollector{tablemap.NewFilterMark}
-	p.ApplyCompressionSettings(compression)
+	// All levels are compressed. A table that overlaps no other reaches the last level as it is, and may stay for good.
+	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
 	if o.tune != nil {
 		o.tune(p)
 	}
 	p.EnsureDefaults()
 	return p
-}
-
-// compressedLevels is how many of the lowest levels are compressed. Tables in higher levels are replaced within
-// seconds, so compressing them would cost more CPU time than it saves in disk space.
-const compressedLevels = 2
-
-// compression selects Snappy for the lowest levels and no compression above.
-func compression() pebble.DBCompressionSettings {
-	settings := pebble.DBCompressionFastest
-	for i := range len(settings.Levels) - compressedLevels {
-		settings.Levels[i] = pebble.DBCompressionNone.Levels[i]
-	}
-	return settings
 }
 
 // blocksShare gives a sixth of the cache memory to blocks and the rest to values that are read one by one. Such a

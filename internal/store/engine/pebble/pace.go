@@ -51,7 +51,7 @@ const (
 // Compactions into lower levels have a [budget] instead.
 type pace struct {
 	waiters    atomic.Int32 // callers that have turned throttling off with [pace.unthrottle]
-	backlog    atomic.Bool  // flushes do not keep up with commits; set by updatePacing
+	backlog    atomic.Bool  // flushes or compactions do not keep up with commits; set by updatePacing
 	usage      usage
 	periods    periods[rates]
 	idlePauses atomic.Uint32 // calls of [pace.pause] while the engine is idle
@@ -144,17 +144,6 @@ type throttledPolicy struct {
 // NewWriter implements pebble.FilterPolicy.
 func (p throttledPolicy) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
 	return &throttledWriter{FilterWriter: p.FilterPolicy.NewWriter(kind), throttle: throttle{pace: p.pace}}
-}
-
-// unthrottled returns a copy of a filter policy that never sleeps, for writing tables that a caller waits for. The
-// copy gets a pace of its own, with throttling off for good, so other writers stay throttled.
-func unthrottled(policy pebble.FilterPolicy) pebble.FilterPolicy {
-	if p, ok := policy.(throttledPolicy); ok {
-		p.pace = &pace{}
-		p.pace.unthrottle()
-		return p
-	}
-	return policy
 }
 
 type throttledWriter struct {

@@ -7,6 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 )
 
 // stagingName is the subdirectory of the engine's directory for tables that Pebble does not have yet.
@@ -42,9 +44,10 @@ func (s *stagedTables) create() error {
 	}
 	const level = 0 // it selects block sizes and compression, which are the same for all tables here
 	options := e.options.MakeWriterOptions(level, e.db.TableFormat())
-	// The filter policy of level 0 also throttles the writer, which is unwanted if a caller waits for the file.
+	// The filter of level 0 throttles the writer, and is twice as large. A snapshot is waited for, and usually goes to
+	// the last level.
 	if !s.paced {
-		options.FilterPolicy = unthrottled(options.FilterPolicy)
+		options.FilterPolicy = tablemap.NewFilterPolicy()
 	}
 	// Write back in steps, as Pebble does for its own tables, so that the final sync has little left to do.
 	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: e.options.BytesPerSync})
