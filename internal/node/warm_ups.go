@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -18,9 +17,6 @@ func (l *coreLoop) WarmUp(w replica.WarmUp) {
 	finish := func() {
 		if w.Request != nil {
 			l.Submit([]*replica.Request{w.Request})
-		}
-		if w.Ended != nil {
-			l.Put(machine.WarmedUp(w))
 		}
 	}
 	if len(parts) == 0 {

@@ -91,7 +91,13 @@ type shard struct {
 
 func newShard(t *testing.T) *shard {
 	t.Helper()
-	e, err := pebble.Open("engine", pebble.Options{FS: vfs.NewMem()})
+	return newShardWith(t, pebble.Options{})
+}
+
+func newShardWith(t *testing.T, options pebble.Options) *shard {
+	t.Helper()
+	options.FS = vfs.NewMem()
+	e, err := pebble.Open("engine", options)
 	check(t, err)
 	t.Cleanup(func() { check(t, e.Close()) })
 	b, slots := e.NewBatch(), new(slot.All)
@@ -244,11 +250,13 @@ func (s *shard) try(args [][]byte) resp.Value {
 func (s *shard) pass(ms int64) {
 	for end := s.now + ms; s.now < end; {
 		s.now += tick
-		for s.evaluator.ExpiryDue(s.now) {
+		for s.searchExpired(); s.evaluator.DeletionDue(s.now); s.searchExpired() {
 			s.commit()
 		}
 	}
 }
+
+func (s *shard) searchExpired() { check(s.t, s.evaluator.Expiry().Search(&s.reader, s.now)) }
 
 // collect runs the node's garbage collection until scans step over few deleted records.
 func (s *shard) collect() {

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -97,6 +98,8 @@ type Core interface {
 	RunLongRead(c *replica.LongRead)
 	// WarmUp loads data outside the core, and then submits the request that needs it, if there is one.
 	WarmUp(w replica.WarmUp)
+	// SearchExpired runs a search concurrently, and then puts the event of [Searched].
+	SearchExpired(s *expiry.Search)
 	// Measure counts what databases hold for [core.Core.Measured].
 	Measure(m *kv.Measure)
 	// Audit computes a checksum for [core.Core.Audited].

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -28,10 +29,10 @@ type Event struct {
 	tick bool
 }
 
-// WarmedUp returns the event that calls the Ended function of a warm-up on its core.
-func WarmedUp(w replica.WarmUp) Event {
-	return Event{Do: func(*core.Core) error {
-		w.Ended()
+// Searched returns the event that passes the result of a search for expired keys to its core.
+func Searched(s *expiry.Search) Event {
+	return Event{Do: func(c *core.Core) error {
+		c.ExpirySearched(s)
 		return nil
 	}}
 }
@@ -135,6 +136,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	}
 	for _, w := range fx.WarmUps {
 		c.WarmUp(w)
+	}
+	for _, search := range fx.ExpirySearches {
+		c.SearchExpired(search)
 	}
 	for _, measure := range fx.Measures {
 		c.Measure(measure)

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 )
 
 // Audited passes a replica the checksum of its state at index, which was computed outside the core for Effects.Audits
@@ -22,6 +23,15 @@ func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.A
 func (c *Core) Measured(measured *kv.Measured) {
 	if m := c.members[measured.Shard]; m != nil {
 		m.Measured(measured)
+		c.markDirty(m)
+	}
+}
+
+// ExpirySearched passes a replica the result of a search of Effects.ExpirySearches.
+func (c *Core) ExpirySearched(search *expiry.Search) {
+	m := c.members[search.Shard]
+	if m != nil {
+		m.ExpirySearched(search)
 		c.markDirty(m)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
@@ -154,6 +155,13 @@ func (h *harness) carry(i int, fx *core.Effects) {
 	h.done = append(h.done, fx.Completions...)
 	for _, c := range fx.LongReads {
 		h.done = append(h.done, c.Answer(func() bool { return true }))
+	}
+	for _, search := range fx.ExpirySearches {
+		err := search.Run(expiry.Readers{Engine: h.engines[i]})
+		if err != nil {
+			h.t.Fatal(err)
+		}
+		h.cores[i].ExpirySearched(search)
 	}
 	for _, m := range fx.Measures {
 		measured, err := m.Run(func() bool { return true })

@@ -14,7 +14,7 @@ import (
 // takes several passes on each node, and allocating it for each would be a quarter of the bytes that a write allocates.
 type Effects struct {
 	// Where the comments of these effects name a method of a replica, call the core's method instead: Measured,
-	// ResumeWrites, SnapshotInstalled, RetentionFinished or Audited.
+	// ExpirySearched, ResumeWrites, SnapshotInstalled, RetentionFinished or Audited.
 	replica.Effects
 	// Log must be made durable, and then reported with LogDurable(LogSeq); nil: there is nothing to write.
 	Log    *raftlog.Batch

@@ -169,6 +169,7 @@ func (r *Replica) Finish(out *Output) {
 	r.committed.responses = r.committed.responses[:0]
 	r.writes.beginEvaluating()
 	r.writes.updateLimits(out)
+	r.writes.startSearch(out)
 	// While a Raft snapshot is being installed, the engine may hold the old state or the new one, so reads wait.
 	if !r.Snapshots.installing {
 		r.reads.run(out)

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -68,6 +69,13 @@ func (a *alone) pass() {
 		}
 		for _, c := range out.Completions {
 			a.done[c.Request] = c
+		}
+		for _, search := range out.ExpirySearches {
+			err := search.Run(expiry.Readers{Engine: a.cfg.Engine})
+			if err != nil {
+				a.t.Fatal(err)
+			}
+			a.ExpirySearched(search)
 		}
 		for _, c := range out.LongReads {
 			a.counts++

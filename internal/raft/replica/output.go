@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -47,6 +48,8 @@ type Effects struct {
 	LongReads []*LongRead
 	// WarmUps are requests whose data must be loaded outside the core.
 	WarmUps []WarmUp
+	// ExpirySearches look for expired keys, and must run outside the core; see [Replica.ExpirySearched].
+	ExpirySearches []*expiry.Search
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
 	Measures []*kv.Measure
 	// Sizes are the sizes of such databases.

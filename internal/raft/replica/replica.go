@@ -322,7 +322,8 @@ func (r *Replica) HasWork() bool {
 		return len(r.writes.answered) > 0
 	}
 	return r.committed.due || r.members.mayChange() || r.split.due(r.writes.evaluator) || r.History.due() ||
-		r.writes.hasWork() || (r.reads.pending.startable() && r.reads.mayBeginRound()) ||
+		r.writes.hasWork() || r.writes.searchDue() ||
+		(r.reads.pending.startable() && r.reads.mayBeginRound()) ||
 		len(r.writes.answered) > 0 || len(r.raft.outbox) > 0 ||
 		(len(r.Election.followed.withheld) > 0 && !r.Election.WithholdsVote()) || r.raft.HasReady() ||
 		r.reads.pending.statusOverdue(r.cfg.now().Monotonic) || r.looksForUnfinished()

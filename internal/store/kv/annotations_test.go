@@ -69,13 +69,13 @@ func TestEditsAreCompleteOrAbsent(t *testing.T) {
 		{"set l []", []command.Operation{do("expire", "l", "100")}},
 		{"deleted l; set {l}2", []command.Operation{push, do("rename", "l", "{l}2")}},
 		{"set l", []command.Operation{push, do("rpush", "l", strings.Repeat("v", 9<<20))}},
-		{"set l", []command.Operation{do("del", "l"), do("rpush", "l", strings.Repeat("v", 2000)), push}},
+		{"set l", []command.Operation{do("del", "l"), do("rpush", "l", strings.Repeat("v", 5000)), push}},
 		{"set s [[XGROUP CREATE s g 1-0 ENTRIESREAD -1]]", []command.Operation{do("xgroup|create", "s", "g", "1")}},
 		{"set s", []command.Operation{do("xsetid", "s", "5"), do("xadd", "s", "6", "f", "v")}},
 	} {
 		p := newPlace(t)
 		applyEntry(t, p.w, p.m, history.ControlEntry(every(), 1, 1))
-		p.do(do("rpush", "l", strings.Repeat("v", 2000), "b", "c"), do("xadd", "s", "1", "f", "v"))
+		p.do(do("rpush", "l", strings.Repeat("v", 5000), "b", "c"), do("xadd", "s", "1", "f", "v"))
 		if got := p.annotated(cdc.Query{Elements: true, Dumps: true}, c.ops...); got != c.want {
 			t.Errorf("got %.200q, want %q", got, c.want)
 		}

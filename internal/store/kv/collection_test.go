@@ -253,6 +253,9 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 	for range steps {
 		before, time := g.keys.clone(), g.now
 		g.now += int64(g.rng.IntN(50))
+		for range g.rng.IntN(3) {
+			l.stepSearch(g.t, g.now)
+		}
 		l.evaluator.Begin(l.next, layout.Stamp{Clock: g.now, Time: g.now})
 		g.record("entry %d at %d", l.next, g.now)
 		for range 1 + g.rng.IntN(4) {

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
@@ -23,6 +24,9 @@ type leader struct {
 	writer    *kv.Writer
 	evaluator *kv.Evaluator
 	next      katakv.Index // of the next entry
+	// searching is the search for expired keys that stepSearch has started, and searched is set once it has run.
+	searching *expiry.Search
+	searched  bool
 }
 
 // newLeader returns one of a shard with all slots.
@@ -49,6 +53,43 @@ func (l *leader) propose(t testing.TB, stamp int64, ops ...command.Operation) (d
 		l.next++
 	}
 	return data, texts(all)
+}
+
+// search runs the searches for expired keys that are due, unless one of stepSearch is under way.
+func (l *leader) search(t testing.TB, now int64) {
+	t.Helper()
+	err := l.evaluator.Expiry().Search(l.engine, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// stepSearch takes one of the three steps of a search for expired keys: its start, its reads, or its end.
+func (l *leader) stepSearch(t testing.TB, now int64) {
+	t.Helper()
+	switch {
+	case l.searching == nil:
+		l.searching, l.searched = l.evaluator.Expiry().StartSearch(now), false
+	case l.searched:
+		l.evaluator.Expiry().EndSearch(l.searching)
+		l.searching = nil
+	default:
+		l.searched = true
+		err := l.searching.Run(expiry.Readers{Engine: l.engine})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// expiryDue searches, and reports whether the leader then makes an entry without requests.
+func (l *leader) expiryDue(t testing.TB, now int64) bool {
+	t.Helper()
+	for l.searching != nil {
+		l.stepSearch(t, now)
+	}
+	l.search(t, now)
+	return l.evaluator.DeletionDue(now)
 }
 
 // apply applies an entry that was proposed.

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
@@ -36,7 +37,10 @@ type Evaluator struct {
 	records     recordWriter
 	requests    requestTable
 	participant participant
-	expiries    expiries
+	// expiry is nil until [Evaluator.Expiry] is called.
+	expiry *Expiry
+	// rebased is the progress after a clock step, and rebasing what it will be once the pending entry is proposed.
+	rebased, rebasing rebaseProgress
 	// limited is nil unless the shard has databases with a size limit: see [Evaluator.SetLimits].
 	limited   *limited
 	elsewhere elsewhere
@@ -73,7 +77,7 @@ type Evaluator struct {
 	// Cached, unless nil, is what clients' commands read instead of the engine. At a miss Execute stops: see
 	// [Evaluator.BlockedByDisk].
 	Cached engine.Reader
-	// CachedForSweeps, unless nil, returns a reader that tells whether expiry or eviction would wait for the disk, or
+	// CachedForSweeps, unless nil, returns a reader that tells whether eviction would wait for the disk, or
 	// nil while no reads wait. The caller must then run [Evaluator.WarmUpSweeps] between entries.
 	CachedForSweeps func() engine.Reader
 	// Seed is that of the request's last warm-up, or zero.
@@ -112,10 +116,8 @@ type pendingEntry struct {
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
 	logsTime            bool // a reply depends on the entry's time, so the entry must be made even without effects
-	// expiring are the expiry markers among the writes. expired are the records that the entry deletes because they
-	// have expired.
-	expiring []expiring
-	expired  layout.Expired
+	// expiring are the expiry markers among the writes.
+	expiring []expiry.Marker
 	growth   *growth // of the databases with a limit; nil if there are none
 	// expiringFields counts the TTLs that the entry gives to fields of hashes with subkeys.
 	expiringFields int
@@ -157,7 +159,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	}
 	e.tx.bind(m, &m.recent, &e.pending)
 	e.pending.view = &e.tx.view
-	e.records = recordWriter{view: &e.tx.view, shard: m}
+	e.records = recordWriter{view: &e.tx.view}
 	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
 	return e
@@ -181,8 +183,10 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 		d.cache.Clear()
 	}
 	d.clear()
-	d.expired.Clear()
-	e.expiries.visited, e.records.searchFailed = nil, false
+	e.rebasing, e.records.searchFailed = e.rebased, false
+	if e.expiry != nil {
+		e.expiry.sweep.Discard()
+	}
 	if e.limited != nil {
 		e.limited.beginEntry()
 	}
@@ -218,7 +222,9 @@ func (e *Evaluator) latest() state {
 func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	replies := make([]command.Reply, 0, len(ops))
 	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
-	e.expiries.busy = e.expiries.busy || len(ops) > 0
+	if e.expiry != nil {
+		e.expiry.sweep.NoteRequest(e.pending.state.Time, len(ops))
+	}
 	for i := range ops {
 		// These limits never stop the first operation, so that a request makes progress.
 		if i > 0 && (e.Full() || e.pending.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
@@ -258,8 +264,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	return replies, nil
 }
 
-// TakeExpired returns how many expired keys were deleted or replaced since it was called last. A key that is replaced
-// while the entry that deletes it is on its way counts twice.
+// TakeExpired returns how many expired keys were deleted or replaced since it was called last.
 func (e *Evaluator) TakeExpired() int {
 	n := e.expiredKeys
 	e.expiredKeys = 0
@@ -289,14 +294,18 @@ func (e *Evaluator) Congested() bool {
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.pending
 	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
-	e.expiries.addMarkers(len(d.expiring) + d.expiringFields)
-	if sweeps && e.expiryDue(d.state.Time) {
-		e.expire()
+	switch {
+	case !sweeps:
+	case e.rebaseDue():
+		e.tx.begin()
+		e.rebasing = e.rebase()
+	case e.expiry != nil && !e.shard.meta.Step.Pending:
+		e.expiry.addToEntry()
 	}
 	if e.limited != nil && sweeps {
 		e.evict()
 	}
-	empty := d.empty() && d.expired.Empty()
+	empty := d.empty()
 	// Old requests are only deleted by entries that are needed anyway, so an idle shard logs nothing for them.
 	if sweeps && !empty && e.requests.sweepDue() {
 		e.tx.begin()
@@ -308,7 +317,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	// Without effects an entry may still be needed. If a reply has treated a key as expired, the time must reach the
 	// log, or a new leader with a slower clock would show the key again.
 	if empty && !d.audit && !d.logsTime && len(d.events) == 0 {
-		e.expiries.settle()
+		e.settleSweeps()
 		return nil, nil
 	}
 	// The effects are valid only for the slots for which they were evaluated. Replicas skip the entry if a split has
@@ -339,9 +348,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
 		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Annotations))
 	}
-	size := len(head.Annotations) + d.bytes + d.expired.Size() + entryHeadBytes
+	size := len(head.Annotations) + d.bytes + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)
-	return d.expired.AppendTo(d.appendTo(data)), nil
+	return d.appendTo(data), nil
 }
 
 // entryHeadBytes is the capacity reserved for an entry's head, which precedes the effects.
@@ -354,39 +363,38 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
 	d := &e.pending
 	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
-	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
-	// come last: those records count as absent either way. With size limits they stay visible, or a later write of such
-	// a key would subtract the size of the old record a second time.
-	effects := head.Data
-	if e.limited == nil {
-		effects = effects[:len(effects)-d.expired.Bytes]
-	}
+	// entry, because the buffers of the pending one are reused.
 	events := d.events
 	e.damageAudited = e.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
-		index: d.index, effects: effects, hidden: len(head.Data) - len(effects), state: d.state,
-		expiring: d.expiring, events: events, growth: d.growth, writes: len(d.list),
+		index: d.index, effects: head.Data, state: d.state,
+		expiring: d.expiring, growth: d.growth, writes: len(d.list),
 	}, append(d.cleared, d.ranges...))
 	if e.limited != nil {
 		e.limited.proposed(d.index, d.growth)
 		e.evictedKeys += e.limited.growth.evicted
 	}
-	e.expiries.settle()
+	e.settleSweeps()
 	d.clear()
-	d.expired.Clear()
 	return events
+}
+
+// settleSweeps keeps the progress of the pending entry's background work, once the entry is proposed or has turned out
+// to be unnecessary. The work of a discarded entry must be repeated.
+func (e *Evaluator) settleSweeps() {
+	e.rebased = e.rebasing
+	if e.expiry != nil {
+		e.expiry.sweep.Settle()
+	}
 }
 
 // Applied must be called when the reader holds everything up to index. The effects of those entries are then read from
 // the engine.
 func (e *Evaluator) Applied(index katakv.Index) {
-	// The expiry sweep scans only the engine, so it learns of a marker no earlier than now. Otherwise it could find the
-	// place empty and never return to it.
 	for i := range e.overlay.layers {
-		if l := &e.overlay.layers[i]; l.index <= index {
-			for _, n := range l.expiring {
-				e.expiries.record(e.shard, n)
-			}
+		l := &e.overlay.layers[i]
+		if l.index <= index && e.expiry != nil {
+			e.expiry.applied(l)
 		}
 	}
 	e.overlay.drop(index)
@@ -439,15 +447,9 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 		return
 	case r.IsLarge():
 	default:
-		span := engine.Span{Start: layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), End: end}
-		if r.Kind == layout.KindLong { // the names of its chunks are known without reading them
-			of := r.ValueID(e.tx.database, s)
-			for n := range int(r.Chunks()) {
-				subkeys = append(subkeys, of.ChunkKey(nil, n))
-			}
-			span.Start = of.PageKey(nil, 0)
-		}
-		if r.Written == 0 {
+		var span engine.Span
+		subkeys, span = r.Subkeys(r.ValueID(e.tx.database, s))
+		if span.Start == nil {
 			break
 		}
 		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {

@@ -13,10 +13,6 @@ import (
 // them once the entry is applied. If there are events but no effects, an entry is made all the same, so that events
 // keep their order.
 
-// expiredRest is the longest delay of deletions of expired records, in milliseconds, if clients subscribe to events of
-// expired keys. Redis has the same delay.
-const expiredRest = 100
-
 // Event implements [command.Tx]. It adds a keyspace event to the pending entry, to be published once that is applied,
 // if clients may have subscribed to its class. Internal databases and the temporary staging keys of large copies emit
 // none, and neither do reads outside an evaluator.
@@ -29,11 +25,8 @@ func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
 	}
 }
 
-// publishesExpired reports whether clients may have subscribed to events of expired keys.
-func (e *Evaluator) publishesExpired() bool { return e.Events&keyevent.Expired != 0 }
-
 // addExpiredEvent is called when a command replaces or deletes a record that has expired but is still stored. It counts
-// the key as expired and emits the keyspace event, unless a proposed entry has emitted that event already.
+// the key as expired and emits the keyspace event.
 func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 	if !t.clock.expired(r) { // all fields of the hash have expired
 		t.Event(keyevent.Hash, "hexpired", key)
@@ -45,16 +38,6 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 		return
 	}
 	t.eval.expiredKeys++
-	if !t.eval.publishesExpired() {
-		return
-	}
-	for i := range t.eval.overlay.layers {
-		for _, event := range t.eval.overlay.layers[i].events {
-			if event.Class == keyevent.Expired && event.Database == t.database && bytes.Equal(event.Key, key) {
-				return
-			}
-		}
-	}
 	t.Event(keyevent.Expired, "expired", key)
 }
 

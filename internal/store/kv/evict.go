@@ -59,7 +59,9 @@ type candidate struct {
 
 // DeletionDue reports whether the core should make an entry to delete keys that have expired, or must be evicted, when
 // now is the shard's time. The entry may find none.
-func (e *Evaluator) DeletionDue(now int64) bool { return e.ExpiryDue(now) || e.evictionDue(now) }
+func (e *Evaluator) DeletionDue(now int64) bool {
+	return e.rebaseDue() || e.Expiry().entryDue(now) || e.evictionDue(now)
+}
 
 // evictionDue reports whether the shard must evict keys, because a database exceeds its own size limit or all databases
 // together exceed the shared one.
@@ -274,7 +276,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	expiry := int64(0)
 	if expiring {
 		var err error
-		if _, expiry, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsMarker}) {
+		if _, expiry, c.key, err = layout.SplitExpiryKey(key); err != nil || layout.IsFieldsMarker(value) {
 			return c, false
 		}
 	} else if _, c.key, _ = layout.SplitRecordKey(key); c.key == nil {

@@ -44,7 +44,7 @@ func BenchmarkExpire(b *testing.B) {
 			entries, after := 0, 0
 			b.ResetTimer()
 			for now := int64(noon + step); now < noon+minute+patience; now += step {
-				if !l.evaluator.ExpiryDue(now) {
+				if !l.expiryDue(b, now) {
 					continue
 				}
 				begun := time.Now()

@@ -124,7 +124,7 @@ func TestHashWithoutFieldsIsNoKey(t *testing.T) {
 
 // Fields of a large hash are deleted without the pauses for requests. Other keys that are due still wait for those.
 func TestPromptFieldsDoNotHurryOtherKeys(t *testing.T) {
-	const keys, fields, millis = 5000, 300, 500
+	const keys, fields, millis, batchesAllowed = 20_000, 300, 500, 500/10 + 1
 	c := &cache{newLeader(t), noon}
 	for _, key := range names("key", keys) {
 		c.do(t, set(key, "v"), expireAt(key, 60_000))
@@ -141,8 +141,8 @@ func TestPromptFieldsDoNotHurryOtherKeys(t *testing.T) {
 	}
 	isStored := len(subkeysIn(t, c.engine)) > 0
 	expired := c.evaluator.TakeExpired()
-	if isStored || expired > keys/10 {
-		t.Errorf("the hash is stored: %t; %d other keys were deleted; want false, and one batch", isStored, expired)
+	if isStored || expired > 200*batchesAllowed {
+		t.Errorf("the hash is stored: %t; %d other keys were deleted; want false, and one batch for each pause", isStored, expired)
 	}
 }
 

@@ -69,7 +69,7 @@ func expireAt(key string, after int) command.Operation {
 // expire makes entries for nothing but what has expired, until nothing is due.
 func (l *leader) expire(t testing.TB, now int64) {
 	t.Helper()
-	for l.evaluator.ExpiryDue(now) {
+	for l.expiryDue(t, now) {
 		if data, _ := l.propose(t, now); data != nil {
 			l.apply(t, data)
 		}
@@ -112,7 +112,7 @@ func TestEverythingExpiresInTheEnd(t *testing.T) {
 func TestTimeGoesOnWhileAPlaceRests(t *testing.T) {
 	l := newLeader(t)
 	for _, at := range []int{100, 2000} {
-		data, _ := l.propose(t, noon+int64(at)-50, set("k", "v"), expireAt("k", at))
+		data, _ := l.propose(t, noon+int64(at)-50, set("a", "v"), expireAt("a", at))
 		l.apply(t, data)
 		l.expire(t, noon+int64(at)+1000)
 		if got := l.machine.Meta().Time; got < int64(noon+at) {
@@ -198,7 +198,7 @@ type watched struct {
 }
 
 func (w *watched) Scan(span engine.Span, visit func(key, value []byte) bool) error {
-	if span.Start[0] == 'X' && len(span.Start) == 12 && span.Start[3] == 3 {
+	if span.Start[0] == 'X' && len(span.Start) >= 12 && span.Start[3] == 3 {
 		w.from = min(w.from, int64(binary.BigEndian.Uint64(span.Start[4:])))
 	}
 	return w.Engine.Scan(span, func(key, value []byte) bool {
@@ -222,7 +222,7 @@ func TestFewMarkersAreRead(t *testing.T) {
 	data, _ := evaluate(t, l.evaluator, l.next, noon, ops...)
 	applyEntry(t, l.writer, l.machine, data)
 	w := &watched{Engine: l.engine}
-	l.next, l.evaluator = l.next+1, kv.NewEvaluator(w, l.machine)
+	l.next, l.evaluator, l.engine = l.next+1, kv.NewEvaluator(w, l.machine), w
 	l.expire(t, noon) // it looks where there are markers
 	now := int64(noon)
 	for range 10 {
@@ -232,7 +232,7 @@ func TestFewMarkersAreRead(t *testing.T) {
 	before := len(markersIn(t, l.engine))
 	w.markers, w.from = 0, math.MaxInt64
 	l.expire(t, now+10*due)
-	if deleted := before - len(markersIn(t, l.engine)); deleted != due || w.markers > due+10 || w.from < now {
+	if deleted := before - len(markersIn(t, w.Engine)); deleted != due || w.markers > due+10 || w.from < now {
 		t.Errorf("%d keys were deleted; %d notes were read, from %d on; want %d, and about as many notes from %d on",
 			deleted, w.markers, w.from-noon, due, now-noon)
 	}

@@ -1,6 +1,10 @@
 package kv
 
-import "github.com/katakv/katakv/internal/store/kv/layout"
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
 
 // expiryClock decides whether keys and fields have expired for a command.
 type expiryClock struct {
@@ -43,4 +47,19 @@ func (c *expiryClock) reached(at int64) bool {
 	// By the leader's clock the key may have expired already, so only the leader can answer.
 	c.needsLater = c.needsLater || !over && at <= c.latest
 	return over
+}
+
+// maxLooked is the largest number of fields for which a hash becomes absent as soon as all of them have expired. A
+// larger hash stays until enough fields are deleted: looking at all of them would delay every command that names the
+// key.
+const maxLooked = 1024
+
+// allFieldsExpired reports whether all fields of a hash have expired: then its key counts as absent, although the
+// record is still stored.
+func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
+	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !t.clock.reached(at) {
+		return false
+	}
+	h := &elements{tx: t, key: key, kind: layout.KindHash, slot: s, record: *r, changing: true, looking: true}
+	return collection.OpenMap(h).Len() == 0 && !h.damaged
 }

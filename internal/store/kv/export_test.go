@@ -9,6 +9,9 @@ import (
 // Engine returns the engine that the writer commits to.
 func (w *Writer) Engine() engine.Engine { return w.engine }
 
+// Reader returns what the evaluator reads.
+func (e *Evaluator) Reader() engine.Reader { return e.tx.view.reader }
+
 // SetRemovalBudget changes the budget of each operation until the end of a test, which must not be parallel.
 func SetRemovalBudget(t *testing.T, budget int) {
 	before := removalBudget

@@ -19,6 +19,8 @@ type counter struct {
 	large   map[layout.ValueID]bool
 	// [counter.small] holds collections that are deleted as a range although they were not large before the entry.
 	small map[layout.ValueID]bool
+	// known maps the position of the first write that [limited.countDeletion] has counted to that of its last.
+	known map[int]int
 }
 
 // maxSummedSubkeys limits how many subkeys are read to count what the deletion of some subkeys frees. After a larger
@@ -35,6 +37,17 @@ func (l *limited) markSmall(of layout.ValueID) {
 		l.counter.small = map[layout.ValueID]bool{}
 	}
 	l.counter.small[of] = true
+}
+
+// countDeletion counts the deletion of a key of known size, which the writes in the positions [from, to) make. They are
+// not counted again, which would read what they delete.
+func (l *limited) countDeletion(database uint8, bytes, from, to int) {
+	l.growth.bytes[database] -= int64(bytes)
+	l.growth.keys[database]--
+	if l.counter.known == nil {
+		l.counter.known = map[int]int{}
+	}
+	l.counter.known[from] = to - 1
 }
 
 // noteGrowth must be called when the record next replaces old, of the same long string. If that makes the string large,
@@ -60,6 +73,11 @@ func (e *Evaluator) countGrowth() {
 	}
 	for ; l.counter.counted < len(d.list); l.counter.counted++ {
 		at := l.counter.counted
+		last, isKnown := l.counter.known[at]
+		if isKnown {
+			l.counter.counted = last
+			continue
+		}
 		w := &d.list[at]
 		record := layout.IsRecordKey(w.Key)
 		// Track the position in d.ranges, so that subkeyBytesBefore can leave out what earlier ranges have deleted.
@@ -213,16 +231,6 @@ func (e *Evaluator) endGrowth() *growth {
 	for of, change := range l.counter.subkeys {
 		if l.counter.large[of] && change != 0 {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
-		}
-	}
-	// The expiry sweep's deletions are not in the list of writes, so countGrowth has not seen them. Their warm-up has
-	// put the records into the cache of values, which only GetShared reads.
-	for _, key := range e.pending.expired.Records {
-		if database := layout.DatabaseOf(key); l.counts(database) {
-			if old, present := e.tx.view.readBeforePending(key, engine.Reader.GetShared); present {
-				l.growth.bytes[database] -= int64(len(key) + len(old))
-				l.growth.keys[database]--
-			}
 		}
 	}
 	g := l.growth

@@ -71,8 +71,20 @@ func applyEntry(t testing.TB, w *kv.Writer, m *kv.ShardState, data []byte) {
 	}
 }
 
-// evaluate returns the payload of the entry that ops make as one request, and their replies.
+// evaluate returns the payload of the entry that ops make as one request, and their replies. It first searches for
+// expired keys, if that is due.
 func evaluate(t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, ops ...command.Operation) ([]byte, []command.Reply) {
+	t.Helper()
+	err := e.Expiry().Search(e.Reader(), stamp)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return evaluateWithoutSearch(t, e, index, stamp, ops...)
+}
+
+func evaluateWithoutSearch(
+	t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, ops ...command.Operation,
+) ([]byte, []command.Reply) {
 	t.Helper()
 	e.Begin(index, layout.Stamp{Clock: stamp, Time: stamp})
 	replies, err := e.Execute(ops)

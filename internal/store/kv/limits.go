@@ -39,7 +39,6 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		if last, ok := e.overlay.last(); ok {
 			l.untracked = last.index
 		}
-		e.overlay.showExpired()
 		e.limited = l
 	}
 	l.limits, l.cursors, l.shedTo = limits, [layout.Databases]evictionCursor{}, [layout.Databases]int64{}

@@ -281,6 +281,9 @@ func (w *world) grow(shard int) {
 		model: maps.Clone(before.model), requests: before.requests.after(w.rng), index: katakv.Index(11 + len(h.entries)),
 		time: w.later(before.time), before: before.time,
 	}
+	for range w.rng.IntN(3) {
+		l.stepSearch(w.t, next.time)
+	}
 	l.evaluator.Begin(next.index, layout.Stamp{Clock: next.requests.clock, Time: next.time})
 	requests, operations, all := 1+w.rng.IntN(3), 4, ""
 	if w.short {
@@ -431,7 +434,7 @@ func (w *world) expireAll(shard int) {
 			w.t.Fatalf("shard %d: something is always due", shard)
 		}
 		last.time += 10_000
-		if !l.evaluator.ExpiryDue(last.time) {
+		if !l.expiryDue(w.t, last.time) {
 			if int(l.machine.Meta().Applied)-10 == len(h.entries) {
 				return
 			}

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/subkeytree"
@@ -39,15 +39,12 @@ type clearing struct {
 
 // layer is one proposed entry.
 type layer struct {
-	index katakv.Index
-	// effects are encoded. The deletions in pendingEntry.expired follow, as hidden bytes, unless databases have limits.
-	effects []byte
-	hidden  int
-	writes  int   // number of effects
-	state   state // after the entry
+	index   katakv.Index
+	effects []byte // encoded
+	writes  int    // number of effects
+	state   state  // after the entry
 	// expiring are the expiry markers that the entry writes.
-	expiring []expiring
-	events   []keyevent.Event
+	expiring []expiry.Marker
 	growth   *growth // nil if it is not known
 }
 
@@ -56,18 +53,6 @@ type keyEffect struct {
 	index   katakv.Index
 	present bool
 	value   []byte
-}
-
-// hasDueFields reports whether an unapplied entry leaves expired fields in a large hash. The expiry sweep does not see
-// their marker yet.
-func (o *overlay) hasDueFields(now int64) bool {
-	isDue := func(n expiring) bool { return n.prompt && n.at <= now }
-	for i := range o.layers {
-		if slices.ContainsFunc(o.layers[i].expiring, isDue) {
-			return true
-		}
-	}
-	return false
 }
 
 // UnappliedBytes returns the size of the effects that were proposed and are not applied yet.
@@ -98,21 +83,10 @@ func (o *overlay) last() (layer, bool) {
 }
 
 func (o *overlay) add(l layer, cleared []engine.Span) {
-	o.layers, o.bytes = append(o.layers, l), o.bytes+len(l.effects)+l.hidden
+	o.layers, o.bytes = append(o.layers, l), o.bytes+len(l.effects)
 	if len(cleared) > 0 {
 		o.cleared = append(o.cleared, clearing{l.index, cleared})
 	}
-}
-
-// showExpired makes the expiry sweep's deletions in all proposed entries visible to lookups, which normally skip them.
-// Size accounting needs them once a database has a limit. The lookup indexes are reset, to be rebuilt with those
-// deletions.
-func (o *overlay) showExpired() {
-	for i := range o.layers {
-		l := &o.layers[i]
-		l.effects, l.hidden = l.effects[:len(l.effects)+l.hidden], 0
-	}
-	o.subkeys, o.others = effectIndex{}, effectIndex{}
 }
 
 // effectsOn returns the map that is responsible for a key.
@@ -171,7 +145,7 @@ func (o *overlay) drop(index katakv.Index) {
 	n := 0
 	for n < len(o.layers) && o.layers[n].index <= index {
 		l := &o.layers[n]
-		o.bytes -= len(l.effects) + l.hidden
+		o.bytes -= len(l.effects)
 		if n < o.inOrder {
 			o.forget(l)
 		}

@@ -32,7 +32,9 @@ func (v *view) decodeRecord(data []byte) (layout.Record, error) {
 }
 
 // Rebased reports whether the proposed entries convert all records for the shard's pending clock step.
-func (e *Evaluator) Rebased() bool { return e.expiries.rebased.done }
+func (e *Evaluator) Rebased() bool { return e.rebased.done }
+
+func (e *Evaluator) rebaseDue() bool { return e.shard.meta.Step.Pending && !e.Rebased() }
 
 // rebase continues the background conversion of expiry times after a clock step. It scans a bounded batch of expiry
 // markers from the saved position, and adds each key's record with its shifted expiry time to the pending entry. It
@@ -43,7 +45,7 @@ func (e *Evaluator) rebase() rebaseProgress {
 	// The markers of the other databases sort before those of database 0, so one resume key serves both spans.
 	for _, prefix := range []byte{layout.PrefixExpiry - layout.Capital, layout.PrefixExpiry} {
 		span := layout.SlotSpan(prefix, slots)
-		if from := e.expiries.rebased.next; bytes.Compare(from, span.Start) > 0 {
+		if from := e.rebased.next; bytes.Compare(from, span.Start) > 0 {
 			span.Start = from
 		}
 		if !progress.done || bytes.Compare(span.Start, span.End) >= 0 {
@@ -59,7 +61,7 @@ func (e *Evaluator) rebase() rebaseProgress {
 			}
 			left--
 			key = bytes.Clone(key)
-			if e.rebaseKey(database, key); bytes.Equal(value, []byte{fieldsMarker}) {
+			if e.rebaseKey(database, key); layout.IsFieldsMarker(value) {
 				e.dropObsoleteMarker(database, key, at)
 			}
 			return true

@@ -44,7 +44,7 @@ func (l *leader) run(t *testing.T, now int64, ops ...command.Operation) string {
 func drawExpiringCommand(rng *rand.Rand, keys int) command.Operation {
 	key := func(kind string) string { return kind + strconv.Itoa(rng.IntN(keys)) }
 	ttl, field := strconv.Itoa(1+rng.IntN(60_000)), "f"+strconv.Itoa(rng.IntN(12))
-	large := strings.Repeat("v", 600) // two such fields give a hash subkeys
+	large := strings.Repeat("v", 2100) // two such fields give a hash subkeys
 	lines := [][]string{
 		{"set", key("s"), "1", "px", ttl},
 		{"incr", key("s")},

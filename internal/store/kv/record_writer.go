@@ -7,13 +7,13 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // recordWriter adds records to the pending entry, together with their subkeys and expiry markers.
 type recordWriter struct {
 	*view
-	shard *ShardState
 	// extraKeys caches for each slot whether there may be subkeys or expiry markers, which have to be deleted with
 	// their records. In other slots, a record is replaced without reading the old one.
 	extraKeys []uint8
@@ -108,9 +108,9 @@ func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Rec
 	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its subkeys may be incomplete
 		return
 	}
-	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsMarker})
-	place := w.shard.expiryPlace(database, key)
-	w.pending.expiring = append(w.pending.expiring, expiring{place, at, r.MayHaveSubkeys()})
+	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{layout.FieldsMarker})
+	marker := expiry.Marker{Place: w.placeOf(database, key), At: at, Urgent: r.MayHaveSubkeys()}
+	w.pending.expiring = append(w.pending.expiring, marker)
 }
 
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
@@ -152,11 +152,11 @@ func (w *recordWriter) writeChunks(of layout.ValueID, value []byte, sparse bool)
 // expiry marker, which would otherwise delete the next record of the key. Subkeys stay until the database is flushed:
 // only the record says which they are, and following a damaged one might delete the subkeys of another key.
 func (w *recordWriter) clearDamaged(database uint8, key []byte) {
-	span := w.shard.expirySpan(w.shard.expiryPlace(database, key), 0)
+	span := w.placeOf(database, key).Span(*w.meta.Slots, 0)
 	w.fail(w.reader.Scan(span, func(marker, value []byte) bool {
 		_, at, of, err := layout.SplitExpiryKey(marker)
 		w.fail(err, "look for when a damaged record expires")
-		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsMarker}) {
+		if err == nil && bytes.Equal(of, key) && !layout.IsFieldsMarker(value) {
 			w.deleteExpiryMarker(database, key, at)
 		}
 		return err == nil
@@ -169,10 +169,14 @@ func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
 	if r.MayHaveSubkeys() {
-		n.Value = []byte{subkeysMarker}
+		n.Value = []byte{layout.SubkeysMarker}
 	}
 	w.pending.put(n)
-	w.pending.expiring = append(w.pending.expiring, expiring{place: w.shard.expiryPlace(database, key), at: r.ExpireAt})
+	w.pending.expiring = append(w.pending.expiring, expiry.Marker{Place: w.placeOf(database, key), At: r.ExpireAt})
+}
+
+func (w *recordWriter) placeOf(database uint8, key []byte) expiry.Place {
+	return expiry.PlaceOf(*w.meta.Slots, database, key)
 }
 
 // mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.

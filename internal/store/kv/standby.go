@@ -54,21 +54,6 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	return s
 }
 
-// hideExpired replaces the expiry sweep in a standby, which must not delete expired keys because the primary cluster
-// may have extended their TTLs. If a key is due, it only forces a Raft entry that advances the shard's time, by which
-// KEYS and DBSIZE leave out expired keys.
-func (e *Evaluator) hideExpired() {
-	x, now := &e.expiries, e.pending.state.Time
-	look := expireSteps
-	e.findExpiries(&look)
-	for i := range x.places {
-		e.pending.logsTime = e.pending.logsTime || x.places[i].first != 0 && x.places[i].first <= now
-	}
-	if x.unseen == e.shard.meta.Slots.Len() {
-		x.rest, x.alone = now+expireInterval, now+expireInterval
-	}
-}
-
 // ApplyStandby implements [internode.StandbyShard]. It applies the shard's share of a batch of changes from the primary
 // cluster, and replies with the position that the shard has reached. The position is stored in the same Raft entry as
 // the changes, and steps up to it are skipped, so a request may be repeated. It stops early if the entry gets large;

@@ -8,11 +8,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// The sweeps for expiry, eviction and remembered requests each follow a cursor, so what they will read is known. Their
-// warm-ups run ahead of the cursors. The expiry sweep reads many places in one batch, so it pauses if it has caught up
-// with its warm-up. The others follow one span, and then read the disk themselves.
+// The sweeps for eviction and remembered requests each follow a cursor, so what they will read is known. Their warm-ups
+// run ahead of the cursors. A sweep that has caught up with its warm-up reads the disk itself.
 
-// warmedSteps is how far a warm-up runs ahead of the other sweeps. The next one starts when half of that is used.
+// warmedSteps is how far a warm-up runs ahead of its sweep. The next one starts when half of that is used.
 const warmedSteps = 2048
 
 // sweepLead counts the steps that a sweep has taken since its last warm-up.
@@ -46,8 +45,7 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	if e.shard.meta.Slots == nil {
 		return nil
 	}
-	forExpiry := e.expiryWarmUps(now)
-	sweeps := e.appendEvictionWarmUps(forExpiry)
+	sweeps := e.evictionWarmUps()
 	if e.requests.lead.takeDue() {
 		sweeps = append(sweeps, sweepRequestsAhead)
 	}
@@ -55,11 +53,7 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 		return nil
 	}
 	w := e.WarmUp(nil)
-	w.sweeps, w.stamp.Time = sweeps, max(w.stamp.Time, now+expiryHorizon)
-	if len(forExpiry) > 0 {
-		e.expiries.warming = true
-		w.Ended = func() { e.expiries.warming = false }
-	}
+	w.sweeps, w.stamp.Time = sweeps, max(w.stamp.Time, now)
 	return w
 }
 
@@ -73,9 +67,9 @@ func (m *ShardState) WarmUpTransactions() *WarmUp {
 	return w
 }
 
-func (e *Evaluator) appendEvictionWarmUps(sweeps []func(*Evaluator)) []func(*Evaluator) {
+func (e *Evaluator) evictionWarmUps() (sweeps []func(*Evaluator)) {
 	if e.limited == nil {
-		return sweeps
+		return nil
 	}
 	for database := range layout.Databases {
 		if e.limited.cursors[database].lead.takeDue() {

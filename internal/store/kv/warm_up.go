@@ -23,9 +23,7 @@ const (
 // reads the engine while that changes, and lacks the entries that are not applied yet. So it may read other keys than
 // the core will, or fail, which costs only time.
 type WarmUp struct {
-	Seed Seed
-	// Ended, unless it is nil, must be called on the shard's core once all parts have run.
-	Ended func()
+	Seed  Seed
 	state ShardState
 	ops   []command.Operation
 	// chosen are the indexes of the operations to run.

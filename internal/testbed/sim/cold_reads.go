@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/testbed/forgetful"
 )
 
@@ -54,9 +55,6 @@ func (h host) WarmUp(w replica.WarmUp) {
 		for _, part := range w.Parts() {
 			part.Run(h.loader.Loading())
 		}
-		if w.Ended != nil {
-			h.Put(machine.WarmedUp(w))
-		}
 		if w.Request == nil {
 			return
 		}
@@ -64,5 +62,20 @@ func (h host) WarmUp(w replica.WarmUp) {
 			c.witness.blocked.returned(h.Node, w.Request)
 			h.Put(machine.Event{Request: w.Request})
 		})
+	})
+}
+
+// SearchExpired runs a search after a random delay, and returns it after another, so that writes come before and after
+// its reads.
+func (h host) SearchExpired(search *expiry.Search) {
+	c := h.cluster
+	longest := 4 * c.opts.Disk.MaxSync
+	h.after(between(c.rng, 0, longest), kindWarmUp, func() {
+		readers := expiry.Readers{Engine: h.disk.engine}
+		if h.loader != nil {
+			readers.Load = func(rehearse func(engine.Reader)) { rehearse(h.loader.Loading()) }
+		}
+		c.fail(search.Run(readers))
+		h.after(between(c.rng, 0, longest), kindWarmUp, func() { h.Put(machine.Searched(search)) })
 	})
 }

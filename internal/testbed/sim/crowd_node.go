@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -168,8 +169,12 @@ func (n *crowdNode) Chunk(katakv.NodeID, *wire.SnapshotChunk) { n.unexpected("a 
 func (n *crowdNode) Acknowledged(katakv.NodeID, *wire.SnapshotAck) {
 	n.unexpected("a snapshot was sent")
 }
-func (n *crowdNode) Stream(core.SnapshotSend)      { n.unexpected("a snapshot is sent") }
-func (n *crowdNode) Do(*machine.Work)              { n.unexpected("a replica was installed or destroyed") }
+func (n *crowdNode) Stream(core.SnapshotSend) { n.unexpected("a snapshot is sent") }
+func (n *crowdNode) Do(*machine.Work)         { n.unexpected("a replica was installed or destroyed") }
+
+// SearchExpired ends at once: the shards have no keys.
+func (n *crowdNode) SearchExpired(search *expiry.Search) { n.Put(machine.Searched(search)) }
+
 func (n *crowdNode) Measure(*kv.Measure)           { n.unexpected("a database has a limit") }
 func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
 func (n *crowdNode) WarmUp(replica.WarmUp)         { n.unexpected("a read misses") }

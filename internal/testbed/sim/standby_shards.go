@@ -95,6 +95,7 @@ func (s *standbyShards) execute(op command.Operation) command.Reply {
 		return state.Read(s.engine, &op)
 	}
 	e, now := kv.NewEvaluator(s.engine, state), standbyTime.Add(s.primary.Now()).UnixMilli()
+	s.primary.fail(e.Expiry().Search(s.engine, now))
 	e.Begin(state.Meta().Applied+1, layout.Stamp{Clock: now, Time: now})
 	replies, err := e.Execute([]command.Operation{op})
 	if err == nil && replies[0].Err != nil {

@@ -136,6 +136,7 @@ var Packages = map[string]Rule{
 	"internal/store/geo":                     {Pure: true},
 	"internal/store/hyperloglog":             {Pure: true},
 	"internal/store/kv":                      {Pure: true},
+	"internal/store/kv/expiry":               {Pure: true},
 	"internal/store/kv/history":              {Pure: true},
 	"internal/store/kv/inventory":            {Pure: true},
 	"internal/store/kv/kvtest":               {TestHelp: true},
@@ -273,6 +274,10 @@ var Packages = map[string]Rule{
 
 	"bench/beyond":            {TestHelp: true},
 	"bench/internal/beyond":   {Goroutines: true, TestHelp: true},
+	"bench/steady":            {TestHelp: true},
+	"bench/internal/steady":   {Goroutines: true, TestHelp: true},
+	"bench/internal/servers":  {Goroutines: true, TestHelp: true},
+	"bench/internal/traffic":  {TestHelp: true},
 	"bench/internal/memgroup": {TestHelp: true},
 	"bench/internal/slowdisk": {TestHelp: true},
 
@@ -375,6 +380,7 @@ var Owners = []Owner{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
 		"internal/store/kv/workspace", "internal/store/datatype/json/document", "internal/store/datatype/json/value",
 		"internal/store/search/segment", "internal/store/search/schema", "internal/store/kv",
+		"internal/store/kv/expiry",
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node and

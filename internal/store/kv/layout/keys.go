@@ -105,6 +105,18 @@ func AppendExpiryKey(dst []byte, database byte, expireAt int64, key []byte) []by
 	return append(binary.BigEndian.AppendUint64(dst, uint64(expireAt)), key...)
 }
 
+// The value of an expiry marker is empty, or one of these bytes.
+const (
+	// SubkeysMarker says that the record may have subkeys, which must be deleted with it.
+	SubkeysMarker = 1
+	// FieldsMarker stands for fields of a hash. It stays when the hash is deleted or changed, so that writes need not
+	// look for it. It only says when to look at the key.
+	FieldsMarker = 2
+)
+
+// IsFieldsMarker reports whether the value of an expiry marker is [FieldsMarker].
+func IsFieldsMarker(value []byte) bool { return len(value) == 1 && value[0] == FieldsMarker }
+
 // SplitExpiryKey decodes the engine key of an expiry marker, which is an entry of the index that finds keys by their
 // expiry time. The returned client's key aliases key.
 func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, err error) {
@@ -198,6 +210,24 @@ func (of ValueID) Span() engine.Span {
 		Start: AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation),
 		End:   AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation+1),
 	}
+}
+
+// Subkeys returns the engine keys of a value's subkeys that follow from its record, and the span that has all others.
+// That is the zero span if there are none.
+func (r *Record) Subkeys(of ValueID) (known [][]byte, others engine.Span) {
+	if r.Written > 0 {
+		others = of.Span()
+	}
+	if r.Kind != KindLong {
+		return nil, others
+	}
+	for n := range int(r.Chunks()) {
+		known = append(known, of.ChunkKey(nil, n))
+	}
+	if r.Written > 0 {
+		others.Start = of.PageKey(nil, 0)
+	}
+	return known, others
 }
 
 // SplitSubkey returns to which string or collection a subkey belongs, and the rest of its key.
