@@ -33,13 +33,8 @@ const (
 	flagTimeOffset = 1 << 4 // see map_shift.go
 )
 
-const (
-	// maxPackedBytes and maxPacked bound a packed map: each change writes all of it, and each read searches through it.
-	// To change a field of 30 bytes logs 110 bytes in a map with subkeys, however many fields there are. In a packed
-	// map it logs up to 1.1 KiB, which is still less than the block that a disk writes.
-	maxPackedBytes = 1 << 10
-	maxPacked      = 128
-)
+// maxPacked bounds the elements of a packed map, since each read searches through them.
+const maxPacked = 128
 
 // OpenMap returns the map in a store.
 func OpenMap(s Store) *Map { return openMap(s, false) }
@@ -121,8 +116,9 @@ func (m *Map) set(e element) (added bool) {
 		if found && m.isSet {
 			return false
 		}
-		if bytes := len(m.head) - (end - at) + len(e.Name) + len(e.Value); bytes <= maxPackedBytes &&
-			(found || m.size < maxPacked) {
+		bytes := len(m.head) - (end - at) + len(e.Name) + len(e.Value)
+		fits := bytes <= MaxPackedBytes(m.store) && (found || m.size < maxPacked)
+		if fits {
 			m.splice(at, end, m.appendElement(nil, e))
 			m.recordWrite(&e, !found)
 			return !found || m.isExpired(old.expireAt)
@@ -244,6 +240,6 @@ func (m *Map) Save() {
 // makeHeadWritable copies the head if it belongs to the store.
 func (m *Map) makeHeadWritable() {
 	if !m.ownsHead {
-		m.head, m.ownsHead = append(make([]byte, 0, len(m.head)+maxPackedBytes/16), m.head...), true
+		m.head, m.ownsHead = append(make([]byte, 0, len(m.head)+changedPackedBytes/16), m.head...), true
 	}
 }

@@ -120,16 +120,16 @@ func (m *Map) unpack() {
 }
 
 // pack moves all elements of a map that has shrunk from their subkeys back into the head. It does nothing unless they
-// fit in half of maxPackedBytes, so that the next few writes do not unpack the map again.
+// fit in half of changedPackedBytes, so that the next few writes do not unpack the map again.
 func (m *Map) pack() {
 	var all []element
 	size := 0
 	m.each(func(e element) bool {
 		all = append(all, element{Element{bytes.Clone(e.Name), bytes.Clone(e.Value)}, e.expireAt})
 		size += len(e.Name) + len(e.Value)
-		return size <= maxPackedBytes/2
+		return size <= changedPackedBytes/2
 	})
-	if len(all) != m.size || size > maxPackedBytes/2 {
+	if len(all) != m.size || size > changedPackedBytes/2 {
 		return
 	}
 	// Subkeys are in hash order, but a packed intset is in numeric order, as in Redis.

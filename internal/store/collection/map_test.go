@@ -306,7 +306,7 @@ func TestPopsAreFair(t *testing.T) {
 func TestNamesThatResembleLongOnes(t *testing.T) {
 	store := collectiontest.New()
 	s := collection.OpenMap(store)
-	long := []byte(strings.Repeat("x", 2000))
+	long := []byte(strings.Repeat("x", 5000))
 	s.Set(long, []byte("v"))
 	s.Save()
 	var subkey []byte
@@ -314,7 +314,7 @@ func TestNamesThatResembleLongOnes(t *testing.T) {
 		subkey = bytes.Clone(name)
 		return true
 	})
-	for _, name := range [][]byte{subkey, subkey[4:], subkey[5:], long[:64], long[:65], long[:1999]} {
+	for _, name := range [][]byte{subkey, subkey[4:], subkey[5:], long[:64], long[:65], long[:4999]} {
 		if s.Has(name) || !s.Set(name, nil) || s.Delete(long[:100]) {
 			t.Errorf("%d bytes are taken for another name", len(name))
 		}

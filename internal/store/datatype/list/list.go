@@ -45,11 +45,10 @@ const (
 	// usualHeadBytes is enough for the head of a list with subkeys, unless elements were inserted in its middle.
 	usualHeadBytes = 32
 
-	// maxPackedElements and maxPackedListBytes bound a packed list. Each push to one logs all elements, where a push to
-	// a list with subkeys logs some 50 bytes besides the element. But subkeys must be read with an iterator, and each
-	// subkey is a write to the engine.
-	maxPackedElements  = 128
-	maxPackedListBytes = 1 << 10
+	// maxPackedElements bounds a packed list, besides [collection.MaxPackedBytes]. Each push to one logs all elements,
+	// where a push to a list with subkeys logs some 50 bytes besides the element. But subkeys must be read with an
+	// iterator, and each subkey is a write to the engine.
+	maxPackedElements = 128
 )
 
 // Open decodes the head of a list; an absent key gives an empty list. The head of a small list has all elements packed
@@ -111,7 +110,7 @@ func (l *List) Save() {
 
 // small reports whether the list may stay packed.
 func (l *List) small() bool {
-	return len(l.packed) <= maxPackedElements && l.packedBytes() <= maxPackedListBytes
+	return len(l.packed) <= maxPackedElements && l.packedBytes() <= collection.MaxPackedBytes(l.store)
 }
 
 // packedBytes returns the size of the packed elements, with one byte for the length of each.

@@ -54,10 +54,9 @@ const (
 	// usualHeadBytes is enough for the head of a set with subkeys.
 	usualHeadBytes = 16
 
-	// maxPackedScores and maxPackedScoreBytes bound a packed set: each change logs all of it. A change of a set with
-	// subkeys logs some hundred bytes, but takes five times as many reads and writes of the engine.
-	maxPackedScores     = 128
-	maxPackedScoreBytes = 1 << 10
+	// maxPackedScores bounds a packed set, besides [collection.MaxPackedBytes]: each change logs all of it. A change of
+	// a set with subkeys logs some hundred bytes, but takes five times as many reads and writes of the engine.
+	maxPackedScores = 128
 
 	// maxListpackScores is up to how many members Redis encodes a sorted set as a listpack.
 	maxListpackScores = 128
@@ -169,7 +168,7 @@ func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 	s.packed = append(s.packed, sortKey{})
 	copy(s.packed[i+1:], s.packed[i:])
 	s.packed[i] = p
-	if s.size > maxPackedScores || s.packedBytes() > maxPackedScoreBytes {
+	if s.size > maxPackedScores || s.packedBytes() > collection.MaxPackedBytes(s.store) {
 		s.unpack()
 	}
 }
