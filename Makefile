@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-beyond-quick bench-cold-gets kvrocks bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-beyond-quick bench-cold-gets kvrocks bench-collections bench-caches bench-steady bench-steady-quick tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -258,10 +258,16 @@ bench-collections: build peer-servers
 bench-caches: build peer-servers
 	$(GO) run ./bench/compare -katakv bin/katakv -caches 16
 
-## bench-churn: queues, a leaderboard and expiring cache entries on one node, minute by minute; half an hour.
-## ARGS overrides, as in ARGS='-duration 1m -interval 10s -nodes 3'
-bench-churn: build
-	$(GO) run ./bench/compare -katakv bin/katakv -churn 100000 -duration 30m $(ARGS)
+STEADY = $(GO) build -o $(BIN)/ ./bench/steady && exec $(BIN)/steady -kvrocks $(KVROCKS) -redis '$(REDIS)'
+
+## bench-steady: seven lasting loads for two minutes each, compared with Kvrocks; needs root and micromamba; 38 minutes.
+## ARGS selects, as in ARGS='-loads "queue|3x16" -servers bin/katakv,redis,/path/to/katakv -rounds 3'
+bench-steady: build kvrocks
+	$(STEADY) $(ARGS)
+
+## bench-steady-quick: only expiring keys on one node, for a minute
+bench-steady-quick: build kvrocks
+	$(STEADY) -loads '^expiring$$' -duration 1m $(ARGS)
 
 ## bench: benchmarks of PKGS at OLD and here, ten rounds in turn, then benchstat
 bench: $(BIN)/benchstat

@@ -61,7 +61,7 @@ func MeasureAfterLoad(ctx context.Context, options AfterLoadOptions) (table stri
 	table += "| load | seconds | ops/s | of the idle cluster | worst ten seconds, of the idle cluster | idle cluster, ops/s |\n" +
 		"| --- | --- | --- | --- | --- | --- |\n"
 	for _, p := range phases {
-		if err := s.settleAfterFill(ctx); err != nil {
+		if err := s.settle(ctx); err != nil {
 			return "", err
 		}
 		if p.idle, err = run.measure(ctx, p.name+", idle cluster", p.reads, 2*worstSeconds); err != nil {

@@ -44,7 +44,7 @@ func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string
 	if err := s.fill(ctx, keys); err != nil {
 		return "", fmt.Errorf("write %d keys: %w", keys, err)
 	}
-	if err := s.settleAfterFill(ctx); err != nil {
+	if err := s.settle(ctx); err != nil {
 		return "", err
 	}
 	rows := []beyondRow{{name: "GET", depth: 1}, {name: "GET, 16 in a pipeline", depth: 16}}

@@ -24,7 +24,7 @@ func (r *collectionsReport) measure(ctx context.Context, options CollectionsOpti
 			for _, s := range systems {
 				c, err := s.fillCollection(ctx, l.key, l.key, size)
 				if err == nil && size >= largeElements {
-					err = s.settleAfterFill(ctx)
+					err = s.settle(ctx)
 				}
 				if err != nil {
 					return err

@@ -25,7 +25,7 @@
 //
 // [MeasureCaches] compares caches with a limit; `make bench-caches` runs it.
 //
-// [MeasureChurn] reports drift under sustained writes and deletions; `make bench-churn` runs it.
+// The command bench/steady measures throughput under lasting load; `make bench-steady` runs it.
 //
 // [MeasureSearch] compares search with pgvector, Redis's vector sets and SQLite FTS5; `make bench-search` runs it.
 //

@@ -72,9 +72,6 @@ const (
 	// takes a tenth of that.
 	quietFor, quietTime = 250 * time.Millisecond, 50 * time.Millisecond
 
-	// postponedFor is how long after a bulk load a node may still put its compactions off.
-	postponedFor = 2500 * time.Millisecond
-
 	// mostUnrest is far more than what is put off under load takes.
 	mostUnrest = 10 * time.Minute
 )
@@ -105,12 +102,6 @@ func (s *system) checkNoChildren() error {
 		}
 	}
 	return nil
-}
-
-// settleAfterFill is settle for a system that has just been given much data.
-func (s *system) settleAfterFill(ctx context.Context) error {
-	time.Sleep(postponedFor)
-	return s.settle(ctx)
 }
 
 // processorTime returns what all processes have used.

@@ -116,7 +116,7 @@ func (r *ScaleReport) fill(ctx context.Context, options ScaleOptions, peers []pe
 		if err := r.many.measureOne(ctx, options.inOneLongTurn(), peers, fresh, at, 0); err != nil {
 			return err
 		}
-		if err := p.settleAfterFill(ctx); err != nil {
+		if err := p.settle(ctx); err != nil {
 			return fmt.Errorf("%s, after %d keys were written: %w", p.name, keys, err)
 		}
 	}

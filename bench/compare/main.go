@@ -42,9 +42,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	clients := flags.String("clients", "1,10,100,1000,3000", "numbers of clients for -scale")
 	keys := flags.String("keys", "100000,3000000,10000000", "numbers of keys for -scale, in ascending order")
 	afterLoad := flags.Int64("after-load", 0, "load so many keys instead, and measure at once, with a mixed load for -duration")
-	churn := flags.Int("churn", 0, "run queues, a leaderboard and a cache of so many items each for -duration instead")
-	interval := flags.Duration("interval", time.Minute, "time between the rows of -churn")
-	nodes := flags.Int("nodes", 1, "number of nodes for -churn")
 	caches := flags.Int("caches", 0, "measure caches of so many MiB instead: how often a key is there, by policy")
 	group := flags.String("beyond", "", "directory of a control group with a memory limit: measure reads of four times as much data instead")
 	connections := flags.Int("connections", 32, "that work on a collection at a time")
@@ -68,9 +65,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		measure = func() error { return compareWithDisk(ctx, options, *group, stdout) }
 	case *afterLoad > 0:
 		measure = func() error { return compareAfterLoad(ctx, options, *afterLoad, stdout) }
-	case *churn > 0:
-		all := bench.ChurnOptions{PeersOptions: options, Interval: *interval, Nodes: *nodes, Items: *churn}
-		measure = func() error { return bench.MeasureChurn(ctx, all, stdout) }
 	case *caches > 0:
 		measure = func() error { return compareCaches(ctx, options, *caches, stdout) }
 	case *collections != "":

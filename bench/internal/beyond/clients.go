@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/bench/internal/traffic"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
 
@@ -79,11 +80,11 @@ type outcome struct {
 func (c *clients) run(ctx context.Context, w workload, allowed quota) (*outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	connect := func(work func(*conn) error) {
-		conn, err := dial(ctx, c.addr)
+	connect := func(work func(*traffic.Conn) error) {
+		conn, err := traffic.Dial(ctx, c.addr)
 		if err == nil {
 			err = work(conn)
-			conn.close()
+			conn.Close()
 		}
 		if err != nil {
 			cancel(err)
@@ -98,10 +99,10 @@ func (c *clients) run(ctx context.Context, w workload, allowed quota) (*outcome,
 	var workers, hot sync.WaitGroup
 	finished := make(chan struct{})
 	began := time.Now()
-	hot.Go(func() { connect(func(conn *conn) error { return probeHotKey(conn, finished, &result.hot) }) })
+	hot.Go(func() { connect(func(conn *traffic.Conn) error { return probeHotKey(conn, finished, &result.hot) }) })
 	for i := range tallies {
 		g := newGenerator(c.space, c.seed, uint64(i))
-		workers.Go(func() { connect(func(conn *conn) error { return repeat(conn, g, w, allowed, &tallies[i]) }) })
+		workers.Go(func() { connect(func(conn *traffic.Conn) error { return repeat(conn, g, w, allowed, &tallies[i]) }) })
 	}
 	workers.Wait()
 	result.elapsed = time.Since(began)
@@ -114,23 +115,23 @@ func (c *clients) run(ctx context.Context, w workload, allowed quota) (*outcome,
 }
 
 // repeat sends pipelines of a workload's operation on one connection.
-func repeat(c *conn, g *generator, w workload, allowed quota, t *tally) error {
+func repeat(c *traffic.Conn, g *generator, w workload, allowed quota, t *tally) error {
 	for {
 		operations := allowed(max(w.depth, 1))
 		if operations == 0 {
-			t.argumentBytes = g.argumentBytes
+			t.argumentBytes = g.ArgumentBytes
 			return nil
 		}
-		g.reset()
+		g.Reset()
 		for range operations {
 			w.operation(g)
 		}
-		sent, err := c.send(g.buf)
+		sent, err := c.Send(g.Pipeline)
 		if err != nil {
 			return err
 		}
 		for range operations {
-			failure, err := c.receive(g.commands / operations)
+			failure, err := c.Receive(g.Commands / operations)
 			if err != nil {
 				return err
 			}
@@ -141,18 +142,20 @@ func repeat(c *conn, g *generator, w workload, allowed quota, t *tally) error {
 }
 
 // probeHotKey sends INCR and then GET of one key at each interval, and records the slower of the two.
-func probeHotKey(c *conn, finished <-chan struct{}, t *tally) error {
-	commands := [][]byte{new(generator).read("INCR", 1).text("hot").buf, new(generator).read("GET", 1).text("hot").buf}
+func probeHotKey(c *traffic.Conn, finished <-chan struct{}, t *tally) error {
+	commands := []*traffic.Pipeline{
+		new(traffic.Pipeline).Read("INCR", 1).Text("hot"), new(traffic.Pipeline).Read("GET", 1).Text("hot"),
+	}
 	ticker := time.NewTicker(hotInterval)
 	defer ticker.Stop()
 	for {
 		var slowest time.Duration
 		for _, command := range commands {
-			sent, err := c.send(command)
+			sent, err := c.Send(command)
 			if err != nil {
 				return err
 			}
-			failure, err := c.receive(1)
+			failure, err := c.Receive(1)
 			if err != nil {
 				return err
 			}

@@ -60,9 +60,9 @@ var dataSets = []dataSet{
 		{name: "half GET, half SET", operation: mixed(largeBytes)},
 	}},
 	{"hashes", 240_000, loader(8, addHash), []workload{
-		{name: "HGET", operation: func(g *generator) { g.read("HGET", 2).key(g.uniformKey()).anyField() }},
+		{name: "HGET", operation: func(g *generator) { g.Read("HGET", 2).Key(g.uniformKey()).Field(g.anyField()) }},
 		{name: "20 HMGETs of 10 fields", depth: 20, operation: getFields},
-		{name: "HGETALL", operation: func(g *generator) { g.read("HGETALL", 1).key(g.uniformKey()) }},
+		{name: "HGETALL", operation: func(g *generator) { g.Read("HGETALL", 1).Key(g.uniformKey()) }},
 		{name: "HSET", operation: setField},
 	}},
 	{"timelines", 185_000, loader(4, addTimeline), []workload{
@@ -83,15 +83,15 @@ func (s *dataSet) keys(dataBytes int64) int64 {
 	return int64(math.Ceil(float64(s.fullKeys) * float64(dataBytes) / fullDataBytes))
 }
 
-func set(g *generator, key int64, valueBytes int) { g.write("SET", 2).key(key).hex(valueBytes) }
+func set(g *generator, key int64, valueBytes int) { g.Write("SET", 2).Key(key).Hex(valueBytes) }
 
-func getUniform(g *generator) { g.read("GET", 1).key(g.uniformKey()) }
+func getUniform(g *generator) { g.Read("GET", 1).Key(g.uniformKey()) }
 
-func expire(g *generator) { g.write("EXPIRE", 2).key(g.uniformKey()).number(longTTLSeconds) }
+func expire(g *generator) { g.Write("EXPIRE", 2).Key(g.uniformKey()).Number(longTTLSeconds) }
 
 func mixed(valueBytes int) func(*generator) {
 	return func(g *generator) {
-		if g.random.IntN(2) == 0 {
+		if g.Random.IntN(2) == 0 {
 			getUniform(g)
 		} else {
 			set(g, g.uniformKey(), valueBytes)
@@ -100,53 +100,55 @@ func mixed(valueBytes int) func(*generator) {
 }
 
 func skewed(g *generator) {
-	if g.random.IntN(100) < 7 {
-		g.write("SET", 4).key(g.skewedKey()).hex(smallBytes).text("EX").number(longTTLSeconds)
+	if g.Random.IntN(100) < 7 {
+		g.Write("SET", 4).Key(g.skewedKey()).Hex(smallBytes).Text("EX").Number(longTTLSeconds)
 	} else {
-		g.read("GET", 1).key(g.skewedKey())
+		g.Read("GET", 1).Key(g.skewedKey())
 	}
 }
 
 func evalGets(g *generator) {
-	g.read("EVAL", 2+scriptKeys).text(script).number(scriptKeys)
+	g.Read("EVAL", 2+scriptKeys).Text(script).Number(scriptKeys)
 	for range scriptKeys {
-		g.key(g.uniformKey())
+		g.Key(g.uniformKey())
 	}
 }
 
 func addHash(g *generator) {
-	g.write("HSET", 1+2*hashFields).key(g.nextKey())
+	g.Write("HSET", 1+2*hashFields).Key(g.nextKey())
 	for field := range hashFields {
-		g.field(field).hex(fieldBytes)
+		g.Field(field).Hex(fieldBytes)
 	}
 }
 
 func getFields(g *generator) {
 	const fields = 10
-	g.read("HMGET", 1+fields).key(g.uniformKey())
-	first := g.random.IntN(hashFields)
+	g.Read("HMGET", 1+fields).Key(g.uniformKey())
+	first := g.Random.IntN(hashFields)
 	for i := range fields {
-		g.field((first + i*hashFields/fields) % hashFields)
+		g.Field((first + i*hashFields/fields) % hashFields)
 	}
 }
 
-func setField(g *generator) { g.write("HSET", 3).key(g.uniformKey()).anyField().hex(fieldBytes) }
+func setField(g *generator) {
+	g.Write("HSET", 3).Key(g.uniformKey()).Field(g.anyField()).Hex(fieldBytes)
+}
 
 func addTimeline(g *generator) {
-	g.write("ZADD", 1+2*timelineMembers).key(g.nextKey())
+	g.Write("ZADD", 1+2*timelineMembers).Key(g.nextKey())
 	for score := range int64(timelineMembers) {
-		g.number(score).hex(memberBytes)
+		g.Number(score).Hex(memberBytes)
 	}
 }
 
-func readTimeline(g *generator) { g.read("ZREVRANGE", 3).key(g.uniformKey()).number(0).number(19) }
+func readTimeline(g *generator) { g.Read("ZREVRANGE", 3).Key(g.uniformKey()).Number(0).Number(19) }
 
 func appendAndTrim(g *generator) {
 	key := g.uniformKey()
-	g.write("ZADD", 3).key(key).number(time.Now().UnixMilli()).hex(memberBytes)
-	g.write("ZREMRANGEBYRANK", 3).key(key).number(0).number(-timelineMembers - 1)
+	g.Write("ZADD", 3).Key(key).Number(time.Now().UnixMilli()).Hex(memberBytes)
+	g.Write("ZREMRANGEBYRANK", 3).Key(key).Number(0).Number(-timelineMembers - 1)
 }
 
 func addExpiring(g *generator) {
-	g.write("SET", 4).key(g.nextKey()).hex(expiringBytes).text("EX").number(g.space.ttlSeconds)
+	g.Write("SET", 4).Key(g.nextKey()).Hex(expiringBytes).Text("EX").Number(g.space.ttlSeconds)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/bench/internal/memgroup"
+	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/bench/internal/slowdisk"
 )
 
@@ -82,13 +83,13 @@ func (o *Options) check() error {
 	return memgroup.Available()
 }
 
-func (o *Options) servers() ([]serverSpec, error) {
-	var specs []serverSpec
+func (o *Options) servers() ([]servers.Spec, error) {
+	var specs []servers.Spec
 	for i, text := range o.Servers {
 		if slices.Contains(o.Servers[:i], text) {
 			return nil, fmt.Errorf("server %s is named twice", text)
 		}
-		spec, err := parseServer(text, o.Kvrocks)
+		spec, err := servers.Parse(text, servers.Peers{Kvrocks: o.Kvrocks})
 		if err != nil {
 			return nil, err
 		}

@@ -5,11 +5,13 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/katakv/katakv/bench/internal/servers"
 )
 
 // report compares the samples of all servers and rounds.
 type report struct {
-	servers []serverSpec
+	servers []servers.Spec
 	disks   []string
 	samples []sample
 }
@@ -26,8 +28,8 @@ func (r *report) String() string {
 			fmt.Fprintf(&out, "\n## %s disk, %s\n\n%s\n", disk, phase, r.table(rows))
 			for _, server := range r.servers {
 				// The load for the slow disk is reported under the undelayed disk, even if that is not selected.
-				if !server.kvrocks && slices.Contains(r.disks, disk) {
-					out.WriteString(r.summary(rows, server.name))
+				if !server.Kvrocks && slices.Contains(r.disks, disk) {
+					out.WriteString(r.summary(rows, server.Name))
 				}
 			}
 		}
@@ -57,8 +59,8 @@ func (r *report) table(rows []row) string {
 	writeLine(slices.Repeat([]string{"---"}, len(titles)))
 	for _, row := range rows {
 		for _, server := range r.servers {
-			cells := []string{row.set, row.workload, server.name}
-			samples := r.compared(row, server.name)
+			cells := []string{row.set, row.workload, server.Name}
+			samples := r.compared(row, server.Name)
 			for i, c := range columns {
 				cells = append(cells, c.cell(sortedValues(samples, i)))
 			}
@@ -106,15 +108,15 @@ func (r *report) compared(row row, server string) []sample {
 // baseline returns the samples of the Kvrocks configuration with the highest median throughput in a row. In a run
 // without Kvrocks it returns those of the first server.
 func (r *report) baseline(row row) []sample {
-	if !slices.ContainsFunc(r.servers, func(s serverSpec) bool { return s.kvrocks }) {
-		return r.find(row, r.servers[0].name)
+	if !slices.ContainsFunc(r.servers, func(s servers.Spec) bool { return s.Kvrocks }) {
+		return r.find(row, r.servers[0].Name)
 	}
 	var best []sample
 	bestThroughput := 0.0
 	for _, server := range r.servers {
-		samples := r.find(row, server.name)
+		samples := r.find(row, server.Name)
 		throughput := median(sortedValues(samples, throughputColumn))
-		if server.kvrocks && throughput > bestThroughput {
+		if server.Kvrocks && throughput > bestThroughput {
 			best, bestThroughput = samples, throughput
 		}
 	}

@@ -1,9 +1,10 @@
 package beyond
 
 import (
-	"math"
 	"strings"
 	"testing"
+
+	"github.com/katakv/katakv/bench/internal/servers"
 )
 
 // addRounds adds a sample for each throughput.
@@ -28,7 +29,7 @@ func wantLines(t *testing.T, r *report, wants ...string) {
 func TestRatiosUseTheBestKvrocksOfEachRow(t *testing.T) {
 	r := &report{
 		disks:   []string{slowDisk},
-		servers: []serverSpec{{name: "new"}, {name: "a", kvrocks: true}, {name: "b", kvrocks: true}},
+		servers: []servers.Spec{{Name: "new"}, {Name: "a", Kvrocks: true}, {Name: "b", Kvrocks: true}},
 	}
 	addRounds(r, "GET", "new", 800, 900, 1400)
 	addRounds(r, "GET", "a", 100, 100, 200)
@@ -46,18 +47,8 @@ func TestRatiosUseTheBestKvrocksOfEachRow(t *testing.T) {
 }
 
 func TestFirstServerIsTheBaselineWithoutKvrocks(t *testing.T) {
-	r := &report{servers: []serverSpec{{name: "old"}, {name: "new"}}}
+	r := &report{servers: []servers.Spec{{Name: "old"}, {Name: "new"}}}
 	addRounds(r, "GET", "old", 100, 100)
 	addRounds(r, "GET", "new", 200, 400)
 	wantLines(t, r, "| small | GET | new | 300 (200 to 400) | 3.00 (2.00 to 4.00) |")
-}
-
-func TestNumberAfter(t *testing.T) {
-	const text = "# HELP a_total Some 5.\ncancelled_bytes: 1\nbytes:\t 2 kB\na_total 1.5e+06\n"
-	if a, b := numberAfter(text, "a_total "), numberAfter(text, "bytes:"); a != 1.5e6 || b != 2 {
-		t.Errorf("got %v and %v, want 1.5e6 and 2", a, b)
-	}
-	if got := numberAfter(text, "b_total "); !math.IsNaN(got) {
-		t.Errorf("got %v for an absent metric, want NaN", got)
-	}
 }

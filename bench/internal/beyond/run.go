@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
@@ -13,21 +14,21 @@ import (
 // trial does not stop the others. If trials fail or ctx ends, Run cleans up, reports the finished rows, and returns an
 // error.
 func Run(ctx context.Context, options Options, out, progress io.Writer) error {
-	servers, serversErr := options.servers()
+	specs, serversErr := options.servers()
 	sets, setsErr := options.dataSets()
 	if err := errors.Join(serversErr, setsErr, options.check()); err != nil {
 		return err
 	}
-	results := &report{servers: servers, disks: options.Disks}
+	results := &report{servers: specs, disks: options.Disks}
 	var failures []error
-	for _, t := range planTrials(&options, servers, sets) {
+	for _, t := range planTrials(&options, specs, sets) {
 		t.emit = func(s sample) {
 			results.samples = append(results.samples, s)
 			_, _ = fmt.Fprintln(progress, s)
 		}
 		err := t.run(ctx)
 		if err != nil {
-			name := fmt.Sprintf("round %d, %s disk, %s, %s", t.round+1, t.disks[0], t.set.name, t.server.name)
+			name := fmt.Sprintf("round %d, %s disk, %s, %s", t.round+1, t.disks[0], t.set.name, t.server.Name)
 			_, _ = fmt.Fprintf(progress, "%s: FAILED: %v\n", name, err)
 			failures = append(failures, errors.New(name+": did not finish"))
 		}
@@ -44,13 +45,13 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) error {
 
 // planTrials keeps the trials that are compared next to each other, because machines drift. Each round begins with
 // another server.
-func planTrials(options *Options, servers []serverSpec, sets []dataSet) []*trial {
+func planTrials(options *Options, specs []servers.Spec, sets []dataSet) []*trial {
 	var trials []*trial
 	for round := range options.Rounds {
 		for _, set := range sets {
 			for _, disks := range options.diskGroups() {
-				for i := range servers {
-					server := servers[(round+i)%len(servers)]
+				for i := range specs {
+					server := specs[(round+i)%len(specs)]
 					t := &trial{options: options, round: round, set: set, disks: disks, server: server}
 					trials = append(trials, t)
 				}

@@ -22,7 +22,7 @@ func checkTrials(t *testing.T, nodes int, setNames string) {
 		Servers: []string{require.Binary(t)}, Nodes: nodes, Disks: []string{fastDisk}, Dir: t.TempDir(), Sets: setNames,
 		DataBytes: 500_000, MemoryBytes: 512 << 20, Duration: 50 * time.Millisecond, TTL: time.Minute, Rounds: 1,
 	}
-	servers, err := options.servers()
+	specs, err := options.servers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func checkTrials(t *testing.T, nodes int, setNames string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, trial := range planTrials(&options, servers, sets) {
+	for _, trial := range planTrials(&options, specs, sets) {
 		t.Run(trial.set.name, func(t *testing.T) { checkTrial(t, trial) })
 	}
 	left, err := os.ReadDir(options.Dir)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/bench/internal/slowdisk"
 )
 
@@ -31,11 +32,11 @@ type trial struct {
 	round   int
 	set     dataSet
 	disks   []string // the fast disk, or some of the others
-	server  serverSpec
+	server  servers.Spec
 	emit    func(sample)
 
 	slow    *slowdisk.Disk // nil on the fast disk
-	nodes   cluster
+	nodes   servers.Cluster
 	clients clients
 
 	// These cover all workloads so far.
@@ -62,14 +63,16 @@ func (t *trial) run(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, t.slow.Close()) }()
 		volume = t.slow.Dir()
 	}
-	t.nodes, err = startCluster(ctx, t.server, t.options, volume, dir)
+	t.nodes, err = servers.Start(ctx, t.server, servers.Setup{
+		Nodes: t.options.Nodes, MemoryBytes: t.options.MemoryBytes, Confined: true, Volume: volume, LogDir: dir,
+	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.nodes.stop()) }()
+	defer func() { err = errors.Join(err, t.nodes.Stop()) }()
 	space := &keySpace{keys: t.set.keys(t.options.DataBytes), ttlSeconds: int64(t.options.TTL / time.Second)}
-	t.clients = clients{addr: t.nodes[0].addr, space: space, seed: uint64(t.round) << 32}
-	return t.nodes[0].explain(ctx, t.runPhases(ctx))
+	t.clients = clients{addr: t.nodes[0].Addr, space: space, seed: uint64(t.round) << 32}
+	return t.nodes[0].Explain(ctx, t.runPhases(ctx))
 }
 
 func (t *trial) runPhases(ctx context.Context) error {
@@ -113,7 +116,7 @@ func (t *trial) load(ctx context.Context) error {
 	if len(t.set.workloads) == 0 {
 		return nil
 	}
-	return t.nodes[0].wait(ctx, t.options.Pause)
+	return t.nodes[0].Wait(ctx, t.options.Pause)
 }
 
 // runWorkload measures a workload on each disk of the trial.
@@ -164,12 +167,12 @@ func (t *trial) settle(ctx context.Context) error {
 	if err := t.switchTo(undelayedDisk); err != nil {
 		return err
 	}
-	return t.nodes.each(func(p *process) error { return p.settle(ctx) })
+	return t.nodes.Each(func(p *servers.Process) error { return p.Settle(ctx) })
 }
 
 // measure runs a workload and emits its row.
 func (t *trial) measure(ctx context.Context, disk, phase string, w workload, allowed quota) error {
-	before, countersErr := t.nodes.counters(ctx)
+	before, countersErr := t.nodes.Counters(ctx)
 	_, peakErr := t.takePeakBytes()
 	if err := errors.Join(countersErr, peakErr); err != nil {
 		return err
@@ -200,7 +203,7 @@ func (t *trial) measureTotal(ctx context.Context) error {
 	if err := t.settle(ctx); err != nil {
 		return err
 	}
-	s, err := t.sampleSince(ctx, counters{}, t.argumentBytes)
+	s, err := t.sampleSince(ctx, servers.Counters{}, t.argumentBytes)
 	if err != nil {
 		return err
 	}
@@ -212,24 +215,24 @@ func (t *trial) measureTotal(ctx context.Context) error {
 }
 
 // sampleSince returns a sample with the server's use of resources.
-func (t *trial) sampleSince(ctx context.Context, before counters, argumentBytes int64) (sample, error) {
-	after, countersErr := t.nodes.counters(ctx)
+func (t *trial) sampleSince(ctx context.Context, before servers.Counters, argumentBytes int64) (sample, error) {
+	after, countersErr := t.nodes.Counters(ctx)
 	peakBytes, peakErr := t.takePeakBytes()
-	diskBytes, diskErr := t.nodes.largest((*process).diskBytes)
-	s := newSample(t.server.name, t.round)
+	diskBytes, diskErr := t.nodes.Largest((*servers.Process).DiskBytes)
+	s := newSample(t.server.Name, t.round)
 	s.values[diskColumn] = diskBytes
 	s.values[peakColumn] = peakBytes
-	s.values[stallsColumn] = after.stalls - before.stalls
-	s.values[coreReadsColumn] = after.coreReads - before.coreReads
-	s.values[electionsColumn] = after.elections - before.elections
+	s.values[stallsColumn] = after.Stalls - before.Stalls
+	s.values[coreReadsColumn] = after.CoreReads - before.CoreReads
+	s.values[electionsColumn] = after.Elections - before.Elections
 	if argumentBytes > 0 {
-		s.values[amplificationColumn] = (after.writtenBytes - before.writtenBytes) / float64(argumentBytes)
+		s.values[amplificationColumn] = (after.WrittenBytes - before.WrittenBytes) / float64(argumentBytes)
 	}
 	return s, errors.Join(countersErr, peakErr, diskErr)
 }
 
 func (t *trial) takePeakBytes() (float64, error) {
-	peakBytes, err := t.nodes.largest((*process).takePeakBytes)
+	peakBytes, err := t.nodes.Largest((*servers.Process).TakePeakBytes)
 	t.peakBytes = math.Max(t.peakBytes, peakBytes)
 	return peakBytes, err
 }

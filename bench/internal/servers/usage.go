@@ -1,4 +1,4 @@
-package beyond
+package servers
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
@@ -24,13 +25,14 @@ const (
 	coreReadsMetric  = "katakv_state_core_disk_reads_total"
 	electionsMetric  = "katakv_replica_elections_total"
 	leaderlessMetric = "katakv_replicas_without_leader"
+	layersMetric     = "katakv_state_level0_layers"
 	metricsTimeout   = 10 * time.Second
 
 	// statBlockBytes is the unit of st_blocks in stat(2).
 	statBlockBytes = 512
 
-	// A server has settled if it stays below quietCPU and quietBytes for quietWindow. The window is longer than KataKV
-	// postpones compactions after a bulk load.
+	// A server has settled if it stays below quietCPU and quietBytes for quietWindow. The window is longer than
+	// release 0.8.0 postpones compactions after a bulk load.
 	quietWindow = 4 * time.Second
 	quietCPU    = quietWindow / 10
 	quietBytes  = 1 << 20
@@ -38,16 +40,32 @@ const (
 	settleTimeout = 15 * time.Minute
 )
 
-// counters are the cumulative counters of a server. A metric that it lacks is NaN.
-type counters struct{ writtenBytes, stalls, coreReads, elections float64 }
+// Counters are the cumulative counters of a server. A metric that it lacks is NaN.
+type Counters struct{ WrittenBytes, Stalls, CoreReads, Elections float64 }
 
-func (p *process) counters(ctx context.Context) (counters, error) {
+// Counters returns the present values.
+func (p *Process) Counters(ctx context.Context) (Counters, error) {
 	written, err := p.procNumber("io", "write_bytes:")
 	metrics := p.metrics(ctx)
-	return counters{
-		writtenBytes: written, stalls: sumOfSeries(metrics, stallsMetric),
-		coreReads: sumOfSeries(metrics, coreReadsMetric), elections: sumOfSeries(metrics, electionsMetric),
+	return Counters{
+		WrittenBytes: written, Stalls: sumOfSeries(metrics, stallsMetric),
+		CoreReads: sumOfSeries(metrics, coreReadsMetric), Elections: sumOfSeries(metrics, electionsMetric),
 	}, err
+}
+
+// Layers returns the depth of level 0, or NaN if the server does not report it.
+func (p *Process) Layers(ctx context.Context) float64 {
+	return sumOfSeries(p.metrics(ctx), layersMetric)
+}
+
+// ExpiredKeys returns expired_keys of INFO, or NaN if the server does not report it.
+func (p *Process) ExpiredKeys(ctx context.Context) (float64, error) {
+	conn, err := client.Dial(ctx, p.Addr, client.Options{})
+	if err != nil {
+		return 0, err
+	}
+	info, err := conn.Do(ctx, "INFO", "stats")
+	return numberAfter(string(info.Bytes), "expired_keys:"), errors.Join(err, conn.Close())
 }
 
 // sumOfSeries returns the sum of a metric's series, or NaN if it has none.
@@ -65,7 +83,7 @@ func sumOfSeries(metrics, name string) float64 {
 }
 
 // metrics returns KataKV's Prometheus metrics, or nothing if they are unavailable.
-func (p *process) metrics(ctx context.Context) string {
+func (p *Process) metrics(ctx context.Context) string {
 	if p.httpAddr == "" {
 		return ""
 	}
@@ -87,8 +105,8 @@ func (p *process) metrics(ctx context.Context) string {
 	return string(text)
 }
 
-// takePeakBytes returns the largest resident set since the previous call.
-func (p *process) takePeakBytes() (float64, error) {
+// TakePeakBytes returns the largest resident set since the previous call.
+func (p *Process) TakePeakBytes() (float64, error) {
 	const resetPeak = "5" // see proc_pid_clear_refs(5)
 	kibibytes, err := p.procNumber("status", "VmHWM:")
 	if err != nil {
@@ -97,8 +115,8 @@ func (p *process) takePeakBytes() (float64, error) {
 	return kibibytes * 1024, os.WriteFile(p.procFile("clear_refs"), []byte(resetPeak), 0)
 }
 
-// diskBytes returns the allocated size of the data directory.
-func (p *process) diskBytes() (total float64, err error) {
+// DiskBytes returns the allocated size of the data directory.
+func (p *Process) DiskBytes() (total float64, err error) {
 	err = filepath.Walk(p.dir, func(_ string, info fs.FileInfo, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // a compaction has deleted the file
@@ -111,8 +129,8 @@ func (p *process) diskBytes() (total float64, err error) {
 	return total, err
 }
 
-// settle waits until the server's background work has ended.
-func (p *process) settle(ctx context.Context) error {
+// Settle waits until the server's background work has ended.
+func (p *Process) Settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("still busy after %v", settleTimeout))
 	defer cancel()
 	lastCPU, lastWritten := time.Duration(0), math.Inf(-1)
@@ -126,17 +144,17 @@ func (p *process) settle(ctx context.Context) error {
 			return nil
 		}
 		lastCPU, lastWritten = cpu, written
-		if err := p.wait(ctx, quietWindow); err != nil {
+		if err := p.Wait(ctx, quietWindow); err != nil {
 			return fmt.Errorf("wait for compactions: %w", err)
 		}
 	}
 }
 
-func (p *process) procFile(name string) string {
+func (p *Process) procFile(name string) string {
 	return fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, name)
 }
 
-func (p *process) procNumber(file, label string) (float64, error) {
+func (p *Process) procNumber(file, label string) (float64, error) {
 	text, err := os.ReadFile(p.procFile(file))
 	return numberAfter(string(text), label), err
 }

@@ -1,4 +1,4 @@
-package beyond
+package traffic
 
 import (
 	"bufio"
@@ -16,45 +16,46 @@ const (
 
 	readBufferBytes = 64 << 10
 
-	// missingData is the failure of a null or empty reply.
-	missingData = "loaded data is missing"
+	// MissingData is the failure of a null or empty reply.
+	MissingData = "loaded data is missing"
 )
 
-// conn is a RESP2 connection that checks replies and discards them, without allocating.
-type conn struct {
+// Conn is a RESP2 connection that checks replies and discards them, without allocating.
+type Conn struct {
 	socket net.Conn
 	reader *bufio.Reader
 	detach func() bool
 }
 
-// dial connects to a server. The end of ctx interrupts the connection's I/O.
-func dial(ctx context.Context, addr string) (*conn, error) {
+// Dial connects to a server. The end of ctx interrupts the connection's I/O.
+func Dial(ctx context.Context, addr string) (*Conn, error) {
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	detach := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	return &conn{socket: socket, reader: bufio.NewReaderSize(socket, readBufferBytes), detach: detach}, nil
+	return &Conn{socket: socket, reader: bufio.NewReaderSize(socket, readBufferBytes), detach: detach}, nil
 }
 
-func (c *conn) close() {
+// Close closes the connection.
+func (c *Conn) Close() {
 	c.detach()
 	_ = c.socket.Close()
 }
 
-// send writes a pipeline, and returns when it began.
-func (c *conn) send(commands []byte) (time.Time, error) {
+// Send writes a pipeline, and returns when it began.
+func (c *Conn) Send(commands *Pipeline) (time.Time, error) {
 	now := time.Now()
 	if err := c.socket.SetDeadline(now.Add(replyTimeout)); err != nil {
 		return now, err
 	}
-	_, err := c.socket.Write(commands)
+	_, err := c.socket.Write(commands.buf)
 	return now, err
 }
 
-// receive consumes count replies. failure describes the first one that is or contains an error, a null or an empty
+// Receive consumes count replies. failure describes the first one that is or contains an error, a null or an empty
 // array. After an err the connection is unusable.
-func (c *conn) receive(count int) (failure string, err error) {
+func (c *Conn) Receive(count int) (failure string, err error) {
 	for ; count > 0; count-- {
 		line, err := c.reader.ReadSlice('\n')
 		if err != nil {
@@ -82,7 +83,7 @@ func (c *conn) receive(count int) (failure string, err error) {
 				return "", err
 			}
 		default:
-			failure = cmp.Or(failure, missingData)
+			failure = cmp.Or(failure, MissingData)
 		}
 	}
 	return failure, nil

@@ -1,4 +1,4 @@
-package beyond
+package servers
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/bench/internal/memgroup"
+	"github.com/katakv/katakv/bench/internal/traffic"
 	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/system"
 )
@@ -25,27 +26,28 @@ const (
 	logTailBytes = 2000
 )
 
-// process is a running server in a control group of its own.
-type process struct {
-	addr     string
-	httpAddr string // empty for Kvrocks
+// Process is a running server.
+type Process struct {
+	// Addr is that of the Redis port.
+	Addr     string
+	httpAddr string // empty for other servers than KataKV
 	dir      string
 	logName  string
 
-	group  *memgroup.Group
+	group  *memgroup.Group // nil unless the server is confined
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
 
 // startProcess starts a server with its data in dir. variables are added to the environment of a KataKV node.
-func startProcess(spec serverSpec, variables []string, dir, logName string, memoryBytes int64) (*process, error) {
+func startProcess(spec Spec, setup *Setup, variables []string, dir, logName string) (*Process, error) {
 	ports, err := freeport.Reserve(2)
 	if err != nil {
 		return nil, err
 	}
-	p := &process{dir: dir, logName: logName, exited: make(chan struct{})}
-	p.addr = net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
-	if !spec.kvrocks {
+	p := &Process{dir: dir, logName: logName, exited: make(chan struct{})}
+	p.Addr = net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
+	if spec.IsKataKV() {
 		p.httpAddr = net.JoinHostPort(loopback, strconv.Itoa(ports[1]))
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -56,26 +58,30 @@ func startProcess(spec serverSpec, variables []string, dir, logName string, memo
 		return nil, err
 	}
 	defer log.Close()
-	p.group, err = memgroup.Create(memoryBytes)
-	if err != nil {
-		return nil, err
+	args := spec.arguments(setup, dir, ports[0])
+	p.cmd = exec.Command(spec.program, args...)
+	if setup.Confined {
+		p.group, err = memgroup.Create(setup.MemoryBytes)
+		if err != nil {
+			return nil, err
+		}
+		p.cmd = p.group.Command(spec.program, args...)
 	}
-	p.cmd = p.group.Command(spec.program, spec.arguments(dir, ports[0], memoryBytes)...)
-	p.cmd.Env = spec.environment(os.Environ(), append(variables, "KATAKV_HTTP_LISTEN="+p.httpAddr))
+	p.cmd.Env = spec.environment(setup, os.Environ(), append(variables, "KATAKV_HTTP_LISTEN="+p.httpAddr))
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	release, err := system.StartChild(p.cmd)
 	if err != nil {
-		return nil, errors.Join(err, p.group.Remove())
+		return nil, errors.Join(err, p.removeGroup())
 	}
 	go func() {
 		defer close(p.exited)
 		defer release()
-		_ = p.cmd.Wait() // explain reports the exit status
+		_ = p.cmd.Wait() // Explain reports the exit status
 	}()
 	return p, nil
 }
 
-func (p *process) awaitWrites(ctx context.Context) error {
+func (p *Process) awaitWrites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
@@ -87,30 +93,30 @@ func (p *process) awaitWrites(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if p.wait(ctx, startRetry) != nil {
+		if p.Wait(ctx, startRetry) != nil {
 			return fmt.Errorf("wait for the server to start: %w", err)
 		}
 	}
 }
 
-func (p *process) tryWrite(ctx context.Context) error {
-	c, err := dial(ctx, p.addr)
+func (p *Process) tryWrite(ctx context.Context) error {
+	c, err := traffic.Dial(ctx, p.Addr)
 	if err != nil {
 		return err
 	}
-	defer c.close()
-	if _, err := c.send(new(generator).write("INCR", 1).text("hot").buf); err != nil {
+	defer c.Close()
+	if _, err := c.Send(new(traffic.Pipeline).Write("INCR", 1).Text("hot")); err != nil {
 		return err
 	}
-	failure, err := c.receive(1)
+	failure, err := c.Receive(1)
 	if failure != "" {
 		return errors.New(failure)
 	}
 	return err
 }
 
-// wait sleeps. It returns an error as soon as ctx ends or the server exits.
-func (p *process) wait(ctx context.Context, duration time.Duration) error {
+// Wait sleeps. It returns an error as soon as ctx ends or the server exits.
+func (p *Process) Wait(ctx context.Context, duration time.Duration) error {
 	select {
 	case <-time.After(duration):
 		return nil
@@ -121,8 +127,8 @@ func (p *process) wait(ctx context.Context, duration time.Duration) error {
 	}
 }
 
-// explain adds the server's exit status and the end of its log to an error, unless the benchmark was interrupted.
-func (p *process) explain(ctx context.Context, err error) error {
+// Explain adds the server's exit status and the end of its log to an error, unless the benchmark was interrupted.
+func (p *Process) Explain(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -135,9 +141,16 @@ func (p *process) explain(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; end of its log:\n%s", err, log[max(0, len(log)-logTailBytes):])
 }
 
-// stop kills the server, whose data is no longer needed, and removes its control group.
-func (p *process) stop() error {
+// Stop kills the server, whose data is no longer needed, and removes its control group.
+func (p *Process) Stop() error {
 	_ = p.cmd.Process.Kill() // it may have exited
 	<-p.exited
+	return p.removeGroup()
+}
+
+func (p *Process) removeGroup() error {
+	if p.group == nil {
+		return nil
+	}
 	return p.group.Remove()
 }
