@@ -163,6 +163,7 @@ func (s *shard) evaluate(ops ...command.Operation) ([]byte, []command.Reply) {
 // commit executes operations as one entry.
 func (s *shard) commit(ops ...command.Operation) {
 	s.t.Helper()
+	s.searchExpired()
 	entry, replies := s.evaluate(ops...)
 	for i := range ops {
 		if i == len(replies) || replies[i].Kind == command.ReplyError {

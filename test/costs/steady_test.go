@@ -47,7 +47,6 @@ func TestSteadyExpiry(t *testing.T) {
 				ops = append(ops, expiringKey(rng, entry*keysPerEntry+i)...)
 			}
 			s.now += millisPerEntry
-			s.searchExpired()
 			s.commit(ops...)
 			layers = max(layers, s.engine.Metrics().Layers)
 			s.awaitCompactions()

@@ -109,6 +109,7 @@ func (c *archived) execute(s *archivedShard, ops ...command.Operation) {
 	c.t.Helper()
 	stamp := c.now.UnixMilli()
 	e := kv.NewEvaluator(c.engine, s.state)
+	must(c.t, e.Expiry().Search(c.engine, stamp))
 	e.Begin(s.state.Meta().Applied+1, layout.Stamp{Clock: stamp, Time: stamp})
 	_, err := e.Execute(ops)
 	must(c.t, err)

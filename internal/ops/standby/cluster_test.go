@@ -99,6 +99,7 @@ func (c *cluster) trim(at katakv.Slot) {
 // write executes operations of one shard as one entry, which also deletes what has expired.
 func (c *cluster) write(s *kv.ShardState, ops ...command.Operation) []command.Reply {
 	e := kv.NewEvaluator(c.engine, s)
+	must(c.t, e.Expiry().Search(c.engine, c.now))
 	e.Begin(s.Meta().Applied+1, layout.Stamp{Clock: c.now, Time: c.now})
 	replies, err := e.Execute(ops)
 	must(c.t, err)

@@ -15,7 +15,7 @@ func TestSearchesMeetJobsCrashesAndSplits(t *testing.T) {
 	p.Search()
 	p.Options.Nodes, p.Options.Shards, p.Safety = 4, 2, 20*time.Second
 	p.Options.Search = sim.Search{MemoryBytes: 512 << 10, Speed: 4, MaxDelay: time.Millisecond, Keys: 200, Think: 100 * time.Millisecond}
-	p.Faults = []sim.Fault{{Name: "crash-in-indexer", Mean: 3 * time.Second}}
+	p.Faults = []sim.Fault{{Name: "crash-in-indexer", Mean: 500 * time.Millisecond}}
 	r := sim.Run(p)
 	must(t, r.Err)
 	if got := r.Search; got.Searches < 100 || got.Crashes == 0 || got.Chunks == 0 || slices.Min(got.Jobs[:]) == 0 || r.Split == 0 || r.Moved == 0 {
