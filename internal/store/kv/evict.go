@@ -18,13 +18,12 @@ import (
 // Once a database has more bytes than its limit, each entry that the leader makes also evicts keys, and entries are
 // made for that alone if there are no writes.
 //
-// A cursor cycles over the keys of the database. It reads a group of keys at a time, and those that rank worst by the
-// eviction policy are evicted. Keys are stored in the order of hashes, so a group is a random sample, and no key is
-// sampled twice before all others were.
+// A cursor cycles over the keys of the database, and reads a group of them at a time. It ranks them by the eviction
+// policy, and evicts those that reach an [evictionThreshold], which the previous cycle has set.
 
 const (
-	// groupKeys is how many keys make a group, and one in groupShare of them is evicted. A smaller fraction chooses
-	// better, and costs more: all keys of a group are read.
+	// groupKeys is how many keys make a group, and one in groupShare keys of a cycle is evicted. A smaller fraction
+	// chooses better, and costs more: all keys are read.
 	groupKeys, groupShare = 128, 8
 	// evictionSlack is the fraction of the limit that is freed beyond it, so that a group is not looked at for one key.
 	evictionSlack = 128
@@ -33,6 +32,13 @@ const (
 	evictionSteps, evictionStepsPerWrite, evictionBytesPerStep = 1024, 16, 256
 	// maxEvictionSteps limits for how long an entry with large values delays others: some ten milliseconds.
 	maxEvictionSteps = 1 << 15
+	// maxSearchSteps is how many more keys an entry may look at to pass those that are worth keeping: some five
+	// milliseconds' worth. A cycle has no more keys for that, but its victims may lie close together.
+	maxSearchSteps = 1 << 14
+	// maxSearchCycles ends that search in a small database: one cycle ends, one corrects the threshold, and one evicts.
+	maxSearchCycles = 3
+	// rankTieBits is how many bits of a key's hash break ties, so that a threshold can divide keys that are equal.
+	rankTieBits = 5
 	// noVictimsPause is how long sampling pauses, in milliseconds, after it has found no evictable key.
 	noVictimsPause = 1000
 )
@@ -41,10 +47,11 @@ const (
 type evictionCursor struct {
 	// at is the next engine key; nil: the first one.
 	at []byte
-	// found is set if the current cycle over the database has found evictable keys. noVictims is set after a whole
-	// cycle without any. Sampling then pauses until retryAt.
-	found, noVictims bool
-	retryAt          int64
+	// noVictims is set after a whole cycle without evictable keys. Sampling then pauses until retryAt.
+	noVictims bool
+	retryAt   int64
+	// sampled counts the candidates of the current cycle, and lastSampled those of the previous one.
+	sampled, lastSampled int
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.
 	credit float64
 	lead   sweepLead
@@ -54,7 +61,14 @@ type evictionCursor struct {
 type candidate struct {
 	database uint8
 	key      []byte
+	expireAt int64 // zero unless the policy is volatile
 	rank     uint64
+}
+
+// evictionBudget is the work that the pending entry has left. Steps that find too few victims are paid from search.
+type evictionBudget struct {
+	steps, search int
+	cycles        int // that the entry has completed
 }
 
 // DeletionDue reports whether the core should make an entry to delete keys that have expired, or must be evicted, when
@@ -128,8 +142,7 @@ func (e *Evaluator) StopShedding() {
 }
 
 // evict adds evictions to the pending entry: first for the limit that all databases share, then for each database that
-// exceeds its own. It samples groups of keys and evicts the worst of each, until the database is slightly below its
-// limit or the entry's work budget is spent.
+// exceeds its own. It evicts until the database is slightly below its limit or the entry's work budget is spent.
 func (e *Evaluator) evict() {
 	l, d := e.limited, &e.pending
 	if e.countGrowth(); l.recount { // the entry frees more than was counted
@@ -141,21 +154,30 @@ func (e *Evaluator) evict() {
 	}
 	// The budget grows with the entry's own writes, so that eviction keeps up with the writers.
 	steps := evictionSteps + evictionStepsPerWrite*len(d.list) + d.bytes/evictionBytesPerStep
-	steps = min(steps, maxEvictionSteps)
-	e.evictShared(&steps)
-	for database := range layout.Databases {
-		if !e.mustEvict(database, l.size(database), d.state.Time) {
+	budget := evictionBudget{steps: min(steps, maxEvictionSteps), search: maxSearchSteps}
+	e.evictShared(&budget)
+	for database := range uint8(layout.Databases) {
+		if !e.mustEvict(int(database), l.size(int(database)), d.state.Time) {
 			continue
 		}
-		goal := l.bound(database) - l.bound(database)/evictionSlack
-		for steps > 0 && l.size(database) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
-			group := e.nextGroup(nil, uint8(database), groupKeys, &steps)
+		bound := l.bound(int(database))
+		goal := bound - bound/evictionSlack
+		e.evictLeftovers(database, goal)
+		for budget.steps > 0 && e.canShrink(database, goal) {
+			before := budget.steps
+			group := e.nextGroup(nil, database, groupKeys, &budget.steps)
 			if l.cursors[database].paused(d.state.Time) {
 				break
 			}
-			e.evictWorst(uint8(database), e.spareReserved(group), goal)
+			e.evictFrom(database, group, goal, before-budget.steps, &budget)
 		}
 	}
+}
+
+// canShrink reports whether a database, or [placement.AllDatabases], is above goal bytes, and the pending entry can
+// take another eviction.
+func (e *Evaluator) canShrink(database uint8, goal int64) bool {
+	return e.limited.size(int(database)) > goal && e.pending.bytes < maxSweptBytes && e.tx.failure == nil
 }
 
 // spareReserved removes the keys that a cross-shard executor has reserved from a sample of eviction candidates, because
@@ -168,54 +190,116 @@ func (e *Evaluator) spareReserved(group []candidate) []candidate {
 	return slices.DeleteFunc(group, reserved)
 }
 
-// evictWorst evicts the highest-ranked fraction of a sample of keys, and stops early once the database has shrunk to
-// goal bytes. Under a random policy the whole sample may be evicted. The database may be [placement.AllDatabases].
-func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
-	size := e.limited.size(int(database))
+// evictFrom evicts the keys of a sample that reach the threshold, and stops early once the database has shrunk to goal
+// bytes. The sample took so many steps. The database may be [placement.AllDatabases].
+func (e *Evaluator) evictFrom(database uint8, group []candidate, goal int64, steps int, budget *evictionBudget) {
+	l := e.limited
+	t, size := &l.thresholds[database], l.size(int(database))
 	if size <= goal {
 		return
 	}
 	share := groupShare
-	if database == placement.AllDatabases && e.limited.holdsLargeValues() {
+	if database == placement.AllDatabases && l.samplesLargeValues() {
 		share = largeGroupShare
 	}
-	// The fraction is 1/share, or twice the fraction of the database that must be freed if that is more.
-	worst := (len(group) + share - 1) / share
-	worst = min(max(worst, int(int64(len(group))*2*(size-goal)/size)), len(group))
-	if e.limited.limits[database].Eviction.Random() {
-		worst = len(group)
-	}
+	excess, population := float64(size-goal)/float64(size), l.population(database)
+	t.observe(group, steps, population)
+	group = e.spareReserved(group)
 	slices.SortFunc(group, func(a, b candidate) int { return cmp.Compare(b.rank, a.rank) })
-	for _, c := range group[:worst] {
-		if e.limited.size(int(database)) <= goal || e.pending.bytes >= maxSweptBytes {
-			return
-		}
-		e.evictOrQueue(victim{candidate: c, limited: int(database), goal: goal, chosenAt: e.pending.state.Time})
+	count := 0
+	for count < len(group) && t.reachedBy(group[count].rank) {
+		count++
+	}
+	// To keep up with the writers, a sample must yield 1/share, or twice the fraction that must be freed.
+	needed := min(max((len(group)+share-1)/share, int(2*excess*float64(len(group)))), len(group))
+	overdue := budget.search == 0 && size-goal > size/patientShare
+	switch {
+	case l.limits[database].Eviction.Random():
+		count = len(group)
+	case overdue: // the limit matters more than which keys stay
+		count = max(count, needed)
+	}
+	t.chosen = group[:count]
+	futile := e.evictChosen(database, goal)
+	if missing := needed - (count - futile); missing > 0 {
+		searched := min(steps*missing/needed, budget.search)
+		budget.steps += searched
+		budget.search -= searched
+	}
+	if !t.cycleComplete(population) {
+		return
+	}
+	t.advance(max(1/float64(share), excess))
+	budget.cycles++
+	if budget.cycles >= maxSearchCycles {
+		budget.search = 0
 	}
 }
 
+// evictLeftovers evicts the keys that an earlier entry has chosen, unless they were used or reserved since.
+func (e *Evaluator) evictLeftovers(database uint8, goal int64) {
+	t := &e.limited.thresholds[database]
+	t.chosen = slices.DeleteFunc(t.chosen, func(c candidate) bool {
+		return e.rankOf(c.database, c.key, c.expireAt) < c.rank || e.isReserved(c.database, c.key)
+	})
+	e.evictChosen(database, goal)
+}
+
+// evictChosen evicts chosen keys until the database has shrunk to goal bytes. It returns how many it could not evict.
+func (e *Evaluator) evictChosen(database uint8, goal int64) (futile int) {
+	t := &e.limited.thresholds[database]
+	for len(t.chosen) > 0 && e.canShrink(database, goal) {
+		v := victim{candidate: t.chosen[0], limited: int(database), goal: goal, chosenAt: e.pending.state.Time}
+		t.chosen = t.chosen[1:]
+		taken := e.evictOrQueue(v)
+		if !taken {
+			futile++
+		}
+	}
+	t.cycle.futile += futile
+	return futile
+}
+
+// population estimates how many candidates a cycle over a database, or over [placement.AllDatabases], finds.
+func (l *limited) population(database uint8) (count int) {
+	if database == placement.AllDatabases {
+		for each := range uint8(layout.Databases) {
+			count += l.population(each)
+		}
+		return count
+	}
+	h, keys := &l.cursors[database], int(l.held.keys[database])
+	if h.noVictims {
+		return 0
+	}
+	return min(cmp.Or(h.lastSampled, keys), keys)
+}
+
 // evictKey adds the eviction of a key to the pending entry, unless that entry has written the key. A key that has
-// expired already is deleted too, but is neither counted nor reported as evicted.
-func (e *Evaluator) evictKey(database uint8, key []byte) {
-	t := &e.tx
+// expired already is deleted too, but is neither counted nor reported as evicted. It reports whether it deletes.
+func (e *Evaluator) evictKey(c candidate) bool {
+	t, database, key := &e.tx, c.database, c.key
 	t.begin()
 	t.database = database
 	if e.pending.hasRecord(database, key) {
-		return
+		return false
 	}
 	f := t.lookupEvenDamaged(key)
 	if !f.stored && f.damage == nil {
-		return // an entry that is not applied yet deletes it
+		return false // an entry that is not applied yet deletes it
 	}
-	persisted := f.stored && f.record.ExpireAt == 0
-	if persisted && e.limited.limits[database].Eviction.OnlyExpiring() {
-		return // it has lost its TTL since it was sampled
+	policy := e.limited.limits[database].Eviction
+	persisted := policy.OnlyExpiring() && f.record.ExpireAt == 0
+	extended := policy == placement.VolatileTTL && f.record.ExpireAt > c.expireAt
+	if f.stored && (persisted || extended) {
+		return false // its TTL has changed since it was sampled
 	}
 	if f.present || f.damage != nil {
 		t.Event(keyevent.Evicted, "evicted", key)
 		e.limited.growth.evicted++
 	}
 	t.Delete(key)
+	return true
 }
 
 // nextGroup samples keys for eviction. It scans a database from its eviction cursor, appends up to count candidates to
@@ -241,12 +325,12 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 	})
 	e.tx.fail(err, "look for keys to evict")
 	h.lead.steps += stepsBefore - *steps
-	h.found = h.found || len(group) > before
+	h.sampled += len(group) - before
 	if ended {
 		// If a whole cycle has found no candidate, sampling pauses. Otherwise every entry would scan in vain.
-		h.noVictims, h.retryAt = !h.found, e.pending.state.Time+noVictimsPause
-		h.at, h.found = nil, false
-	} else if h.found {
+		h.noVictims, h.retryAt = h.sampled == 0, e.pending.state.Time+noVictimsPause
+		h.at, h.lastSampled, h.sampled = nil, h.sampled, 0
+	} else if h.sampled > 0 {
 		h.noVictims = false
 	}
 	return group
@@ -286,22 +370,26 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 		return c, false
 	}
 	c.database, c.key, c.rank = database, bytes.Clone(c.key), e.rankOf(database, c.key, expiry)
+	c.expireAt = expiry
 	return c, true
 }
 
-// rankOf ranks a key by the eviction policy of its database. The key with the highest rank is evicted first.
+// rankOf ranks a key by the eviction policy of its database. The key with the highest rank is evicted first. Unless the
+// policy is random, the mere passing of time does not raise a rank, so that it can be compared with an older threshold.
 func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
+	hash, now := lrustats.Hash(database, key), e.pending.state.Time
+	var worth uint64
 	switch policy := e.limited.limits[database].Eviction; {
 	case policy.Random(): // an order that favors neither a database nor, over time, a key
-		return uint64(lrustats.Hash(database, key) * (2*uint32(e.pending.index) + 1))
+		return uint64(hash * (2*uint32(e.pending.index) + 1))
 	case policy == placement.VolatileTTL:
-		return math.MaxUint64 - uint64(expireAt)
+		worth = min(uint64(expireAt), math.MaxUint64>>rankTieBits)
+	case policy == placement.AllKeysLRU || policy == placement.VolatileLRU:
+		use, _ := e.shard.accessStats.Of(hash, now)
+		worth = use.Recency(now)
 	default:
-		use, _ := e.shard.accessStats.Of(lrustats.Hash(database, key), e.pending.state.Time)
-		if policy == placement.AllKeysLRU || policy == placement.VolatileLRU {
-			return uint64(use.Idle)
-		}
-		// LFU: the lowest frequency ranks highest, and the idle time in the low bits breaks ties.
-		return uint64(math.MaxUint8-use.Frequency)<<48 | uint64(use.Idle)
+		use, _ := e.shard.accessStats.Of(hash, now)
+		worth = use.Popularity(now)
 	}
+	return ^(worth<<rankTieBits | uint64(hash)%(1<<rankTieBits))
 }

@@ -42,6 +42,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.limited = l
 	}
 	l.limits, l.cursors, l.shedTo = limits, [layout.Databases]evictionCursor{}, [layout.Databases]int64{}
+	clear(l.thresholds[:])
 	l.victims = waitingVictims{}
 	if e.shard.accessStats == nil {
 		e.shard.accessStats = &AccessStats{Table: lrustats.New(0, e.shard.meta.Time)}
@@ -112,6 +113,8 @@ type limited struct {
 	untracked katakv.Index
 	cursors   [layout.Databases]evictionCursor
 	victims   waitingVictims
+	// thresholds has one for each limit.
+	thresholds [len(placement.DatabaseLimits{})]evictionThreshold
 	// shedTo is the size to which a database is being evicted for disk space; zero: it is not.
 	shedTo [layout.Databases]int64
 }

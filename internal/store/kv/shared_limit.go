@@ -99,7 +99,10 @@ func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
 // most of the cost of a write, because a cache that is sized by its limit has little memory for blocks.
 const largeGroupShare = 4
 
-func (l *limited) holdsLargeValues() bool {
+func (l *limited) samplesLargeValues() bool {
+	if l.shared().Eviction.OnlyExpiring() {
+		return false // expiry markers have no values
+	}
 	var keys int64
 	for _, n := range &l.held.keys {
 		keys += n
@@ -112,8 +115,8 @@ func (h *evictionCursor) paused(now int64) bool { return h.noVictims && h.retryA
 
 // evictShared adds evictions to the pending entry if the cluster exceeds the size limit that all databases share. It
 // evicts this shard's part of the excess, from samples in which the keys of all databases compete. It subtracts its
-// work from the budget *steps.
-func (e *Evaluator) evictShared(steps *int) {
+// work from the budget.
+func (e *Evaluator) evictShared(budget *evictionBudget) {
 	l, d := e.limited, &e.pending
 	if l.shared().MaxBytes == 0 {
 		return
@@ -125,17 +128,19 @@ func (e *Evaluator) evictShared(steps *int) {
 		return
 	}
 	goal := l.size(placement.AllDatabases) - e.sharedExcess(l.size, d.state.Time)
-	for *steps > 0 && l.size(placement.AllDatabases) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
+	e.evictLeftovers(placement.AllDatabases, goal)
+	for budget.steps > 0 && e.canShrink(placement.AllDatabases, goal) {
 		databases := e.evictableDatabases()
 		if len(databases) == 0 {
 			return
 		}
-		group := e.nextMixedGroup(databases, steps)
+		before := budget.steps
+		group := e.nextMixedGroup(databases, &budget.steps)
 		if len(e.evictableDatabases()) < len(databases) {
 			// The excess may be that of a database without evictable keys. Then other shards must evict their share.
 			goal = l.size(placement.AllDatabases) - e.sharedExcess(l.size, d.state.Time)
 		}
-		e.evictWorst(placement.AllDatabases, e.spareReserved(group), goal)
+		e.evictFrom(placement.AllDatabases, group, goal, before-budget.steps, budget)
 	}
 }
 

@@ -39,16 +39,17 @@ type waitingVictims struct {
 	retryAt int64
 }
 
-// evictOrQueue evicts a victim if its data is in memory.
-func (e *Evaluator) evictOrQueue(v victim) {
+// evictOrQueue evicts a victim if its data is in memory. It reports whether the victim is deleted or queued.
+func (e *Evaluator) evictOrQueue(v victim) bool {
 	if e.isCold(v) {
 		w := &e.limited.victims
 		w.queue = append(w.queue, v)
 		w.fresh++
-		return
+		return true
 	}
-	e.evictKey(v.database, v.key)
+	deleted := e.evictKey(v.candidate)
 	e.countGrowth()
+	return deleted
 }
 
 // evictWaiting evicts the victims in the queue, up to the first that can wait and is not loaded yet.
@@ -63,7 +64,7 @@ func (e *Evaluator) evictWaiting() {
 				w.retryAt = now + victimPause
 				return
 			}
-			e.evictKey(v.database, v.key)
+			e.evictKey(v.candidate)
 			e.countGrowth()
 		}
 		w.queue = w.queue[1:]

@@ -47,6 +47,18 @@ type Use struct {
 	Frequency uint8
 }
 
+// recencyBits is enough for the ticks until the year 2109.
+const recencyBits = 38
+
+// Recency orders keys for LRU, if u is as of now: it is the tick of the last use.
+func (u Use) Recency(now int64) uint64 { return uint64(max(now-u.Idle, 0) >> tickBits) }
+
+// Popularity orders keys for LFU, if u is as of now: by their counters, and then by [Use.Recency]. It adds the minutes
+// that the counter loses, so it does not fall with time. It has at most 59 bits.
+func (u Use) Popularity(now int64) uint64 {
+	return (uint64(u.Frequency)+uint64(tickOf(now)/minute))<<recencyBits | u.Recency(now)
+}
+
 // Hash returns the hash by which a table knows a key.
 func Hash(database uint8, key []byte) uint32 {
 	// Checksums of similar keys differ in few bits. These steps spread them over all, as MurmurHash3 ends:
