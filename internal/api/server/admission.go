@@ -96,7 +96,9 @@ func (g gate) wait() {
 	}
 	g.meter.Restart() // the wait does not count toward the command's duration
 	g.w.candidate.waited += g.server.config.Monotonic() - began
-	gaveUp := g.w.candidate.waited >= router.StaleTime && g.transport.Gone()
+	// A suspension makes Sentinel clients close their connections, and send their writes again, however short it is.
+	mayHaveRetried := heldBySuspension || g.w.candidate.waited >= router.StaleTime
+	gaveUp := mayHaveRetried && g.transport.Gone()
 	connected := running && g.server.ctx.Err() == nil && !gaveUp
 	if !connected && g.w.candidate.reportsClose {
 		g.w.writer.Error(errClosedWhileWaiting.Error())

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -328,6 +329,39 @@ func TestPausedClientThatLeaves(t *testing.T) {
 	operator.do("CLIENT", "UNPAUSE")
 	require.Eventually(t, patience, waiting("connected_clients:1\r\n"))
 	if got := operator.do("GET", "a"); got != "nil" {
+		t.Errorf("got %s", got)
+	}
+}
+
+// A Sentinel client closes its connections when the master changes, and sends the unanswered writes to the next one.
+func TestSuspendedClientThatLeaves(t *testing.T) {
+	var clockReads atomic.Int64
+	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+		config.Monotonic = func() time.Duration { return time.Duration(clockReads.Add(1)) }
+	})
+	operator, writer := connect(t, n.address()), connect(t, n.address())
+	operator.do("PING")
+	writer.do("PING")
+	resume := n.Suspend()
+	before := clockReads.Load()
+	writer.send(encode("SET", "a", "1"))
+	require.Eventually(t, patience, func() error {
+		if clockReads.Load() == before {
+			return errors.New("the write has not begun to wait")
+		}
+		return nil
+	})
+	_ = writer.conn.Close()
+	resume()
+	require.Eventually(t, patience, func() error {
+		text := string(operator.value("INFO", "clients").Bytes)
+		if !strings.Contains(text, "connected_clients:1\r\n") {
+			return fmt.Errorf("the writer is still connected: %s", text)
+		}
+		return nil
+	})
+	got := operator.do("GET", "a")
+	if got != "nil" {
 		t.Errorf("got %s", got)
 	}
 }
