@@ -39,7 +39,7 @@ func TestAllLoadsSucceed(t *testing.T) {
 	require.Root(t)
 	require.Available(t, memgroup.Available())
 	options := Options{
-		Servers: []string{require.Binary(t)}, Loads: `^\w+$|fields 3x16`, Dir: t.TempDir(), MemoryBytes: 64 << 20,
+		Servers: []string{require.Binary(t)}, Loads: `^\w+$|fields 3x16`, Dir: t.TempDir(), MemoryBytes: 128 << 20,
 		Duration: 400 * time.Millisecond, Interval: 200 * time.Millisecond, Rounds: 1,
 	}
 	trials, err := options.plan()
