@@ -15,19 +15,16 @@ import (
 // pass its replies so far to Reply.
 func (c *Client) MustPrecede(spec *command.Spec) bool {
 	s := c.subscriber.Load()
-	if s == nil || !changesPushes(spec) {
+	if s == nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.holding || s.publishing
-}
-
-// changesPushes reports whether a command may change the protocol or end subscriptions.
-func changesPushes(spec *command.Spec) bool {
 	switch spec.FullName() {
-	case "hello", "reset", "unsubscribe", "punsubscribe", "sunsubscribe":
-		return true
+	case "hello", "reset":
+		return s.holding || s.publishing // a push may still arrive before the command runs
+	case "unsubscribe", "punsubscribe", "sunsubscribe":
+		return len(s.held) > 0 // sending replies ends a shared sync, and these commands are common in pipelines
 	}
 	return false
 }
