@@ -16,7 +16,7 @@ const (
 	// A list of expiringKey has listElements subkeys.
 	listElements = 4
 	// maxLayers is the depth of level 0 that writers never exceed if they obey back pressure.
-	maxLayers = 32
+	maxLayers = 40
 )
 
 // expiringKey returns the commands that write a string or a list with a TTL of 2 to 10 s.

@@ -12,8 +12,8 @@ import (
 )
 
 // Compactions at full speed starve requests, and starved requests make the engine look idle. So compactions get a
-// budget of CPU time that follows the write rate, not the size of the backlog, and they always leave gaps in which Go's
-// scheduler polls the network. Only a deep level 0 lifts the limit.
+// small budget of CPU time, and leave gaps in which Go's scheduler polls the network. Under heavy writes level 0 then
+// grows until it raises the budget enough. That depth also makes each compaction rewrite less for the same data.
 
 // cpuShare is CPU time per unit of wall time: 1 is one CPU.
 type cpuShare float64
@@ -32,12 +32,8 @@ const (
 	// mostShare is the limit for each CPU, and the budget of an idle engine.
 	mostShare cpuShare = 0.75
 
-	// bytesPerProcessor is the write rate that adds one CPU to the budget: enough to rewrite each small record
-	// about ten times.
-	bytesPerProcessor = 16 << 20
-
 	// Between these depths of level 0 the budget rises to all CPUs, since every read pays for each layer.
-	urgentLayers, criticalLayers = 16, 32
+	urgentLayers, criticalLayers = 16, 48
 
 	// compactionsShare is how much budget each running compaction needs. More of them would only finish later, and
 	// Pebble would compact level 0 into itself while another compaction holds the level below.
@@ -62,7 +58,7 @@ func compactionShare(r rates, processors, layers int) cpuShare {
 	case readingMemory:
 		share = memoryReadShare * all
 	case busy:
-		needed := busyShare + furtherShare*(all-1) + cpuShare(r.committed/bytesPerProcessor)
+		needed := busyShare + furtherShare*(all-1)
 		if r.fileReads > busyFileReads {
 			needed += fileReadShare
 		}

@@ -21,12 +21,12 @@ func TestCompactionShare(t *testing.T) {
 		processors, layers int
 		least, most        cpuShare
 	}{
-		{"writers after a bulk load", singleSets, 1, urgentLayers, 0.15, 0.3},
+		{"writers after a bulk load", singleSets, 1, urgentLayers, 0.1, 0.15},
 		{"starved writers are not idle", rates{committed: 200 << 10, commits: 100}, 1, urgentLayers, 0.1, 0.15},
 		{"readers from memory", rates{manyReads: true}, 1, urgentLayers, 0.01, 0.05},
 		{"readers of files", rates{manyReads: true, fileReads: 20_000}, 1, urgentLayers, 0.15, 0.3},
 		{"idle", rates{commits: 2}, 1, urgentLayers, 0.7, 0.8},
-		{"heavy writes leave gaps", rates{committed: 100 << 20, commits: 3000}, 1, urgentLayers, 0.7, 0.8},
+		{"heavy writes fill level 0 first", rates{committed: 100 << 20, commits: 3000}, 1, urgentLayers, 0.1, 0.15},
 		{"spare processors are used", singleSets, 8, urgentLayers, 2, 4},
 		{"level 0 keeps growing", singleSets, 1, (urgentLayers + criticalLayers) / 2, 0.5, 0.7},
 		{"level 0 is deep", singleSets, 1, criticalLayers, 0.99, 1.01},
