@@ -68,6 +68,15 @@ func TestCommandsOnMembers(t *testing.T) {
 	s.administer(0, "Done", "set replicas=2 --wait")
 	s.administer(0, "Done", "drain "+last+" --wait")
 	m[2].kill()
+	for _, survivor := range m[:2] { // the controller revives a dead node that it still hears
+		harness.Eventually(t, func() error {
+			output, _ := survivor.run("", harness.Executable, "status", "--addr", survivor.address())
+			if !strings.Contains(output, last+" is down") {
+				return errors.New(output)
+			}
+			return nil
+		})
+	}
 	s.administer(0, "Done", "dead "+last)
 	s.administer(0, "Done", "remove "+last)
 }
