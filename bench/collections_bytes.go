@@ -151,7 +151,8 @@ func writeCollections(e engine.Engine, kind string, size int) error {
 		}
 		index := m.Meta().Applied + 1
 		evaluator.Begin(index, layout.Stamp{})
-		replies, err := evaluator.Execute(operations)
+		result, err := evaluator.Execute(operations, kv.Options{})
+		replies := result.Replies
 		if err != nil {
 			return err
 		}

@@ -152,7 +152,8 @@ func (s *shard) measure(work func()) cost {
 // evaluate returns the entry of some operations, and their replies.
 func (s *shard) evaluate(ops ...command.Operation) ([]byte, []command.Reply) {
 	s.evaluator.Begin(s.state.Meta().Applied+1, layout.Stamp{Clock: s.now, Time: s.now})
-	replies, err := s.evaluator.Execute(ops)
+	result, err := s.evaluator.Execute(ops, kv.Options{})
+	replies := result.Replies
 	check(s.t, err)
 	entry, err := s.evaluator.Entry()
 	check(s.t, err)

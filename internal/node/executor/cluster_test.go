@@ -122,11 +122,11 @@ func (c *cluster) limit(maxBytes int64, policy placement.Eviction) {
 }
 
 // propose executes an operation in an entry of its own. There is no reply if the operation has to wait.
-func (c *cluster) propose(op command.Operation) []command.Reply {
+func (c *cluster) propose(op command.Operation) kv.Result {
 	e, shard := c.leaders[op.Slot()/halfSlots], c.shards[op.Slot()/halfSlots]
 	now, index := startTime+c.Now.Milliseconds(), shard.Meta().Applied+1
 	e.Begin(index, layout.Stamp{Clock: now, Time: now + c.ahead[op.Slot()/halfSlots].Milliseconds()})
-	replies, err := e.Execute([]command.Operation{op})
+	result, err := e.Execute([]command.Operation{op}, kv.Options{})
 	c.check(err)
 	entry, err := e.Entry()
 	if c.check(err); entry != nil {
@@ -135,16 +135,17 @@ func (c *cluster) propose(op command.Operation) []command.Reply {
 		c.check(errors.Join(err, c.writer.Commit()))
 		e.Applied(index)
 	}
-	return replies
+	return result
 }
 
 // Execute executes an operation that may only wait for its scheduled time.
 func (c *cluster) Execute(op *command.Operation) (command.Reply, katakv.ShardID, katakv.Index) {
-	i, replies := op.Slot()/halfSlots, c.propose(*op)
-	if until := c.leaders[i].BlockedUntil(); until != 0 {
+	i, result := op.Slot()/halfSlots, c.propose(*op)
+	if until := result.Blocker.Until; until != 0 {
 		c.Now = time.Duration(until-startTime) * time.Millisecond
-		replies = c.propose(*op)
+		result = c.propose(*op)
 	}
+	replies := result.Replies
 	if len(replies) == 0 {
 		c.t.Fatalf("%.40q waits for a reservation of the executor", op.Args[:2])
 	}

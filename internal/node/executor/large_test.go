@@ -33,7 +33,7 @@ func TestLargeScriptOutlastsWritersOfNewKeys(t *testing.T) {
 	c.fill("1e9")
 	c.runTime = 15 * time.Second
 	write := func(c *cluster) {
-		if len(c.propose(operation("set", keyAt(created), "1"))) > 0 {
+		if len(c.propose(operation("set", keyAt(created), "1")).Replies) > 0 {
 			created++
 		}
 		for i := max(created-20, backlog); i < created; i++ {

@@ -97,7 +97,7 @@ func (f *fixture) write(keys ...int) {
 	e, index := kv.NewEvaluator(f.engine, f.shard), f.shard.Meta().Applied+1
 	e.Begin(index, layout.Stamp{})
 	for _, key := range keys {
-		_, err := e.Execute([]command.Operation{command.New("hset", bytes.Fields(fmt.Appendf(nil, "%d n %d", key, index))...)})
+		_, err := e.Execute([]command.Operation{command.New("hset", bytes.Fields(fmt.Appendf(nil, "%d n %d", key, index))...)}, kv.Options{})
 		must(f.t, err)
 	}
 	entry, err := e.Entry()

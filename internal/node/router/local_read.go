@@ -141,7 +141,7 @@ func (r *LocalRead) End(self katakv.NodeID, leases ReadLeases) bool {
 	for i := range r.replies {
 		// A blocking read that has found nothing must wait in the leader's core, which only the router can arrange.
 		waits := r.batch.Calls[i].Operation.Wait != nil && r.replies[i].NoElements()
-		if waits || ledElsewhere(&r.replies[i]) {
+		if waits || ledElsewhere(&r.replies[i]) || kv.NeedsWarmUp(&r.replies[i]) {
 			return false
 		}
 	}

@@ -111,7 +111,7 @@ func (c *archived) execute(s *archivedShard, ops ...command.Operation) {
 	e := kv.NewEvaluator(c.engine, s.state)
 	must(c.t, e.Expiry().Search(c.engine, stamp))
 	e.Begin(s.state.Meta().Applied+1, layout.Stamp{Clock: stamp, Time: stamp})
-	_, err := e.Execute(ops)
+	_, err := e.Execute(ops, kv.Options{})
 	must(c.t, err)
 	data, err := e.Entry()
 	must(c.t, err)

@@ -79,7 +79,7 @@ func (s *source) execute(t *testing.T, op command.Operation) {
 		index := m.Meta().Applied + 1
 		e := kv.NewEvaluator(s.engine, m)
 		e.Begin(index, layout.Stamp{Clock: 1000, Time: 1000})
-		_, err := e.Execute([]command.Operation{op})
+		_, err := e.Execute([]command.Operation{op}, kv.Options{})
 		data, err2 := e.Entry()
 		_, err3 := s.writer.Apply(m, index, 1, data)
 		if err := errors.Join(err, err2, err3, s.writer.Commit()); err != nil {

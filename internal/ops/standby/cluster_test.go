@@ -101,7 +101,8 @@ func (c *cluster) write(s *kv.ShardState, ops ...command.Operation) []command.Re
 	e := kv.NewEvaluator(c.engine, s)
 	must(c.t, e.Expiry().Search(c.engine, c.now))
 	e.Begin(s.Meta().Applied+1, layout.Stamp{Clock: c.now, Time: c.now})
-	replies, err := e.Execute(ops)
+	result, err := e.Execute(ops, kv.Options{})
+	replies := result.Replies
 	must(c.t, err)
 	entry, err := e.Entry()
 	if must(c.t, err); entry != nil {

@@ -92,11 +92,11 @@ func (w *writePath) beginEvaluating() {
 	}
 	if w.evaluator == nil {
 		w.evaluator = kv.NewEvaluator(w.cfg.Engine, w.raft.state)
-		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, func() { w.cfg.reportBusy(w.evaluator.Bytes()) }
-		w.evaluator.Supervise(w.cfg.Scripts)
-		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
-		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)
-		w.evaluator.CachedForSweeps = func() engine.Reader { return w.cfg.cachedAfter(0) }
+		w.evaluator.Attach(kv.Host{
+			Awaited: &w.waits, Scripts: w.cfg.Scripts, Subkeys: w.cfg.SubkeyCache, LoadTime: w.cfg.now().LoadTime,
+			Busy:            func() { w.cfg.reportBusy(w.evaluator.Bytes()) },
+			CachedForSweeps: func() engine.Reader { return w.cfg.cachedAfter(0) },
+		})
 	}
 	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
 	// command read the old values.
@@ -138,19 +138,8 @@ func (w *writePath) propose() error {
 	w.refuseMisplaced()
 	w.refuseOverdue()
 	w.refuseWithoutQuorum()
-	// The evaluator gets the current settings from the cluster map.
-	w.evaluator.MaxValueBytes = cmp.Or(w.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
-	if w.target.Voters != nil { // it knows the cluster map
-		w.evaluator.FeatureLevel = w.target.FeatureLevel
-	}
-	w.evaluator.Events, w.evaluator.Feeds = w.target.Events, w.target.Feeds
-	w.evaluator.SplitAt, w.evaluator.Journals = 0, w.target.Journals
-	w.evaluator.Shortage = w.throttle.shortage
-	w.evaluator.SetRequestBudget(w.target.Requests)
+	w.evaluator.Configure(w.settings())
 	w.evaluator.SetLimits(w.target.Limits) // updateLimits is too late for writes that arrive in the pass of a new map
-	if w.split.wanted() {
-		w.evaluator.SplitAt = w.target.Split.At // no transaction may lock keys that the split will move
-	}
 	for (w.hasAdmitted() || due) && !w.raft.refusing && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
 		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
@@ -190,6 +179,35 @@ func (w *writePath) propose() error {
 	return nil
 }
 
+// settings returns the evaluator's settings, by the current cluster map.
+func (w *writePath) settings() kv.Settings {
+	t, s := w.target, kv.DefaultSettings()
+	s.MaxValueBytes = cmp.Or(t.MaxValueBytes, katakv.DefaultMaxValueBytes)
+	s.Events, s.Feeds, s.Journals, s.Requests = t.Events, t.Feeds, t.Journals, t.Requests
+	s.Shortage = w.throttle.shortage
+	knowsMap := t.Voters != nil
+	if knowsMap {
+		s.FeatureLevel = t.FeatureLevel
+	}
+	if w.split.wanted() {
+		s.SplitAt = t.Split.At
+	}
+	return s
+}
+
+// optionsFor returns the options with which a queued request is executed.
+func (w *writePath) optionsFor(req *Request) kv.Options {
+	return kv.Options{
+		WriteRefusal:        req.WriteRefusal,
+		RefusesParticipants: w.refusesParticipants(),
+		Yields:              req.Writes(),
+		DefersLongReads:     req.deferrals < maxDeferrals,
+		StopsLongReads:      w.answersProvisionally(req) && !req.Writes(),
+		Cached:              w.cfg.cachedFor(req),
+		Seed:                req.seed,
+	}
+}
+
 // evaluate executes as many requests from the front of the queue as fit into the Raft entry at index. After each, it
 // serves the blocked clients that the request has given elements to, in the same entry.
 //
@@ -207,28 +225,21 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 			max(size, e.Bytes())+req.Bytes() > maxEntryBytes) {
 			break
 		}
-		// For this request only: a read-only cluster's error for writes, and whether Execute may stop between two
-		// operations once the pass's budget of work is exhausted.
-		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
-		e.DefersLongReads = req.deferrals < maxDeferrals
-		e.Cached, e.Seed = w.cfg.cachedFor(req), req.seed
-		e.StopLongReads(w.answersProvisionally(req) && !req.Writes())
-		replies, err := e.Execute(req.Operations)
-		e.StopLongReads(false)
-		e.WriteRefusal, e.Yields, e.Cached, e.Seed = nil, false, nil, 0
+		result, err := e.Execute(req.Operations, w.optionsFor(req))
 		if err != nil {
 			return nil, 0, nil, err
 		}
-		if e.Blocked() && (len(replies) == 0 || !req.Writes()) { // reads are answered together
+		replies := result.Replies
+		if result.Blocked() && (len(replies) == 0 || !req.Writes()) { // reads are answered together
 			taken++
-			w.block(req)
+			w.block(req, &result)
 			continue
 		}
 		if len(replies) == 0 { // it waits for the next entry
 			break
 		}
 		taken++
-		if w.mayWait(req, replies) {
+		if w.mayWait(req, &result) {
 			e.Changed() // discards the changes: at most a new stream consumer, which wakes no client
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // A participant in a cross-shard transaction locks its keys from the entry that prepares it until the decision.
@@ -29,32 +30,29 @@ type blocked struct {
 
 // block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
 // is prepared until it was executed: it could starve otherwise.
-func (w *writePath) block(req *Request) {
-	if w.evaluator.BlockedByDisk() {
+func (w *writePath) block(req *Request, result *kv.Result) {
+	if result.Stop == kv.StopCold {
 		w.blocked.cold = append(w.blocked.cold, req)
 		return
 	}
 	w.blocked.tried = append(w.blocked.tried, req) // see settleBlocked
-	if req.indexed = w.evaluator.BlockedByBacklog(); req.indexed {
+	req.indexed = result.Blocker.Backlog
+	if req.indexed {
 		return
 	}
 	// The cause is recorded: a reserved key changes the error after a timeout, and a scheduled participant (a part of a
 	// cross-shard transaction with a fixed time) must run again at that time.
-	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
-	req.scheduledAt = w.evaluator.BlockedUntil()
+	req.reserved = req.reserved || result.Blocker.Reservation
+	req.scheduledAt = result.Blocker.Until
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
-	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys) ||
-		w.evaluator.BlockedOnAllKeys()
-	w.refuseParticipants()
+	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys) || result.Blocker.AllKeys
 }
 
-// refuseParticipants tells the evaluator whether to reject new participants of cross-shard transactions. It must while
-// a request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
-func (w *writePath) refuseParticipants() {
-	if w.evaluator != nil {
-		w.evaluator.RefuseParticipants = w.blocked.allKeys || w.pause.frozen() ||
-			!w.raft.state.Meta().Step.Pending && w.wantsShift()
-	}
+// refusesParticipants reports whether new participants of cross-shard transactions are rejected. They are while a
+// request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
+func (w *writePath) refusesParticipants() bool {
+	stepWaits := w.wantsShift() && !w.raft.state.Meta().Step.Pending
+	return w.blocked.allKeys || w.pause.frozen() || stepWaits
 }
 
 func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeyspace() }
@@ -103,5 +101,4 @@ func (w *writePath) unblock() {
 		w.proposals.queue = slices.Concat(b.requests, w.proposals.queue)
 	}
 	b.requests, b.tried, b.allKeys = nil, nil, false
-	w.refuseParticipants() // new cross-shard transactions need no longer yield to these requests
 }

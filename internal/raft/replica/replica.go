@@ -353,7 +353,6 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		w.SaveKeyCounts(r.raft.state)
 	}
 	r.members.propose()
-	r.writes.refuseParticipants() // decides whether new cross-shard transactions are rejected for now
 	if err := r.writes.propose(); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ type Request struct {
 	// answer.
 	Cancels *Request
 	// WriteRefusal is set by the core if the shard accepts no writes. It is the reply to each operation that writes,
-	// while the others are executed: see [kv.Evaluator.WriteRefusal].
+	// while the others are executed: see [kv.Options.WriteRefusal].
 	WriteRefusal *katakv.Error
 	// needsLeader is set once a read has met a key that may have expired since the last entry, or that is locked: see
 	// [LongRead.NeedsLeader].

@@ -20,7 +20,7 @@ func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 		return stamp, w.admitted()
 	}
 	// A scheduled participant that is due goes first, in an entry of its own with the time for which it was computed;
-	// see [kv.Evaluator.BlockedUntil]. Although that time has passed, no reply has depended on a later one: a reply
+	// see [kv.Blocker.Until]. Although that time has passed, no reply has depended on a later one: a reply
 	// that shows a key as expired needs an entry, and so comes after this one.
 	isFirst := func(req *Request) bool { return req == first }
 	b.requests = slices.DeleteFunc(b.requests, isFirst)

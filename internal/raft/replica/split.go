@@ -69,7 +69,7 @@ func (s *splitter) due(evaluator *kv.Evaluator) bool {
 
 // awaitsTransactions reports whether cross-shard transactions hold locks in slots that the wanted split would give to
 // the new shard. The split must wait for them, because one shard has to apply a whole participant. The evaluator, if
-// there is one, also knows the locks of pending entries, and accepts no new ones there: see [kv.Evaluator.SplitAt].
+// there is one, also knows the locks of pending entries, and accepts no new ones there: see [kv.Settings.SplitAt].
 func (s *splitter) awaitsTransactions(evaluator *kv.Evaluator) bool {
 	at := s.target.Split.At
 	if evaluator != nil {

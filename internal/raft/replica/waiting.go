@@ -246,13 +246,13 @@ var timeoutReply = command.Reply{Kind: command.ReplyNilArray}
 
 // mayWait blocks the client of a command such as BLPOP if its evaluation has found no elements, and reports whether it
 // did. If the command's timeout has passed, it replaces the reply with timeoutReply instead.
-func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
+func (w *writePath) mayWait(req *Request, result *kv.Result) bool {
 	if !req.waits() {
 		return false
 	}
-	op := &req.Operations[0]
+	op, replies := &req.Operations[0], result.Replies
 	// An empty reply that was stored for this request id is final: the request has already timed out.
-	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Idempotent == nil || !w.evaluator.Recalled())
+	nothing := len(replies) == 1 && replies[0].NoElements() && !result.Recalled
 	if !nothing || w.timedOut(req) {
 		if nothing {
 			replies[0] = timeoutReply
@@ -363,10 +363,11 @@ func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, erro
 		if x.over {
 			continue
 		}
-		replies, err := w.evaluator.Execute(x.Operations)
+		result, err := w.evaluator.Execute(x.Operations, kv.Options{DefersLongReads: x.deferrals < maxDeferrals})
 		if err != nil {
 			return nil, err
 		}
+		replies := result.Replies
 		// The entry is full. settleWaits queues the remaining clients for the next one.
 		if len(replies) == 0 {
 			w.waits.unserved = append(w.waits.unserved, l)

@@ -28,18 +28,18 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 		t.sandbox.Demands.add(op)
 	}
 	// pending.trial is set while a committed cross-shard transaction is applied, which must not be refused any more.
-	if e.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
-		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
-		return e.WriteRefusal
+	if e.request.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
+		t.refuse(e.request.WriteRefusal) // also the transaction or script that contains the command
+		return e.request.WriteRefusal
 	}
-	if e.Shortage != nil && e.pending.trial == nil {
+	if e.settings.Shortage != nil && e.pending.trial == nil {
 		if err := t.mayUseReserve(op); err != nil {
 			t.refuse(err)
 			return err
 		}
 	}
-	if len(e.Feeds) > 0 {
-		if err := cdc.CheckFeedWrite(op, t.database, e.Feeds); err != nil {
+	if len(e.settings.Feeds) > 0 {
+		if err := cdc.CheckFeedWrite(op, t.database, e.settings.Feeds); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,9 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 	d.annotations.Participants = append(d.annotations.Participants, a)
 }
 
-func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Annotations }
+func (e *Evaluator) journals() bool {
+	return e.settings.Journals && e.settings.FeatureLevel >= feature.Annotations
+}
 
 // wantsEdits reports whether changes of a record's elements are journaled for CDC. A value that the pending entry has
 // created needs no journal, because CDC reads it whole.

@@ -18,7 +18,7 @@ import (
 func (p *place) annotated(q cdc.Query, ops ...command.Operation) string {
 	p.t.Helper()
 	e := kv.NewEvaluator(p.e, p.m)
-	e.Journals, q.From, q.Shard, q.MaxBytes = true, p.m.Meta().Applied+1, p.m.Shard(), 1
+	e.Settings().Journals, q.From, q.Shard, q.MaxBytes = true, p.m.Meta().Applied+1, p.m.Shard(), 1
 	data, _ := evaluate(p.t, e, q.From, p.clock, ops...)
 	applyEntry(p.t, p.w, p.m, data)
 	var lines []string

@@ -28,7 +28,7 @@ func WaitedKey(database uint8, key []byte) string {
 	return string(layout.AppendRecordKey(nil, database, key))
 }
 
-// Changed returns the keys with blocked clients ([Evaluator.Awaited]) that were written since the last call, in the
+// Changed returns the keys with blocked clients ([Host.Awaited]) that were written since the last call, in the
 // order of the writes, so that the replica can serve those clients. Each comes with the type that it holds now. A key
 // may appear several times. After [Evaluator.Entry] it also returns keys that the entry deletes because they have
 // expired.

@@ -33,9 +33,6 @@ func (e *Evaluator) SetBacklog(indexed *dirtykeys.Filter) {
 	}
 }
 
-// BlockedByBacklog reports whether [Evaluator.SetBacklog] is the reason for [Evaluator.Blocked].
-func (e *Evaluator) BlockedByBacklog() bool { return e.blocked && e.tx.locks.blocker == backlogLock }
-
 // backlogged reports whether backpressure applies to a key. Expiry and eviction, which have no operation, are exempt.
 func (t *tx) backlogged(key []byte) bool {
 	indexed := t.eval.backlog.indexed

@@ -13,34 +13,30 @@ import (
 //
 // Invariant: nothing that outlasts a refused command is derived from a read that has missed.
 
-// errNotCached refuses a command whose data is not in memory. Nothing has happened then. With its code, a read under a
-// lease goes to the core.
-var errNotCached = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the data is not in memory yet: retry"}
+// errNotCached refuses a command whose data is not in memory. Nothing has happened then.
+var errNotCached = &katakv.Error{Code: katakv.CodeTryAgain, Message: "the data is not in memory yet: retry"}
 
 // NeedsWarmUp reports whether a read was not answered because its reader has failed with [engine.ErrNotCached].
 func NeedsWarmUp(r *command.Reply) bool { return r.Err == errNotCached }
-
-// BlockedByDisk reports whether the reason for [Evaluator.Blocked] is a miss of [Evaluator.Cached].
-func (e *Evaluator) BlockedByDisk() bool { return e.blocked && e.tx.refusal == errNotCached }
 
 // mayAwaitWarmUp reports whether an operation can be rolled back at any of its reads. That holds for the commands of
 // clients, also in a transaction or its trial run. Other requests between nodes change more than the pending entry.
 func mayAwaitWarmUp(op *command.Operation) bool { return op.Spec.Group != "" || op.Spec.HasCommands }
 
-// readsCached reports whether an operation reads [Evaluator.Cached].
+// readsCached reports whether an operation reads [Options.Cached].
 func (t *tx) readsCached(op *command.Operation) bool {
-	return t.eval != nil && t.eval.Cached != nil && mayAwaitWarmUp(op)
+	return t.eval != nil && t.eval.request.Cached != nil && mayAwaitWarmUp(op)
 }
 
-// withCached calls work with [Evaluator.Cached] as the reader. After a miss the command is refused with errNotCached.
+// withCached calls work with [Options.Cached] as the reader. After a miss the command is refused with errNotCached.
 func (t *tx) withCached(work func()) {
 	v := &t.view
-	v.reader, v.waiting = t.eval.Cached, v.reader
+	v.reader, v.waiting = t.eval.request.Cached, v.reader
 	work()
 	v.reader, v.waiting = v.waiting, nil
 	if errors.Is(t.failure, engine.ErrNotCached) {
 		t.failure = nil
-		t.refuse(errNotCached) // again, because a participant turns such refusals into conflicts
+		t.refuse(errNotCached) // again, in case the command has replaced the refusal
 	}
 }
 

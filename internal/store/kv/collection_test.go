@@ -259,7 +259,8 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 		l.evaluator.Begin(l.next, layout.Stamp{Clock: g.now, Time: g.now})
 		g.record("entry %d at %d", l.next, g.now)
 		for range 1 + g.rng.IntN(4) {
-			replies, err := l.evaluator.Execute([]command.Operation{g.command()})
+			result, err := l.evaluator.Execute([]command.Operation{g.command()}, kv.Options{})
+			replies := result.Replies
 			if err != nil {
 				g.fail("%v", err)
 			}

@@ -125,7 +125,8 @@ func (b *memoryBench) excess(t *testing.T, ops []command.Operation) (first comma
 	b.probe.begin()
 	for rest := ops; len(rest) > 0; {
 		e.Begin(b.next, layout.Stamp{Clock: noon, Time: noon})
-		replies, err := e.Execute(rest)
+		result, err := e.Execute(rest, kv.Options{})
+		replies := result.Replies
 		if err != nil || len(replies) == 0 {
 			t.Fatalf("%.80q: %d replies, %v", rest[0].Args, len(replies), err)
 		}

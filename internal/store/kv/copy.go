@@ -143,7 +143,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if r.IsCollection() && r.MayHaveSubkeys() {
 		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.eval.FeatureLevel >= feature.KeyPatches || t.sandbox != nil) {
+	if r.Kind != layout.KindString && (t.eval.settings.FeatureLevel >= feature.KeyPatches || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
 		d.delete(d.subkeyKey(t.database, s, layout.RenameMarkCreation, name))
 	}

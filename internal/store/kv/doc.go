@@ -5,7 +5,7 @@
 // into a log entry that lists their effects:
 //
 //	e.Begin(index, stamp)
-//	replies, err := e.Execute(operations)   // for each request
+//	result, err := e.Execute(ops, options)  // for each request
 //	data, err := e.Entry()                  // nil if nothing changes
 //	e.Proposed(data)                        // once the Raft log has accepted it
 //

@@ -23,6 +23,7 @@ type leader struct {
 	machine   *kv.ShardState
 	writer    *kv.Writer
 	evaluator *kv.Evaluator
+	options   kv.Options   // of propose
 	next      katakv.Index // of the next entry
 	// searching is the search for expired keys that stepSearch has started, and searched is set once it has run.
 	searching *expiry.Search
@@ -47,12 +48,12 @@ func newLeaderOf(t testing.TB, e engine.Engine, shard katakv.ShardID, slots *slo
 // propose evaluates an entry that is not applied yet.
 func (l *leader) propose(t testing.TB, stamp int64, ops ...command.Operation) (data []byte, replies string) {
 	t.Helper()
-	data, all := evaluate(t, l.evaluator, l.next, stamp, ops...)
+	data, result := evaluateResult(t, l.evaluator, l.next, stamp, l.options, ops...)
 	if data != nil {
 		l.evaluator.Proposed(data)
 		l.next++
 	}
-	return data, texts(all)
+	return data, texts(result.Replies)
 }
 
 // search runs the searches for expired keys that are due, unless one of stepSearch is under way.

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
@@ -10,12 +9,10 @@ import (
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -30,6 +27,9 @@ import (
 // the earlier requests of its own entry. The evaluator must know all those entries. Create it when the leader has
 // applied an entry of its own term, and drop it when the term ends.
 type Evaluator struct {
+	host        Host
+	settings    Settings
+	request     requestState
 	shard       *ShardState
 	overlay     overlay
 	pending     pendingEntry
@@ -52,56 +52,13 @@ type Evaluator struct {
 	undoable     bool
 	// damageAudited is set once an audit was proposed because of damaged data. There is one such audit for each leader.
 	damageAudited bool
-	// blocked is for [Evaluator.Blocked].
-	blocked bool
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
 	backlog      backlog
-	// recalled is set if the last operation with a request id was a retry and got the stored reply.
-	recalled bool
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
 	// evictedKeys counts for Sizes. It outlasts the limits, which come and go with a nearly full disk.
 	evictedKeys uint64
-	// WriteRefusal, unless nil, is the error for every operation that writes. A transaction or script is refused as a
-	// whole at its first write command; one that only reads is executed.
-	WriteRefusal *katakv.Error
-	// Shortage, unless nil, admits only commands that free disk space. refusedForSpace is set once it has refused an
-	// operation of the current request.
-	Shortage        *Shortage
-	refusedForSpace bool
-	// Yields lets Execute stop between two operations once the evaluator is exhausted.
-	Yields bool
-	// DefersLongReads lets Execute stop at a large read, with the reply [command.ErrLongRead].
-	DefersLongReads bool
-	// Cached, unless nil, is what clients' commands read instead of the engine. At a miss Execute stops: see
-	// [Evaluator.BlockedByDisk].
-	Cached engine.Reader
-	// CachedForSweeps, unless nil, returns a reader that tells whether eviction would wait for the disk, or
-	// nil while no reads wait. The caller must then run [Evaluator.WarmUpSweeps] between entries.
-	CachedForSweeps func() engine.Reader
-	// Seed is that of the request's last warm-up, or zero.
-	Seed Seed
-	// MaxValueBytes is the cluster's limit on the size of values.
-	MaxValueBytes int
-	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
-	FeatureLevel katakv.FeatureLevel
-	// Events are the classes of key events that clients may have subscribed to.
-	Events keyevent.Classes
-	// Feeds are the streams that the cluster fills with changes, and that clients only read.
-	Feeds []cdc.FeedStream
-	// Journals makes entries and patches carry the edits of lists and streams, for the change feed.
-	Journals bool
-	// Awaited are the keys for which clients wait; nil: there are none. See [Evaluator.Changed].
-	Awaited Awaited
-	// Busy, unless nil, is called from time to time while a command works on very many elements.
-	Busy func()
-	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
-	// locks to be released.
-	RefuseParticipants bool
-	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
-	// there on.
-	SplitAt katakv.Slot
 }
 
 // pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
@@ -130,8 +87,8 @@ type pendingEntry struct {
 // script calls or what the payload of a RESTORE contains.
 func (t *tx) requireLevel(r *layout.Record) (ok bool) {
 	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
-	if level > t.eval.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.FeatureLevel))
+	if level > t.eval.settings.FeatureLevel {
+		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.settings.FeatureLevel))
 		return false
 	}
 	t.eval.pending.raiseLevel(level)
@@ -152,10 +109,10 @@ type state struct {
 // NewEvaluator returns an evaluator for the shard of m. r must hold everything that is applied, now and at every call
 // of Applied.
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
-	e := &Evaluator{shard: m, MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel}
+	e := &Evaluator{shard: m, settings: DefaultSettings()}
 	e.tx = tx{
 		eval: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
-		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
+		meter: meter{busy: &e.host.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
 	e.tx.bind(m, &m.recent, &e.pending)
 	e.pending.view = &e.tx.view
@@ -164,14 +121,6 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
 	return e
 }
-
-// CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
-func (e *Evaluator) CacheSubkeys(pool *subkeycache.Pool) {
-	e.pending.cache = pool.NewCache()
-}
-
-// Supervise lets scripts run long, under a supervisor; nil: they have fixed limits.
-func (e *Evaluator) Supervise(s command.ScriptSupervisor) { e.tx.supervisor = s }
 
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
@@ -195,7 +144,7 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	before := e.latest()
 	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.logsTime =
 		index, before, before, 0, 0, 0, false, false, false
-	d.expiring, d.awaited, d.growth, d.locks = nil, e.Awaited, nil, before.locks
+	d.expiring, d.awaited, d.growth, d.locks = nil, e.host.Awaited, nil, before.locks
 	d.expiringFields = 0
 	d.state.Clock, d.state.Time = max(before.Clock, stamp.Clock), max(before.Time, stamp.Time)
 	e.tx.begin()
@@ -213,55 +162,6 @@ func (e *Evaluator) latest() state {
 		Memory:       layout.Memory{Remembered: m.Remembered, SweepAt: m.SweepAt, SweepSlot: m.SweepSlot},
 		transactions: m.Transactions, locks: e.shard.recent.locks,
 	}
-}
-
-// Execute executes the operations of one request in order and returns their replies. If the replies or changes would be
-// too large together, it stops early and returns fewer: the remaining operations were not executed. There are none if
-// the first one has to wait for the next entry, because earlier requests have changed much. The slices in ops must not
-// change until Entry has returned. An error means that the state cannot be trusted: the node must stop.
-func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
-	replies := make([]command.Reply, 0, len(ops))
-	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
-	if e.expiry != nil {
-		e.expiry.sweep.NoteRequest(e.pending.state.Time, len(ops))
-	}
-	for i := range ops {
-		// These limits never stop the first operation, so that a request makes progress.
-		if i > 0 && (e.Full() || e.pending.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
-			break
-		}
-		e.Seed.apply(&e.tx, i)
-		var reply command.Reply
-		if ops[i].Idempotent != nil {
-			reply = e.executeIdempotent(&ops[i])
-		} else {
-			reply = e.tx.execute(&ops[i])
-		}
-		// On a nearly full disk, each operation's growth is measured separately, and once a write is refused, so are
-		// the later writes of the request.
-		if e.Shortage != nil {
-			e.pending.footprint = footprint{}
-			e.refusedForSpace = e.refusedForSpace || reply.Err != nil && reply.Err.Code == katakv.CodeReadOnly
-		}
-		if e.tx.failure != nil {
-			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
-		}
-		// These refusals are not replies: the operation has changed nothing, and is executed again later. The rest of
-		// the request must wait with it, or a pipeline would take effect out of order.
-		if reply.Kind == command.ReplyError {
-			e.blocked = reply.Err == errLocked || reply.Err == errNotCached
-			if e.blocked || reply.Err == errNoCapacity {
-				break
-			}
-		}
-		replies = append(replies, reply)
-		e.pending.operations++
-		// The sender repeats these across shards or as a long read, and later operations must not overtake them.
-		if reply.LacksSlots() || reply.Err == command.ErrLongRead {
-			break
-		}
-	}
-	return replies, nil
 }
 
 // TakeExpired returns how many expired keys were deleted or replaced since it was called last.

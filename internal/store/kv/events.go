@@ -17,7 +17,7 @@ import (
 // if clients may have subscribed to its class. Internal databases and the temporary staging keys of large copies emit
 // none, and neither do reads outside an evaluator.
 func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
-	if t.eval != nil && t.eval.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
+	if t.eval != nil && t.eval.settings.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
 		w := &t.eval.pending.writes
 		w.events = append(w.events, keyevent.Event{
 			Class: class, Name: name, Database: t.database, Key: bytes.Clone(key),
@@ -62,7 +62,7 @@ func (t *tx) addNewEvent(key []byte) {
 	if s := t.sandbox; s != nil && !s.host.HasRead(t.database, key) && !s.Written(t.database, key) {
 		return // a blind write must not fetch the key: see lacksNewEvent
 	}
-	if t.eval.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
+	if t.eval.settings.Events&keyevent.New != 0 && !t.Exists(key) && !(t.deletes && bytes.Equal(t.deleted, key)) {
 		t.Event(keyevent.New, "new", key)
 	}
 }

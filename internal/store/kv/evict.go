@@ -366,7 +366,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	} else if _, c.key, _ = layout.SplitRecordKey(key); c.key == nil {
 		return c, false
 	}
-	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
+	if cdc.FeedStreamOf(e.settings.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
 		return c, false
 	}
 	c.database, c.key, c.rank = database, bytes.Clone(c.key), e.rankOf(database, c.key, expiry)

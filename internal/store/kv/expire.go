@@ -29,7 +29,7 @@ func (e *Evaluator) Expiry() *Expiry {
 	if e.expiry == nil {
 		e.expiry = &Expiry{eval: e, sweep: expiry.NewSweep(e.shard.shard, *meta.Slots)}
 	}
-	e.expiry.sweep.SetSubscribed(e.Events&keyevent.Expired != 0)
+	e.expiry.sweep.SetSubscribed(e.settings.Events&keyevent.Expired != 0)
 	return e.expiry
 }
 

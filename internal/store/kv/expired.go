@@ -21,9 +21,6 @@ type expiryClock struct {
 	loadTime int64
 }
 
-// SetLoadTime sets what [command.Tx.Present] returns while the shard's clock has not started.
-func (e *Evaluator) SetLoadTime(at int64) { e.tx.clock.loadTime = at }
-
 // time returns the shard's time, which decides whether keys have expired.
 func (c *expiryClock) time() int64 {
 	if c.pending != nil {

@@ -12,6 +12,9 @@ func (w *Writer) Engine() engine.Engine { return w.engine }
 // Reader returns what the evaluator reads.
 func (e *Evaluator) Reader() engine.Reader { return e.tx.view.reader }
 
+// Settings returns the evaluator's settings, for a test that changes one.
+func (e *Evaluator) Settings() *Settings { return &e.settings }
+
 // SetRemovalBudget changes the budget of each operation until the end of a test, which must not be parallel.
 func SetRemovalBudget(t *testing.T, budget int) {
 	before := removalBudget

@@ -14,7 +14,7 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 	data, _ := l.propose(t, noon, do("xadd", "s", "1-0", "a", "b"))
 	l.apply(t, data)
 	payload := read(l.machine, l.engine, do("dump", "s")).Bulk
-	l.evaluator.FeatureLevel = 7
+	l.evaluator.Settings().FeatureLevel = 7
 	for name, op := range map[string]command.Operation{
 		"a script": do("eval", "return redis.call('xadd', KEYS[1], '*', 'a', 'b')", "1", "t"),
 		"RESTORE":  do("restore", "t", "0", string(payload)),
@@ -31,7 +31,7 @@ func TestNoStreamsBelowTheirFeatureLevel(t *testing.T) {
 
 func TestNoDocumentsBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = 11
+	l.evaluator.Settings().FeatureLevel = 11
 	payload := string(new(rdb.Encoder).Module("ReJSON-RL", 3, []byte("1")).Payload())
 	for _, call := range [][]string{{"json.set", "k", "$", "1"}, {"restore", "k", "0", payload}} {
 		args := append([]string{"return redis.pcall(unpack(ARGV))", "1", "k"}, call...)
@@ -44,7 +44,7 @@ func TestNoDocumentsBelowTheirFeatureLevel(t *testing.T) {
 // Scripts must not give a stream state that older nodes cannot read.
 func TestNoExtendedStreamsBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = 11 - 1
+	l.evaluator.Settings().FeatureLevel = 11 - 1
 	data, _ := l.propose(t, noon, do("xadd", "s", "1-0", "a", "b"), do("xgroup|create", "s", "g", "0"))
 	l.apply(t, data)
 	for _, call := range []string{"xadd s IDMP p i * a b", "xcfgset s IDMP-MAXSIZE 5", "xnack s g FAIL IDS 1 1-0 FORCE"} {
@@ -60,11 +60,11 @@ func TestNoTemplateHashesBelowTheirFeatureLevel(t *testing.T) {
 	l := newLeader(t)
 	// A hash with the field a and the value x, then the RDB version and the checksum.
 	restore := do("restore", "h", "0", "\x1f\x01\x01\x01a\x01x"+"\x0f\x00"+"\x7c\x0b\xb3\xc7\xe8\xb2\x0a\x32")
-	l.evaluator.FeatureLevel = 12 - 1
+	l.evaluator.Settings().FeatureLevel = 12 - 1
 	if data, replies := l.propose(t, noon, restore); data != nil || !strings.Contains(replies, "needs feature level 12") {
 		t.Fatalf("got %s and an entry of %d bytes", replies, len(data))
 	}
-	l.evaluator.FeatureLevel = 12
+	l.evaluator.Settings().FeatureLevel = 12
 	if _, replies := l.propose(t, noon, restore, do("hlen", "h")); replies != "OK; 1; " {
 		t.Errorf("at level 12: got %s", replies)
 	}

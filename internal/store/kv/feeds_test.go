@@ -25,7 +25,7 @@ func TestClientsOnlyReadFeedStreams(t *testing.T) {
 	run := func(database uint8, op command.Operation) command.Reply {
 		t.Helper()
 		evaluator := kv.NewEvaluator(e, s)
-		evaluator.Feeds = feeds
+		evaluator.Settings().Feeds = feeds
 		data, replies := evaluate(t, evaluator, s.Meta().Applied+1, 0, in(database, op))
 		if data != nil {
 			applyEntry(t, w, s, data)

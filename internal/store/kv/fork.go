@@ -18,8 +18,7 @@ func (e *Evaluator) Fork(snapshot engine.Reader, frozen *ShardState, time int64)
 	f := NewEvaluator(snapshot, frozen)
 	// The effects never change, and the copy indexes them itself when it needs them.
 	f.overlay = overlay{layers: slices.Clone(e.overlay.layers), cleared: slices.Clone(e.overlay.cleared)}
-	f.MaxValueBytes, f.FeatureLevel, f.Events = e.MaxValueBytes, e.FeatureLevel, e.Events
-	f.DefersLongReads = true
+	f.Configure(e.settings.ofCommands())
 	last, _ := f.overlay.last()
 	f.Begin(max(last.index, frozen.meta.Applied)+1, layout.Stamp{Time: time})
 	return &Fork{f}
@@ -40,7 +39,8 @@ func (f *Fork) Read(
 		return nil
 	}
 	e.tx.supervisor, e.tx.meter.goOn = command.WithCheck(scripts, checkEntry), goOn
-	replies, err := e.Execute(ops)
+	result, err := e.Execute(ops, Options{DefersLongReads: true})
+	replies = result.Replies
 	complete := err == nil && len(replies) == len(ops) && !replies[len(ops)-1].NeedsLongRead()
 	return replies, complete && checkEntry() == nil
 }

@@ -75,19 +75,36 @@ func applyEntry(t testing.TB, w *kv.Writer, m *kv.ShardState, data []byte) {
 // expired keys, if that is due.
 func evaluate(t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, ops ...command.Operation) ([]byte, []command.Reply) {
 	t.Helper()
+	data, result := evaluateResult(t, e, index, stamp, kv.Options{}, ops...)
+	return data, result.Replies
+}
+
+// evaluateResult is evaluate with options, and with the whole result.
+func evaluateResult(
+	t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, options kv.Options, ops ...command.Operation,
+) ([]byte, kv.Result) {
+	t.Helper()
 	err := e.Expiry().Search(e.Reader(), stamp)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return evaluateWithoutSearch(t, e, index, stamp, ops...)
+	return evaluateWith(t, e, index, stamp, options, ops...)
 }
 
 func evaluateWithoutSearch(
 	t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, ops ...command.Operation,
 ) ([]byte, []command.Reply) {
 	t.Helper()
+	data, result := evaluateWith(t, e, index, stamp, kv.Options{}, ops...)
+	return data, result.Replies
+}
+
+func evaluateWith(
+	t testing.TB, e *kv.Evaluator, index katakv.Index, stamp int64, options kv.Options, ops ...command.Operation,
+) ([]byte, kv.Result) {
+	t.Helper()
 	e.Begin(index, layout.Stamp{Clock: stamp, Time: stamp})
-	replies, err := e.Execute(ops)
+	result, err := e.Execute(ops, options)
 	if err != nil {
 		t.Fatalf("execute: %v", err)
 	}
@@ -95,7 +112,7 @@ func evaluateWithoutSearch(
 	if err != nil {
 		t.Fatalf("make the entry: %v", err)
 	}
-	return data, replies
+	return data, result
 }
 
 // read answers an operation that only reads.

@@ -49,7 +49,7 @@ const (
 // executeIdempotent executes an operation with a request id, or returns the stored reply if it was executed before.
 func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	t, d := &e.tx, &e.pending
-	e.recalled = false
+	e.request.recalled = false
 	t.begin()
 	// A stored reply moves with its slot. That none is found here says nothing unless the shard owns the slot.
 	if refusal := e.shard.checkSlots(op); refusal != nil {
@@ -72,7 +72,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 		if !known.IsOf(op) {
 			return command.ErrorReply(errOtherRequest)
 		}
-		e.recalled = true
+		e.request.recalled = true
 		if op.Idempotent.FromNode() && op.Idempotent.MayHaveOtherAttempts() {
 			// This reply may be lost as well: remember it for longer.
 			e.requests.forget(id, known.Until)
@@ -175,9 +175,6 @@ func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply)
 	seq := e.tx.sequenceOf(id.ID)
 	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), reply))
 }
-
-// Recalled reports whether the last operation with a request id was a retry and got the stored reply.
-func (e *Evaluator) Recalled() bool { return e.recalled }
 
 // isFinal reports whether a reply is final, so that it is remembered. Most errors are final, or else a retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.

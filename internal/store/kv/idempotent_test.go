@@ -238,7 +238,9 @@ func TestRequestBudgetFollowsShares(t *testing.T) {
 		rememberBytes(t, e, makeReplica(t, e, 1, every()), test.stored)
 		m := openState(t, e, 1)
 		evaluator, fromNode := kv.NewEvaluator(e, m), incrBy("b", 1)
-		evaluator.SetRequestBudget(test.budget)
+		settings := kv.DefaultSettings()
+		settings.Requests = test.budget
+		evaluator.Configure(settings)
 		fromNode.Idempotent = command.NodeIdempotent(3, 1)
 		data, got := evaluate(t, evaluator, m.Meta().Applied+1, noon,
 			idempotent("id", time.Minute, incrBy("a", 1)), fromNode, set("c", "1"))
@@ -412,8 +414,9 @@ func TestRepeatedPipelineAfterRefusedWrite(t *testing.T) {
 	own := idempotent("client", time.Minute, incrBy("n", 1))
 
 	full := kv.NewEvaluator(e, m)
-	full.WriteRefusal = katakv.Errorf(katakv.CodeReadOnly, "the disk is nearly full")
-	data, first := evaluate(t, full, m.Meta().Applied+1, noon, append(pipeline, own)...)
+	refusing := kv.Options{WriteRefusal: katakv.Errorf(katakv.CodeReadOnly, "the disk is nearly full")}
+	data, result := evaluateResult(t, full, m.Meta().Applied+1, noon, refusing, append(pipeline, own)...)
+	first := result.Replies
 	applyEntry(t, w, m, data)
 
 	if got, want := texts(applyAt(t, w, m, noon, pipeline...)), texts(first[:2]); got != want {

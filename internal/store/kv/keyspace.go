@@ -161,7 +161,7 @@ func (k *walker) continues(size int) bool {
 }
 
 // mayWalkOn counts a record that a walk has read. It refuses a script or transaction that only reads if that must
-// continue outside the core, or if the state has changed. [Evaluator.StopLongReads] limits any walk. Other
+// continue outside the core, or if the state has changed. [Options.StopsLongReads] limits any walk. Other
 // long walks begin outside the core, on a snapshot.
 func (t *tx) mayWalkOn() bool {
 	if t.eval == nil && t.op != nil && !t.op.UsesKeyspace() || t.meter.limitsWalks {

@@ -24,7 +24,9 @@ var (
 
 // limitsReads reports whether the read limits of older releases apply. An older leader may have to execute a
 // transaction participant again that this one has prepared.
-func (m *meter) limitsReads() bool { return m.eval != nil && m.eval.FeatureLevel < feature.HeldMemory }
+func (m *meter) limitsReads() bool {
+	return m.eval != nil && m.eval.settings.FeatureLevel < feature.HeldMemory
+}
 
 // legacyReads counts the reads of one operation as older releases do.
 type legacyReads struct {

@@ -46,7 +46,7 @@ func TestScanLoopTakesLinearWork(t *testing.T) {
 
 		counter, reports := &recordCounter{Reader: h.e}, 0
 		e := kv.NewEvaluator(counter, h.m)
-		e.Busy = func() { reports++ }
+		e.Attach(kv.Host{Busy: func() { reports++ }})
 		_, replies := evaluate(t, e, h.m.Meta().Applied+1, h.clock, flush)
 		if replies[0].Int != keys || counter.records > c.passes*keys || reports == 0 {
 			t.Errorf("%+v on a shard: got %s after %d records and %d reports of progress", c, texts(replies), counter.records, reports)
@@ -149,7 +149,8 @@ func TestListingsOnAShard(t *testing.T) {
 		t.Errorf("a read passes a prepared transaction: got %s", text(reply))
 	}
 	e := kv.NewEvaluator(p.e, p.m)
-	if evaluate(t, e, p.m.Meta().Applied+1, p.clock, size); !e.BlockedOnAllKeys() {
+	_, result := evaluateResult(t, e, p.m.Meta().Applied+1, p.clock, kv.Options{}, size)
+	if !result.Blocker.AllKeys {
 		t.Error("DBSIZE does not wait for a prepared transaction")
 	}
 

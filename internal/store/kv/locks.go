@@ -14,7 +14,7 @@ import (
 
 // From the log entry that prepares a transaction participant until the one that applies or drops it, other commands
 // must neither read nor write its keys: the client may have its reply already, while the engine still has the old
-// values. On the leader such commands wait: see [Evaluator.Blocked]. Other replicas refer reads to the leader. A shard
+// values. On the leader such commands wait: see [StopLocked]. Other replicas refer reads to the leader. A shard
 // without prepared participants checks no locks.
 
 // errLocked refuses a command that uses a locked key. Nothing has happened then.
@@ -169,15 +169,6 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 
 // AskLeader returns the reply to a read that only the leader can answer: see [NeedsLeader].
 func AskLeader() command.Reply { return command.ErrorReply(errLocked) }
-
-// Blocked reports whether the last call of Execute has stopped before an operation because that uses a key that a
-// transaction has locked. Execute it again once [Evaluator.Releases] returns another number. The other possible reason
-// is [Evaluator.BlockedByDisk].
-func (e *Evaluator) Blocked() bool { return e.blocked }
-
-// BlockedOnAllKeys reports whether the reason for [Evaluator.Blocked] is a command, such as SCAN in a script, that
-// needs all keys of some slots.
-func (e *Evaluator) BlockedOnAllKeys() bool { return e.blocked && e.tx.locks.allKeys }
 
 // Releases counts how often transactions have released their keys.
 func (e *Evaluator) Releases() int { return e.participant.releases + e.reservations.releases }

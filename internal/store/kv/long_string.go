@@ -84,12 +84,12 @@ func (t *tx) checkString(key []byte, damage error) {
 }
 
 // usesPages reports whether the cluster can store paged strings.
-func (e *Evaluator) usesPages() bool { return e.FeatureLevel >= feature.PagedStrings }
+func (e *Evaluator) usesPages() bool { return e.settings.FeatureLevel >= feature.PagedStrings }
 
 // needsInRecord reports whether a string of a size must be logged whole, in its record. The change feed guarantees that
 // its events have such values.
 func (e *Evaluator) needsInRecord(size int) bool {
-	return size <= layout.ChunkBytes && (e.Journals || !e.usesPages())
+	return size <= layout.ChunkBytes && (e.settings.Journals || !e.usesPages())
 }
 
 // returnsToRecord reports whether a change of a string's TTL or name must store its value in the record again. Such a

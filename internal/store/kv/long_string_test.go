@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -147,7 +148,7 @@ func proposeApart(t *testing.T, l *leader, writes []command.Operation, op comman
 	t.Helper()
 	l.evaluator.Begin(l.next, layout.Stamp{Clock: noon, Time: noon})
 	execute := func(ops ...command.Operation) {
-		if _, err := l.evaluator.Execute(ops); err != nil {
+		if _, err := l.evaluator.Execute(ops, kv.Options{}); err != nil {
 			t.Fatal(err)
 		}
 	}

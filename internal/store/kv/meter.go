@@ -53,7 +53,7 @@ type meter struct {
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	eval *Evaluator // nil if commands may only read
-	busy *func()    // [Evaluator.Busy]; nil outside an evaluator
+	busy *func()    // [Host.Busy]; nil outside an evaluator
 	// passSteps are the steps of all operations since [Evaluator.EndPass].
 	passSteps int
 }
@@ -105,7 +105,7 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
 	case m.lender != nil:
 		m.granted = unchargedBytes
 	case m.subkeysLeft > 0,
-		op.Encoding != command.NoEncoding && m.eval != nil && m.eval.DefersLongReads && !op.MayHaveScripts():
+		op.Encoding != command.NoEncoding && m.eval != nil && m.eval.request.DefersLongReads && !op.MayHaveScripts():
 		m.granted = memory.BriefBytes
 	}
 }
@@ -127,16 +127,6 @@ const maxPassSteps = 4 * busySteps
 
 // Exhausted reports whether further operations should wait until the core has handled its other events.
 func (e *Evaluator) Exhausted() bool { return e.tx.meter.passSteps >= maxPassSteps }
-
-// maxEvaluatedReads is how many keys or subkeys an evaluator merges with its unapplied writes in about a millisecond.
-const maxEvaluatedReads = 1024
-
-// StopLongReads is [Answers.StopLongReads] while it is on, for a request that only reads. It also stops walks.
-func (e *Evaluator) StopLongReads(on bool) {
-	if e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = 0, on; on {
-		e.tx.meter.subkeysLeft = maxEvaluatedReads
-	}
-}
 
 // EndPass renews the budget of Exhausted.
 func (e *Evaluator) EndPass() { e.tx.meter.passSteps = 0 }
@@ -255,7 +245,7 @@ func (c *elements) Pass(on bool) (before bool) {
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.eval; e == nil || e.FeatureLevel < feature.RangeDeletions {
+	if e := c.tx.eval; e == nil || e.settings.FeatureLevel < feature.RangeDeletions {
 		return nil
 	}
 	return &c.tx.meter.budget

@@ -93,7 +93,7 @@ func TestReadLimitsOfOlderLevels(t *testing.T) {
 		"sintercard 71 few" + strings.Repeat(" s", 70), "bitop or out" + strings.Repeat(" bits", 70),
 	} {
 		for level, refused := range map[katakv.FeatureLevel]bool{feature.HeldMemory - 1: true, feature.HeldMemory: false} {
-			l.evaluator.FeatureLevel = level
+			l.evaluator.Settings().FeatureLevel = level
 			if _, replies := evaluate(t, l.evaluator, l.next, noon, words(line)); (replies[0].Err != nil) != refused {
 				t.Errorf("%.20s at level %d: got %s", line, level, text(replies[0]))
 			}

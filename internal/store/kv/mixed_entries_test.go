@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/history"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
@@ -156,8 +157,8 @@ func mixEntries(t *testing.T, seed uint64, feed bool) {
 		shared.next++
 	}
 	limits := limit(1<<60, placement.NoEviction, mixedDatabases...)
-	shared.evaluator.Journals = feed
-	shared.evaluator.CacheSubkeys(subkeycache.NewPool(1 << 20))
+	shared.evaluator.Settings().Journals = feed
+	shared.evaluator.Attach(kv.Host{Subkeys: subkeycache.NewPool(1 << 20)})
 	shared.evaluator.SetLimits(limits)
 	shared.measure(t)
 	changes := &mirror{t: t, next: shared.next, keys: map[modelKey]cdc.KeyChange{}}
@@ -165,7 +166,8 @@ func mixEntries(t *testing.T, seed uint64, feed bool) {
 		shared.evaluator.Begin(shared.next, layout.Stamp{Clock: noon, Time: noon})
 		for range 2 + m.rng.IntN(6) {
 			for _, op := range m.operations() {
-				replies, err := shared.evaluator.Execute([]command.Operation{op})
+				result, err := shared.evaluator.Execute([]command.Operation{op}, kv.Options{})
+				replies := result.Replies
 				if got, want := texts(replies), single.run(t, noon, op); err != nil || got != want {
 					t.Fatalf("entry %d, %.200q: got %.200s, %v; want %.200s", entry, op.Args, got, err, want)
 				}

@@ -248,7 +248,7 @@ func (w *world) leader(shard int) *leader {
 	if l.evaluator == nil {
 		w.follow(l, h, len(h.entries))
 		l.evaluator = kv.NewEvaluator(l.engine, l.machine)
-		l.evaluator.MaxValueBytes = modelLimit
+		l.evaluator.Settings().MaxValueBytes = modelLimit
 	}
 	return l
 }
@@ -303,7 +303,8 @@ func (w *world) grow(shard int) {
 			want += next.answer(&op) + "; "
 		}
 		all += shown(ops) + want + "\n"
-		replies, err := l.evaluator.Execute(ops)
+		result, err := l.evaluator.Execute(ops, kv.Options{})
+		replies := result.Replies
 		if got := texts(replies); err != nil || got != want {
 			w.t.Fatalf("shard %d, entry %d: %v\n%s\ngot  %s\nwant %s", shard, next.index, err, shown(ops), got, want)
 		}

@@ -229,5 +229,5 @@ func (t *tx) FeatureLevel() katakv.FeatureLevel {
 	if t.eval == nil {
 		return 0
 	}
-	return t.eval.FeatureLevel
+	return t.eval.settings.FeatureLevel
 }

@@ -67,13 +67,13 @@ func (m *stringModel) next() (command.Operation, string) {
 // A string has the same value in every form, while entries are unapplied, on a standby, and in a backup.
 func TestStringsInAllForms(t *testing.T) {
 	m, l, standby := stringModel{rng: rand.New(rand.NewPCG(require.Seed(t), 0))}, newLeader(t), newLeader(t)
-	l.evaluator.FeatureLevel = feature.PagedStrings - 1
+	l.evaluator.Settings().FeatureLevel = feature.PagedStrings - 1
 	var unapplied [][]byte
 	for round := range 1500 {
 		if round == 100 {
-			l.evaluator.FeatureLevel = katakv.MaxFeatureLevel
+			l.evaluator.Settings().FeatureLevel = katakv.MaxFeatureLevel
 		}
-		l.evaluator.Journals = round%300 > 250
+		l.evaluator.Settings().Journals = round%300 > 250
 		var ops []command.Operation
 		var want strings.Builder
 		for range 1 + m.rng.IntN(3) {
@@ -89,7 +89,7 @@ func TestStringsInAllForms(t *testing.T) {
 		if data == nil {
 			continue
 		}
-		if level := katakv.FeatureLevel(data[1]); level > l.evaluator.FeatureLevel {
+		if level := katakv.FeatureLevel(data[1]); level > l.evaluator.Settings().FeatureLevel {
 			t.Fatalf("round %d: an entry of level %d", round, level)
 		}
 		patches, err := logical.Patches(index, data)
@@ -139,10 +139,10 @@ func TestFeedDumpsStringsThatWerePaged(t *testing.T) {
 			do("rename", "k", "{k}2"), do("renamenx", "k", "{k}2"), do("rename", "k", "other"), do("copy", "k", "{k}2"),
 		} {
 			l := newLeader(t)
-			l.evaluator.FeatureLevel = katakv.MaxFeatureLevel
+			l.evaluator.Settings().FeatureLevel = katakv.MaxFeatureLevel
 			data, _ := l.propose(t, noon, setup...)
 			l.apply(t, data)
-			l.evaluator.Journals = true
+			l.evaluator.Settings().Journals = true
 			index := l.next
 			data, _ = l.propose(t, noon, change)
 			var dump []byte

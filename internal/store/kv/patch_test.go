@@ -195,7 +195,7 @@ func TestMismatchedPatchRefusesItsTransaction(t *testing.T) {
 
 func TestRenameBeforePatchLevelHasNoSource(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.FeatureLevel = feature.KeyPatches - 1
+	l.evaluator.Settings().FeatureLevel = feature.KeyPatches - 1
 	data, _ := l.propose(t, noon, manyElements("sadd", "{k}a", 0, 1000))
 	l.apply(t, data)
 	data, _ = l.propose(t, noon, do("rename", "{k}a", "{k}b"))

@@ -39,7 +39,8 @@ func newPlaces(t testing.TB) *places {
 func (p *places) write(t testing.TB, op command.Operation) {
 	t.Helper()
 	p.evaluator.Begin(p.shard.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
-	replies, err := p.evaluator.Execute([]command.Operation{op})
+	result, err := p.evaluator.Execute([]command.Operation{op}, kv.Options{})
+	replies := result.Replies
 	if err != nil || replies[0].Kind == command.ReplyError {
 		t.Fatal(err, texts(replies))
 	}

@@ -32,7 +32,7 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	if e.FeatureLevel < feature.CrossShardTransactions {
+	if e.settings.FeatureLevel < feature.CrossShardTransactions {
 		// The coordinator has a newer map, which is about to arrive here.
 		later := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 		return later.Reply()
@@ -45,10 +45,10 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
 		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
 		// its coordinator aborts and retries it.
-		if e.RefuseParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
+		if e.request.RefusesParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 			answer.DB, answer.Key = t.locks.key.DB, []byte(t.locks.key.Key)
-			if !e.RefuseParticipants && e.FeatureLevel >= feature.KeyReservations {
+			if !e.request.RefusesParticipants && e.settings.FeatureLevel >= feature.KeyReservations {
 				answer.HasPriority = true
 				if t.locks.blocker != reservedLock {
 					answer.Priority = t.locks.blocker.Repeats
@@ -73,7 +73,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		e.pending.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
 	}
-	if e.RefuseParticipants {
+	if e.request.RefusesParticipants {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if p.Idempotent != nil {
@@ -85,7 +85,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
 	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
 		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
-		MaxValue: e.MaxValueBytes, AtTrialLevel: e.FeatureLevel >= feature.TrialLevel,
+		MaxValue: e.settings.MaxValueBytes, AtTrialLevel: e.settings.FeatureLevel >= feature.TrialLevel,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -101,7 +101,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.acquiring = logged.Lock
 	mark, changes := e.pending.beginSavepoint(), t.changes
-	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
+	if p.Idempotent != nil && e.settings.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	replies, unchanged := t.executeParticipant(p)
@@ -116,7 +116,8 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
 	}
-	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // new locks there could starve the split
+	splitAt := e.settings.SplitAt
+	if splitAt != 0 && logged.Lock.Slots.Last >= splitAt { // new locks there could starve the split
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if !unchanged {
@@ -180,16 +181,16 @@ func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *l
 	d := &e.pending
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
 	// commands. The present time is restored below, so the entry's stamp does not go back.
-	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
-	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
-	level := e.FeatureLevel
-	d.trial, e.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
+	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.settings.MaxValueBytes
+	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
+	level := e.settings.FeatureLevel
+	d.trial, e.settings.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	var replies []command.Reply
 	e.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
-	d.trial, e.FeatureLevel = nil, level
-	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, generator, maxValue
+	d.trial, e.settings.FeatureLevel = nil, level
+	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
 	return replies
 }
@@ -225,19 +226,10 @@ func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	if _, reserved := t.eval.reservations.byKey[wholeShard]; reserved {
 		latest = now + maxReservedScheduleWait
 	}
-	if at <= now || at > latest || t.eval.FeatureLevel < feature.ScheduledParticipants {
+	if at <= now || at > latest || t.eval.settings.FeatureLevel < feature.ScheduledParticipants {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)
 	t.locks.scheduledAt = at
 	return true
-}
-
-// BlockedUntil returns the shard time of the scheduled participant that is the reason for [Evaluator.Blocked], or zero.
-// The caller should execute the participant again at exactly that time, before any entry gets a later one.
-func (e *Evaluator) BlockedUntil() int64 {
-	if !e.blocked || e.tx.locks.blocker != nil {
-		return 0
-	}
-	return e.tx.locks.scheduledAt
 }

@@ -37,11 +37,12 @@ func newPlace(t *testing.T) *place {
 func (p *place) do(ops ...command.Operation) string {
 	p.t.Helper()
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.Supervise(p.scripts)
-	data, replies := evaluate(p.t, evaluator, p.m.Meta().Applied+1, p.clock, ops...)
+	evaluator.Attach(kv.Host{Scripts: p.scripts})
+	data, result := evaluateResult(p.t, evaluator, p.m.Meta().Applied+1, p.clock, kv.Options{}, ops...)
 	applyEntry(p.t, p.w, p.m, data)
+	replies := result.Replies
 	if len(replies) < len(ops) {
-		if !evaluator.Blocked() {
+		if !result.Blocked() {
 			p.t.Errorf("%d replies, but no locked key", len(replies))
 		}
 		return texts(replies) + "waits"
@@ -84,10 +85,10 @@ func (p *place) prepare(participant *txn.Participant) txn.ParticipantAnswer {
 func evaluateAndApply(p *place, op command.Operation) (blocked bool, replies []command.Reply) {
 	p.t.Helper()
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.Supervise(p.scripts)
-	data, replies := evaluate(p.t, evaluator, p.m.Meta().Applied+1, p.clock, op)
+	evaluator.Attach(kv.Host{Scripts: p.scripts})
+	data, result := evaluateResult(p.t, evaluator, p.m.Meta().Applied+1, p.clock, kv.Options{}, op)
 	applyEntry(p.t, p.w, p.m, data)
-	return evaluator.Blocked(), replies
+	return result.Blocked(), result.Replies
 }
 
 func attempt(n uint64) txn.ID { return txn.ID{Node: 1, Number: n} }
@@ -276,9 +277,9 @@ func TestFlushWaitsForParticipants(t *testing.T) {
 	flush := keyspace.FlushRange(slot.All, true)
 	p.want("flush", "waits", flush)
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.RefuseParticipants = true
-	_, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, participantOf(attempt(2), "b").Operation())
-	if answer, err := txn.DecodeParticipantAnswer(&replies[0]); err != nil || answer.Outcome != txn.ParticipantConflict {
+	_, result := evaluateResult(t, evaluator, p.m.Meta().Applied+1, p.clock, kv.Options{RefusesParticipants: true},
+		participantOf(attempt(2), "b").Operation())
+	if answer, err := txn.DecodeParticipantAnswer(&result.Replies[0]); err != nil || answer.Outcome != txn.ParticipantConflict {
 		t.Errorf("a part behind it: %+v, %v", answer, err)
 	}
 	p.step(attempt(1), "a", txn.StepCommit)
@@ -291,7 +292,7 @@ func TestFlushOfOlderLevelIsRecalled(t *testing.T) {
 	flush.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
 	p.prepare(flush)
 	older := kv.NewEvaluator(p.e, p.m)
-	older.FeatureLevel = feature.FlushReplies - 1
+	older.Settings().FeatureLevel = feature.FlushReplies - 1
 	data, _ := evaluate(t, older, p.m.Meta().Applied+1, p.clock, txn.StepOf(attempt(1), flush.Slot, txn.StepCommit))
 	applyEntry(t, p.w, p.m, data)
 	flush.Transaction = attempt(2)
@@ -359,9 +360,9 @@ func TestRepliesOfTrials(t *testing.T) {
 func evaluateMany(p *place, ops []command.Operation) (blocked bool, replies []command.Reply) {
 	p.t.Helper()
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	data, replies := evaluate(p.t, evaluator, p.m.Meta().Applied+1, p.clock, ops...)
+	data, result := evaluateResult(p.t, evaluator, p.m.Meta().Applied+1, p.clock, kv.Options{}, ops...)
 	applyEntry(p.t, p.w, p.m, data)
-	return evaluator.Blocked(), replies
+	return result.Blocked(), result.Replies
 }
 
 func TestRequestIDOfAnotherTransaction(t *testing.T) {
@@ -423,7 +424,7 @@ func TestSplitAndParticipants(t *testing.T) {
 	p.commit(attempt(1))
 	for i, want := range []txn.ParticipantOutcome{txn.ParticipantConflict, txn.ParticipantLogged} {
 		evaluator := kv.NewEvaluator(p.e, p.m)
-		evaluator.SplitAt = at
+		evaluator.Settings().SplitAt = at
 		participant := shardParticipant(attempt(uint64(2+i)), set([]string{"a", "b"}[i], "2"))
 		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, participant.Operation())
 		applyEntry(t, p.w, p.m, data)
@@ -523,7 +524,7 @@ func TestDatedReads(t *testing.T) {
 func TestParticipantBeforeFeatureLevel(t *testing.T) {
 	p := newPlace(t)
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.FeatureLevel = feature.CrossShardTransactions - 1
+	evaluator.Settings().FeatureLevel = feature.CrossShardTransactions - 1
 	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardParticipant(attempt(1), set("a", "1")).Operation())
 	if got, err := txn.DecodeParticipantAnswer(&replies[0]); err != nil || got.Outcome != txn.ParticipantConflict || data != nil {
 		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
@@ -563,7 +564,7 @@ func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 		p, id, members := newPlace(t), attempt(1), []string{"a"}
 		atLevel := func(level katakv.FeatureLevel, op command.Operation) *command.Reply {
 			e := kv.NewEvaluator(p.e, p.m)
-			e.FeatureLevel = level
+			e.Settings().FeatureLevel = level
 			data, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, op)
 			applyEntry(t, p.w, p.m, data)
 			return &replies[0]

@@ -14,7 +14,7 @@ func TestCommandOnManyKeysReportsProgress(t *testing.T) {
 	}
 	for count, want := range map[int]bool{100: false, len(keys): true} {
 		e, reported := kv.NewEvaluator(p.e, p.m), false
-		e.Busy = func() { reported = true }
+		e.Attach(kv.Host{Busy: func() { reported = true }})
 		evaluate(t, e, p.m.Meta().Applied+1, noon, do("del", keys[:count]...))
 		if reported != want {
 			t.Errorf("DEL of %d keys reports progress: %t, want %t", count, reported, want)

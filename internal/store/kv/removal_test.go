@@ -58,7 +58,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	for seed := range uint64(2) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
 		h := newHost(t, katakv.MaxFeatureLevel)
-		old.evaluator.FeatureLevel = feature.RangeDeletions - 1
+		old.evaluator.Settings().FeatureLevel = feature.RangeDeletions - 1
 		l.evaluator.SetLimits(limits)
 		l.measure(t)
 		var waiting [][]byte

@@ -227,7 +227,8 @@ func (r *Replay) step(id txn.ID, s katakv.Slot, step txn.Step) (txn.State, error
 	}
 	e := NewEvaluator(r.engine, m)
 	e.Begin(m.meta.Applied+1, layout.Stamp{})
-	replies, err := e.Execute([]command.Operation{txn.StepOf(id, s, step)})
+	result, err := e.Execute([]command.Operation{txn.StepOf(id, s, step)}, Options{})
+	replies := result.Replies
 	if err != nil {
 		return txn.State{}, err
 	}

@@ -11,9 +11,6 @@ import (
 // to which nodes give ids. Those two limits follow InheritedShares: a split must not leave a shard above them.
 type RequestBudget struct{ Shares, InheritedShares int }
 
-// SetRequestBudget sets the budget. More than one share needs [feature.ShardsOnDemand].
-func (e *Evaluator) SetRequestBudget(b RequestBudget) { e.requests.budget = b }
-
 func shareBytes(shares int) int64 { return int64(max(shares, 1)) * katakv.MaxRememberedBytes }
 
 // forClient returns the size of the table of request ids from which the shard refuses a client's new request. A request

@@ -74,11 +74,6 @@ func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
 // blocked operations periodically.
 func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 0 }
 
-// BlockedByReservation reports whether a reserved key is the reason for [Evaluator.Blocked].
-func (e *Evaluator) BlockedByReservation() bool {
-	return e.blocked && e.tx.locks.blocker == reservedLock
-}
-
 // of returns the reservation of a key, of its database or of the shard.
 func (all *reservations) of(database uint8, key []byte, now int64) (reservation, bool) {
 	if r, found := all.find(wholeShard, now); found {
@@ -133,8 +128,8 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revisi
 		t.locks.block(t.database, key, reservedLock)
 	case id != wholeShard:
 		revision = t.Find(key).Revision
-	case t.eval.Busy != nil: // the writes that wait need overtime, and so do the large prepares that follow
-		t.eval.Busy()
+	case t.eval.host.Busy != nil: // the writes that wait need overtime, and so do the large prepares that follow
+		t.eval.host.Busy()
 	}
 	if t.refusal == nil && (len(all.byKey) < maxReservations || id == wholeShard) {
 		if all.byKey == nil {

@@ -44,7 +44,8 @@ func TestReservations(t *testing.T) {
 		p := newPlace(t)
 		evaluator := kv.NewEvaluator(p.e, p.m)
 		evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, reserve(5, 2))
-		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock+c.elapsed, c.ops...)
+		data, result := evaluateResult(t, evaluator, p.m.Meta().Applied+1, p.clock+c.elapsed, kv.Options{}, c.ops...)
+		replies := result.Replies
 		got := "waits"
 		if len(replies) == len(c.ops) {
 			got = "passes"
@@ -52,7 +53,7 @@ func TestReservations(t *testing.T) {
 				got = "conflicts"
 			}
 		}
-		if got != c.want || got != "passes" && data != nil || evaluator.Blocked() != (got == "waits") {
+		if got != c.want || got != "passes" && data != nil || result.Blocked() != (got == "waits") {
 			t.Errorf("%s: %s with an entry of %d bytes, want: %s", c.name, got, len(data), c.want)
 		}
 	}
@@ -63,8 +64,8 @@ func TestLongReservationOutlastsASlowPage(t *testing.T) {
 	evaluator, index := kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied+1
 	evaluate(t, evaluator, index, p.clock, txn.Reserve(0, []byte("a"), txn.Reservation{Holder: attempt(5), Priority: txn.LongReservation}))
 	for _, elapsed := range []int64{5000, 10_000} {
-		evaluate(t, evaluator, index, p.clock+elapsed, set("a", "1"))
-		if got, want := evaluator.BlockedByReservation(), elapsed < 10_000; got != want {
+		_, result := evaluateResult(t, evaluator, index, p.clock+elapsed, kv.Options{}, set("a", "1"))
+		if got, want := result.Blocker.Reservation, elapsed < 10_000; got != want {
 			t.Errorf("after %d ms: blocked is %v, want %v", elapsed, got, want)
 		}
 	}
@@ -92,8 +93,8 @@ func TestShardReservation(t *testing.T) {
 		{"the release", release, "OK"},
 		{"a write after the release", set("b", "1"), "OK"},
 	} {
-		_, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, step.op)
-		if got := texts(replies); !strings.HasPrefix(got, step.want) || e.BlockedByReservation() != (step.want == "") {
+		_, result := evaluateResult(t, e, p.m.Meta().Applied+1, p.clock, kv.Options{}, step.op)
+		if got := texts(result.Replies); !strings.HasPrefix(got, step.want) || result.Blocker.Reservation != (step.want == "") {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
 	}

@@ -52,7 +52,7 @@ type SandboxLimits struct {
 	MaxValueBytes int
 	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
 	FeatureLevel katakv.FeatureLevel
-	// Journals is [Evaluator.Journals].
+	// Journals is [Settings.Journals].
 	Journals bool
 	// Full makes commands see their database as full.
 	Full bool
@@ -60,9 +60,9 @@ type SandboxLimits struct {
 	DatabaseZero uint8
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.Subscriptions
-	// Scripts is for [Evaluator.Supervise].
+	// Scripts is [Host.Scripts].
 	Scripts command.ScriptSupervisor
-	// LoadTime is for [Evaluator.SetLoadTime].
+	// LoadTime is [Host.LoadTime].
 	LoadTime int64
 	// Accesses, unless nil, gets the accesses to keys.
 	Accesses AccessReporter
@@ -84,11 +84,12 @@ func (d *Demands) add(op *command.Operation) {
 // evaluator for an imaginary shard that owns all slots. Call Begin first.
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}, Accesses: limits.Accesses})
-	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
-	e.Journals, e.shard.Subscribers = limits.Journals, limits.Subscribers
-	e.Supervise(limits.Scripts)
-	e.SetLoadTime(limits.LoadTime)
-	e.Events = keyevent.Classes(math.MaxUint16) // each shard drops the classes that nobody has subscribed to
+	e.shard.Subscribers = limits.Subscribers
+	e.Attach(Host{Scripts: limits.Scripts, LoadTime: limits.LoadTime})
+	e.Configure(Settings{
+		MaxValueBytes: limits.MaxValueBytes, FeatureLevel: limits.FeatureLevel, Journals: limits.Journals,
+		Events: keyevent.Classes(math.MaxUint16), // each shard drops the classes that nobody has subscribed to
+	})
 	e.tx.sandbox = &Sandbox{limits: limits, host: host, e: e}
 	return e.tx.sandbox
 }
@@ -116,7 +117,7 @@ func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katak
 }
 
 // Supervise replaces [SandboxLimits.Scripts]. Without a supervisor, scripts have small, fixed limits.
-func (s *Sandbox) Supervise(scripts command.ScriptSupervisor) { s.e.Supervise(scripts) }
+func (s *Sandbox) Supervise(scripts command.ScriptSupervisor) { s.e.tx.supervisor = scripts }
 
 // Next executes a command during Run. It returns false if the run is refused.
 func (s *Sandbox) Next(op *command.Operation, inTransaction bool) (command.Reply, bool) {

@@ -44,7 +44,7 @@ func (t *tx) GovernScript(p command.ScriptProgram) command.ScriptGovernor {
 		g.run.Committed, g.memory.HeldBytes = true, math.MaxInt
 	case t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil:
 		g.brief, g.supervisor, g.memory.HeldBytes = true, nil, maxBriefScriptBytes
-	case g.supervisor == nil, e != nil && e.FeatureLevel < feature.LongScripts:
+	case g.supervisor == nil, e != nil && e.settings.FeatureLevel < feature.LongScripts:
 		return nil
 	default:
 		g.memory = g.supervisor.Memory()

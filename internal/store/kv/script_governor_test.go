@@ -55,8 +55,8 @@ func TestScriptsRunLongFromTheirFeatureLevel(t *testing.T) {
 		feature.LongScripts - 1: "too many steps", feature.LongScripts: "90001",
 	} {
 		e, reports := kv.NewEvaluator(p.e, p.m), 0
-		e.FeatureLevel, e.Busy = level, func() { reports++ }
-		e.Supervise(s)
+		e.Settings().FeatureLevel = level
+		e.Attach(kv.Host{Scripts: s, Busy: func() { reports++ }})
 		_, replies := evaluate(t, e, p.m.Meta().Applied+1, noon, scriptOnA(beyondFixedLimits+`return redis.call('incr', 'a')`))
 		if got := text(replies[0]); !strings.Contains(got, want) {
 			t.Errorf("level %d: got %s, want %s", level, got, want)

@@ -46,7 +46,7 @@ func newSequenceShard(t *testing.T) *sequenceShard {
 func (s *sequenceShard) apply(ops ...command.Operation) []command.Reply {
 	s.Helper()
 	e := kv.NewEvaluator(s.w.Engine(), s.m)
-	e.FeatureLevel = s.level
+	e.Settings().FeatureLevel = s.level
 	data, replies := evaluate(s, e, s.m.Meta().Applied+1, s.clock, ops...)
 	applyEntry(s, s.w, s.m, data)
 	return replies

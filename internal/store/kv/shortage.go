@@ -58,12 +58,12 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 	}
 	denyOOM := op.Spec.Flags.Has(command.SpecDenyOOM)
 	switch {
-	case e.refusedForSpace: // a retry of the earlier write must not overtake this one
+	case e.request.refusedForSpace: // a retry of the earlier write must not overtake this one
 		return errBehindRefusal
 	case op.Internal: // a standby or a CDC stream must apply its changes in order
-		return e.Shortage.Refusal
+		return e.settings.Shortage.Refusal
 	case denyOOM && op.Spec.Group != "": // only commands between nodes, such as patches, have no group
-		return e.Shortage.Refusal
+		return e.settings.Shortage.Refusal
 	}
 	t.allowRollback()
 	f := &e.pending.footprint
@@ -78,9 +78,9 @@ func (t *tx) mustFitReserve() {
 	e := t.eval
 	switch f := &e.pending.footprint; {
 	case !f.measured:
-	case f.growth > 0 && (f.adds || e.Shortage.OnlyDeletions):
-		t.refuse(e.Shortage.Refusal)
-	case int64(e.pending.bytes-e.before.bytes) > e.Shortage.CommandBytes:
+	case f.growth > 0 && (f.adds || e.settings.Shortage.OnlyDeletions):
+		t.refuse(e.settings.Shortage.Refusal)
+	case int64(e.pending.bytes-e.before.bytes) > e.settings.Shortage.CommandBytes:
 		t.refuse(errExceedsReserve)
 	}
 }
@@ -148,5 +148,9 @@ func putBytes(w *layout.Write) int {
 
 // overdraws reports whether the entry is so large that the rest of a pipeline should wait for the throttle.
 func (e *Evaluator) overdraws() bool {
-	return e.Shortage != nil && e.Yields && !e.refusedForSpace && int64(e.pending.bytes) > e.Shortage.CommandBytes
+	shortage := e.settings.Shortage
+	if shortage == nil || e.request.refusedForSpace {
+		return false
+	}
+	return e.request.Yields && int64(e.pending.bytes) > shortage.CommandBytes
 }

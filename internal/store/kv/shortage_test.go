@@ -28,7 +28,7 @@ func newShortLeader(t *testing.T, allowance space.Allowance) *cache {
 		parseLine("hset h a 1 b 2"), parseLine("rpush l a b c"), parseLine("sadd set a b"), parseLine("zadd z 1 a 2 b"),
 		parseLine("xadd x 1-1 a 1"), parseLine("xadd x 2-1 a 1"), parseLine("xgroup create x g 0"),
 		parseLine(`json.set j $ {"a":1,"b":[1,2]}`), do("rpush", append([]string{"big"}, names("element", 2000)...)...))
-	c.evaluator.Shortage = &kv.Shortage{Allowance: allowance, Refusal: katakv.Errorf(katakv.CodeReadOnly, "no space")}
+	c.evaluator.Settings().Shortage = &kv.Shortage{Allowance: allowance, Refusal: katakv.Errorf(katakv.CodeReadOnly, "no space")}
 	return c
 }
 

@@ -67,7 +67,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	if e.FeatureLevel < feature.PatchStandby {
+	if e.settings.FeatureLevel < feature.PatchStandby {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the shard's leader has an old cluster map: retry"))
 	}
@@ -75,7 +75,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if a.Batch > s.position.Batch {
 		s.following, s.position, s.sweep = !a.Promote, internode.StandbyPosition{Batch: a.Batch}, nil
 	}
-	applier := standbyApplier{view: &t.view, keys: t, feeds: e.Feeds, notifies: e.Events != 0}
+	applier := standbyApplier{view: &t.view, keys: t, feeds: e.settings.Feeds, notifies: e.settings.Events != 0}
 	for len(a.Steps) > 0 && t.refusal == nil {
 		number, step, err := a.Take()
 		if err != nil {
@@ -171,7 +171,7 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase && database != slot.Indexes || database == slot.Scripts ||
-		cdc.FeedStreamOf(t.eval.Feeds, database, key) != nil {
+		cdc.FeedStreamOf(t.eval.settings.Feeds, database, key) != nil {
 		return
 	}
 	t.database, t.last = database, found{}

@@ -27,7 +27,8 @@ func BenchmarkStore(b *testing.B) {
 			began = time.Now()
 		}
 		evaluator.Begin(m.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
-		replies, err := evaluator.Execute([]command.Operation{op})
+		result, err := evaluator.Execute([]command.Operation{op}, kv.Options{})
+		replies := result.Replies
 		if err != nil || replies[0].Kind == command.ReplyError {
 			b.Fatal(err, texts(replies))
 		}

@@ -37,7 +37,7 @@ func (c *cacheTwins) elect(pool *subkeycache.Pool) {
 		c.reads[i].Reader = l.engine
 		l.evaluator, l.next = kv.NewEvaluator(&c.reads[i], l.machine), l.machine.Meta().Applied+1
 	}
-	c.leaders[0].evaluator.CacheSubkeys(pool)
+	c.leaders[0].evaluator.Attach(kv.Host{Subkeys: pool})
 	c.waiting = nil
 }
 

@@ -32,10 +32,10 @@ func (l *sweepLead) takeDue() bool {
 // misses reports whether a sweep's read would wait for the disk. It asks each time, because the first wait may be that
 // of the same batch.
 func (e *Evaluator) misses(read func(engine.Reader) error) bool {
-	if e.CachedForSweeps == nil {
+	if e.host.CachedForSweeps == nil {
 		return false
 	}
-	cached := e.CachedForSweeps()
+	cached := e.host.CachedForSweeps()
 	return cached != nil && errors.Is(read(cached), engine.ErrNotCached)
 }
 

@@ -107,7 +107,8 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 		}
 	}}, c.machine)
 	cached := loadedReader{c.engine, loaded}
-	c.evaluator.Cached, c.evaluator.CachedForSweeps = c.engine, func() engine.Reader { return cached }
+	c.options.Cached = c.engine
+	c.evaluator.Attach(kv.Host{CachedForSweeps: func() engine.Reader { return cached }})
 	c.evaluator.SetLimits(limit(18*mebibyte, placement.VolatileLRU, 0))
 	c.measure(t)
 	persisted := ""

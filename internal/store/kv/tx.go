@@ -496,7 +496,7 @@ func (t *tx) clear(key []byte, old *found) {
 func (t *tx) BeginAudit() { t.eval.pending.audit = true }
 
 // MaxValueBytes implements [command.Tx].
-func (t *tx) MaxValueBytes() int { return t.eval.MaxValueBytes }
+func (t *tx) MaxValueBytes() int { return t.eval.settings.MaxValueBytes }
 
 // Commands between nodes find these interfaces by type assertions.
 var _ interface {

@@ -52,7 +52,7 @@ type view struct {
 	pending *pendingEntry // nil outside an evaluator, like overlay
 	overlay *overlay
 	reader  engine.Reader
-	// waiting is the usual reader while [Evaluator.Cached] has replaced it, and else nil.
+	// waiting is the usual reader while [Options.Cached] has replaced it, and else nil.
 	waiting engine.Reader
 	meta    *layout.Meta // of the applied state
 	// warmsUp is set if the results are discarded: see [WarmUp].

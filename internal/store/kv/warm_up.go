@@ -3,8 +3,6 @@ package kv
 import (
 	"errors"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -47,10 +45,7 @@ func (s Seed) apply(t *tx, index int) {
 
 // evaluation has the settings of an evaluator that decide what commands read.
 type evaluation struct {
-	maxValueBytes int
-	level         katakv.FeatureLevel
-	events        keyevent.Classes
-	journals      bool
+	Settings
 	// searches is set if the core must also know which slots have subkeys or expiry markers.
 	searches bool
 }
@@ -65,10 +60,7 @@ func (e *Evaluator) WarmUp(ops []command.Operation) *WarmUp {
 	w := e.shard.newWarmUp(ops, e.pending.state.Stamp, func(op *command.Operation) bool {
 		return mayAwaitWarmUp(op) && !e.writesBlindly(op)
 	})
-	w.evaluation = &evaluation{
-		maxValueBytes: e.MaxValueBytes, level: e.FeatureLevel, events: e.Events, journals: e.Journals,
-		searches: e.records.searchFailed,
-	}
+	w.evaluation = &evaluation{Settings: e.settings.ofCommands(), searches: e.records.searchFailed}
 	return w
 }
 
@@ -170,8 +162,8 @@ func (p WarmUpPart) read(r engine.Reader, state *ShardState) {
 
 func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
 	e, settings := NewEvaluator(r, state), p.of.evaluation
-	e.MaxValueBytes, e.FeatureLevel = settings.maxValueBytes, settings.level
-	e.Events, e.Journals, e.Cached = settings.events, settings.journals, r
+	e.Configure(settings.Settings)
+	e.request.Cached = r
 	e.tx.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
 	e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = maxWarmedSubkeys, true
 	e.Begin(state.meta.Applied+1, p.of.stamp)

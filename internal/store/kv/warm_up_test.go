@@ -63,12 +63,13 @@ func (l *leader) proposeCold(
 	e := l.evaluator
 	e.Begin(l.next, layout.Stamp{Clock: now, Time: now})
 	for attempts := 0; len(ops) > 0; attempts++ {
-		e.Cached = cached
+		options := kv.Options{Cached: cached}
 		if attempts == 3 {
-			e.Cached = nil
+			options.Cached = nil
 		}
-		done, err := e.Execute(ops)
-		if err != nil || len(done) < len(ops) && !e.BlockedByDisk() {
+		result, err := e.Execute(ops, options)
+		done := result.Replies
+		if err != nil || len(done) < len(ops) && result.Stop != kv.StopCold {
 			t.Fatalf("%d of %d operations were executed: %v", len(done), len(ops), err)
 		}
 		if len(done) > 0 {
@@ -98,7 +99,7 @@ func TestRepliesDoNotDependOnMisses(t *testing.T) {
 	for seed, missOneIn := range []int{3, 20, 200} {
 		c := newCacheTwins(t, uint64(seed), 8<<20)
 		cold, warm := c.leaders[0], c.leaders[1]
-		cold.evaluator.CacheSubkeys(subkeycache.NewPool(1 << 20))
+		cold.evaluator.Attach(kv.Host{Subkeys: subkeycache.NewPool(1 << 20)})
 		cached := forgetful.Reader{Reader: cold.engine, Misses: func() bool { return c.rng.IntN(missOneIn) == 0 }}
 		misses := 0
 		for round := range uint64(100) {

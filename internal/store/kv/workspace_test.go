@@ -46,7 +46,7 @@ func (h *host) send(op command.Operation) command.Reply {
 		h.t.Fatal(err)
 	}
 	e := kv.NewEvaluator(h.e, h.m)
-	e.Events = ^(keyevent.Miss | keyevent.Expired)
+	e.Settings().Events = ^(keyevent.Miss | keyevent.Expired)
 	data, replies := evaluate(h.t, e, h.m.Meta().Applied+1, h.clock, op)
 	if data != nil {
 		for _, event := range e.Proposed(data) {

@@ -97,7 +97,8 @@ func (s *standbyShards) execute(op command.Operation) command.Reply {
 	e, now := kv.NewEvaluator(s.engine, state), standbyTime.Add(s.primary.Now()).UnixMilli()
 	s.primary.fail(e.Expiry().Search(s.engine, now))
 	e.Begin(state.Meta().Applied+1, layout.Stamp{Clock: now, Time: now})
-	replies, err := e.Execute([]command.Operation{op})
+	result, err := e.Execute([]command.Operation{op}, kv.Options{})
+	replies := result.Replies
 	if err == nil && replies[0].Err != nil {
 		err = replies[0].Err
 	}

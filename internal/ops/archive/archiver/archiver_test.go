@@ -89,7 +89,7 @@ func (l *leader) write(key, value string) {
 	e := l.evaluator
 	now := time.Now().UnixMilli()
 	e.Begin(l.shard.Meta().Applied+1, layout.Stamp{Clock: now, Time: now})
-	_, err := e.Execute([]command.Operation{op})
+	_, err := e.Execute([]command.Operation{op}, kv.Options{})
 	must(l.t, err)
 	entry, err := e.Entry()
 	must(l.t, err)

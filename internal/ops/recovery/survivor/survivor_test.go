@@ -77,7 +77,8 @@ func evaluate(t *testing.T, m *placement.Map, shard katakv.ShardID, index, term 
 	must(t, err)
 	leader := kv.NewEvaluator(e, machine)
 	leader.Begin(katakv.Index(index), layout.Stamp{Clock: 1, Time: 1})
-	replies, err := leader.Execute([]command.Operation{op})
+	result, err := leader.Execute([]command.Operation{op}, kv.Options{})
+	replies := result.Replies
 	must(t, err)
 	if replies[0].Err != nil {
 		t.Fatal(replies[0].Err)

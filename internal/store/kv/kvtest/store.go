@@ -107,7 +107,8 @@ func (s *Store) execute(m *kv.ShardState, op *command.Operation) (command.Reply,
 	}
 	index, evaluator := m.Meta().Applied+1, kv.NewEvaluator(s.engine, m)
 	evaluator.Begin(index, layout.Stamp{})
-	replies, err := evaluator.Execute([]command.Operation{*op})
+	result, err := evaluator.Execute([]command.Operation{*op}, kv.Options{})
+	replies := result.Replies
 	if err != nil {
 		return command.Reply{}, err
 	}

@@ -215,7 +215,8 @@ func (n *node) execute(op command.Operation) command.Reply {
 	}
 	e.Applied(m.Meta().Applied)
 	e.Begin(m.Meta().Applied+1, n.stamp())
-	replies, err := e.Execute([]command.Operation{op})
+	result, err := e.Execute([]command.Operation{op}, kv.Options{})
+	replies := result.Replies
 	n.must(err)
 	data, err := e.Entry()
 	n.must(err)
