@@ -177,7 +177,7 @@ func (c *elements) Set(size int, head []byte) {
 		if c.record = (layout.Record{}); absent && r.Written == 0 {
 			return
 		}
-		t.eval.deleteSubkeys(c.slot, &r)
+		t.eval.deleteSubkeys(c.slot, &r, false)
 		t.eval.records.deleteExpiryMarker(t.database, c.key, expireAt)
 		t.eval.pending.deleteRecord(t.database, c.key)
 		return
@@ -263,7 +263,7 @@ func (c *elements) DeleteSubkeys(from, to []byte) {
 // ClearSubkeys implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
 func (c *elements) ClearSubkeys() {
 	if r := c.load(); c.tx.refusal == nil {
-		c.tx.eval.deleteSubkeys(c.slot, r)
+		c.tx.eval.deleteSubkeys(c.slot, r, false)
 		c.changing, r.Creation, r.Written = true, 0, 0
 	}
 }

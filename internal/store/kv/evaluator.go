@@ -337,7 +337,8 @@ const fullPosition = layout.MaxPosition / 16
 // deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
 // is being deleted or replaced, so that nobody reads the subkeys any more. A few small subkeys are deleted one by one,
 // which is cheaper in Pebble; otherwise one range deletion covers them all. It does nothing for other records.
-func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
+// isApplied says that the engine has the value's latest state, which saves sorting the unapplied writes.
+func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied bool) {
 	var subkeys [][]byte
 	size := 0
 	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
@@ -352,11 +353,18 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 		if span.Start == nil {
 			break
 		}
-		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
+		collect := func(key, _ []byte) bool {
 			subkeys = append(subkeys, bytes.Clone(key))
 			size += len(key)
 			return size <= maxSingleDeleteBytes
-		}), "delete a collection")
+		}
+		var err error
+		if isApplied {
+			err = e.tx.view.reader.Scan(span, collect)
+		} else {
+			err = e.tx.view.merge(span, false, r.Creation.Index(), collect)
+		}
+		e.tx.fail(err, "delete a collection")
 	}
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.

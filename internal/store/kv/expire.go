@@ -122,12 +122,7 @@ func (x *Expiry) isLocked(k *expiry.Key) bool {
 func (x *Expiry) isPrepared(k *expiry.Key) bool {
 	e := x.eval
 	lacksSize := k.Bytes == 0 && e.limited != nil && e.limited.counts(k.Database)
-	if !k.Prepared || lacksSize {
-		return false
-	}
-	_, isPending := e.pending.find(k.RecordKey)
-	_, isProposed := e.tx.view.proposed(k.RecordKey)
-	return !isPending && !isProposed
+	return k.Prepared && !lacksSize && e.tx.view.isApplied(k.RecordKey)
 }
 
 // deletePrepared deletes a key without any read.

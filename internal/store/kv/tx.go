@@ -487,7 +487,8 @@ func (t *tx) clear(key []byte, old *found) {
 		if !old.present {
 			t.addExpiredEvent(key, &old.record)
 		}
-		t.eval.deleteSubkeys(slot.In(t.database, key), &old.record)
+		isApplied := old.record.MayHaveSubkeys() && t.view.isApplied(layout.AppendRecordKey(nil, t.database, key))
+		t.eval.deleteSubkeys(slot.In(t.database, key), &old.record, isApplied)
 		t.eval.records.deleteExpiryMarker(t.database, key, old.record.ExpireAt)
 	}
 }

@@ -117,6 +117,14 @@ func (v *view) proposed(key []byte) (keyEffect, bool) {
 	return v.overlay.find(key)
 }
 
+// isApplied reports whether neither the pending entry nor a proposed one writes a record. The engine then has the
+// latest state of its subkeys too, because each change of those writes the record.
+func (v *view) isApplied(recordKey []byte) bool {
+	_, isPending := v.pending.find(recordKey)
+	_, isProposed := v.proposed(recordKey)
+	return !isPending && !isProposed
+}
+
 // subkeyGetter returns the method that reads subkeys from the engine. Read-only commands go through the value cache,
 // because what they read is likely to be read again. Commands that write bypass it, because they are about to change
 // the subkey.
