@@ -30,7 +30,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.flush() {
 		return
 	}
-	if op.Wait != nil && r.repliesLost() { // the elements would be lost too
+	if op.Wait != nil && r.repliesLost { // the elements would be lost too
 		r.session.End()
 		return
 	}

@@ -66,6 +66,8 @@ type conn struct {
 	writing atomic.Bool
 	// wokenForRedirect is set if the next timeout of a read comes from [conn.wakeForRedirect].
 	wokenForRedirect atomic.Bool
+	// progressedAt is when the pipeline last made progress, in Unix nanoseconds; see [conn.isStale].
+	progressedAt atomic.Int64
 }
 
 // newConn returns the state of a newly accepted client connection: RESP2, database 0, and not yet authenticated. In
@@ -87,7 +89,7 @@ func newConn(s *Server, nc net.Conn, transport Transport) *conn {
 	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.caller = dispatch.Caller{Backend: c.push, Client: c.transport, Renames: s.renames, OnDenial: c.logScriptDenial}
-	c.caller.Connected = s.config.Monotonic()
+	c.caller.Connected, c.caller.OnProgress = s.config.Monotonic(), c.recordProgress
 	c.parser = resp.NewParser(c.parserLimits())
 	c.meter = dispatch.NewMeter(s.config.Activity, meteredConn{c}, s.config.Now)
 	c.status.mu.info.protocol, c.status.mu.info.user = resp.Protocol2, katakv.DefaultUser

@@ -156,6 +156,56 @@ func TestPipelineRunsAlthoughItsRepliesAreLost(t *testing.T) {
 	}
 }
 
+// A pipeline that makes steady progress is not stale, however long it takes.
+func TestLongPipelineOfAClosedClientRuns(t *testing.T) {
+	const writes = 20
+	for name, between := range map[string]string{"in many batches": encode("TIME"), "in one batch": ""} {
+		t.Run(name, func(t *testing.T) {
+			b := &steadyBackend{closed: make(chan struct{})}
+			n := startWithStoppedClocks(t, func(config *server.Config, fake *fakeBackend) {
+				b.fakeBackend, config.Backend = fake, b
+				config.Now = func() time.Time { return time.Unix(1, b.elapsed.Load()) }
+			})
+			c, observer := connect(t, n.address()), connect(t, n.address())
+			observer.do("SET", "large", strings.Repeat("x", 2*control.FlushBytes))
+			c.do("PING")
+			pipeline := strings.Repeat(encode("INCR", "counter")+encode("GET", "large")+between, writes)
+			c.send(pipeline + encode("TIME") + encode("INCR", "counter"))
+			_ = c.conn.Close()
+			close(b.closed)
+			awaitClients(t, observer, " addr=", 1)
+			runSteps(t, observer, []step{{"INCRBY counter 0", fmt.Sprint(":", writes+1)}})
+		})
+	}
+}
+
+// steadyBackend executes each INCR in a step of its own, which takes half of [router.StaleTime].
+type steadyBackend struct {
+	*fakeBackend
+	closed  chan struct{}
+	elapsed atomic.Int64
+}
+
+func (b *steadyBackend) Run(ctx context.Context, batch router.Batch) {
+	steps := 0
+	for _, call := range batch.Calls {
+		if !strings.EqualFold(call.Operation.Spec.Name, "incr") {
+			continue
+		}
+		<-b.closed
+		if steps > 0 {
+			batch.ReportProgress()
+		}
+		steps++
+		b.elapsed.Add(int64(router.StaleTime / 2))
+	}
+	b.fakeBackend.Run(ctx, batch)
+}
+
+func (b *steadyBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+	return runLater(ctx, b, *batch, done)
+}
+
 // delayingBackend holds back the batches that begin with a key, until a channel is closed.
 type delayingBackend struct {
 	*fakeBackend

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"time"
-
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
@@ -19,8 +17,8 @@ type output struct {
 	// shared is nil unless the connection accepts provisional replies.
 	shared    *sharedSync
 	replyMode replyMode
-	// resetAt is when a write has first shown that the client has closed the connection; zero: none has.
-	resetAt time.Time
+	// repliesLost is set once a write has shown that the client has closed the connection.
+	repliesLost bool
 }
 
 // write performs [session.Write]. Meanwhile large replies are charged to the port's budget for unread replies, and

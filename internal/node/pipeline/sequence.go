@@ -199,6 +199,9 @@ func (s *Sequence) finishStage() {
 	}
 	s.batch.Calls, s.sent = s.batch.Calls[done:], s.sent-done
 	if len(s.batch.Calls) > 0 {
+		if done > 0 {
+			s.batch.ReportProgress()
+		}
 		s.limitReplies(calls)
 	}
 }

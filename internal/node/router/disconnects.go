@@ -8,7 +8,7 @@ import (
 
 // A client that times out closes its connection, and may send its writes to another node. They must then not take
 // effect here. But clients also close right after they have sent a pipeline, or close only their sending side, and all
-// three look the same. So a disconnect counts only for writes that have waited for StaleTime.
+// three look the same. So a disconnect counts only once a pipeline has made no progress for StaleTime.
 
 // StaleTime is how long a command may wait before a disconnect means that its client may have given up. It is well
 // below the default timeouts of clients.
@@ -24,6 +24,14 @@ var (
 // NeedsProbe reports whether a call was postponed because its client may have given up; see [Batch.Probes].
 func (c *Call) NeedsProbe() bool { return c.Reply.Err == errNeedsProbe }
 
+// ReportProgress tells the caller that some calls have their replies, and others follow in a further step. So the
+// caller can distinguish a long batch from one that is stalled.
+func (b *Batch) ReportProgress() {
+	if b.OnProgress != nil {
+		b.OnProgress()
+	}
+}
+
 // staleAt returns from when a disconnect counts for a batch that arrives now. After a pause of the process, the batch
 // may have waited in its socket, unless its connection is newer.
 func (r *Router) staleAt(b *Batch) time.Duration {
@@ -34,9 +42,6 @@ func (r *Router) staleAt(b *Batch) time.Duration {
 	}
 	return r.now + StaleTime
 }
-
-// abandoned reports whether a batch is stale, and its client has disconnected.
-func (r *Router) abandoned(b *Batch) bool { return r.now >= b.staleAt && b.clientGone() }
 
 // stalledForNobody reports whether a group has made no progress for StaleTime, and its client has disconnected.
 func (r *Router) stalledForNobody(g *group) bool { return r.now >= g.staleAt && g.batch.clientGone() }

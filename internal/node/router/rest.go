@@ -45,6 +45,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	}
 	if !r.stalledForNobody(g) { // the pipeline makes progress
 		rest.staleAt = r.now + StaleTime
+		g.batch.ReportProgress()
 	}
 	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
 	g.memory = groupMemory{} // the rest outlives g
@@ -61,7 +62,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 // an earlier attempt may execute.
 func (r *Router) leavesRestToProbe(g *group) bool {
 	isFragment := func(p fragment) bool { return p.keys != nil }
-	return g.batch.Probes && !g.doubtful && r.abandoned(g.batch) && !slices.ContainsFunc(g.fragments, isFragment)
+	return g.batch.Probes && !g.doubtful && r.stalledForNobody(g) && !slices.ContainsFunc(g.fragments, isFragment)
 }
 
 func refusedForSpace(reply command.Reply) bool {

@@ -92,11 +92,14 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 		"with steady progress":   {steps: []time.Duration{brief, brief, brief}},
 		"after a stall":          {steps: []time.Duration{router.StaleTime}, want: katakv.CodeClusterDown},
 		"left to a prober":       {steps: []time.Duration{router.StaleTime}, probes: true, want: katakv.CodeNoRoom},
-		"left to a prober later": {steps: []time.Duration{brief, brief}, probes: true, want: katakv.CodeNoRoom},
+		"left to a prober later": {steps: []time.Duration{brief, router.StaleTime}, probes: true, want: katakv.CodeNoRoom},
+		"steady, with a prober":  {steps: []time.Duration{brief, brief, brief}, probes: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, last := newHarness(t), len(tt.steps)
 			b := &router.Batch{Mode: router.Forward, Client: &client{gone: true}, Probes: tt.probes}
+			reports := 0
+			b.OnProgress = func() { reports++ }
 			for i := range last + 1 {
 				b.Calls = append(b.Calls, router.Call{Operation: set(h.key(1, i))})
 			}
@@ -111,6 +114,8 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 			}
 			if tt.want != 0 {
 				wantError(t, b, last, tt.want)
+			} else if reports != last {
+				t.Errorf("%d of %d steps were reported as progress", reports, last)
 			}
 			if got := b.Calls[last].NeedsProbe(); got != (tt.want == katakv.CodeNoRoom) {
 				t.Errorf("needs a probe: %v", got)

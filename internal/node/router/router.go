@@ -56,8 +56,10 @@ type Batch struct {
 	// Connected is the monotonic time at which that connection was accepted; zero: unknown.
 	Connected time.Duration
 	// Probes is set if the caller can find out, by sending replies, whether a client has closed only its sending side.
-	// The rest of a slow pipeline is then left to the caller, as calls that [Call.NeedsProbe].
+	// The rest of a stalled pipeline is then left to the caller, as calls that [Call.NeedsProbe].
 	Probes bool
+	// OnProgress is called by [Batch.ReportProgress], on any goroutine. It may be nil, and must not block.
+	OnProgress func()
 	// RetryWrites gives every write a request id, so that the router can retry it after a leader failure. It is for
 	// callers that do not retry themselves, and costs a record in the shard for each write.
 	RetryWrites bool
