@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -209,7 +209,7 @@ func (n *Node) answerSearch(c *replica.LongRead) {
 // Measure implements [machine.Core]. It scans a shard on a new goroutine to find the sizes of the databases that have a
 // size limit, and passes the result to the core. It shares the limit of maxCounts with the requests that count keys. A
 // read error stops the node.
-func (l *coreLoop) Measure(m *kv.Measure) {
+func (l *coreLoop) Measure(m *dbsize.Measure) {
 	n := l.node
 	started := n.group.Start(func() {
 		// Acquire fails only if the node is stopping. Run is called even then, to close its engine snapshot.

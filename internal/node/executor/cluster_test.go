@@ -114,10 +114,10 @@ func (c *cluster) HomeOf(s katakv.Slot) katakv.Slot { return s / halfSlots * hal
 // limit limits the size of database 0.
 func (c *cluster) limit(maxBytes int64, policy placement.Eviction) {
 	for _, e := range c.leaders {
-		e.SetLimits(&placement.DatabaseLimits{{MaxBytes: maxBytes, Eviction: policy}})
-		measured, err := e.BeginMeasure(c.engine.NewSnapshot).Run(func() bool { return true })
+		e.Limits().Set(&placement.DatabaseLimits{{MaxBytes: maxBytes, Eviction: policy}})
+		measured, err := e.Limits().BeginMeasure(c.engine.NewSnapshot).Run(func() bool { return true })
 		c.check(err)
-		e.Measured(measured)
+		e.Limits().Measured(measured)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -101,7 +101,7 @@ type Core interface {
 	// SearchExpired runs a search concurrently, and then puts the event of [Searched].
 	SearchExpired(s *expiry.Search)
 	// Measure counts what databases hold for [core.Core.Measured].
-	Measure(m *kv.Measure)
+	Measure(m *dbsize.Measure)
 	// Audit computes a checksum for [core.Core.Audited].
 	Audit(a *replica.Audit)
 	// Stalled reports whether the log's disk has made no progress for longer than limit.

@@ -5,7 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 )
 
@@ -20,7 +20,7 @@ func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.A
 
 // Measured passes a replica the database sizes that were counted outside the core for Effects.Measures of an earlier
 // pass.
-func (c *Core) Measured(measured *kv.Measured) {
+func (c *Core) Measured(measured *dbsize.Measured) {
 	if m := c.members[measured.Shard]; m != nil {
 		m.Measured(measured)
 		c.markDirty(m)

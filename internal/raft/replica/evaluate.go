@@ -139,7 +139,8 @@ func (w *writePath) propose() error {
 	w.refuseOverdue()
 	w.refuseWithoutQuorum()
 	w.evaluator.Configure(w.settings())
-	w.evaluator.SetLimits(w.target.Limits) // updateLimits is too late for writes that arrive in the pass of a new map
+	// updateLimits is too late for writes that arrive in the pass of a new map.
+	w.evaluator.Limits().Set(w.target.Limits)
 	for (w.hasAdmitted() || due) && !w.raft.refusing && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
 		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else

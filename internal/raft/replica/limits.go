@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/lrustats"
 	"github.com/katakv/katakv/internal/store/quota"
 )
@@ -40,13 +41,15 @@ type limits struct {
 func (w *writePath) updateLimits(out *Output) {
 	if w.evaluator != nil {
 		before := w.raft.state.AccessStats()
-		w.evaluator.SetLimits(w.target.Limits)
-		w.evaluator.SetUsages(w.limits.usages)
-		w.evaluator.GrowAccessStats()
+		l := w.evaluator.Limits()
+		l.Set(w.target.Limits)
+		l.Evictor().SetUsages(w.limits.usages)
+		l.GrowAccessStats()
 		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.AccessStats() != before {
 			w.lease.ResetReadLease() // readers record key accesses in the tables that the read lease names
 		}
-		if m := w.evaluator.BeginMeasure(w.cfg.Engine.NewSnapshot); m != nil {
+		m := l.BeginMeasure(w.cfg.Engine.NewSnapshot)
+		if m != nil {
 			out.Measures = append(out.Measures, m)
 		}
 	}
@@ -62,8 +65,8 @@ func (w *writePath) reportSizes(out *Output) {
 	var usage quota.Usage
 	evicted := l.evicted
 	if w.evaluator != nil {
-		sizes, evicted = w.evaluator.Sizes()
-		usage = w.evaluator.Usage()
+		sizes, evicted = w.evaluator.Limits().Sizes()
+		usage = w.evaluator.Limits().Evictor().Usage()
 	}
 	var table *lrustats.Table
 	if t := w.raft.state.AccessStats(); t != nil && (len(sizes) > 0 || l.accessStats != nil) {
@@ -84,13 +87,13 @@ func (w *writePath) reportSizes(out *Output) {
 func (r *Replica) SetUsages(all []quota.Usage) {
 	r.writes.limits.usages = all
 	if r.writes.evaluator != nil {
-		r.writes.evaluator.SetUsages(all)
+		r.writes.evaluator.Limits().Evictor().SetUsages(all)
 	}
 }
 
 // Measured passes the evaluator the database sizes that were counted outside the core for Output.Measures.
-func (r *Replica) Measured(m *kv.Measured) {
+func (r *Replica) Measured(m *dbsize.Measured) {
 	if r.writes.evaluator != nil {
-		r.writes.evaluator.Measured(m)
+		r.writes.evaluator.Limits().Measured(m)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -51,7 +51,7 @@ type Effects struct {
 	// ExpirySearches look for expired keys, and must run outside the core; see [Replica.ExpirySearched].
 	ExpirySearches []*expiry.Search
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
-	Measures []*kv.Measure
+	Measures []*dbsize.Measure
 	// Sizes are the sizes of such databases.
 	Sizes []DatabaseSizes
 	// Held are the shards whose leaders have begun to hold back writes. Call [WritePause.ResumeWrites] after [MaxHold].

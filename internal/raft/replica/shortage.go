@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/eviction"
 )
 
 // evictionPause is the time between two rounds of eviction for disk space. Within it, the replicas flush the deletions
@@ -24,11 +25,14 @@ type throttle struct {
 // with each tick. It refills the token bucket that limits how many bytes the leader logs, and starts a round of
 // eviction (shedding) if s asks for one.
 func (r *Replica) SetShortage(s *kv.Shortage) {
-	t, e, now := &r.writes.throttle, r.writes.evaluator, r.cfg.now().Monotonic
+	t, now := &r.writes.throttle, r.cfg.now().Monotonic
+	var e *eviction.Evictor
+	if r.writes.evaluator != nil {
+		e = r.writes.evaluator.Limits().Evictor()
+	}
 	if s == nil {
-		if *t = (throttle{}); e != nil {
-			e.StopShedding()
-		}
+		*t = throttle{}
+		e.StopShedding()
 		return
 	}
 	earned := s.BytesPerSecond * int64(min(now-t.updatedAt, time.Second)/time.Millisecond) / 1000
@@ -39,7 +43,6 @@ func (r *Replica) SetShortage(s *kv.Shortage) {
 	// space before more keys are evicted.
 	t.shortage = s
 	switch {
-	case e == nil:
 	case e.Shedding():
 		t.evictAt = now + evictionPause
 	case s.EvictPercent > 0 && now >= t.evictAt && e.Shed(s.EvictPercent):

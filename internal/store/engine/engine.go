@@ -54,6 +54,11 @@ func (s Span) Contains(key []byte) bool {
 	return string(key) >= string(s.Start) && string(key) < string(s.End)
 }
 
+// Overlaps reports whether each of the spans starts before the other one ends.
+func (s Span) Overlaps(other Span) bool {
+	return string(s.Start) < string(other.End) && string(other.Start) < string(s.End)
+}
+
 // Successor returns a new slice with the lowest key that is above key.
 func Successor(key []byte) []byte { return slices.Concat(key, []byte{0}) }
 

@@ -92,20 +92,3 @@ func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 
 // ForgetAccessStats must be called when a leadership ends.
 func (m *ShardState) ForgetAccessStats() { m.accessStats, m.lastUses = nil, nil }
-
-// GrowAccessStats enlarges the table of LRU and LFU statistics to fit the number of keys in databases with a size
-// limit, once those are counted. Readers on other goroutines share the old table, so it is replaced rather than
-// changed: afterwards [ShardState.AccessStats] may return another table.
-func (e *Evaluator) GrowAccessStats() {
-	l := e.limited
-	if l == nil || !l.held.known {
-		return
-	}
-	keys := int64(0)
-	for _, n := range l.held.keys {
-		keys += n
-	}
-	if table := e.shard.accessStats.Grown(int(keys)); table != e.shard.accessStats.Table {
-		e.shard.accessStats = &AccessStats{Table: table, of: l.limits}
-	}
-}

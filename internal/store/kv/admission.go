@@ -55,15 +55,8 @@ func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	e, l := t.eval, t.eval.limited
-	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && e.sharedLimitFull())
-}
-
-// full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change
-// while the commands of one entry are executed.
-func (l *limited) full(database uint8) bool {
-	return l.counts(database) && l.held.known && l.held.bytes[database] > l.limits[database].MaxBytes &&
-		(l.limits[database].Eviction == placement.NoEviction || l.cursors[database].noVictims)
+	l := &t.eval.limits
+	return l.exist() && !t.locks.inParticipant && l.evictor.Full(t.database)
 }
 
 // FeedDatabase returns the internal number of the database with the streams that the cluster fills: the one that

@@ -52,5 +52,5 @@ func (v *view) rawWaiting(key []byte) (value []byte, present bool) {
 // readsOverwritten reports whether a command reads the record that it replaces in a slot. The size of a database with a
 // limit needs that record when the entry is finished, which would be too late for a warm-up.
 func (e *Evaluator) readsOverwritten(s katakv.Slot) bool {
-	return e.limited != nil && e.tx.view.waiting != nil || e.records.mayHaveExtraKeys(s)
+	return e.limits.exist() && e.tx.view.waiting != nil || e.records.mayHaveExtraKeys(s)
 }

@@ -213,8 +213,8 @@ func (c *elements) SetSubkey(name, value []byte) {
 	}
 	// This write makes the collection large, but size accounting has no total for it yet. It must know that in case
 	// this entry also deletes the collection.
-	if l := t.eval.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
-		l.markSmall(r.ValueID(t.database, c.slot))
+	if r.Written == layout.ManySubkeys-1 && r.IsCollection() {
+		t.eval.limits.sizes.MarkSmall(r.ValueID(t.database, c.slot))
 	}
 	// Written saturates at ManySubkeys, from which on the subkeys are deleted as one range.
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)

@@ -7,9 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
@@ -38,13 +38,9 @@ type Evaluator struct {
 	requests    requestTable
 	participant participant
 	// expiry is nil until [Evaluator.Expiry] is called.
-	expiry *Expiry
-	// rebased is the progress after a clock step, and rebasing what it will be once the pending entry is proposed.
-	rebased, rebasing rebaseProgress
-	// limited is nil unless the shard has databases with a size limit: see [Evaluator.SetLimits].
-	limited   *limited
-	elsewhere elsewhere
-	allLimits *placement.DatabaseLimits
+	expiry  *Expiry
+	rebaser rebaser
+	limits  Limits
 	// before is the state of the entry before the current command. If undoable is set, the command's writes can be
 	// rolled back to it.
 	before       savepoint
@@ -57,8 +53,6 @@ type Evaluator struct {
 	backlog      backlog
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
-	// evictedKeys counts for Sizes. It outlasts the limits, which come and go with a nearly full disk.
-	evictedKeys uint64
 }
 
 // pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
@@ -75,7 +69,6 @@ type pendingEntry struct {
 	logsTime            bool // a reply depends on the entry's time, so the entry must be made even without effects
 	// expiring are the expiry markers among the writes.
 	expiring []expiry.Marker
-	growth   *growth // of the databases with a limit; nil if there are none
 	// expiringFields counts the TTLs that the entry gives to fields of hashes with subkeys.
 	expiringFields int
 	// trial is set while a committed transaction participant is applied: its writes get the revisions of its trial run.
@@ -115,7 +108,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 		meter: meter{busy: &e.host.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
 	e.tx.bind(m, &m.recent, &e.pending)
-	e.pending.view = &e.tx.view
+	e.pending.view, e.limits.tx = &e.tx.view, &e.tx
 	e.records = recordWriter{view: &e.tx.view}
 	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
@@ -132,19 +125,20 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 		d.cache.Clear()
 	}
 	d.clear()
-	e.rebasing, e.records.searchFailed = e.rebased, false
+	e.records.searchFailed = false
+	e.rebaser.discard()
 	if e.expiry != nil {
 		e.expiry.sweep.Discard()
 	}
-	if e.limited != nil {
-		e.limited.beginEntry()
+	if e.limits.exist() {
+		e.limits.begin()
 	}
 	// The entry continues from the last proposed one, not from the applied state. It holds absolute values of counters
 	// such as Remembered, so starting from an older state would undo the entries in between.
 	before := e.latest()
 	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.logsTime =
 		index, before, before, 0, 0, 0, false, false, false
-	d.expiring, d.awaited, d.growth, d.locks = nil, e.host.Awaited, nil, before.locks
+	d.expiring, d.awaited, d.locks = nil, e.host.Awaited, before.locks
 	d.expiringFields = 0
 	d.state.Clock, d.state.Time = max(before.Clock, stamp.Clock), max(before.Time, stamp.Time)
 	e.tx.begin()
@@ -188,22 +182,27 @@ func (e *Evaluator) Congested() bool {
 	return len(layers) > 0 && layers[len(layers)-1].writes > maxOverlaidWrites
 }
 
+// DeletionDue reports whether the core should make an entry to delete keys that have expired, or must be evicted, when
+// now is the shard's time. The entry may find none.
+func (e *Evaluator) DeletionDue(now int64) bool {
+	return e.rebaser.due(&e.shard.meta.Step) || e.Expiry().entryDue(now) || e.limits.evictor.Due(now)
+}
+
 // Entry finishes the pending Raft entry and returns its encoded payload, or nil if no entry is needed. If the entry is
 // not too large, Entry first adds background work: it deletes some expired keys, evicts keys from databases over their
 // limit, and deletes request ids whose retention has ended. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.pending
-	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
+	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= dbsize.MaxSummedSubkeys
 	switch {
 	case !sweeps:
-	case e.rebaseDue():
-		e.tx.begin()
-		e.rebasing = e.rebase()
+	case e.rebaser.due(&e.shard.meta.Step):
+		e.rebaser.addToEntry(&e.tx)
 	case e.expiry != nil && !e.shard.meta.Step.Pending:
 		e.expiry.addToEntry()
 	}
-	if e.limited != nil && sweeps {
-		e.evict()
+	if e.limits.exist() && sweeps {
+		e.limits.addToEntry()
 	}
 	empty := d.empty()
 	// Old requests are only deleted by entries that are needed anyway, so an idle shard logs nothing for them.
@@ -240,8 +239,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if d.audit {
 		head.Flags |= layout.EntryAudit
 	}
-	if e.limited != nil {
-		if d.growth = e.endGrowth(); e.tx.failure != nil {
+	if e.limits.exist() {
+		e.limits.sizes.End()
+		if e.tx.failure != nil {
 			return nil, e.tx.failure
 		}
 	}
@@ -268,11 +268,10 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	e.damageAudited = e.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
 		index: d.index, effects: head.Data, state: d.state,
-		expiring: d.expiring, growth: d.growth, writes: len(d.list),
+		expiring: d.expiring, writes: len(d.list),
 	}, append(d.cleared, d.ranges...))
-	if e.limited != nil {
-		e.limited.proposed(d.index, d.growth)
-		e.evictedKeys += e.limited.growth.evicted
+	if e.limits.exist() {
+		e.limits.proposed()
 	}
 	e.settleSweeps()
 	d.clear()
@@ -282,7 +281,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 // settleSweeps keeps the progress of the pending entry's background work, once the entry is proposed or has turned out
 // to be unnecessary. The work of a discarded entry must be repeated.
 func (e *Evaluator) settleSweeps() {
-	e.rebased = e.rebasing
+	e.rebaser.settle()
 	if e.expiry != nil {
 		e.expiry.sweep.Settle()
 	}
@@ -369,8 +368,8 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied boo
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.
 	if r.IsLarge() || size > maxSingleDeleteBytes {
-		if e.limited != nil && !r.IsLarge() {
-			e.limited.markSmall(r.ValueID(e.tx.database, s))
+		if !r.IsLarge() {
+			e.limits.sizes.MarkSmall(r.ValueID(e.tx.database, s))
 		}
 		e.pending.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
 		return

@@ -20,7 +20,7 @@ type cache struct {
 
 func newCache(t testing.TB, limits *placement.DatabaseLimits) *cache {
 	c := &cache{newLeader(t), noon}
-	c.evaluator.SetLimits(limits)
+	c.evaluator.Limits().Set(limits)
 	c.measure(t)
 	return c
 }
@@ -33,13 +33,13 @@ func (c *cache) do(t testing.TB, ops ...command.Operation) string {
 	if data != nil {
 		c.apply(t, data)
 	}
-	c.evaluator.GrowAccessStats()
+	c.evaluator.Limits().GrowAccessStats()
 	return replies
 }
 
 func (c *cache) size(t testing.TB) kv.DatabaseSize {
 	t.Helper()
-	sizes, _ := c.evaluator.Sizes()
+	sizes, _ := c.evaluator.Limits().Sizes()
 	if len(sizes) != 1 {
 		t.Fatalf("sizes: %v", sizes)
 	}
@@ -95,7 +95,7 @@ func TestLimitIsKept(t *testing.T) {
 			if got, want := c.size(t), c.counted(t, limit(mebibyte, policy, database))[0]; got != want {
 				t.Errorf("%v, database %d: counted %v, want %v", policy, database, got, want)
 			}
-			if _, evicted := c.evaluator.Sizes(); evicted == 0 {
+			if _, evicted := c.evaluator.Limits().Sizes(); evicted == 0 {
 				t.Errorf("%v, database %d: nothing was evicted", policy, database)
 			}
 		}
@@ -224,7 +224,7 @@ func TestNextLeaderEvictsWhatIsNotUsedSince(t *testing.T) {
 	}
 	c.machine.ForgetAccessStats()
 	c.evaluator = kv.NewEvaluator(c.engine, c.machine)
-	c.evaluator.SetLimits(limit(mebibyte, placement.AllKeysLRU, 0))
+	c.evaluator.Limits().Set(limit(mebibyte, placement.AllKeysLRU, 0))
 	c.do(t, set("before the count", value))
 	c.measure(t)
 	c.now += 1000

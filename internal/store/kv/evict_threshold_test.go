@@ -51,7 +51,7 @@ func forEachCache(t *testing.T, test func(*testing.T, fullCache)) {
 					c.cache, c.policy = &cache{newLeader(t), noon}, policy
 					c.scans = &scanCounter{Engine: c.engine}
 					c.evaluator = kv.NewEvaluator(c.scans, c.machine)
-					c.evaluator.SetLimits(limits)
+					c.evaluator.Limits().Set(limits)
 					c.measure(t)
 					test(t, c)
 				})
@@ -71,7 +71,7 @@ func (c fullCache) write(t *testing.T, keys []string, bytes int, expiry ...strin
 	if got := c.do(t, ops...); strings.Contains(got, "error") {
 		t.Fatalf("got %s", got)
 	}
-	sizes, _ := c.evaluator.Sizes()
+	sizes, _ := c.evaluator.Limits().Sizes()
 	at := slices.IndexFunc(sizes, func(s kv.DatabaseSize) bool { return s.Keys > 0 })
 	if size := sizes[at].Bytes; size > mebibyte {
 		t.Fatalf("%d bytes after the write of %s", size, keys[0])
@@ -94,7 +94,7 @@ func TestSessionsOutlastPages(t *testing.T) {
 				c.write(t, pages, 500, "ex", "3600")
 			}
 		}
-		if _, evicted := c.evaluator.Sizes(); c.scans.visited > maxVisitsPerEviction*evicted {
+		if _, evicted := c.evaluator.Limits().Sizes(); c.scans.visited > maxVisitsPerEviction*evicted {
 			t.Errorf("%d keys were read to evict %d", c.scans.visited, evicted)
 		}
 		left := len(c.found(t, c.database, sessions...))

@@ -50,7 +50,7 @@ func (x *Expiry) StartSearch(now int64) *expiry.Search {
 		WarmUpPart{of: scratch, sweep: func(e *Evaluator) { e.tx.expire(k, steps) }}.Run(loading)
 	}
 	for database := range options.Measures {
-		options.Measures[database] = e.limited != nil && e.limited.counts(uint8(database))
+		options.Measures[database] = e.limits.sizes.Counts(uint8(database))
 	}
 	return x.sweep.StartSearch(now, options)
 }
@@ -114,14 +114,14 @@ func (x *Expiry) addToEntry() {
 func (x *Expiry) isLocked(k *expiry.Key) bool {
 	locks := x.eval.pending.locks
 	isHeld := len(locks) > 0 && locks.OfKey(k.Database, k.Name) != nil
-	return isHeld || k.OfFields && x.eval.isReserved(k.Database, k.Name)
+	return isHeld || k.OfFields && x.eval.tx.locks.isReserved(k.Database, k.Name)
 }
 
 // isPrepared reports whether all that the search has read of a key is still true, and is enough to delete it. The sweep
 // knows only of the writes that are applied.
 func (x *Expiry) isPrepared(k *expiry.Key) bool {
 	e := x.eval
-	lacksSize := k.Bytes == 0 && e.limited != nil && e.limited.counts(k.Database)
+	lacksSize := k.Bytes == 0 && e.limits.sizes.Counts(k.Database)
 	return k.Prepared && !lacksSize && e.tx.view.isApplied(k.RecordKey)
 }
 
@@ -134,8 +134,8 @@ func (x *Expiry) deletePrepared(k *expiry.Key) {
 		d.delete(subkey)
 	}
 	d.delete(k.RecordKey)
-	if e.limited != nil && e.limited.counts(k.Database) {
-		e.limited.countDeletion(k.Database, k.Bytes, from, len(d.list))
+	if e.limits.sizes.Counts(k.Database) {
+		e.limits.sizes.CountDeletion(k.Database, k.Bytes, from, len(d.list))
 	}
 	e.expiredKeys++
 	e.tx.database = k.Database

@@ -83,7 +83,7 @@ func TestCoreReadsNothingToDeleteExpiredKeys(t *testing.T) {
 		}
 		s := searchSlowly(c)
 		if isLimited {
-			s.evaluator.SetLimits(limit(100*mebibyte, placement.AllKeysLRU, 0))
+			s.evaluator.Limits().Set(limit(100*mebibyte, placement.AllKeysLRU, 0))
 			s.measure(t)
 		}
 		s.now, s.coreReads = s.now+10_000, 0

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 )
 
 // limit returns limits on some databases.
@@ -26,12 +27,12 @@ func limit(bytes int64, eviction placement.Eviction, databases ...uint8) *placem
 // measure lets somebody count what the databases hold, if the evaluator wants that.
 func (l *leader) measure(t testing.TB) {
 	t.Helper()
-	if m := l.evaluator.BeginMeasure(l.engine.NewSnapshot); m != nil {
-		l.evaluator.Measured(run(t, m))
+	if m := l.evaluator.Limits().BeginMeasure(l.engine.NewSnapshot); m != nil {
+		l.evaluator.Limits().Measured(run(t, m))
 	}
 }
 
-func run(t testing.TB, m *kv.Measure) *kv.Measured {
+func run(t testing.TB, m *dbsize.Measure) *dbsize.Measured {
 	t.Helper()
 	measured, err := m.Run(func() bool { return true })
 	if err != nil {
@@ -44,9 +45,9 @@ func run(t testing.TB, m *kv.Measure) *kv.Measured {
 func (l *leader) counted(t testing.TB, limits *placement.DatabaseLimits) []kv.DatabaseSize {
 	t.Helper()
 	next := &leader{engine: l.engine, machine: l.machine, evaluator: kv.NewEvaluator(l.engine, l.machine)}
-	next.evaluator.SetLimits(limits)
+	next.evaluator.Limits().Set(limits)
 	next.measure(t)
-	sizes, _ := next.evaluator.Sizes()
+	sizes, _ := next.evaluator.Limits().Sizes()
 	return sizes
 }
 
@@ -119,14 +120,14 @@ func TestSizesAreCountedExactly(t *testing.T) {
 	for seed := range uint64(12) {
 		l, rng := newLeader(t), rand.New(rand.NewPCG(seed, 7))
 		var waiting [][]byte
-		var measure *kv.Measure
+		var measure *dbsize.Measure
 		var did []string
 		now := int64(noon)
 		for i := range 120 {
 			if i == 20 {
-				l.evaluator.SetLimits(limits)
+				l.evaluator.Limits().Set(limits)
 			}
-			if m := l.evaluator.BeginMeasure(l.engine.NewSnapshot); m != nil {
+			if m := l.evaluator.Limits().BeginMeasure(l.engine.NewSnapshot); m != nil {
 				measure = m
 			}
 			var ops []command.Operation
@@ -144,10 +145,10 @@ func TestSizesAreCountedExactly(t *testing.T) {
 				waiting = waiting[1:]
 			}
 			if measure != nil && rng.IntN(10) == 0 {
-				l.evaluator.Measured(run(t, measure))
+				l.evaluator.Limits().Measured(run(t, measure))
 				measure = nil
 			}
-			if sizes, _ := l.evaluator.Sizes(); len(waiting) == 0 && sizes != nil {
+			if sizes, _ := l.evaluator.Limits().Sizes(); len(waiting) == 0 && sizes != nil {
 				compared++
 				if want := l.counted(t, limits); !reflect.DeepEqual(sizes, want) {
 					t.Fatalf("seed %d: got %v, want %v after:\n%s", seed, sizes, want, strings.Join(did, "\n"))
@@ -155,10 +156,10 @@ func TestSizesAreCountedExactly(t *testing.T) {
 			}
 		}
 		if measure != nil {
-			l.evaluator.Measured(run(t, measure))
+			l.evaluator.Limits().Measured(run(t, measure))
 		}
 		l.measure(t)
-		if sizes, _ := l.evaluator.Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) {
+		if sizes, _ := l.evaluator.Limits().Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) {
 			t.Fatalf("seed %d: got %v, want %v", seed, sizes, l.counted(t, limits))
 		}
 	}
@@ -170,17 +171,17 @@ func TestSizesAreCountedExactly(t *testing.T) {
 // A leader gets a new evaluator after a clock step or a split, while a count may still be running.
 func TestCountOfAnEarlierEvaluatorIsIgnored(t *testing.T) {
 	l, limits := newLeader(t), limit(1<<60, placement.NoEviction, 0)
-	l.evaluator.SetLimits(limits)
-	outdated := run(t, l.evaluator.BeginMeasure(l.engine.NewSnapshot))
+	l.evaluator.Limits().Set(limits)
+	outdated := run(t, l.evaluator.Limits().BeginMeasure(l.engine.NewSnapshot))
 	l.evaluator = kv.NewEvaluator(l.engine, l.machine)
-	l.evaluator.SetLimits(limits)
-	current := run(t, l.evaluator.BeginMeasure(l.engine.NewSnapshot))
-	l.evaluator.Measured(outdated)
-	if sizes, _ := l.evaluator.Sizes(); sizes != nil {
+	l.evaluator.Limits().Set(limits)
+	current := run(t, l.evaluator.Limits().BeginMeasure(l.engine.NewSnapshot))
+	l.evaluator.Limits().Measured(outdated)
+	if sizes, _ := l.evaluator.Limits().Sizes(); sizes != nil {
 		t.Errorf("got %v from a count that lacks the entries since", sizes)
 	}
-	l.evaluator.Measured(current)
-	if sizes, _ := l.evaluator.Sizes(); len(sizes) != 1 {
+	l.evaluator.Limits().Measured(current)
+	if sizes, _ := l.evaluator.Limits().Sizes(); len(sizes) != 1 {
 		t.Errorf("got %v after the evaluator's own count", sizes)
 	}
 }

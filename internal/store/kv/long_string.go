@@ -168,7 +168,7 @@ func (t *tx) rewriteChunks(key []byte, old *layout.Record, first, end, at int, d
 	t.last.key = nil
 	next := layout.LongRecord(t.eval.revision(), old.Creation, max(old.Size, at+len(data)))
 	next.ExpireAt = old.ExpireAt
-	t.eval.noteGrowth(t.database, s, old, &next)
+	t.eval.limits.sizes.NoteGrowth(t.database, s, old, &next)
 	t.eval.pending.setRecord(t.database, key, next)
 	t.eval.records.addsExtraKeys(s)
 	of := next.ValueID(t.database, s)
@@ -210,7 +210,7 @@ func (t *tx) writePaged(key []byte, old *layout.Record, at int, data []byte) {
 	next := layout.PagedRecord(revision, base.Creation, max(old.Size, at+len(data)), base.ChunkedBytes(), byte(pages))
 	next.ExpireAt = old.ExpireAt
 	e.pending.raiseLevel(feature.PagedStrings)
-	e.noteGrowth(t.database, s, &base, &next)
+	e.limits.sizes.NoteGrowth(t.database, s, &base, &next)
 	t.last = found{}
 	if old.Kind == layout.KindLong {
 		e.pending.setRecord(t.database, key, next)

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
-	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
@@ -159,7 +159,7 @@ func mixEntries(t *testing.T, seed uint64, feed bool) {
 	limits := limit(1<<60, placement.NoEviction, mixedDatabases...)
 	shared.evaluator.Settings().Journals = feed
 	shared.evaluator.Attach(kv.Host{Subkeys: subkeycache.NewPool(1 << 20)})
-	shared.evaluator.SetLimits(limits)
+	shared.evaluator.Limits().Set(limits)
 	shared.measure(t)
 	changes := &mirror{t: t, next: shared.next, keys: map[modelKey]cdc.KeyChange{}}
 	for entry := range 100 {
@@ -187,7 +187,7 @@ func mixEntries(t *testing.T, seed uint64, feed bool) {
 		}
 		checkSubkeys(t, shared.engine)
 		shared.measure(t)
-		if got, _ := shared.evaluator.Sizes(); !reflect.DeepEqual(got, shared.counted(t, limits)) {
+		if got, _ := shared.evaluator.Limits().Sizes(); !reflect.DeepEqual(got, shared.counted(t, limits)) {
 			t.Fatalf("entry %d: got the sizes %v, want %v", entry, got, shared.counted(t, limits))
 		}
 		if feed && m.prepared == nil { // its locks refuse reads

@@ -45,7 +45,6 @@ type layer struct {
 	state   state  // after the entry
 	// expiring are the expiry markers that the entry writes.
 	expiring []expiry.Marker
-	growth   *growth // nil if it is not known
 }
 
 // keyEffect is the effect of an entry on a key: a new value, or a deletion if present is false.

@@ -110,7 +110,7 @@ func (t *tx) completeLong(p *patch.Patch, was, r *layout.Record) bool {
 		t.eval.pending.raiseLevel(feature.PagedStrings)
 	}
 	if p.Kind == patch.KindUpdate {
-		t.eval.noteGrowth(t.database, slot.In(t.database, p.Key), was, &next)
+		t.eval.limits.sizes.NoteGrowth(t.database, slot.In(t.database, p.Key), was, &next)
 	}
 	*r = next
 	return true

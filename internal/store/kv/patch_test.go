@@ -101,7 +101,7 @@ func TestPatchesRepeatAShard(t *testing.T) {
 	kinds := map[patch.Kind]int{}
 	for seed := range uint64(6) {
 		rng, primary, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t)
-		standby.evaluator.SetLimits(limits)
+		standby.evaluator.Limits().Set(limits)
 		standby.measure(t)
 		const copyAt = 30
 		for step, now := 0, int64(noon); step < 200; step, now = step+1, now+int64(rng.IntN(60)) {
@@ -139,7 +139,7 @@ func TestPatchesRepeatAShard(t *testing.T) {
 				t.Fatalf("seed %d, step %d: the shards differ", seed, step)
 			}
 		}
-		if got, _ := standby.evaluator.Sizes(); !reflect.DeepEqual(got, primary.counted(t, limits)) {
+		if got, _ := standby.evaluator.Limits().Sizes(); !reflect.DeepEqual(got, primary.counted(t, limits)) {
 			t.Errorf("seed %d: got sizes %v, want %v", seed, got, primary.counted(t, limits))
 		}
 		if got, want := countEngineKeys(standby.engine, "cC"), countEngineKeys(primary.engine, "cC"); got != want {

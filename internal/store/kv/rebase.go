@@ -17,7 +17,12 @@ import (
 // rebaseSteps is how many expiry markers one entry visits. Each costs a read and three writes: some 2 ms in all.
 const rebaseSteps = 200
 
-// rebaseProgress says how far a leader has gone through the expiry markers. A new leader starts from the beginning.
+// rebaser goes through the expiry markers. A new leader starts from the beginning.
+type rebaser struct {
+	// proposed is the progress after the proposed entries, and pending that after the pending one.
+	proposed, pending rebaseProgress
+}
+
 type rebaseProgress struct {
 	// next is the engine key of the first marker that is left.
 	next []byte
@@ -32,74 +37,84 @@ func (v *view) decodeRecord(data []byte) (layout.Record, error) {
 }
 
 // Rebased reports whether the proposed entries convert all records for the shard's pending clock step.
-func (e *Evaluator) Rebased() bool { return e.rebased.done }
+func (e *Evaluator) Rebased() bool { return e.rebaser.proposed.done }
 
-func (e *Evaluator) rebaseDue() bool { return e.shard.meta.Step.Pending && !e.Rebased() }
+func (r *rebaser) due(step *layout.ClockStep) bool { return step.Pending && !r.proposed.done }
 
-// rebase continues the background conversion of expiry times after a clock step. It scans a bounded batch of expiry
-// markers from the saved position, and adds each key's record with its shifted expiry time to the pending entry. It
-// returns the position to resume from. It stops at a key that a transaction has locked, and resumes there later.
-func (e *Evaluator) rebase() rebaseProgress {
-	t, slots, left := &e.tx, *e.shard.meta.Slots, rebaseSteps
-	progress := rebaseProgress{done: true}
+func (r *rebaser) discard() { r.pending = r.proposed }
+
+func (r *rebaser) settle() { r.proposed = r.pending }
+
+// addToEntry converts the keys of the next expiry markers in the pending entry. It stops at a key that a transaction
+// has locked, and resumes there later.
+func (r *rebaser) addToEntry(t *tx) {
+	d, left := t.view.pending, rebaseSteps
+	convert := func(marker, value []byte) bool {
+		database, at, key, err := layout.SplitExpiryKey(marker)
+		t.fail(err, "convert expiry times")
+		locked := len(d.locks) > 0 && d.locks.OfKey(database, key) != nil
+		isFull := left == 0 || d.bytes > maxSweptBytes
+		if err != nil || locked || isFull {
+			r.pending = rebaseProgress{next: bytes.Clone(marker)}
+			return false
+		}
+		left--
+		key = bytes.Clone(key)
+		t.eval.records.rebase(database, key)
+		if layout.IsFieldsMarker(value) {
+			t.dropObsoleteMarker(database, key, at)
+		}
+		return true
+	}
+	t.begin()
+	r.pending = rebaseProgress{done: true}
 	// The markers of the other databases sort before those of database 0, so one resume key serves both spans.
 	for _, prefix := range []byte{layout.PrefixExpiry - layout.Capital, layout.PrefixExpiry} {
-		span := layout.SlotSpan(prefix, slots)
-		if from := e.rebased.next; bytes.Compare(from, span.Start) > 0 {
-			span.Start = from
+		span := layout.SlotSpan(prefix, *t.shard.meta.Slots)
+		if bytes.Compare(r.proposed.next, span.Start) > 0 {
+			span.Start = r.proposed.next
 		}
-		if !progress.done || bytes.Compare(span.Start, span.End) >= 0 {
-			continue
-		}
-		t.fail(t.view.reader.Scan(span, func(marker, value []byte) bool {
-			database, at, key, err := layout.SplitExpiryKey(marker)
+		if r.pending.done && bytes.Compare(span.Start, span.End) < 0 {
+			err := t.view.reader.Scan(span, convert)
 			t.fail(err, "convert expiry times")
-			locked := len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil
-			if err != nil || locked || left == 0 || e.pending.bytes > maxSweptBytes {
-				progress = rebaseProgress{next: bytes.Clone(marker)}
-				return false
-			}
-			left--
-			key = bytes.Clone(key)
-			if e.rebaseKey(database, key); layout.IsFieldsMarker(value) {
-				e.dropObsoleteMarker(database, key, at)
-			}
-			return true
-		}), "convert expiry times")
+		}
 	}
-	return progress
 }
 
-// rebaseKey rewrites a key's record with its expiry times shifted by the pending clock step, and moves its expiry
-// markers to the new times. Commands see no change, because reads shift the times already. It does nothing if the
-// pending entry has written the key, or the record needs no shift.
-func (e *Evaluator) rebaseKey(database uint8, key []byte) {
-	if e.pending.hasRecord(database, key) {
+// rebase rewrites a key's record with its expiry times shifted by the pending clock step, and moves its expiry markers
+// to the new times. Commands see no change, because reads shift the times already. It does nothing if the pending entry
+// has written the key, or the record needs no shift.
+func (w *recordWriter) rebase(database uint8, key []byte) {
+	if w.pending.hasRecord(database, key) {
 		return
 	}
-	data, present := e.tx.view.readBeforePending(layout.AppendRecordKey(nil, database, key), engine.Reader.Get)
+	data, present := w.readBeforePending(layout.AppendRecordKey(nil, database, key), engine.Reader.Get)
 	if !present {
 		return
 	}
 	stored, err := layout.DecodeRecord(data)
+	if err != nil {
+		return // commands report damaged records
+	}
 	converted := stored
-	if err != nil || !e.shard.meta.Step.Rebase(&converted) { // commands report damaged records
+	shifted := w.meta.Step.Rebase(&converted)
+	if !shifted {
 		return
 	}
-	e.records.deleteExpiryMarker(database, key, stored.ExpireAt)
-	e.records.deleteFieldsMarker(database, key, &stored)
-	e.records.put(database, key, converted)
-	e.pending.level = max(e.pending.level, byte(feature.ClockSteps))
+	w.deleteExpiryMarker(database, key, stored.ExpireAt)
+	w.deleteFieldsMarker(database, key, &stored)
+	w.put(database, key, converted)
+	w.pending.raiseLevel(feature.ClockSteps)
 }
 
 // dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such
 // markers to the expiry sweep, which after a step back might not reach them for years.
-func (e *Evaluator) dropObsoleteMarker(database uint8, key []byte, at int64) {
-	t := &e.tx
+func (t *tx) dropObsoleteMarker(database uint8, key []byte, at int64) {
 	t.database, t.last = database, found{key: key}
 	t.readRecord(slot.In(database, key), key)
-	if r := &t.last.record; r.ExpireAt != at && layout.NextFieldExpiry(r) != at {
-		e.records.deleteExpiryMarker(database, key, at)
+	r := &t.last.record
+	if r.ExpireAt != at && layout.NextFieldExpiry(r) != at {
+		t.eval.records.deleteExpiryMarker(database, key, at)
 	}
 	t.begin()
 }

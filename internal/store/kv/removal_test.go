@@ -59,7 +59,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
 		h := newHost(t, katakv.MaxFeatureLevel)
 		old.evaluator.Settings().FeatureLevel = feature.RangeDeletions - 1
-		l.evaluator.SetLimits(limits)
+		l.evaluator.Limits().Set(limits)
 		l.measure(t)
 		var waiting [][]byte
 		for step := range 40 {
@@ -98,7 +98,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 			if !reflect.DeepEqual(storedPatches(t, standby.engine, 1<<30), storedPatches(t, l.engine, 1<<30)) {
 				t.Fatalf("seed %d, step %d: the standby differs", seed, step)
 			}
-			if sizes, _ := l.evaluator.Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) {
+			if sizes, _ := l.evaluator.Limits().Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) {
 				t.Fatalf("seed %d, step %d: got sizes %v, want %v", seed, step, sizes, l.counted(t, limits))
 			}
 		}
@@ -134,7 +134,7 @@ func TestTrimmingBeyondTheReadLimit(t *testing.T) {
 func TestLargeRemovalIsCountedAgain(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
 	l, limits := newLeader(t), limit(1<<60, placement.NoEviction, 0)
-	l.evaluator.SetLimits(limits)
+	l.evaluator.Limits().Set(limits)
 	l.measure(t)
 	for _, op := range []command.Operation{
 		do("rpush", append([]string{"l"}, slices.Repeat([]string{"a", "b"}, 70_000)...)...),
@@ -146,7 +146,7 @@ func TestLargeRemovalIsCountedAgain(t *testing.T) {
 		}
 		l.apply(t, data)
 		l.measure(t)
-		if sizes, _ := l.evaluator.Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) || l.evaluator.Congested() {
+		if sizes, _ := l.evaluator.Limits().Sizes(); !reflect.DeepEqual(sizes, l.counted(t, limits)) || l.evaluator.Congested() {
 			t.Errorf("%s: got sizes %v, want %v", op.Args[0], sizes, l.counted(t, limits))
 		}
 	}
@@ -160,7 +160,7 @@ func TestLargeRemovalEvictsNothing(t *testing.T) {
 		do("rpush", append([]string{"l"}, slices.Repeat([]string{"a"}, 140_000)...)...))
 	l.apply(t, data)
 	size := l.counted(t, limit(1<<60, placement.NoEviction, 0))[0].Bytes
-	l.evaluator.SetLimits(limit(size+1, placement.AllKeysRandom, 0))
+	l.evaluator.Limits().Set(limit(size+1, placement.AllKeysRandom, 0))
 	l.measure(t)
 	data, _ = l.propose(t, noon, do("ltrim", "l", "135000", "-1"), do("set", "new", strings.Repeat("v", int(size*3/4))))
 	l.apply(t, data)

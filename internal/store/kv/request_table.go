@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/sweeplead"
 )
 
 // requestTable stores the replies to requests with an id, and deletes them after their retention time.
@@ -16,7 +17,7 @@ type requestTable struct {
 	*view
 	shard  katakv.ShardID
 	budget RequestBudget
-	lead   sweepLead
+	lead   sweeplead.Lead
 }
 
 // discard forgets what is stored under an id, if anything, so that the id can be used again.
@@ -96,7 +97,7 @@ func (q *requestTable) sweepDue() bool {
 // slots at SweepSlot, which is replicated with the entry. At the end of a round it schedules the next one.
 func (q *requestTable) sweep(steps int) {
 	s := &q.pending.state
-	q.lead.steps += steps
+	q.lead.Use(steps)
 	for q.maySweep(steps) {
 		if !q.sweepHalf(&steps) {
 			continue

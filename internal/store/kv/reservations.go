@@ -86,8 +86,8 @@ func (all *reservations) of(database uint8, key []byte, now int64) (reservation,
 	return r, found
 }
 
-func (e *Evaluator) isReserved(database uint8, key []byte) bool {
-	_, found := e.reservations.of(database, key, e.pending.state.Clock)
+func (g *lockGuard) isReserved(database uint8, key []byte) bool {
+	_, found := g.reservations.of(database, key, g.pending.state.Clock)
 	return found
 }
 

@@ -24,11 +24,11 @@ func TestSharedLimitIsKept(t *testing.T) {
 			if got := c.do(t, in(database, do("set", key, kilobyte, "ex", "1000"))); got != "OK; " {
 				t.Fatalf("%v: got %s", policy, got)
 			}
-			if size := c.evaluator.Usage().Bytes(); size > mebibyte {
+			if size := c.evaluator.Limits().Evictor().Usage().Bytes(); size > mebibyte {
 				t.Fatalf("%v: %d bytes after write %d", policy, size, i)
 			}
 		}
-		usage := c.evaluator.Usage()
+		usage := c.evaluator.Limits().Evictor().Usage()
 		for _, d := range usage.Databases {
 			if d.Bytes < mebibyte/8 || len(usage.Databases) != 4 {
 				t.Errorf("%v: the databases are evicted unevenly: %v", policy, usage)
@@ -86,7 +86,7 @@ func TestVolatilePolicySparesOtherDatabases(t *testing.T) {
 			t.Fatalf("got %s", got)
 		}
 	}
-	if left, size := len(c.found(t, 1, stay...)), c.evaluator.Usage().Bytes(); left != len(stay) || size > mebibyte {
+	if left, size := len(c.found(t, 1, stay...)), c.evaluator.Limits().Evictor().Usage().Bytes(); left != len(stay) || size > mebibyte {
 		t.Errorf("%d of %d keys are left, and %d bytes", left, len(stay), size)
 	}
 }
@@ -94,7 +94,7 @@ func TestVolatilePolicySparesOtherDatabases(t *testing.T) {
 // A report on the shard's own slots is its own, or one from before a split.
 func TestOwnSlotsCountOnce(t *testing.T) {
 	c := newSharedCache(t, mebibyte, placement.NoEviction)
-	c.evaluator.SetUsages([]quota.Usage{{Databases: []quota.Database{{Bytes: 2 * mebibyte}}}})
+	c.evaluator.Limits().Evictor().SetUsages([]quota.Usage{{Databases: []quota.Database{{Bytes: 2 * mebibyte}}}})
 	if got := c.do(t, set("key", "1")); got != "OK; " {
 		t.Errorf("got %s", got)
 	}

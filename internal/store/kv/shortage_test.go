@@ -88,8 +88,8 @@ func TestShedEvictsOnlyUnderAPolicy(t *testing.T) {
 		for _, key := range names("k", 400) {
 			c.do(t, set(key, strings.Repeat("x", 100)))
 		}
-		c.evaluator.Shed(25)
-		for entries := 0; c.evaluator.Shedding(); entries++ {
+		c.evaluator.Limits().Evictor().Shed(25)
+		for entries := 0; c.evaluator.Limits().Evictor().Shedding(); entries++ {
 			if c.do(t); entries > 100 {
 				t.Fatalf("%v: eviction does not end", policy)
 			}
@@ -102,8 +102,8 @@ func TestShedEvictsOnlyUnderAPolicy(t *testing.T) {
 			t.Errorf("%v: %d keys are left, want %d to %d", policy, keys, least, most)
 		}
 		want := uint64(400 - c.size(t).Keys)
-		c.evaluator.SetLimits(nil)
-		if _, evicted := c.evaluator.Sizes(); evicted != want {
+		c.evaluator.Limits().Set(nil)
+		if _, evicted := c.evaluator.Limits().Sizes(); evicted != want {
 			t.Errorf("%v: %d evictions are counted after the limit has gone, want %d", policy, evicted, want)
 		}
 	}

@@ -63,7 +63,7 @@ func TestEvictionReadsWhatWarmUpsHaveLoaded(t *testing.T) {
 			cold++
 		}
 	}}, c.machine)
-	c.evaluator.SetLimits(limit(mebibyte, placement.AllKeysLRU, 0))
+	c.evaluator.Limits().Set(limit(mebibyte, placement.AllKeysLRU, 0))
 	c.measure(t)
 	for range 1500 {
 		c.now += 200
@@ -109,7 +109,7 @@ func TestColdVictimsWaitForWarmUps(t *testing.T) {
 	cached := loadedReader{c.engine, loaded}
 	c.options.Cached = c.engine
 	c.evaluator.Attach(kv.Host{CachedForSweeps: func() engine.Reader { return cached }})
-	c.evaluator.SetLimits(limit(18*mebibyte, placement.VolatileLRU, 0))
+	c.evaluator.Limits().Set(limit(18*mebibyte, placement.VolatileLRU, 0))
 	c.measure(t)
 	persisted := ""
 	loading := watchedReader{c.engine, func(key []byte) {

@@ -383,7 +383,7 @@ func (t *tx) mayWrite(key []byte) bool {
 	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
 	// Without converting them first, it would delete the wrong marker, and the old one would outlive its record.
 	if t.shard.meta.Step.Pending {
-		t.eval.rebaseKey(t.database, key)
+		t.eval.records.rebase(t.database, key)
 	}
 	t.trackCount(key)
 	return true

@@ -149,7 +149,7 @@ type deletedRanges []clearing
 func (v *view) deletedIn(span engine.Span, pendingRanges []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {
-			if overlap(s, span) {
+			if s.Overlaps(span) {
 				all = append(all, clearing{c.index, c.spans[i : i+1]})
 			}
 		}
@@ -159,10 +159,6 @@ func (v *view) deletedIn(span engine.Span, pendingRanges []engine.Span) (all del
 	}
 	add(clearing{v.pending.index, pendingRanges})
 	return all
-}
-
-func overlap(a, b engine.Span) bool {
-	return bytes.Compare(a.Start, b.End) < 0 && bytes.Compare(b.Start, a.End) < 0
 }
 
 // hide reports whether a later entry deletes a subkey that a proposed one has written.

@@ -82,7 +82,7 @@ func (m *ShardState) newWarmUp(
 
 // writesBlindly reports whether an operation is known to read nothing.
 func (e *Evaluator) writesBlindly(op *command.Operation) bool {
-	if !op.OnlyOverwrites() || op.Idempotent != nil || e.limited != nil {
+	if !op.OnlyOverwrites() || op.Idempotent != nil || e.limits.exist() {
 		return false
 	}
 	for i := range op.NumKeys() {

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -175,7 +175,7 @@ func (n *crowdNode) Do(*machine.Work)         { n.unexpected("a replica was inst
 // SearchExpired ends at once: the shards have no keys.
 func (n *crowdNode) SearchExpired(search *expiry.Search) { n.Put(machine.Searched(search)) }
 
-func (n *crowdNode) Measure(*kv.Measure)           { n.unexpected("a database has a limit") }
+func (n *crowdNode) Measure(*dbsize.Measure)       { n.unexpected("a database has a limit") }
 func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
 func (n *crowdNode) WarmUp(replica.WarmUp)         { n.unexpected("a read misses") }
 func (n *crowdNode) Retain(replica.RetentionJob)   { n.unexpected("log entries are retained") }

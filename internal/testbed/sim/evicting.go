@@ -207,13 +207,13 @@ func (l *evicting) compare(shard katakv.ShardID) error {
 			return err
 		}
 		e := kv.NewEvaluator(n.disk.engine, state)
-		e.SetLimits(limits)
-		measured, err := e.BeginMeasure(n.disk.engine.NewSnapshot).Run(func() bool { return true })
+		e.Limits().Set(limits)
+		measured, err := e.Limits().BeginMeasure(n.disk.engine.NewSnapshot).Run(func() bool { return true })
 		if err != nil {
 			return err
 		}
-		e.Measured(measured)
-		want, _ := e.Sizes()
+		e.Limits().Measured(measured)
+		want, _ := e.Limits().Sizes()
 		if got := l.sizes[reporter{n.id, shard}]; !reflect.DeepEqual(got, want) {
 			return fmt.Errorf("the leader of %v counts %v in databases with a limit, and there are %v",
 				shard, got, want)

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dbsize"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -237,7 +237,7 @@ func (h host) RunLongRead(c *replica.LongRead) {
 }
 
 // Measure counts what databases hold after a random delay, so that writes come between.
-func (h host) Measure(m *kv.Measure) {
+func (h host) Measure(m *dbsize.Measure) {
 	measured, err := m.Run(func() bool { return true })
 	h.cluster.fail(err)
 	h.after(between(h.cluster.rng, 0, 10*h.cluster.opts.Disk.MaxSync), kindMeasure, func() {

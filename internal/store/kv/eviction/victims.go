@@ -1,10 +1,11 @@
-package kv
+package eviction
 
 import (
 	"slices"
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/kv/sweeplead"
 )
 
 // Evicting a key reads its record and the subkeys of a small collection, which sampling has not read. If those are not
@@ -22,11 +23,10 @@ const (
 	victimPause = 5
 )
 
-// victim is a key that is to be evicted while a database exceeds a goal. That database may be
-// [placement.AllDatabases].
+// victim is a key that is to be evicted while the bytes under a limit exceed a goal.
 type victim struct {
-	candidate
-	limited  int
+	Candidate
+	limit    uint8
 	goal     int64
 	chosenAt int64
 }
@@ -39,49 +39,33 @@ type waitingVictims struct {
 	retryAt int64
 }
 
-// evictOrQueue evicts a victim if its data is in memory. It reports whether the victim is deleted or queued.
-func (e *Evaluator) evictOrQueue(v victim) bool {
-	if e.isCold(v) {
-		w := &e.limited.victims
-		w.queue = append(w.queue, v)
-		w.fresh++
-		return true
-	}
-	deleted := e.evictKey(v.candidate)
-	e.countGrowth()
-	return deleted
+func (w *waitingVictims) add(v victim) {
+	w.queue = append(w.queue, v)
+	w.fresh++
 }
 
 // evictWaiting evicts the victims in the queue, up to the first that can wait and is not loaded yet.
-func (e *Evaluator) evictWaiting() {
-	w, now := &e.limited.victims, e.pending.state.Time
-	for len(w.queue) > 0 && e.pending.bytes < maxSweptBytes && e.tx.failure == nil {
+func (b *batch) evictWaiting() {
+	w, now := &b.victims, b.entry.Time
+	for len(w.queue) > 0 && b.shard.HasRoom() {
 		v := w.queue[0]
-		size := e.limited.size(v.limited)
+		size := b.sizes.Bytes(v.limit)
 		if size > v.goal {
 			canWait := now < v.chosenAt+victimPatience && size-v.goal <= size/patientShare
-			if canWait && e.isCold(v) {
+			if canWait && b.shard.Misses(v.read) {
 				w.retryAt = now + victimPause
 				return
 			}
-			e.evictKey(v.candidate)
-			e.countGrowth()
+			b.evict(v.Candidate)
 		}
 		w.queue = w.queue[1:]
 		w.fresh = min(w.fresh, len(w.queue))
 	}
 }
 
-func (e *Evaluator) isCold(v victim) bool {
-	return e.misses(v.read)
-}
-
-// load is read in a warm-up. The deletion will meet any error too.
-func (c candidate) load(r engine.Reader) { _ = c.read(r) }
-
 // read reads what the deletion of the key needs.
-func (c candidate) read(r engine.Reader) error {
-	key := layout.AppendRecordKey(nil, c.database, c.key)
+func (c Candidate) read(r engine.Reader) error {
+	key := layout.AppendRecordKey(nil, c.Database, c.Key)
 	data, err := r.GetShared(key)
 	if err != nil {
 		return err
@@ -90,18 +74,42 @@ func (c candidate) read(r engine.Reader) error {
 	if err != nil || record.Written == 0 || record.IsLarge() {
 		return err
 	}
-	return r.Scan(record.ValueID(c.database, layout.SlotOf(key)).Span(), func(_, _ []byte) bool { return true })
+	return r.Scan(record.ValueID(c.Database, layout.SlotOf(key)).Span(), func(_, _ []byte) bool { return true })
 }
 
-// appendWarmUps appends the functions that load the victims which were queued since the last call.
-func (w *waitingVictims) appendWarmUps(sweeps []func(*Evaluator)) []func(*Evaluator) {
+// WarmUps returns functions that load the keys ahead of the cursors, and the victims that were queued since the last
+// call. They ignore errors, which the eviction will meet too. e may be nil.
+func (e *Evictor) WarmUps() (loads []func(engine.Reader)) {
+	if e == nil {
+		return nil
+	}
+	for database := range uint8(layout.Databases) {
+		lead := &e.cursors[database].lead
+		if lead.Due() {
+			lead.Renew()
+			left, all := e.spans(database)
+			loads = append(loads, func(r engine.Reader) { scanAhead(r, left, all) })
+		}
+	}
+	w := &e.victims
 	for part := range slices.Chunk(w.queue[len(w.queue)-w.fresh:], victimsPerPart) {
-		sweeps = append(sweeps, func(scratch *Evaluator) {
+		loads = append(loads, func(r engine.Reader) {
 			for _, v := range part {
-				v.load(scratch.tx.view.reader)
+				_ = v.read(r)
 			}
 		})
 	}
 	w.fresh = 0
-	return sweeps
+	return loads
+}
+
+// scanAhead reads spans, one after the other, for the steps of a warm-up.
+func scanAhead(r engine.Reader, spans ...engine.Span) {
+	steps := sweeplead.Steps
+	for i := 0; i < len(spans) && steps > 0; i++ {
+		_ = r.Scan(spans[i], func(_, value []byte) bool {
+			steps -= 1 + len(value)/readBytesPerStep
+			return steps > 0
+		})
+	}
 }

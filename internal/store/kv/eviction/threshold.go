@@ -1,4 +1,4 @@
-package kv
+package eviction
 
 import "slices"
 
@@ -9,14 +9,14 @@ const (
 	firstCycleSteps = maxSearchSteps / 2
 )
 
-// evictionThreshold learns from each cycle over the keys under a size limit from which rank on the next cycle evicts.
+// threshold learns from each cycle over the keys under a size limit from which rank on the next cycle evicts.
 // One sample cannot tell that: it consists of neighbors, which may all be in use.
-type evictionThreshold struct {
+type threshold struct {
 	rank  uint64
 	known bool
 	cycle cycleRanks
 	// chosen holds keys that have reached the threshold, but whose space was not needed yet.
-	chosen []candidate
+	chosen []Candidate
 }
 
 // cycleRanks describes the candidates of the current cycle.
@@ -29,10 +29,10 @@ type cycleRanks struct {
 	steps                 int
 }
 
-func (t *evictionThreshold) reachedBy(rank uint64) bool { return t.known && rank >= t.rank }
+func (t *threshold) reachedBy(rank uint64) bool { return t.known && rank >= t.rank }
 
 // observe records a sample that took so many steps. A whole cycle has about population candidates.
-func (t *evictionThreshold) observe(group []candidate, steps, population int) {
+func (t *threshold) observe(group []Candidate, steps, population int) {
 	if !t.known {
 		population = min(population, firstCycleSteps)
 	}
@@ -50,13 +50,13 @@ func (t *evictionThreshold) observe(group []candidate, steps, population int) {
 }
 
 // cycleComplete reports whether the current cycle has seen enough to set the threshold.
-func (t *evictionThreshold) cycleComplete(population int) bool {
+func (t *threshold) cycleComplete(population int) bool {
 	cutShort := !t.known && t.cycle.steps >= firstCycleSteps
 	return t.cycle.seen > 0 && (t.cycle.seen >= population || cutShort)
 }
 
 // advance ends a complete cycle. It sets the threshold so that the next one evicts the given fraction of the keys.
-func (t *evictionThreshold) advance(fraction float64) {
+func (t *threshold) advance(fraction float64) {
 	c := &t.cycle
 	// The worst keys of this cycle are gone, so the threshold moves past them. But it ignores evictions beyond the
 	// fraction. They are of new keys that rank badly from the start, as under LFU, and more of those will come:
