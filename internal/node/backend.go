@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -11,9 +12,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/workers"
 	"github.com/katakv/katakv/internal/node/feeds"
 	"github.com/katakv/katakv/internal/node/indexing"
+	"github.com/katakv/katakv/internal/node/loader"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
@@ -37,7 +38,7 @@ type backend struct {
 	writers    []*logWriter
 	flusher    *flusher
 	readLeases *readLeases
-	loaders    *workers.Pool // for warm-ups
+	loader     *loader.Loader
 	indexes    *indexing.Service
 
 	halted   chan struct{} // closed when the first loop has ended
@@ -69,7 +70,8 @@ func (n *Node) assemble() error {
 	}
 	n.boot = boot
 	quietUntil := clock.Boot() + earlierGrant
-	m := &backend{readLeases: &readLeases{}, loaders: workers.New(maxLoaders), halted: make(chan struct{})}
+	cacheBytes := cmp.Or(n.cfg.CacheBytes, pebble.DefaultCacheBytes)
+	m := &backend{readLeases: &readLeases{}, loader: loader.New(cacheBytes), halted: make(chan struct{})}
 	// The peers' last known starts reveal a peer that connects from an old copy of its data directory.
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
@@ -296,7 +298,7 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	case <-engineFailed:
 	default:
 		m.readLeases.close()
-		m.loaders.Close()
+		m.loader.Close()
 		if m.indexes != nil {
 			m.indexes.Close()
 		}

@@ -30,7 +30,9 @@ func (l *coreLoop) SearchExpired(search *expiry.Search) {
 
 func (m *backend) rehearse(rehearsal func(loading engine.Reader)) {
 	defer panics.Recover("warm-up", nil)
-	rehearsal(m.engine.Loading())
+	loan := m.loader.NewAllowance().Loan(0)
+	defer loan.Repay()
+	rehearsal(engine.NewMetered(m.engine.Loading(), loan))
 }
 
 // runOnLoaders runs tasks on the goroutines of warm-ups, and waits for them.
@@ -38,7 +40,7 @@ func (m *backend) runOnLoaders(tasks []func()) {
 	var running sync.WaitGroup
 	running.Add(len(tasks))
 	for _, task := range tasks {
-		m.loaders.Go(func() {
+		m.loader.Go(func() {
 			defer running.Done()
 			task()
 		})

@@ -4,18 +4,18 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/node/loader"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// maxLoaders is how many goroutines run warm-ups: enough reads under way to keep a fast SSD busy.
-const maxLoaders = 128
-
 // WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one informs the core.
 func (l *coreLoop) WarmUp(w replica.WarmUp) {
 	m, parts := l.node.backend.Load(), w.Parts()
+	loaded := make([]kv.Loaded, len(parts))
 	finish := func() {
 		if w.Request != nil {
+			w.Finish(loaded)
 			l.Submit([]*replica.Request{w.Request})
 		}
 	}
@@ -24,9 +24,10 @@ func (l *coreLoop) WarmUp(w replica.WarmUp) {
 		return
 	}
 	var finished atomic.Int32
-	for _, part := range parts {
-		m.loaders.Go(func() {
-			m.load(part)
+	allowance := m.loader.NewAllowance()
+	for i, part := range parts {
+		m.loader.Go(func() {
+			loaded[i] = m.load(part, allowance.Loan(i))
 			if int(finished.Add(1)) == len(parts) {
 				finish()
 			}
@@ -35,16 +36,17 @@ func (l *coreLoop) WarmUp(w replica.WarmUp) {
 }
 
 // load runs one part of a warm-up. It does nothing once the node stops.
-func (m *backend) load(part kv.WarmUpPart) {
+func (m *backend) load(part kv.WarmUpPart, loan *loader.Loan) kv.Loaded {
+	defer loan.Repay()
 	defer panics.Recover("warm-up", nil)
 	m.readLeases.reading.RLock() // keeps the engine open
 	defer m.readLeases.reading.RUnlock()
 	if m.readLeases.closed.Load() {
-		return
+		return kv.Loaded{}
 	}
 	records := part.Records()
 	if len(records) > 1 {
 		m.engine.ReadAhead(records)
 	}
-	part.Run(m.engine.Loading())
+	return part.Load(m.engine.Loading(), loan)
 }

@@ -116,6 +116,8 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 			"Reads that did not find their value in the cache.", m.CacheMisses),
 		counter("katakv_state_direct_reads_total",
 			"Blocks read with direct I/O, bypassing the page cache.", m.DirectReads),
+		counter("katakv_state_compaction_read_bytes_total",
+			"Bytes that compactions have read from tables.", m.CompactionReadBytes),
 		counter("katakv_state_disk_reads_total", "Reads of blocks that have waited for the disk.", m.DiskWaits),
 		counter("katakv_state_core_disk_reads_total",
 			"Reads that have held up a core, and all its clients, for the disk. An upper bound.", m.UrgentWaits),

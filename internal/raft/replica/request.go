@@ -47,6 +47,7 @@ type Request struct {
 	// warmUps counts how often the request has left the core as a [WarmUp]. warming is set until it is back.
 	warmUps uint8
 	warming bool
+	warmth  kv.Warmth
 	seed    kv.Seed
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool

@@ -23,8 +23,14 @@ type WarmUp struct {
 func newWarmUp(req *Request, run *kv.WarmUp) WarmUp {
 	req.warmUps++
 	req.warming, req.seed = true, run.Seed
+	if req.warmth == kv.WarmOnce { // it returns at once, to read the disk on the core
+		req.warmUps, run = maxWarmUps, new(kv.WarmUp)
+	}
 	return WarmUp{Request: req, WarmUp: run}
 }
+
+// Finish must be called with the results of all parts before the request is submitted again.
+func (w WarmUp) Finish(parts []kv.Loaded) { w.Request.warmth = w.Judge(parts) }
 
 // warmUpSweeps starts reading ahead for the evaluator's sweeps, if that is due.
 func (w *writePath) warmUpSweeps() {
@@ -40,7 +46,7 @@ func (w *writePath) warmUpSweeps() {
 // cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine. A
 // blocked client would lose its place by leaving the core, and the trace of a request belongs to one goroutine.
 func (c *Config) cachedFor(req *Request) engine.Reader {
-	if req.wait != nil || req.Leg != nil {
+	if req.wait != nil || req.Leg != nil || req.warmth == kv.TooLarge {
 		return nil
 	}
 	return c.cachedAfter(req.warmUps)

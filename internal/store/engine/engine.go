@@ -160,6 +160,7 @@ type Metrics struct {
 	CacheHits, CacheMisses uint64
 	TableMapBytes          int64 // of the filters and indexes that are kept beside the cache of blocks
 	DirectReads            int64 // of blocks, bypassing the kernel's page cache
+	CompactionReadBytes    int64
 	DiskWaits              int64 // reads of blocks that were not in the kernel's page cache, or have bypassed it
 	UrgentWaits            int64 // at most so many reads of the cores have waited for the disk
 	SkippedRecords         int64 // deleted or overwritten records that scans have stepped over

@@ -71,6 +71,15 @@ func (p stringParts) Pages(first, last int, visit func(number int, data []byte))
 
 // readLong returns the bytes of a long string between two positions. If a subkey is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
+	// ReadLong allocates the whole range before it reads, so a warm-up asks its budget first.
+	metered, isMetered := t.view.reader.(*engine.Metered)
+	if isMetered && to-from > layout.ChunkBytes {
+		err := metered.Reserve(to - from)
+		if err != nil {
+			t.fail(err, "read a string")
+			return nil
+		}
+	}
 	value, err := r.ReadLong(t.partsOf(s, r), from, to)
 	t.checkString(key, err)
 	return value

@@ -15,6 +15,8 @@ const (
 	// maxWarmedSubkeys limits what a write reads in a warm-up, as maxBriefSubkeys does for a read. It also gives
 	// scripts the small budget of those that run under a lease.
 	maxWarmedSubkeys = 4 * maxBriefSubkeys
+	// LargeLoadBytes is the size from which a part of a warm-up takes several reads of the disk.
+	LargeLoadBytes = 64 << 10
 )
 
 // WarmUp executes operations outside the core and discards the results, so that the engine caches what they read. It
@@ -139,28 +141,46 @@ func (p WarmUpPart) Records() (keys [][]byte) {
 	return keys
 }
 
-// Run executes the part on any goroutine. r is [engine.Loader.Loading].
-func (p WarmUpPart) Run(r engine.Reader) {
-	state := p.of.state // commands change its random generator
-	if p.of.evaluation == nil {
-		p.read(r, &state)
-	} else {
-		p.evaluate(r, &state)
-	}
+// Loaded is the result of a [WarmUpPart].
+type Loaded struct {
+	Bytes int
+	// Stopped is set if a limit has kept a command from reading all that it needs.
+	Stopped bool
 }
 
-func (p WarmUpPart) read(r engine.Reader, state *ShardState) {
+// Load is Run within a budget.
+func (p WarmUpPart) Load(r engine.Reader, budget engine.Budget) Loaded {
+	metered := engine.NewMetered(r, budget)
+	tooLong := p.Run(metered)
+	return Loaded{Bytes: metered.Bytes(), Stopped: tooLong || metered.Stopped()}
+}
+
+// Run executes the part on any goroutine. r is [engine.Loader.Loading]. It reports whether it has stopped at a command
+// that needs too much time or memory.
+func (p WarmUpPart) Run(r engine.Reader) (tooLong bool) {
+	state := p.of.state // commands change its random generator
+	if p.of.evaluation == nil {
+		return p.read(r, &state)
+	}
+	return p.evaluate(r, &state)
+}
+
+func (p WarmUpPart) read(r engine.Reader, state *ShardState) (tooLong bool) {
 	a := NewAnswers(r)
 	a.tx.view.warmsUp = true
 	a.SetPresentTime(p.of.stamp.Time)
 	a.StopLongReads()
 	for _, i := range p.chosen {
 		p.of.Seed.apply(&a.tx, i)
-		a.Read(state, &p.of.ops[i])
+		reply := a.Read(state, &p.of.ops[i])
+		if TakesTooLong(&reply) {
+			return true
+		}
 	}
+	return false
 }
 
-func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
+func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) (tooLong bool) {
 	e, settings := NewEvaluator(r, state), p.of.evaluation
 	e.Configure(settings.Settings)
 	e.request.Cached = r
@@ -172,18 +192,56 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) {
 	}
 	for _, i := range p.chosen {
 		if e.Bytes() >= smallEntryBytes {
-			return
+			return false
 		}
 		op := &p.of.ops[i]
 		if op.Idempotent != nil {
 			e.tx.lookUpRequest(op, layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID})
 		}
 		if len(p.chosen) == 1 && !settings.searches && usesOnlyAbsentKey(r, op) {
-			return // as in a bulk load, where a filter often fails to rule out a new key
+			return false // as in a bulk load, where a filter often fails to rule out a new key
 		}
 		p.of.Seed.apply(&e.tx, i)
-		e.tx.execute(op)
+		reply := e.tx.execute(op)
+		if TakesTooLong(&reply) || reply.Err == command.ErrLongRead {
+			return true
+		}
 	}
+	return false
+}
+
+// Warmth says how a request goes on after a warm-up. It keeps the data from being read more than twice.
+type Warmth uint8
+
+const (
+	// Warm means that the warm-up was cheap. If the request misses again, it may have another.
+	Warm Warmth = iota
+	// WarmOnce means that its commands have read much. If the request misses again, the core waits for the disk.
+	WarmOnce
+	// TooLarge means that the data does not fit into a warm-up. The core waits for the disk.
+	TooLarge
+)
+
+// Judge returns the warmth of the request, given the results of all parts in their order.
+func (w *WarmUp) Judge(parts []Loaded) Warmth {
+	all, leading, stopped := 0, 0, false
+	for _, part := range parts {
+		stopped = stopped || part.Stopped
+		all += part.Bytes
+		if !stopped {
+			leading += part.Bytes
+		}
+	}
+	// The core executes a pipeline of writes up to the first miss, and the rest gets a warm-up of its own. That pays
+	// if at least half of what was read is used now. Reads are answered together.
+	advances := w.evaluation != nil && leading > 0 && 2*leading >= all
+	switch {
+	case stopped && !advances:
+		return TooLarge
+	case all > len(parts)*LargeLoadBytes:
+		return WarmOnce
+	}
+	return Warm
 }
 
 // usesOnlyAbsentKey reports whether an operation has one key, which r lacks, and so reads nothing else.

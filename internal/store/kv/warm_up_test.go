@@ -167,3 +167,27 @@ func TestRequestRepeatsTheRandomChoicesOfItsWarmUp(t *testing.T) {
 		t.Errorf("the warm-up scans from %q, and the request from %q", loaded.starts, needed.starts)
 	}
 }
+
+func TestWarmthOfRequests(t *testing.T) {
+	l := newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
+	writes, reads := kv.NewEvaluator(l.engine, l.machine).WarmUp(nil), l.machine.WarmUpReads(nil, noon)
+	small, large := kv.Loaded{Bytes: 100}, kv.Loaded{Bytes: 3 * kv.LargeLoadBytes}
+	stopped := kv.Loaded{Bytes: 100, Stopped: true}
+	for _, test := range []struct {
+		name          string
+		parts         []kv.Loaded
+		writes, reads kv.Warmth
+	}{
+		{"nothing", nil, kv.Warm, kv.Warm},
+		{"one large command among small ones", []kv.Loaded{small, large, small, small}, kv.Warm, kv.Warm},
+		{"large commands", []kv.Loaded{large, large}, kv.WarmOnce, kv.WarmOnce},
+		{"the first is stopped", []kv.Loaded{{Stopped: true}}, kv.TooLarge, kv.TooLarge},
+		{"most is used now", []kv.Loaded{small, small, stopped}, kv.Warm, kv.TooLarge},
+		{"most would be read again", []kv.Loaded{small, stopped, large}, kv.TooLarge, kv.TooLarge},
+	} {
+		ofWrites, ofReads := writes.Judge(test.parts), reads.Judge(test.parts)
+		if ofWrites != test.writes || ofReads != test.reads {
+			t.Errorf("%s: got %d and %d, want %d and %d", test.name, ofWrites, ofReads, test.writes, test.reads)
+		}
+	}
+}

@@ -2,11 +2,13 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 	"github.com/katakv/katakv/internal/testbed/forgetful"
 )
@@ -45,6 +47,21 @@ func (l *loader) Cached() engine.Reader { return l.cached }
 // Loading implements [engine.Loader].
 func (l *loader) Loading() engine.Reader { return l.loading }
 
+// A share of the warm-ups may read up to tightBudgetBytes, which stops them after a few records.
+const tightBudgetShare, tightBudgetBytes = 0.1, 1 << 10
+
+// budget implements [engine.Budget]. It is the number of bytes that a warm-up may still read.
+type budget int
+
+// Charge implements [engine.Budget].
+func (b *budget) Charge(bytes int, _ bool) bool {
+	*b -= budget(bytes)
+	return *b > 0
+}
+
+// Reserve implements [engine.Budget].
+func (b *budget) Reserve(bytes int) bool { return budget(bytes) < *b && b.Charge(bytes, true) }
+
 // WarmUp loads a request's data after a random delay, so that writes come between, and submits it after another.
 func (h host) WarmUp(w replica.WarmUp) {
 	c := h.cluster
@@ -52,12 +69,18 @@ func (h host) WarmUp(w replica.WarmUp) {
 		c.witness.blocked.left(h.Node, w.Request)
 	}
 	h.after(between(c.rng, 0, c.opts.Disk.MinSync), kindWarmUp, func() {
+		var loaded []kv.Loaded
+		left := budget(math.MaxInt)
+		if chance(c.rng, tightBudgetShare) {
+			left = budget(c.rng.IntN(tightBudgetBytes))
+		}
 		for _, part := range w.Parts() {
-			part.Run(h.loader.Loading())
+			loaded = append(loaded, part.Load(h.loader.Loading(), &left))
 		}
 		if w.Request == nil {
 			return
 		}
+		w.Finish(loaded)
 		h.after(between(c.rng, 0, c.opts.Disk.MaxSync), kindWarmUp, func() {
 			c.witness.blocked.returned(h.Node, w.Request)
 			h.Put(machine.Event{Request: w.Request})

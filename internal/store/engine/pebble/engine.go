@@ -355,7 +355,19 @@ func (e *Engine) Metrics() engine.Metrics {
 		Flushes:        m.Flush.Count,
 		Compactions:    m.Compact.Count,
 		WriteStalls:    e.counters.writeStalls.Load(),
+
+		CompactionReadBytes: compactionReadBytes(m),
 	}
+}
+
+// compactionReadBytes includes running compactions, unlike the statistics of the levels.
+func compactionReadBytes(m *pebble.Metrics) int64 {
+	for _, reads := range m.CategoryStats {
+		if reads.Category.String() == "pebble-compaction" {
+			return int64(reads.CategoryStats.BlockBytes - reads.CategoryStats.BlockBytesInCache)
+		}
+	}
+	return 0
 }
 
 // Close implements engine.Engine. It waits for running flushes and compactions.

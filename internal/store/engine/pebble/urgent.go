@@ -59,6 +59,17 @@ func (u urgent) GetShared(key []byte) ([]byte, error) {
 	return u.getUncached(key, place)
 }
 
+// AppendValue implements engine.Appender. It also finds what [Engine.Loading] has left in the cache of values.
+func (u urgent) AppendValue(dst, key []byte) ([]byte, error) {
+	if u.WaitsForDisk() {
+		value, _ := u.values.Peek(key)
+		if value != nil {
+			return append(dst, value...), nil
+		}
+	}
+	return u.Engine.AppendValue(dst, key)
+}
+
 // Scan implements engine.Reader. It takes as many keys as it can from what [Engine.Loading] has read. The rest may show
 // later commits, so only the goroutine that commits the span's keys may call it.
 func (u urgent) Scan(span engine.Span, visit func(key, value []byte) bool) error {
