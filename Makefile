@@ -237,14 +237,14 @@ BEYOND = $(GO) build -o $(BIN)/ ./bench/beyond && PATH="$$PATH:/usr/sbin:/sbin" 
 kvrocks:
 	test -e $(KVROCKS) || micromamba create -y -q -p $(BIN)/servers/kvrocks -c conda-forge kvrocks
 
-## bench-beyond: five data sets of 2 GB in 512 MiB, compared with Kvrocks, on this disk and with 1 ms per read; needs root, micromamba,
-## 35 GB of disk and several hours. ARGS selects, as in ARGS='-sets hashes -rows HSET -disks slow -servers bin/katakv,kvrocks -rounds 3'
+## bench-beyond: eight data sets of 2 GB in 512 MiB, settled, compared with Kvrocks, with 1 ms per read; needs root, micromamba, fio,
+## 35 GB of disk and several hours. ARGS selects, as in ARGS='-sets hashes -rows HSET -disks fast,slow -servers bin/katakv,kvrocks'
 bench-beyond: build kvrocks
 	$(BEYOND) $(ARGS)
 
-## bench-beyond-quick: the same on the slow disk, with 400 MB in 256 MiB, one Kvrocks configuration and no settling; a few minutes
+## bench-beyond-quick: one round of the same, with 400 MB in 256 MiB and one Kvrocks configuration; a quarter of an hour
 bench-beyond-quick: build kvrocks
-	$(BEYOND) -servers bin/katakv,kvrocks -disks slow -data 400MB -memory 256MiB -pause 2s -duration 3s -ttl 4s -settle off $(ARGS)
+	$(BEYOND) -servers bin/katakv,kvrocks-workers -rounds 1 -data 400MB -memory 256MiB -duration 3s -ttl 4s $(ARGS)
 
 ## bench-cold-gets: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
 bench-cold-gets: build

@@ -2,17 +2,14 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/katakv/katakv/bench/internal/fio"
 	"github.com/katakv/katakv/bench/internal/memgroup"
 )
 
@@ -23,8 +20,8 @@ const beyondFactor, storedKeyBytes = 4, 160
 // have memory. It returns a table of the node's GETs, beside the reads that the disk does in turn with them. group is
 // the directory of the control group, which must have a memory limit.
 func MeasureBeyondMemory(ctx context.Context, options PeersOptions, group string) (table string, err error) {
-	if _, err := exec.LookPath("fio"); err != nil {
-		return "", fmt.Errorf("install fio, which measures the disk: %w", err)
+	if err := fio.Available(); err != nil {
+		return "", err
 	}
 	limit, err := memoryLimit(group)
 	if err != nil {
@@ -75,7 +72,7 @@ func (r *beyondRow) measure(ctx context.Context, s *system, options PeersOptions
 	if err != nil {
 		return err
 	}
-	reads, err := readDisk(ctx, s.dir, gets.connections, options.Duration, seed)
+	reads, err := fio.ReadRate(ctx, s.dir, gets.connections, options.Duration, seed)
 	if err != nil {
 		return err
 	}
@@ -102,60 +99,4 @@ func memoryLimit(group string) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("%s is no control group with a memory limit", group)
-}
-
-// readDisk returns how many random pages of the large tables below a directory the disk reads in a second, past the
-// kernel's cache, with so many reads under way. It asks fio: goroutines that block in reads reach only a third of that.
-func readDisk(ctx context.Context, dir string, depth int, duration time.Duration, seed uint64) (float64, error) {
-	job := "[pages]\nrw=randread\nbs=4k\ndirect=1\nioengine=libaio\nfile_service_type=random\nnorandommap\ntime_based\n" +
-		fmt.Sprintf("iodepth=%d\niodepth_batch_submit=%d\niodepth_batch_complete_max=%[1]d\n", depth, depth/4) +
-		fmt.Sprintf("runtime=%dms\nrandseed=%d\n", duration.Milliseconds(), seed)
-	links, remove, err := temporaryDir(dir)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = remove() }() // at the latest with dir
-	names, err := linkLargeTables(dir, links)
-	if err != nil {
-		return 0, fmt.Errorf("look for tables: %w", err)
-	}
-	for _, name := range names {
-		job += "filename=" + name + "\n"
-	}
-	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, "fio", "--readonly", "--output-format=json", "-")
-	cmd.Dir, cmd.Stdin, cmd.Stderr = links, strings.NewReader(job), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return 0, fmt.Errorf("run fio: %w: %s", err, &stderr)
-	}
-	var report struct {
-		Jobs []struct{ Read struct{ IOPS float64 } }
-	}
-	if json.Unmarshal(out, &report) != nil || len(report.Jobs) != 1 || report.Jobs[0].Read.IOPS == 0 {
-		return 0, fmt.Errorf("fio reports no reads: %s", out)
-	}
-	return report.Jobs[0].Read.IOPS, nil
-}
-
-// linkLargeTables links the large tables below a directory into another one, where compactions do not remove them. It
-// returns their names there.
-func linkLargeTables(dir, links string) (names []string, err error) {
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".sst" {
-			return err
-		}
-		name := strconv.Itoa(len(names))
-		info, err := entry.Info()
-		if err == nil && info.Size() >= 1<<20 {
-			if err = os.Link(path, filepath.Join(links, name)); err == nil {
-				names = append(names, name)
-			}
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
-	})
-	return names, err
 }

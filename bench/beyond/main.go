@@ -1,10 +1,9 @@
-// Command beyond compares KataKV with Kvrocks on data that exceeds memory, on a fast and a slow disk. It needs Linux
-// and root. `make bench-beyond` runs it, and package bench/internal/beyond explains the method and the columns.
+// Command beyond compares KataKV with Kvrocks on data that exceeds memory, on a slow disk. It needs Linux, root
+// and fio. `make bench-beyond` runs it, and package bench/internal/beyond explains the method and the columns.
 package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -52,23 +51,24 @@ func bindOptions(flags *flag.FlagSet) *beyond.Options {
 		_ = set(initial) // the defaults are valid
 		flags.Func(name, usage+" (default "+initial+")", set)
 	}
-	bind("servers", "bin/katakv,kvrocks,kvrocks-workers,kvrocks-blob", "`list` of katakv binaries and Kvrocks "+
+	bind("servers", "bin/katakv,kvrocks-workers,kvrocks-blob", "`list` of katakv binaries and Kvrocks "+
 		"configurations; :NAME=VALUE after one adds an environment variable or a directive", setList(&o.Servers))
-	bind("disks", "fast,slow", "`list` of fast, slow and undelayed", setList(&o.Disks))
+	bind("disks", "slow", "`list` of fast, slow and undelayed", setList(&o.Disks))
 	bind("data", "2GB", "`size` of the keys and values of each data set", setSize(&o.DataBytes))
 	bind("memory", "512MiB", "`size` of each server's memory, including the page cache", setSize(&o.MemoryBytes))
-	bind("settle", "on", "repeat the workloads once compactions have settled: `on` or off", setSwitch(&o.Settle))
 	flags.IntVar(&o.Nodes, "nodes", 1, "size of each KataKV cluster; all nodes share the disk")
 	flags.StringVar(&o.Kvrocks, "kvrocks", "kvrocks", "`path` of the Kvrocks binary")
-	flags.StringVar(&o.Sets, "sets", "", "`regexp` for the data sets: small, large, hashes, timelines, expiring")
+	flags.StringVar(&o.Sets, "sets", "",
+		"`regexp` for the data sets: small, large, hashes, timelines, sets, lists, streams, expiring")
 	flags.StringVar(&o.Rows, "rows", "", "`regexp` for the workloads; ^load$ runs only the loads")
 	flags.StringVar(&o.Dir, "dir", ".", "`directory` on the disk to measure")
 	flags.DurationVar(&o.Delay, "delay", time.Millisecond, "delay of each read of the slow disk")
 	flags.BoolVar(&o.DelayLoad, "delay-load", false, "delay the slow disk's reads during the load, too")
-	flags.DurationVar(&o.Pause, "pause", 20*time.Second, "time between the load and the first workload")
+	// Release 0.8.0 defers compactions for less than the default.
+	flags.DurationVar(&o.Quiet, "quiet", 4*time.Second, "for how long a server must be idle before each workload")
 	flags.DurationVar(&o.Duration, "duration", 15*time.Second, "time for each workload")
 	flags.DurationVar(&o.TTL, "ttl", time.Minute, "TTL of the expiring keys, which are written at least 2.25 times as long")
-	flags.IntVar(&o.Rounds, "rounds", 1, "repetitions, each with a new load")
+	flags.IntVar(&o.Rounds, "rounds", 3, "repetitions, each with a new load")
 	return o
 }
 
@@ -83,15 +83,5 @@ func setSize(size *int64) func(string) error {
 	return func(text string) (err error) {
 		*size, err = bytesize.Parse(text)
 		return err
-	}
-}
-
-func setSwitch(on *bool) func(string) error {
-	return func(text string) error {
-		if text != "on" && text != "off" {
-			return errors.New("want on or off")
-		}
-		*on = text == "on"
-		return nil
 	}
 }

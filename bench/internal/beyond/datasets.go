@@ -14,6 +14,8 @@ const (
 
 	hashFields, fieldBytes       = 40, 200
 	timelineMembers, memberBytes = 100, 100
+	// Sets, lists and streams have so many elements of fieldBytes.
+	collectionElements = 40
 
 	// longTTLSeconds outlasts any trial, so that loaded keys never expire.
 	longTTLSeconds = 7 * 24 * 3600
@@ -69,13 +71,25 @@ var dataSets = []dataSet{
 		{name: "ZREVRANGE of 20", operation: readTimeline},
 		{name: "ZADD and trim", operation: appendAndTrim},
 	}},
+	{"sets", 240_000, loader(8, addSet), []workload{
+		{name: "SISMEMBER of a non-member", operation: testMember},
+		{name: "SADD", operation: func(g *generator) { g.Write("SADD", 2).Key(g.uniformKey()).Hex(fieldBytes) }},
+	}},
+	{"lists", 240_000, loader(8, addList), []workload{
+		{name: "LRANGE of 10", operation: readList},
+		{name: "RPUSH and LPOP", operation: pushAndPop},
+	}},
+	{"streams", 240_000, loader(1, addStream), []workload{
+		{name: "XREVRANGE of 10", operation: readStream},
+		{name: "XADD", operation: func(g *generator) { addEntry(g, g.uniformKey()) }},
+	}},
 	{name: "expiring", workloads: []workload{
 		{name: "SET EX", depth: 32, operation: addExpiring, expires: true},
 	}},
 }
 
 func loader(depth int, operation func(*generator)) workload {
-	return workload{name: "load", depth: depth, operation: operation}
+	return workload{name: loadRow, depth: depth, operation: operation}
 }
 
 // keys returns the number of keys that hold about dataBytes.
@@ -147,6 +161,42 @@ func appendAndTrim(g *generator) {
 	key := g.uniformKey()
 	g.Write("ZADD", 3).Key(key).Number(time.Now().UnixMilli()).Hex(memberBytes)
 	g.Write("ZREMRANGEBYRANK", 3).Key(key).Number(0).Number(-timelineMembers - 1)
+}
+
+func addSet(g *generator) { addElements(g, "SADD") }
+
+func testMember(g *generator) { g.Read("SISMEMBER", 2).Key(g.uniformKey()).Hex(fieldBytes) }
+
+func addList(g *generator) { addElements(g, "RPUSH") }
+
+func addElements(g *generator, command string) {
+	g.Write(command, 1+collectionElements).Key(g.nextKey())
+	for range collectionElements {
+		g.Hex(fieldBytes)
+	}
+}
+
+func readList(g *generator) { g.Read("LRANGE", 3).Key(g.uniformKey()).Number(0).Number(9) }
+
+func pushAndPop(g *generator) {
+	key := g.uniformKey()
+	g.Write("RPUSH", 2).Key(key).Hex(fieldBytes)
+	g.Write("LPOP", 1).Key(key)
+}
+
+func addStream(g *generator) {
+	key := g.nextKey()
+	for range collectionElements {
+		addEntry(g, key)
+	}
+}
+
+func addEntry(g *generator, key int64) {
+	g.Write("XADD", 4).Key(key).Text("*").Field(0).Hex(fieldBytes)
+}
+
+func readStream(g *generator) {
+	g.Read("XREVRANGE", 5).Key(g.uniformKey()).Text("+").Text("-").Text("COUNT").Number(10)
 }
 
 func addExpiring(g *generator) {

@@ -1,9 +1,8 @@
 // Package beyond compares KataKV with Kvrocks on data that exceeds memory. `make bench-beyond` runs it.
 //
 // A trial starts one server or cluster, each process in a memory control group. It loads one data set, and runs the
-// set's workloads in up to two phases. The phase "loaded" begins shortly after the load. In the phase "settled", each
-// workload first waits until the server's compactions have ended. Each round repeats all trials, in another order of
-// the servers.
+// set's workloads. Each first waits until the server's compactions have ended. Each round repeats all trials, in
+// another order of the servers. The summary has the median and the worst workload.
 //
 // # Disks
 //
@@ -15,9 +14,11 @@
 //
 // # Columns
 //
-//	ops/s        successful operations; a script, or a ZADD with its trim, is one operation
+//	ops/s        successful operations; a script, or a write with its trim or pop, is one operation
 //	ratio        ops/s relative to the row's fastest Kvrocks configuration in the same round, or to the first server
 //	             if no Kvrocks runs
+//	reads/op     reads of the slow disk for each operation, including those of compactions
+//	of fio       those reads in a second, relative to what fio gets from the same files with 50 reads under way
 //	p99.9        from sending a pipeline to the reply of an operation in it
 //	hot p99      of one more connection, which sends INCR and GET of one key every 10 ms: the slower of the two
 //	errors       error replies, and null or empty replies, since all data that is read was loaded before
@@ -32,7 +33,7 @@
 // last three columns are sums.
 //
 // The row "total" covers a whole trial, and is taken after its last compactions. It has the settled disk use, and a
-// write amplification that includes deferred work.
+// write amplification that includes those compactions.
 //
 // # Concurrency
 //

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/katakv/katakv/bench/internal/fio"
 	"github.com/katakv/katakv/bench/internal/memgroup"
 	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/bench/internal/slowdisk"
@@ -46,14 +47,12 @@ type Options struct {
 	// MemoryBytes limits each node, including its page cache.
 	MemoryBytes int64
 
-	// Pause is the time between the load and the first workload.
-	Pause time.Duration
+	// Quiet is for how long a server must be idle before each workload.
+	Quiet time.Duration
 	// Duration is the time for each workload. That of expiring keys may take longer: see TTL.
 	Duration time.Duration
 	// TTL is the lifetime of expiring keys, in whole seconds. Their workload runs at least 2.25 times as long.
 	TTL time.Duration
-	// Settle adds the phase "settled".
-	Settle bool
 	// Rounds is the number of repetitions, each with a new load.
 	Rounds int
 }
@@ -61,8 +60,8 @@ type Options struct {
 // check rejects invalid options, and machines that cannot run them.
 func (o *Options) check() error {
 	switch {
-	case o.DataBytes < 1 || o.Duration <= 0 || o.Rounds < 1 || o.Nodes < 1:
-		return errors.New("the data size, the duration, and the numbers of rounds and nodes must be positive")
+	case o.DataBytes < 1 || o.Duration <= 0 || o.Quiet <= 0 || o.Rounds < 1 || o.Nodes < 1:
+		return errors.New("the data size, the durations, and the numbers of rounds and nodes must be positive")
 	case o.MemoryBytes < minMemoryBytes:
 		return fmt.Errorf("the memory must be at least %d MiB", minMemoryBytes>>20)
 	case o.TTL < time.Second:
@@ -79,6 +78,9 @@ func (o *Options) check() error {
 		if err := slowdisk.Available(); err != nil {
 			return fmt.Errorf("the slow disk is unavailable: %w", err)
 		}
+	}
+	if slices.Contains(o.Disks, slowDisk) {
+		return errors.Join(fio.Available(), memgroup.Available())
 	}
 	return memgroup.Available()
 }

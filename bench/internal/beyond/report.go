@@ -12,25 +12,21 @@ import (
 // report compares the samples of all servers and rounds.
 type report struct {
 	servers []servers.Spec
-	disks   []string
 	samples []sample
 }
 
-// String returns a Markdown table with a summary for each disk and phase.
+// String returns a Markdown table with a summary for each disk.
 func (r *report) String() string {
 	var out strings.Builder
 	for _, disk := range []string{fastDisk, slowDisk, undelayedDisk} {
-		for _, phase := range []string{loadedPhase, settledPhase} {
-			rows := r.rows(disk, phase)
-			if len(rows) == 0 {
-				continue
-			}
-			fmt.Fprintf(&out, "\n## %s disk, %s\n\n%s\n", disk, phase, r.table(rows))
-			for _, server := range r.servers {
-				// The load for the slow disk is reported under the undelayed disk, even if that is not selected.
-				if !server.Kvrocks && slices.Contains(r.disks, disk) {
-					out.WriteString(r.summary(rows, server.Name))
-				}
+		rows := r.rows(disk)
+		if len(rows) == 0 {
+			continue
+		}
+		fmt.Fprintf(&out, "\n## %s disk\n\n%s\n", disk, r.table(rows))
+		for _, server := range r.servers {
+			if !server.Kvrocks {
+				out.WriteString(r.summary(rows, server.Name))
 			}
 		}
 	}
@@ -38,10 +34,10 @@ func (r *report) String() string {
 }
 
 // rows returns the rows of a table, in the order in which they ran.
-func (r *report) rows(disk, phase string) []row {
+func (r *report) rows(disk string) []row {
 	var rows []row
 	for _, s := range r.samples {
-		if s.disk == disk && s.phase == phase && !slices.Contains(rows, s.row) {
+		if s.disk == disk && !slices.Contains(rows, s.row) {
 			rows = append(rows, s.row)
 		}
 	}
@@ -70,26 +66,26 @@ func (r *report) table(rows []row) string {
 	return out.String()
 }
 
-// summary returns a line with the geometric mean and the worst of a server's median ratios.
+// summary returns a line with the median and the worst of a server's workloads, by their median ratios.
 func (r *report) summary(rows []row, server string) string {
 	var worst row
-	count, logSum, worstRatio := 0, 0.0, math.Inf(1)
+	var ratios []float64
 	for _, row := range rows {
 		ratio := median(sortedValues(r.compared(row, server), ratioColumn))
-		if math.IsNaN(ratio) {
+		if row.workload == loadRow || math.IsNaN(ratio) {
 			continue
 		}
-		count++
-		logSum += math.Log(ratio)
-		if ratio < worstRatio {
-			worst, worstRatio = row, ratio
+		ratios = append(ratios, ratio)
+		if ratio == slices.Min(ratios) {
+			worst = row
 		}
 	}
-	if count == 0 {
+	if len(ratios) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("- %s: geometric mean %.2fx (rows: %d), worst %.2fx (%s: %s)\n",
-		server, math.Exp(logSum/float64(count)), count, worstRatio, worst.set, worst.workload)
+	slices.Sort(ratios)
+	return fmt.Sprintf("- %s: median %.2fx (workloads: %d), worst %.2fx (%s: %s)\n",
+		server, median(ratios), len(ratios), ratios[0], worst.set, worst.workload)
 }
 
 // compared returns copies of a server's samples of a row, with their ratios to the baseline in the same round.

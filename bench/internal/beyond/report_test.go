@@ -11,7 +11,7 @@ import (
 func addRounds(r *report, workload, server string, throughputs ...float64) {
 	for round, throughput := range throughputs {
 		s := newSample(server, round)
-		s.row = row{slowDisk, loadedPhase, "small", workload}
+		s.row = row{slowDisk, "small", workload}
 		s.values[throughputColumn] = throughput
 		r.samples = append(r.samples, s)
 	}
@@ -28,7 +28,6 @@ func wantLines(t *testing.T, r *report, wants ...string) {
 
 func TestRatiosUseTheBestKvrocksOfEachRow(t *testing.T) {
 	r := &report{
-		disks:   []string{slowDisk},
 		servers: []servers.Spec{{Name: "new"}, {Name: "a", Kvrocks: true}, {Name: "b", Kvrocks: true}},
 	}
 	addRounds(r, "GET", "new", 800, 900, 1400)
@@ -38,11 +37,15 @@ func TestRatiosUseTheBestKvrocksOfEachRow(t *testing.T) {
 	addRounds(r, "SET", "a", 100, 100, 100)
 	addRounds(r, "SET", "b", 200, 200) // failed in the last round
 	addRounds(r, "EXPIRE", "new", 100) // has no baseline
+	addRounds(r, "HSET", "new", 300)
+	addRounds(r, "HSET", "a", 100)
+	addRounds(r, loadRow, "new", 10) // is no workload
+	addRounds(r, loadRow, "a", 100)
 	wantLines(t, r,
 		"| small | GET | new | 900 (800 to 1400) | 8.00 (7.00 to 9.00) |",
 		"| small | SET | new | 100 | 0.50 |",
 		"| small | EXPIRE | new | 100 |  |",
-		"- new: geometric mean 2.00x (rows: 2), worst 0.50x (small: SET)",
+		"- new: median 3.00x (workloads: 3), worst 0.50x (small: SET)",
 	)
 }
 

@@ -19,7 +19,7 @@ func Run(ctx context.Context, options Options, out, progress io.Writer) error {
 	if err := errors.Join(serversErr, setsErr, options.check()); err != nil {
 		return err
 	}
-	results := &report{servers: specs, disks: options.Disks}
+	results := &report{servers: specs}
 	var failures []error
 	for _, t := range planTrials(&options, specs, sets) {
 		t.emit = func(s sample) {

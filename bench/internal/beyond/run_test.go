@@ -21,6 +21,7 @@ func checkTrials(t *testing.T, nodes int, setNames string) {
 	options := Options{
 		Servers: []string{require.Binary(t)}, Nodes: nodes, Disks: []string{fastDisk}, Dir: t.TempDir(), Sets: setNames,
 		DataBytes: 500_000, MemoryBytes: 512 << 20, Duration: 50 * time.Millisecond, TTL: time.Minute, Rounds: 1,
+		Quiet: 20 * time.Millisecond,
 	}
 	specs, err := options.servers()
 	if err != nil {
@@ -48,6 +49,7 @@ func checkTrial(t *testing.T, trial *trial) {
 		want = append(want, w.name)
 		trial.set.workloads[i].expires = false // do not wait for the TTL
 	}
+	want = append(want, totalRow)
 	trial.emit = func(s sample) {
 		got = append(got, s.workload)
 		measured := s.values[diskColumn] > 0 && s.values[peakColumn] > 0 &&

@@ -11,6 +11,8 @@ import (
 const (
 	throughputColumn = iota
 	ratioColumn
+	readsColumn
+	readShareColumn
 	tailColumn
 	hotColumn
 	errorsColumn
@@ -33,6 +35,8 @@ type column struct {
 var columns = [columnCount]column{
 	throughputColumn:    {"ops/s", 1, 0},
 	ratioColumn:         {"ratio", 1, 2},
+	readsColumn:         {"reads/op", 1, 2},
+	readShareColumn:     {"of fio", 1, 2},
 	tailColumn:          {"p99.9 ms", 1e-3, 1},
 	hotColumn:           {"hot p99 ms", 1e-3, 1},
 	errorsColumn:        {"errors", 1, 0},
@@ -44,8 +48,11 @@ var columns = [columnCount]column{
 	electionsColumn:     {"elections", 1, 0},
 }
 
+// loadRow and totalRow are the names of the rows before and after the workloads.
+const loadRow, totalRow = "load", "total"
+
 // row identifies the samples that are compared with each other.
-type row struct{ disk, phase, set, workload string }
+type row struct{ disk, set, workload string }
 
 // sample is the result of one server for one row in one round.
 type sample struct {
@@ -66,7 +73,7 @@ func newSample(server string, round int) sample {
 
 // String returns the sample's line of progress.
 func (s sample) String() string {
-	line := fmt.Sprintf("round %d, %s disk, %s, %s: %s, %s", s.round+1, s.disk, s.phase, s.set, s.workload, s.server)
+	line := fmt.Sprintf("round %d, %s disk, %s: %s, %s", s.round+1, s.disk, s.set, s.workload, s.server)
 	for i, value := range s.values {
 		if !math.IsNaN(value) {
 			line += " | " + columns[i].title + " " + columns[i].format(value)

@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/katakv/katakv/bench/internal/fio"
 	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/bench/internal/slowdisk"
 )
-
-// The names of the phases.
-const loadedPhase, settledPhase = "loaded", "settled"
 
 const (
 	// The slow disk is sparse. Its size leaves room for a backlog of compactions, and for the expiring keys, whose
@@ -24,6 +22,9 @@ const (
 
 	// preparedKeys is how many operations workload.prepare runs.
 	preparedKeys = 1000
+
+	// limitDuration is for how long fio reads, at most.
+	limitDuration = 3 * time.Second
 )
 
 // trial is one server with one data set, from its start to its removal.
@@ -38,6 +39,8 @@ type trial struct {
 	slow    *slowdisk.Disk // nil on the fast disk
 	nodes   servers.Cluster
 	clients clients
+	// readLimit is how many reads a second fio gets from the slow disk, or zero.
+	readLimit float64
 
 	// These cover all workloads so far.
 	argumentBytes, failed int64
@@ -72,26 +75,18 @@ func (t *trial) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, t.nodes.Stop()) }()
 	space := &keySpace{keys: t.set.keys(t.options.DataBytes), ttlSeconds: int64(t.options.TTL / time.Second)}
 	t.clients = clients{addr: t.nodes[0].Addr, space: space, seed: uint64(t.round) << 32}
-	return t.nodes[0].Explain(ctx, t.runPhases(ctx))
+	return t.nodes[0].Explain(ctx, t.runRows(ctx))
 }
 
-func (t *trial) runPhases(ctx context.Context) error {
+func (t *trial) runRows(ctx context.Context) error {
 	if err := t.load(ctx); err != nil {
 		return err
 	}
-	for _, w := range t.set.workloads {
-		if err := t.runWorkload(ctx, loadedPhase, w); err != nil {
-			return err
-		}
-	}
-	if !t.options.Settle {
-		return nil
+	if err := t.measureReadLimit(ctx); err != nil {
+		return err
 	}
 	for _, w := range t.set.workloads {
-		if w.expires {
-			continue
-		}
-		if err := t.runWorkload(ctx, settledPhase, w); err != nil {
+		if err := t.runWorkload(ctx, w); err != nil {
 			return err
 		}
 	}
@@ -107,20 +102,30 @@ func (t *trial) load(ctx context.Context) error {
 	if disk == slowDisk && !t.options.DelayLoad {
 		disk = undelayedDisk
 	}
-	if err := t.switchTo(disk); err != nil {
-		return err
-	}
-	if err := t.measure(ctx, disk, loadedPhase, t.set.load, forOperations(t.clients.space.keys)); err != nil {
-		return err
-	}
-	if len(t.set.workloads) == 0 {
+	return t.measure(ctx, disk, t.set.load, forOperations(t.clients.space.keys))
+}
+
+// measureReadLimit has fio read the server's tables on the slow disk, with one read under way for each client.
+func (t *trial) measureReadLimit(ctx context.Context) (err error) {
+	hasColdRows := t.set.fullKeys > 0 && len(t.set.workloads) > 0
+	if !hasColdRows || t.disks[0] != slowDisk {
 		return nil
 	}
-	return t.nodes[0].Wait(ctx, t.options.Pause)
+	err = t.settle(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = t.switchTo(slowDisk)
+	if err != nil {
+		return err
+	}
+	duration := min(t.options.Duration, limitDuration)
+	t.readLimit, err = fio.ReadRate(ctx, t.slow.Dir(), connections, duration, t.clients.seed)
+	return err
 }
 
 // runWorkload measures a workload on each disk of the trial.
-func (t *trial) runWorkload(ctx context.Context, phase string, w workload) error {
+func (t *trial) runWorkload(ctx context.Context, w workload) error {
 	if w.prepare != nil {
 		result, err := t.clients.run(ctx, workload{operation: w.prepare}, forOperations(preparedKeys))
 		if err != nil {
@@ -135,60 +140,62 @@ func (t *trial) runWorkload(ctx context.Context, phase string, w workload) error
 		duration = max(duration, t.options.TTL*9/4)
 	}
 	for _, disk := range t.disks {
-		if phase == settledPhase {
-			if err := t.settle(ctx); err != nil {
-				return err
-			}
-		}
-		if err := t.switchTo(disk); err != nil {
+		if err := t.settle(ctx); err != nil {
 			return err
 		}
-		if err := t.measure(ctx, disk, phase, w, forDuration(duration)); err != nil {
+		if err := t.measure(ctx, disk, w, forDuration(duration)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// switchTo sets the delay of the slow disk.
-func (t *trial) switchTo(disk string) error {
+// switchTo sets the delay of the slow disk, and returns how many reads that has delayed so far.
+func (t *trial) switchTo(disk string) (reads int64, err error) {
 	if t.slow == nil {
-		return nil
+		return 0, nil
 	}
 	var delay time.Duration
 	if disk == slowDisk {
 		delay = t.options.Delay
 	}
-	_, err := t.slow.SetDelay(delay)
-	return err
+	return t.slow.SetDelay(delay)
 }
 
 func (t *trial) settle(ctx context.Context) error {
-	if err := t.switchTo(undelayedDisk); err != nil {
+	_, err := t.switchTo(undelayedDisk)
+	if err != nil {
 		return err
 	}
-	return t.nodes.Each(func(p *servers.Process) error { return p.Settle(ctx) })
+	return t.nodes.Each(func(p *servers.Process) error { return p.Settle(ctx, t.options.Quiet) })
 }
 
 // measure runs a workload and emits its row.
-func (t *trial) measure(ctx context.Context, disk, phase string, w workload, allowed quota) error {
+func (t *trial) measure(ctx context.Context, disk string, w workload, allowed quota) error {
 	before, countersErr := t.nodes.Counters(ctx)
 	_, peakErr := t.takePeakBytes()
-	if err := errors.Join(countersErr, peakErr); err != nil {
+	readsBefore, readsErr := t.switchTo(disk)
+	if err := errors.Join(countersErr, peakErr, readsErr); err != nil {
 		return err
 	}
 	result, err := t.clients.run(ctx, w, allowed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.name, err)
 	}
-	s, err := t.sampleSince(ctx, before, result.work.argumentBytes)
-	if err != nil {
+	readsAfter, readsErr := t.switchTo(disk)
+	s, sampleErr := t.sampleSince(ctx, before, result.work.argumentBytes)
+	if err := errors.Join(readsErr, sampleErr); err != nil {
 		return err
+	}
+	if disk == slowDisk && t.readLimit > 0 {
+		reads := float64(readsAfter - readsBefore)
+		s.values[readsColumn] = reads / float64(result.work.succeeded)
+		s.values[readShareColumn] = reads / result.elapsed.Seconds() / t.readLimit
 	}
 	failed := result.work.failed + result.hot.failed
 	t.argumentBytes += result.work.argumentBytes
 	t.failed += failed
-	s.row = row{disk, phase, t.set.name, w.name}
+	s.row = row{disk, t.set.name, w.name}
 	s.firstFailure = cmp.Or(result.work.firstFailure, result.hot.firstFailure)
 	s.values[throughputColumn] = float64(result.work.succeeded) / result.elapsed.Seconds()
 	s.values[tailColumn] = result.work.latencies.Quantile(0.999).Seconds()
@@ -207,7 +214,7 @@ func (t *trial) measureTotal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.row = row{t.disks[0], settledPhase, t.set.name, "total"}
+	s.row = row{t.disks[0], t.set.name, totalRow}
 	s.values[errorsColumn] = float64(t.failed)
 	s.values[peakColumn] = t.peakBytes
 	t.emit(s)

@@ -31,11 +31,9 @@ const (
 	// statBlockBytes is the unit of st_blocks in stat(2).
 	statBlockBytes = 512
 
-	// A server has settled if it stays below quietCPU and quietBytes for quietWindow. The window is longer than
-	// release 0.8.0 postpones compactions after a bulk load.
-	quietWindow = 4 * time.Second
-	quietCPU    = quietWindow / 10
-	quietBytes  = 1 << 20
+	// A server is quiet while it uses less than one CPU in quietShare, and writes less than quietBytes.
+	quietShare = 10
+	quietBytes = 1 << 20
 
 	settleTimeout = 15 * time.Minute
 )
@@ -129,8 +127,8 @@ func (p *Process) DiskBytes() (total float64, err error) {
 	return total, err
 }
 
-// Settle waits until the server's background work has ended.
-func (p *Process) Settle(ctx context.Context) error {
+// Settle waits until the server's background work has ended: until it has been quiet for a window of time.
+func (p *Process) Settle(ctx context.Context, window time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("still busy after %v", settleTimeout))
 	defer cancel()
 	lastCPU, lastWritten := time.Duration(0), math.Inf(-1)
@@ -140,11 +138,11 @@ func (p *Process) Settle(ctx context.Context) error {
 		if err := errors.Join(cpuErr, writtenErr); err != nil {
 			return err
 		}
-		if cpu-lastCPU < quietCPU && written-lastWritten < quietBytes {
+		if cpu-lastCPU < window/quietShare && written-lastWritten < quietBytes {
 			return nil
 		}
 		lastCPU, lastWritten = cpu, written
-		if err := p.Wait(ctx, quietWindow); err != nil {
+		if err := p.Wait(ctx, window); err != nil {
 			return fmt.Errorf("wait for compactions: %w", err)
 		}
 	}

@@ -282,6 +282,7 @@ var Packages = map[string]Rule{
 	"bench/internal/steady":   {Goroutines: true, TestHelp: true},
 	"bench/internal/servers":  {Goroutines: true, TestHelp: true},
 	"bench/internal/traffic":  {TestHelp: true},
+	"bench/internal/fio":      {TestHelp: true},
 	"bench/internal/memgroup": {TestHelp: true},
 	"bench/internal/slowdisk": {TestHelp: true},
 
