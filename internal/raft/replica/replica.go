@@ -337,9 +337,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		return nil
 	}
 	r.Election.stepWithheld()
-	if err := r.reportUnfinished(out); err != nil {
-		return err
-	}
+	r.reportUnfinished(out)
 	if err := r.History.propose(); err != nil {
 		return err
 	}

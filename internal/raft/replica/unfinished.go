@@ -1,14 +1,10 @@
 package replica
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/store/command/txn"
-	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
@@ -26,8 +22,6 @@ const (
 	// lockedLong is after what time locked keys are reported to operators: nearly all transactions are finished far
 	// earlier, also when leaders are lost.
 	lockedLong = 5 * time.Second
-	// unfinishedWarmUp is how long a scan is postponed while its records are loaded: enough for several disk reads.
-	unfinishedWarmUp = 20 * time.Millisecond
 )
 
 // Unfinished is a transaction over several slots whose coordinator has left it unfinished. The node must finish it:
@@ -38,8 +32,6 @@ type Unfinished = kv.Transaction
 type unfinished struct {
 	seen map[txn.ID]sighting
 	look time.Duration
-	// warmUps counts those since the last scan.
-	warmUps uint8
 	// lockedSince is that of [Replica.LockedSince].
 	lockedSince int64
 }
@@ -70,14 +62,13 @@ func (r *Replica) looksForUnfinished() bool {
 
 // reportUnfinished periodically scans the shard's cross-shard transactions, and reports those that have been open for
 // so long that their coordinator seems lost. The node then finishes them, which frees their locks. Reports of the same
-// transaction repeat with exponential backoff. It also updates [Replica.LockedSince]. The engine must hold everything
-// that was applied.
-func (r *Replica) reportUnfinished(out *Output) error {
+// transaction repeat with exponential backoff. It also updates [Replica.LockedSince].
+func (r *Replica) reportUnfinished(out *Output) {
 	if !r.looksForUnfinished() {
 		if r.raft.state.Meta().Transactions == 0 {
 			r.unfinished = unfinished{}
 		}
-		return nil
+		return
 	}
 	// Followers wait longer. They act only as a fallback, if the leader's node cannot reach the other shards.
 	clocks, patience := r.cfg.now(), followerPatience
@@ -85,17 +76,7 @@ func (r *Replica) reportUnfinished(out *Output) error {
 		patience = leaderPatience
 	}
 	now := clocks.Monotonic
-	all, err := r.raft.state.Transactions(cmp.Or(r.cfg.cachedAfter(r.unfinished.warmUps), engine.Reader(r.cfg.Engine)))
-	if errors.Is(err, engine.ErrNotCached) {
-		out.WarmUps = append(out.WarmUps, WarmUp{WarmUp: r.raft.state.WarmUpTransactions()})
-		r.unfinished.look = now + unfinishedWarmUp
-		r.unfinished.warmUps++
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("%v: look for unfinished transactions: %w", r.raft.shard, err)
-	}
-	before := r.unfinished.seen
+	all, before := r.raft.state.Transactions(), r.unfinished.seen
 	r.unfinished = unfinished{look: now + patience/4, seen: make(map[txn.ID]sighting, len(all))}
 	for _, t := range all {
 		s, known := before[t.ID]
@@ -113,5 +94,4 @@ func (r *Replica) reportUnfinished(out *Output) error {
 			r.unfinished.lockedSince = since
 		}
 	}
-	return nil
 }

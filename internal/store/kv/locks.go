@@ -7,7 +7,6 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
-	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
@@ -126,45 +125,31 @@ func (m *ShardState) LocksFrom(s katakv.Slot) bool { return m.recent.locks.From(
 // LocksFrom is [ShardState.LocksFrom] for the state after all proposed entries.
 func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From(s) }
 
-// Transaction names a transaction over several slots of which a shard has a prepared participant or the decision.
-type Transaction struct {
-	ID      txn.ID
-	Primary katakv.Slot // the slot that decides it
-	// Slots are those of the shard that have a prepared participant, an applied record or the decision.
-	Slots []katakv.Slot
-	// Locks is set if it locks keys here. After the decision, the primary participant's keys are free again.
-	Locks bool
-}
+// Transaction is an element of [ShardState.Transactions].
+type Transaction = locks.Transaction
 
 // Transactions lists the cross-shard transactions of which the shard stores a prepared participant, an applied record
-// or the decision, in the order of their records. Callers use it to finish transactions that their coordinator has left
-// unfinished. The records of one transaction in several slots are merged into one element.
-func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
-	known := make(map[txn.ID]int)
-	span := layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots)
-	err = layout.ScanAll(r, span, func(key, value []byte) (failure error) {
-		sub := key[layout.SlotKeyBytes]
-		s, id := locks.SplitTransactionKey(key)
-		t := Transaction{ID: id, Primary: s}
-		if sub == locks.SubPrepared {
-			var p locks.Prepared
-			p, failure = locks.DecodePrepared(key, value)
-			t.Primary = p.Primary
-		} else {
-			var d locks.Decision
-			d, failure = locks.DecodeDecision(value)
-			t.Primary = d.Primary(s)
+// or the decision. Callers use it to finish transactions that their coordinator has left unfinished.
+func (m *ShardState) Transactions() []Transaction { return m.unfinished.Transactions() }
+
+// recordTransaction updates the locks and the unfinished transactions with an applied effect on a transaction's record.
+// Every replica does so. Thus a new leader has the locks of the old one, and a follower knows which reads to refer to
+// the leader.
+func (m *ShardState) recordTransaction(kind layout.Effect, key, value []byte) error {
+	switch kind {
+	case layout.EffectPut:
+		l, err := m.unfinished.Put(key, value)
+		if l != nil {
+			m.recent.locks = m.recent.locks.With(l)
 		}
-		at, found := known[t.ID]
-		if !found {
-			at = len(all)
-			known[t.ID], all = at, append(all, t)
+		return err
+	case layout.EffectDelete:
+		m.unfinished.Delete(key)
+		if locks.IsPreparedKey(key) {
+			m.recent.locks = m.recent.locks.Without(locks.SplitTransactionKey(key))
 		}
-		all[at].Slots = append(all[at].Slots, s)
-		all[at].Locks = all[at].Locks || sub == locks.SubPrepared
-		return failure
-	})
-	return all, err
+	}
+	return nil
 }
 
 // AskLeader returns the reply to a read that only the leader can answer: see [NeedsLeader].

@@ -42,8 +42,8 @@ func (m *ShardState) Recent() Recent { return m.recent }
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
 // record updates a replica's in-memory state with one applied effect of the entry at index: the recent writes for
-// WATCH, the recent deletions for consistent reads of several shards, and the locks of prepared transactions.
-func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byte) error {
+// WATCH, and the recent deletions for consistent reads of several shards.
+func (r *Recent) record(index katakv.Index, kind layout.Effect, key []byte) {
 	isRecord := layout.IsRecordKey(key)
 	if isRecord && kind != layout.EffectDeleteRange {
 		r.writes.add(index, r.clock, key)
@@ -54,16 +54,7 @@ func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byt
 	case isRecord && kind == layout.EffectDeleteRange:
 		// A flush does not name its keys, so any absent key may have existed until this entry.
 		r.deletions, r.forgotten = nil, index
-	case locks.IsPreparedKey(key) && kind == layout.EffectDelete:
-		r.locks = r.locks.Without(locks.SplitTransactionKey(key))
-	case locks.IsPreparedKey(key) && kind == layout.EffectPut:
-		p, err := locks.DecodePrepared(key, value)
-		if err != nil {
-			return err
-		}
-		r.locks = r.locks.With(p.Lock)
 	}
-	return nil
 }
 
 // recordDeletion remembers that an entry has deleted a key of a slot, so that a read of several shards can tell since

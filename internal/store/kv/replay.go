@@ -166,11 +166,7 @@ func (r *Replay) FinishTransactions() error {
 	}
 	underWay := make(map[txn.ID]Transaction)
 	for _, shard := range slices.Sorted(maps.Keys(r.shards)) {
-		found, err := r.shards[shard].Transactions(r.engine)
-		if err != nil {
-			return fmt.Errorf("look for transactions of %v: %w", shard, err)
-		}
-		for _, t := range found {
+		for _, t := range r.shards[shard].Transactions() {
 			t.Slots = append(t.Slots, underWay[t.ID].Slots...)
 			underWay[t.ID] = t
 		}

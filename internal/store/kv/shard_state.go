@@ -28,6 +28,8 @@ type ShardState struct {
 
 	// recent holds the locks and the latest deletions.
 	recent Recent
+	// unfinished is empty in a copy of the state.
+	unfinished locks.Unfinished
 
 	// history is the end of the history of changes, which the Writer continues.
 	history   history.Log
@@ -75,7 +77,8 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	// Writes and deletions from before this point are unknown. Locks are rebuilt from the stored prepared transactions.
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
-		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {
+		m.recent.locks, m.unfinished, err = locks.Read(r, *meta.Slots)
+		if err != nil {
 			return nil, fmt.Errorf("%v: %w", shard, err)
 		}
 	}

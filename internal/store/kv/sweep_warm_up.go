@@ -3,7 +3,6 @@ package kv
 import (
 	"math"
 
-	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/sweeplead"
 )
 
@@ -26,16 +25,6 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	}
 	w := e.WarmUp(nil)
 	w.sweeps, w.stamp.Time = sweeps, max(w.stamp.Time, now)
-	return w
-}
-
-// WarmUpTransactions returns the warm-up for a call of [ShardState.Transactions].
-func (m *ShardState) WarmUpTransactions() *WarmUp {
-	w := m.newWarmUp(nil, layout.Stamp{}, nil)
-	w.evaluation = &evaluation{}
-	w.sweeps = append(w.sweeps, func(scratch *Evaluator) {
-		_, _ = scratch.shard.Transactions(scratch.tx.view.reader) // the real scan will meet any error too
-	})
 	return w
 }
 

@@ -252,11 +252,13 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err != nil {
 			return err
 		}
-		// The lock table is derived from the effects on prepared transactions, on every replica. So a new leader has
-		// the locks of the old one, and a follower knows which reads to refer to the leader.
-		if err := m.recent.record(index, kind, key, value); err != nil {
+		if locks.IsTransactionKey(key) {
+			err = m.recordTransaction(kind, key, value)
+		}
+		if err != nil {
 			return err
 		}
+		m.recent.record(index, kind, key)
 		m.keyCounts.record(kind, key)     // invalidates the cached key counts that the effect changes
 		m.dirtyKeys.Add(kind, key, value) // logs the changed key for search indexes
 		if layout.IsRecordKey(key) && !layout.IsScriptKey(key) {
@@ -338,6 +340,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	// The parent loses the slots in the batch that creates the child. After any crash, the keys therefore belong to
 	// exactly one replica, or are deleted.
 	meta.Slots = &slot.Range{First: meta.Slots.First, Last: s.At - 1}
+	m.unfinished.Keep(*meta.Slots)
 	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node
 		layout.DeleteSlots(w.batch, slots)

@@ -151,7 +151,7 @@ func keepTransactionsIn(r engine.Reader, b engine.Batch, slots slot.Range) (int6
 	if err != nil {
 		return 0, err
 	}
-	held, err := locks.Read(r, slots)
+	held, _, err := locks.Read(r, slots)
 	for _, l := range held {
 		if l.Slots.Last > slots.Last {
 			b.Delete(locks.TransactionKey(locks.SubPrepared, l.Home, l.Holder))

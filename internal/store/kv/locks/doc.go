@@ -4,4 +4,5 @@
 // # Concurrency
 //
 // A Table and its Locks are immutable once a participant is prepared, and may be read on any goroutine.
+// [Unfinished] belongs to the goroutine that applies entries.
 package locks

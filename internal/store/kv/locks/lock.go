@@ -133,19 +133,20 @@ func (all Table) From(s katakv.Slot) bool {
 	return all.InSlots(slot.Range{First: s, Last: katakv.SlotCount - 1}) != nil
 }
 
-// Read rebuilds the in-memory lock table for some slots from the stored records of prepared participants, as when a
-// replica is opened. Locks have no records of their own. Commit decisions share the key range, and are skipped.
-func Read(r engine.Reader, slots slot.Range) (all Table, err error) {
+// Read rebuilds what a replica keeps in memory from the transaction records of some slots, as when it is opened.
+func Read(r engine.Reader, slots slot.Range) (held Table, unfinished Unfinished, err error) {
 	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, slots), func(key, value []byte) error {
-		if key[layout.SlotKeyBytes] != SubPrepared {
-			return nil
+		if !IsTransactionKey(key) {
+			return errPreparedFormat
 		}
-		p, err := DecodePrepared(key, value)
-		all = append(all, p.Lock)
+		l, err := unfinished.Put(key, value)
+		if l != nil {
+			held = append(held, l)
+		}
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the locks of slots %v: %w", slots, err)
+		return nil, Unfinished{}, fmt.Errorf("read the transactions of slots %v: %w", slots, err)
 	}
-	return all, nil
+	return held, unfinished, nil
 }

@@ -45,7 +45,7 @@ func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 
 // IsPreparedKey reports whether an engine key is that of a prepared participant.
 func IsPreparedKey(k []byte) bool {
-	return k[0] == layout.PrefixTransaction && len(k) == transactionKeyBytes && k[layout.SlotKeyBytes] == SubPrepared
+	return IsTransactionKey(k) && k[layout.SlotKeyBytes] == SubPrepared
 }
 
 func appendTransactionID(dst []byte, id txn.ID) []byte {
