@@ -139,3 +139,21 @@ func TestExportAfterAClockStep(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedConversionIsRepeated(t *testing.T) {
+	const shift = -3_600_000
+	l := newLeader(t)
+	l.run(t, noon-shift, do("set", "k", "v", "px", "5000"))
+	l.step(t, noon, shift)
+	refused, _ := evaluate(t, l.evaluator, l.next, noon)
+	if refused == nil {
+		t.Fatal("nothing is converted")
+	}
+	for l.machine.Meta().Step.Pending {
+		l.run(t, noon)
+	}
+	got := l.run(t, noon, do("pttl", "k"))
+	if got != "5000; " {
+		t.Errorf("the TTL is %s, want 5000", got)
+	}
+}
