@@ -15,14 +15,13 @@ import (
 )
 
 const (
-	// groupSlots is how many adjacent slots one task visits. They share the start of their scans, which looks into each
-	// layer of the engine.
-	groupSlots = 32
-	// taskKeys is how many records one task reads. It keeps the names of their subkeys up to taskBytes, and leaves
-	// further ones to the core.
-	taskKeys, taskBytes = 32, 256 << 10
-	// surveyPlaces is how many places with markers one search of a new leader finds.
-	surveyPlaces = 512
+	// taskSize is how many adjacent slots one task visits, or how many records it reads. The slots share the start of
+	// their scans, which looks into each layer of the engine.
+	taskSize = 32
+	// taskBytes limits the names of subkeys that one task keeps. It leaves further ones to the core.
+	taskBytes = 256 << 10
+	// surveyPlaces is how many places with markers one search of a new leader finds: more than the next one can visit.
+	surveyPlaces = searchKeys / placeKeys
 )
 
 // Key is a key, or some fields of a hash, that a search has found expired.
@@ -100,7 +99,7 @@ func (s *Search) Run(r Readers) error {
 	}
 	s.keys, tasks = slices.Concat(found...), nil
 	unread := slices.DeleteFunc(slices.Clone(s.keys), func(k *Key) bool { return !k.readsRecord })
-	for keys := range slices.Chunk(unread, taskKeys) {
+	for keys := range slices.Chunk(unread, taskSize) {
 		tasks = append(tasks, func() error { return s.prepareAll(r, keys) })
 	}
 	return r.run(tasks)
@@ -161,7 +160,7 @@ func (s *Search) survey(r engine.Reader) error {
 // groupVisits divides the visits into runs of nearby slots. Each other database is a group by itself.
 func (s *Search) groupVisits() (groups [][]visit) {
 	for rest := s.visits; len(rest) > 0; {
-		end := min(rest[0].place+groupSlots, Place(s.slots.Len()))
+		end := min(rest[0].place+taskSize, Place(s.slots.Len()))
 		size := 1
 		for size < len(rest) && rest[size].place < end {
 			size++
