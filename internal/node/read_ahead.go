@@ -18,7 +18,7 @@ func (m *backend) readerFor(batch *router.Batch, t *router.Topology) engine.Read
 	if batch.FromPeer() {
 		return m.engine.Cached()
 	}
-	m.engine.ReadAhead(recordsRead(batch, t))
+	m.loader.ReadAhead(m.engine, recordsRead(batch, t))
 	if len(batch.Calls) > 1 {
 		return m.engine.Cached()
 	}

@@ -1,6 +1,6 @@
 // Package loader bounds what a node reads from the disk ahead of its commands and sweeps. There are three limits:
 //
-//	reads under way     the goroutines of the Loader
+//	reads under way     the goroutines of the Loader, for warm-ups and for [Loader.ReadAhead]
 //	one warm-up         its Allowance, which the engine's caches keep until the core has used it
 //	all large parts     the Loader's bytes, of which each running part has a Loan
 //

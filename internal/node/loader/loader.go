@@ -27,6 +27,8 @@ type Loader struct {
 	*workers.Pool
 	// maxBytes limits each allowance, and all loans together.
 	maxBytes int
+	// aheadCalls counts the running calls of ReadAhead.
+	aheadCalls atomic.Int32
 
 	mu     sync.Mutex
 	repaid sync.Cond

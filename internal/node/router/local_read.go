@@ -119,6 +119,9 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 		}
 		r.current = lease
 		r.replies = append(r.replies, lease.Read(&r.answers, &r.batch.Calls[i].Operation))
+		if kv.NeedsWarmUp(&r.replies[i]) {
+			return // End leaves the whole batch to the router
+		}
 	}
 }
 

@@ -215,7 +215,7 @@ var Packages = map[string]Rule{
 	"internal/node/blocking":    {Goroutines: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
-	"internal/node/loader":      {},
+	"internal/node/loader":      {Goroutines: true},
 	"internal/node/machine":     {Pure: true},
 	"internal/node/pacing":      {Pure: true},
 	"internal/node/pipeline":    {Pure: true},

@@ -11,7 +11,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
-	"github.com/katakv/katakv/internal/base/workers"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/memtable"
@@ -22,22 +21,20 @@ import (
 
 // Engine is an engine.Engine on disk.
 type Engine struct {
-	db           *pebble.DB
-	fs           vfs.FS
-	options      *pebble.Options
-	memtables    *memtable.Tables // commits that Pebble does not have yet
-	writer       *tableWriter
-	reads        *tableReads
-	helpers      *workers.Pool // of ReadAhead
-	aheadCallers atomic.Int32
-	values       *valuecache.Cache
-	tables       *tablemap.Map
-	spans        *spancache.Cache
-	swept        atomic.Uint64 // values.Deletions when sweepValues was last called
-	staging      string
-	lastStaged   atomic.Uint64     // numbers the files in staging
-	removals     *deferredRemovals // nil, except with ManualCompaction
-	counters     counters
+	db         *pebble.DB
+	fs         vfs.FS
+	options    *pebble.Options
+	memtables  *memtable.Tables // commits that Pebble does not have yet
+	writer     *tableWriter
+	reads      *tableReads
+	values     *valuecache.Cache
+	tables     *tablemap.Map
+	spans      *spancache.Cache
+	swept      atomic.Uint64 // values.Deletions when sweepValues was last called
+	staging    string
+	lastStaged atomic.Uint64     // numbers the files in staging
+	removals   *deferredRemovals // nil, except with ManualCompaction
+	counters   counters
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -59,7 +56,6 @@ func Open(dir string, opts Options) (*Engine, error) {
 		longGap = longGapManual
 	}
 	e := &Engine{memtables: memtable.New(longGap), writer: newTableWriter(&opts), reads: reads}
-	e.helpers = workers.New(maxHelpers)
 	if opts.ManualCompaction {
 		e.removals = newDeferredRemovals(opts.FS)
 		opts.FS = e.removals
@@ -376,7 +372,6 @@ func (e *Engine) Close() error {
 	e.writer.budget.unlimited.Store(true)
 	defer e.writer.pace.unthrottle()()
 	e.writer.background.Wait()
-	e.helpers.Close()
 	e.tables.Close()
 	e.writer.follow(nil)
 	err := e.db.Close()

@@ -25,11 +25,18 @@ func beyondKeysFrom(first, count int) (keys [][]byte) {
 	return keys
 }
 
+// readAhead does what a node's loader does, on one goroutine.
+func readAhead(e *Engine, keys [][]byte) {
+	for _, key := range e.Uncached(keys) {
+		_, _ = e.Loading().GetShared(key)
+	}
+}
+
 func TestReadAhead(t *testing.T) {
 	const first, count = 2, 100
 	e := openBeyondMemory(t, 8<<20)
 	e.reads.ahead.Store(1 << 20)
-	e.ReadAhead(append(beyondKeysFrom(first, count), []byte("absent")))
+	readAhead(e, append(beyondKeysFrom(first, count), []byte("absent")))
 	before := e.writer.pace.usage.fileReads.Load()
 	for i := range count {
 		key, want := beyondRecord(first + i)
@@ -48,7 +55,7 @@ func TestReadingAheadEndsOnceKeysAreInMemory(t *testing.T) {
 		t.Fatalf("after a read of the disk: %v; the engine does not say that reads wait", err)
 	}
 	for range 2 * maxAheadCredit {
-		e.ReadAhead(beyondKeysFrom(2, 1))
+		readAhead(e, beyondKeysFrom(2, 1))
 	}
 	if e.WaitsForDisk() {
 		t.Error("the engine still says that reads wait")
@@ -114,7 +121,7 @@ func (c *counting) next(random *rand.Rand) error {
 func (c *counting) check(random *rand.Rand) error {
 	least, from := c.round.Load(), random.IntN(len(c.keys)-8)
 	c.reads.ahead.Store(maxAheadCredit)
-	c.ReadAhead([][]byte{c.keys[from], c.keys[from+1], c.keys[from+2]})
+	readAhead(c.Engine, [][]byte{c.keys[from], c.keys[from+1], c.keys[from+2]})
 	for _, key := range c.keys[from:][:8] {
 		value, err := c.GetShared(key)
 		if got, _ := strconv.ParseInt(string(value), 10, 64); err != nil || got < least {

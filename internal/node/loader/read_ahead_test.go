@@ -1,0 +1,73 @@
+package loader
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/katakv/katakv/internal/store/engine"
+)
+
+// heldDisk is a [Source] whose reads wait until it is released.
+type heldDisk struct {
+	engine.Reader
+	valueBytes int
+	released   chan struct{}
+	reads      atomic.Int32
+}
+
+func (*heldDisk) WaitsForDisk() bool              { return true }
+func (d *heldDisk) Cached() engine.Reader         { return d }
+func (d *heldDisk) Loading() engine.Reader        { return d }
+func (*heldDisk) Uncached(keys [][]byte) [][]byte { return keys }
+
+func (d *heldDisk) GetShared([]byte) ([]byte, error) {
+	d.reads.Add(1)
+	<-d.released
+	return make([]byte, d.valueBytes), nil
+}
+
+func TestReadAheadIsParallelAndBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys, fitting = 1000, 100
+		l, disk := newTestLoader(), &heldDisk{valueBytes: maxAheadBytes / fitting, released: make(chan struct{})}
+		var call sync.WaitGroup
+		call.Go(func() { l.ReadAhead(disk, make([][]byte, keys)) })
+		synctest.Wait()
+		if disk.reads.Load() != readersPerCall {
+			t.Errorf("%d reads are under way, want %d", disk.reads.Load(), readersPerCall)
+		}
+		close(disk.released)
+		call.Wait()
+		l.Close()
+		reads := disk.reads.Load()
+		if reads < fitting || reads > fitting+readersPerCall {
+			t.Errorf("%d keys were read, want about %d", reads, fitting)
+		}
+	})
+}
+
+// Warm-ups of commands with several keys read ahead on the loader's goroutines, and may occupy all of them.
+func TestReadAheadNeedsNoFreeGoroutine(t *testing.T) {
+	const keys = 10
+	l, disk := newTestLoader(), &heldDisk{released: make(chan struct{})}
+	close(disk.released)
+	var started, finished sync.WaitGroup
+	started.Add(maxReaders)
+	finished.Add(maxReaders)
+	for range maxReaders {
+		l.Go(func() {
+			started.Done()
+			started.Wait()
+			l.ReadAhead(disk, make([][]byte, keys))
+			finished.Done()
+			finished.Wait()
+		})
+	}
+	finished.Wait()
+	l.Close()
+	if disk.reads.Load() != maxReaders*keys {
+		t.Errorf("%d keys were read, want %d", disk.reads.Load(), maxReaders*keys)
+	}
+}
