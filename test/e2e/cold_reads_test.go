@@ -16,6 +16,7 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -137,16 +138,50 @@ func evictTables(t *testing.T, nodes []*localcluster.Node) {
 	}
 }
 
+// diskDir returns a temporary directory whose files can be evicted from memory.
+func diskDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	var stat unix.Statfs_t
+	check(t, unix.Statfs(dir, &stat))
+	switch uint32(stat.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC:
+	default:
+		t.Skipf("files on a file system of type %#x may stay in memory", stat.Type)
+	}
+	return dir
+}
+
+// overlayDir is diskDir on overlayfs, which refuses RWF_NOWAIT, and so does not tell which reads wait.
+func overlayDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	layers := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", t.TempDir(), diskDir(t), t.TempDir())
+	require.Available(t, unix.Mount("overlay", dir, "overlay", 0, layers))
+	t.Cleanup(func() { check(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+	return dir
+}
+
 // TestCoresDoNotWaitForColdData uses keys of each type that are only on the disk, on one node and through a follower.
 func TestCoresDoNotWaitForColdData(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		for i, onCores := range countCoreReads(t, nodes, 1, coldCases) {
-			if onCores >= coldKeys/100 {
-				t.Errorf("%d nodes, %s: of %d commands, %d have read the disk on a core, want under 1 %%",
-					nodes, coldCases[i].name, coldKeys, onCores)
+	for _, tt := range []struct {
+		name  string
+		nodes int
+		dir   func(*testing.T) string
+	}{
+		{"one node", 1, diskDir},
+		{"three nodes", 3, diskDir},
+		{"one node on overlayfs", 1, overlayDir},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			for i, onCores := range countCoreReads(t, tt.dir(t), tt.nodes, 1, coldCases) {
+				if onCores >= coldKeys/100 {
+					t.Errorf("%s: of %d commands, %d have read the disk on a core, want under 1 %%",
+						coldCases[i].name, coldKeys, onCores)
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -155,7 +190,7 @@ func TestCoresDoNotWaitForColdData(t *testing.T) {
 func TestCoresDoNotWaitForColdDataAcrossShards(t *testing.T) {
 	t.Parallel()
 	commands, onCores := coldKeys*len(crossShardCases), 0
-	for _, reads := range countCoreReads(t, 1, 4, crossShardCases) {
+	for _, reads := range countCoreReads(t, diskDir(t), 1, 4, crossShardCases) {
 		onCores += reads
 	}
 	if onCores >= commands/100 {
@@ -164,9 +199,11 @@ func TestCoresDoNotWaitForColdDataAcrossShards(t *testing.T) {
 }
 
 // countCoreReads runs the cases on a new cluster, and returns for each how often cores have read the disk.
-func countCoreReads(t *testing.T, nodes, shards int, cases []coldCase) (counts []int) {
+func countCoreReads(t *testing.T, dir string, nodes, shards int, cases []coldCase) (counts []int) {
 	t.Helper()
-	c := harness.Start(t, localcluster.Options{Nodes: nodes, Shards: shards, ServeArgs: []string{"--memory", "96MiB"}})
+	c := harness.Start(t, localcluster.Options{
+		Dir: dir, Nodes: nodes, Shards: shards, ServeArgs: []string{"--memory", "96MiB"},
+	})
 	harness.SpreadLeaders(t, c) // or the follower would become the leader
 	for _, test := range cases {
 		test.send(t, c.Nodes[0].Plain, []string{test.create})
@@ -186,14 +223,11 @@ func countCoreReads(t *testing.T, nodes, shards int, cases []coldCase) (counts [
 		}
 		return sum
 	}
-	for i, test := range cases {
+	for _, test := range cases {
 		all, onCores := total("katakv_state_disk_reads_total"), total("katakv_state_core_disk_reads_total")
 		test.send(t, entry.Plain, test.commands, c.Nodes...)
 		all, onCores = total("katakv_state_disk_reads_total")-all, total("katakv_state_core_disk_reads_total")-onCores
 		t.Logf("%d nodes, %s: %d reads of the disk, %d of them on a core", nodes, test.name, all, onCores)
-		if all == 0 && i == 0 && !t.Failed() {
-			t.Skip("the file system is in memory, or cannot tell which reads wait")
-		}
 		if all < coldKeys/10 {
 			t.Errorf("%d nodes, %s: %d commands have read the disk only %d times", nodes, test.name, coldKeys, all)
 		}

@@ -17,7 +17,7 @@ const (
 // aheadCredit decides whether keys are read ahead. Goroutines use it without a lock, so it may be off by a few reads.
 type aheadCredit struct{ atomic.Int64 }
 
-// earn is called when a read is about to wait for the disk.
+// earn is called for each read that waits for the disk.
 func (c *aheadCredit) earn() {
 	if c.Load() < maxAheadCredit {
 		c.Add(waitCredit)

@@ -21,13 +21,14 @@ type tableReads struct {
 	waits       atomic.Int64 // reads that have waited for the disk
 	urgentWaits atomic.Int64 // urgent reads during which waits has risen
 	pageCache   pageCache
+	slow        slowReads
 	queue       disk.ReadQueue
 
 	mu   sync.Mutex
 	open map[string]int // how often each table is open
 }
 
-// recordWait is called when a read is about to wait for the disk.
+// recordWait is called for each read that waits for the disk.
 func (r *tableReads) recordWait() {
 	r.waits.Add(1)
 	r.ahead.earn()
@@ -81,6 +82,8 @@ type yieldingTable struct {
 	queued  *disk.QueuedFile // nil before the first direct read, or if there can be none
 	// prefetchedFrom and prefetchedTo are the offsets of the last Prefetch.
 	prefetchedFrom, prefetchedTo atomic.Int64
+	// timed is set once the file system has refused a read of cached pages only, as overlayfs and FUSE do.
+	timed atomic.Bool
 }
 
 // ReadAt implements vfs.File. It first tries the ways to read that do not block a thread: a direct read, or a read of
@@ -90,7 +93,24 @@ func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
 	if mayYield && t.tryDirectRead(p, offset) || t.tryPageCache(p, offset, mayYield) {
 		return len(p), nil
 	}
+	if t.timed.Load() {
+		return t.readTimed(p, offset)
+	}
 	return t.File.ReadAt(p, offset)
+}
+
+// readTimed is a plain read whose duration tells whether it has waited for the disk.
+func (t *yieldingTable) readTimed(p []byte, offset int64) (int, error) {
+	began := clock.Monotonic()
+	n, err := t.File.ReadAt(p, offset)
+	waited := t.reads.slow.observe(len(p), clock.Monotonic()-began)
+	if waited {
+		t.reads.pageCache.recordMiss()
+		t.reads.recordWait()
+	} else {
+		t.reads.pageCache.recordHit()
+	}
+	return n, err
 }
 
 // Prefetch implements vfs.File. Pebble calls it when a scan reads blocks in a row. The page cache then gets the next
@@ -123,18 +143,23 @@ func (t *yieldingTable) tryDirectRead(p []byte, offset int64) bool {
 //
 // It records hits and misses, which decide whether later reads use direct I/O and read-ahead.
 func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool {
+	if t.timed.Load() {
+		return false
+	}
 	n, err := readCached(t.fd, p, offset)
 	switch {
 	case err == nil && n == len(p):
 		t.reads.pageCache.recordHit()
 		return true
-	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
+	case err == nil || errors.Is(err, unix.EAGAIN):
 		t.reads.pageCache.recordMiss()
 		t.reads.recordWait()
 		if mayYield {
 			startRead(t.fd, offset, len(p))
 			runtime.Gosched()
 		}
+	default: // a refusal has one of several codes, and after a real error, timed reads do no harm
+		t.timed.Store(true)
 	}
 	return false
 }

@@ -4,7 +4,7 @@ package pebble
 
 import "errors"
 
-// Only Linux can restrict a read to the page cache. Elsewhere, tables use plain blocking reads.
+// Only Linux can restrict a read to the page cache. Elsewhere, tables use blocking reads, and time them.
 
 func readCached(int, []byte, int64) (int, error) { return 0, errors.ErrUnsupported }
 
