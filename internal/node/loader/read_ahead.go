@@ -20,6 +20,8 @@ type Source interface {
 	engine.Loader
 	// Uncached returns the keys whose values are not cached. It overwrites the slice.
 	Uncached(keys [][]byte) [][]byte
+	// EndReadAhead reports how many keys a batch had, cached or not.
+	EndReadAhead(keys int)
 }
 
 // ReadAhead loads the values of keys in parallel, so that the commands of a batch need not wait for one after the
@@ -27,6 +29,7 @@ type Source interface {
 //
 // The caller reads too, and waits only for helpers that have begun. So a goroutine of the loader may call it.
 func (l *Loader) ReadAhead(from Source, keys [][]byte) {
+	defer from.EndReadAhead(len(keys))
 	keys = from.Uncached(keys)
 	if len(keys) == 0 {
 		return

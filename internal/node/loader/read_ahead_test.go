@@ -20,6 +20,7 @@ type heldDisk struct {
 func (*heldDisk) WaitsForDisk() bool              { return true }
 func (d *heldDisk) Cached() engine.Reader         { return d }
 func (d *heldDisk) Loading() engine.Reader        { return d }
+func (*heldDisk) EndReadAhead(int)                {}
 func (*heldDisk) Uncached(keys [][]byte) [][]byte { return keys }
 
 func (d *heldDisk) GetShared([]byte) ([]byte, error) {

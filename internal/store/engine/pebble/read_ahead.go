@@ -36,13 +36,15 @@ func (e *Engine) WaitsForDisk() bool { return e.reads.ahead.Load() > 0 }
 
 // Uncached returns those of a batch's keys that the cache of values lacks. It overwrites the slice.
 func (e *Engine) Uncached(keys [][]byte) [][]byte {
-	// Calls use up credit and waits for the disk earn it, so read-ahead turns itself off when the data is in memory.
-	e.reads.ahead.spend(max(len(keys), 1))
 	return slices.DeleteFunc(keys, func(key []byte) bool {
 		value, _ := e.values.Peek(key)
 		return value != nil
 	})
 }
+
+// EndReadAhead must follow the read-ahead of so many keys. They use up credit and waits for the disk earn it, so
+// read-ahead turns itself off when the data is in memory. Charged beforehand, a large batch would turn off its own.
+func (e *Engine) EndReadAhead(keys int) { e.reads.ahead.spend(max(keys, 1)) }
 
 // Prefetch makes GetShared faster for those of the keys whose values are cached.
 func (e *Engine) Prefetch(keys [][]byte) {

@@ -27,6 +27,7 @@ func beyondKeysFrom(first, count int) (keys [][]byte) {
 
 // readAhead does what a node's loader does, on one goroutine.
 func readAhead(e *Engine, keys [][]byte) {
+	defer e.EndReadAhead(len(keys))
 	for _, key := range e.Uncached(keys) {
 		_, _ = e.Loading().GetShared(key)
 	}
@@ -46,6 +47,15 @@ func TestReadAhead(t *testing.T) {
 	}
 	if n := e.writer.pace.usage.fileReads.Load() - before; n != 0 {
 		t.Errorf("%d of %d keys were read again", n, count)
+	}
+}
+
+func TestLargeBatchDoesNotEndItsOwnReadAhead(t *testing.T) {
+	e := openBeyondMemory(t, 8<<20)
+	e.reads.ahead.Store(maxAheadCredit)
+	e.Uncached(beyondKeysFrom(2, 2*maxAheadCredit))
+	if !e.WaitsForDisk() {
+		t.Error("the engine says that no reads wait, before the batch has made any")
 	}
 }
 
