@@ -137,9 +137,8 @@ func (t *yieldingTable) tryDirectRead(p []byte, offset int64) bool {
 	return t.queued.TryReadAt(p, offset)
 }
 
-// tryPageCache fills p and returns true if the kernel's page cache has the bytes. After a miss it returns false, and
-// the caller does a blocking read. Before that, if mayYield is set, it has the kernel fetch the bytes in the
-// background and yields the CPU, so that other goroutines start their reads and the disk serves them in parallel.
+// tryPageCache fills p and returns true if the kernel's page cache has the bytes. If mayYield is set, it also waits
+// for missing bytes, without holding a CPU. If it returns false, the caller does a blocking read.
 //
 // It records hits and misses, which decide whether later reads use direct I/O and read-ahead.
 func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool {
@@ -155,13 +154,22 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool
 		t.reads.pageCache.recordMiss()
 		t.reads.recordWait()
 		if mayYield {
-			startRead(t.fd, offset, len(p))
-			runtime.Gosched()
+			return t.tryYieldingRead(p, offset)
 		}
 	default: // a refusal has one of several codes, and after a real error, timed reads do no harm
 		t.timed.Store(true)
 	}
 	return false
+}
+
+// tryYieldingRead fills p with bytes that the page cache lacks, and leaves the CPU to other goroutines until they have
+// arrived. On a busy node with a fast disk, one yield is enough, which costs less than a change of threads.
+func (t *yieldingTable) tryYieldingRead(p []byte, offset int64) bool {
+	startRead(t.fd, offset, len(p))
+	runtime.Gosched()
+	n, err := readCached(t.fd, p, offset)
+	arrived := err == nil && n == len(p)
+	return arrived || disk.TryWaitingRead(t.fd, p, offset)
 }
 
 // Close implements vfs.File.
