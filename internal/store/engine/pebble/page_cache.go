@@ -10,7 +10,8 @@ const (
 	// all reads return to it once it holds the data that they need.
 	fullCredit, creditPeriod = 32, 100 * time.Millisecond
 
-	// hitCredit is how many more misses a hit pays for: a page cache that answers over a sixth of the reads gets all.
+	// hitCredit is how many more misses a hit pays for: a page cache that answers over a sixth of a table's reads
+	// gets all of them.
 	hitCredit = 5
 )
 
@@ -18,19 +19,26 @@ const (
 // data than memory that cache answers few reads, and filling and evicting it takes a third of their CPU time. The
 // decision follows a credit, which hits raise and misses lower.
 //
+// Each table earns its own. A command on a collection reads a record, of which there are few, and then an element. With
+// one credit, the hits of the records would send all reads of elements through the cache, where they miss.
+//
 // Goroutines use it without a lock, so the credit may be off by a few reads.
 type pageCache struct {
 	machineBytes int64        // see Options.MachineBytes
 	tableBytes   atomic.Int64 // of the open tables
-	credit       atomic.Int64 // misses that are still allowed
+	credit       missCredit   // for tables that have none
 	renewAt      atomic.Int64 // a time.Duration
 }
+
+// missCredit is how many misses of the page cache are still allowed.
+type missCredit struct{ atomic.Int64 }
 
 // shouldUse reports whether the next read of a table should go through the kernel's page cache instead of using
 // direct I/O. It should while there is credit, which cache hits earn and misses use up. Tables that fit into memory
 // are always read through the cache, so that it fills quickly after a reboot.
-func (c *pageCache) shouldUse(now time.Duration) bool {
-	if c.credit.Load() > 0 || c.machineBytes == 0 || c.tableBytes.Load() <= c.machineBytes {
+func (c *pageCache) shouldUse(table *missCredit, now time.Duration) bool {
+	hasCredit := table.Load() > 0 || c.credit.Load() > 0
+	if hasCredit || c.machineBytes == 0 || c.tableBytes.Load() <= c.machineBytes {
 		return true
 	}
 	if int64(now) < c.renewAt.Load() {
@@ -42,16 +50,20 @@ func (c *pageCache) shouldUse(now time.Duration) bool {
 	return true
 }
 
-// recordMiss takes credit, but leaves no debt.
-func (c *pageCache) recordMiss() {
-	if c.credit.Load() > 0 {
+// recordMiss takes credit from the table, or else from the common credit. It leaves no debt.
+func (c *pageCache) recordMiss(table *missCredit) {
+	switch {
+	case table.Load() > 0:
+		table.Add(-1)
+	case c.credit.Load() > 0:
 		c.credit.Add(-1)
 	}
 }
 
-// recordHit adds credit unless it is full. A hit then writes nothing, which avoids contention between CPUs.
-func (c *pageCache) recordHit() {
-	if c.credit.Load() < fullCredit {
-		c.credit.Add(hitCredit)
+// recordHit adds to a table's credit unless that is full. A hit then writes nothing, which avoids contention between
+// CPUs.
+func (c *missCredit) recordHit() {
+	if c.Load() < fullCredit {
+		c.Add(hitCredit)
 	}
 }

@@ -77,7 +77,11 @@ func TestUrgentReadsAreNotQueued(t *testing.T) {
 	core, keys := e.Urgent(), beyondKeysFrom(2, beyondKeys-2)
 	all := func(_, _ []byte) bool { return true }
 	queued := func(read func() error) bool {
-		e.reads.pageCache.credit.Store(0)
+		e.reads.mu.Lock()
+		for _, table := range e.reads.open {
+			table.credit.Store(0)
+		}
+		e.reads.mu.Unlock()
 		before := e.Metrics().DirectReads
 		if err := read(); err != nil {
 			t.Fatal(err)

@@ -65,7 +65,7 @@ func TestWaitsAreFoundIfThePageCacheCannotBeAsked(t *testing.T) {
 	}
 	defer func() { _ = dir.Close() }()
 	e := &Engine{reads: &tableReads{}}
-	table := &yieldingTable{File: slowFile{}, fd: int(dir.Fd()), reads: e.reads}
+	table := &yieldingTable{File: slowFile{}, fd: int(dir.Fd()), reads: e.reads, credit: new(missCredit)}
 	for range count {
 		n, err := table.ReadAt(make([]byte, 100), 0)
 		if n != 100 || err != nil {

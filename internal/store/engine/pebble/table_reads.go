@@ -25,7 +25,13 @@ type tableReads struct {
 	queue       disk.ReadQueue
 
 	mu   sync.Mutex
-	open map[string]int // how often each table is open
+	open map[string]*openTable
+}
+
+// openTable is what the open files of one table share.
+type openTable struct {
+	files  int
+	credit missCredit
 }
 
 // recordWait is called for each read that waits for the disk.
@@ -37,19 +43,24 @@ func (r *tableReads) recordWait() {
 // countOpen records that a table file was opened (by is 1) or closed (by is -1). It maintains the total size of the
 // open tables, which is compared with the machine's memory to decide whether reads may bypass the page cache. A file
 // that is open several times counts only once.
-func (r *tableReads) countOpen(name string, bytes int64, by int) {
+func (r *tableReads) countOpen(name string, bytes int64, by int) *openTable {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open == nil {
-		r.open = map[string]int{}
+		r.open = map[string]*openTable{}
 	}
-	if r.open[name] == 0 {
+	table := r.open[name]
+	if table == nil {
+		table = new(openTable)
+		r.open[name] = table
 		r.pageCache.tableBytes.Add(bytes)
 	}
-	if r.open[name] += by; r.open[name] == 0 {
+	table.files += by
+	if table.files == 0 {
 		r.pageCache.tableBytes.Add(-bytes)
 		delete(r.open, name)
 	}
+	return table
 }
 
 // wrap turns an open table file into a yieldingTable, whose readers let other goroutines run while they wait for the
@@ -63,8 +74,10 @@ func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	r.countOpen(info.Name(), info.Size(), 1)
-	return &yieldingTable{File: f, fd: int(f.Fd()), name: info.Name(), bytes: info.Size(), reads: r}, nil
+	table := r.countOpen(info.Name(), info.Size(), 1)
+	return &yieldingTable{
+		File: f, fd: int(f.Fd()), name: info.Name(), bytes: info.Size(), reads: r, credit: &table.credit,
+	}, nil
 }
 
 // yieldingTable is a table whose readers let other goroutines run while the disk works.
@@ -78,6 +91,7 @@ type yieldingTable struct {
 	bytes int64
 	reads *tableReads
 
+	credit  *missCredit
 	opening sync.Once
 	queued  *disk.QueuedFile // nil before the first direct read, or if there can be none
 	// prefetchedFrom and prefetchedTo are the offsets of the last Prefetch.
@@ -105,10 +119,10 @@ func (t *yieldingTable) readTimed(p []byte, offset int64) (int, error) {
 	n, err := t.File.ReadAt(p, offset)
 	waited := t.reads.slow.observe(len(p), clock.Monotonic()-began)
 	if waited {
-		t.reads.pageCache.recordMiss()
+		t.reads.pageCache.recordMiss(t.credit)
 		t.reads.recordWait()
 	} else {
-		t.reads.pageCache.recordHit()
+		t.credit.recordHit()
 	}
 	return n, err
 }
@@ -126,7 +140,7 @@ func (t *yieldingTable) Prefetch(offset, length int64) error {
 // have the bytes, as in a range that a scan has prefetched, or because the direct read is unsupported or has failed.
 func (t *yieldingTable) tryDirectRead(p []byte, offset int64) bool {
 	prefetched := offset >= t.prefetchedFrom.Load() && offset < t.prefetchedTo.Load()
-	if prefetched || t.reads.pageCache.shouldUse(clock.Monotonic()) {
+	if prefetched || t.reads.pageCache.shouldUse(t.credit, clock.Monotonic()) {
 		return false
 	}
 	t.opening.Do(func() { t.queued = t.reads.queue.Open(uintptr(t.fd)) })
@@ -148,10 +162,10 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool
 	n, err := readCached(t.fd, p, offset)
 	switch {
 	case err == nil && n == len(p):
-		t.reads.pageCache.recordHit()
+		t.credit.recordHit()
 		return true
 	case err == nil || errors.Is(err, unix.EAGAIN):
-		t.reads.pageCache.recordMiss()
+		t.reads.pageCache.recordMiss(t.credit)
 		t.reads.recordWait()
 		if mayYield {
 			return t.tryYieldingRead(p, offset)
