@@ -15,8 +15,8 @@ import (
 const (
 	// A list of expiringKey has listElements subkeys.
 	listElements = 4
-	// maxLayers is the depth of level 0 that writers never exceed if they obey back pressure.
-	maxLayers = 40
+	// maxLayers bounds the depth of level 0. Only writers that are far faster make it deeper.
+	maxLayers = 32
 )
 
 // expiringKey returns the commands that write a string or a list with a TTL of 2 to 10 s.

@@ -33,7 +33,7 @@ const (
 	mostShare cpuShare = 0.75
 
 	// Between these depths of level 0 the budget rises to all CPUs, since every read pays for each layer.
-	urgentLayers, criticalLayers = 16, 48
+	urgentLayers, criticalLayers = 16, 80
 
 	// compactionsShare is how much budget each running compaction needs. More of them would only finish later, and
 	// Pebble would compact level 0 into itself while another compaction holds the level below.

@@ -9,8 +9,8 @@ import (
 // core that stalls serves nobody, so the engine reports how near it is to either limit, and the node slows writers.
 
 // Between these depths of level 0 the pressure rises to its maximum. Pebble itself may leave 20 layers: see
-// lBaseMaxBytes. Writers of tens of MB/s are held at about 50.
-const pressedLayers, blockedLayers = 32, 96
+// lBaseMaxBytes. Writers of tens of MB/s are held at about 50 by the budget of compactions alone.
+const pressedLayers, blockedLayers = 56, 120
 
 // Pressure returns how near commits are to a stall. It takes no lock.
 func (e *Engine) Pressure() engine.Pressure {
