@@ -30,7 +30,7 @@ func (l *coreLoop) SearchExpired(search *expiry.Search) {
 
 func (m *backend) rehearse(rehearsal func(loading engine.Reader)) {
 	defer panics.Recover("warm-up", nil)
-	loan := m.loader.NewAllowance().Loan(0)
+	loan := m.loader.NewLoan()
 	defer loan.Repay()
 	rehearsal(engine.NewMetered(m.engine.Loading(), loan))
 }

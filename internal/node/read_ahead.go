@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/loader"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -11,14 +12,14 @@ import (
 // readerFor returns what a batch reads under leases. While reads wait for the disk, it first loads the batch's records,
 // many at a time. If several commands then need more, a miss sends them to the core, whose warm-up loads that in
 // parallel too. So does any miss of a peer's batch, which would hold up the peer's connection.
-func (m *backend) readerFor(batch *router.Batch, t *router.Topology) engine.Reader {
+func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *loader.Loan) engine.Reader {
 	if !m.engine.WaitsForDisk() || m.readLeases.closed.Load() {
 		return m.engine
 	}
 	if batch.FromPeer() {
 		return m.engine.Cached()
 	}
-	m.loader.ReadAhead(m.engine, recordsRead(batch, t))
+	ahead.ReadAhead(m.engine, recordsRead(batch, t))
 	if len(batch.Calls) > 1 {
 		return m.engine.Cached()
 	}

@@ -64,7 +64,9 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	// The lock keeps the engine open. It does not exclude the cores, which keep applying entries during the read.
 	m.readLeases.reading.RLock()
 	defer m.readLeases.reading.RUnlock()
-	reader := m.readerFor(batch, n.Topology())
+	ahead := m.loader.NewLoan()
+	defer ahead.Repay()
+	reader := m.readerFor(batch, n.Topology(), ahead)
 	// Leases expire by the boot clock, which BootAt derives from the reading that the caller has made anyway. Any time
 	// after the batch's arrival will do: a lease that was valid then proves that no other leader had acknowledged a
 	// write before the batch arrived. A time from before the arrival would not.

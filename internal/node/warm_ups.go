@@ -46,7 +46,7 @@ func (m *backend) load(part kv.WarmUpPart, loan *loader.Loan) kv.Loaded {
 	}
 	records := part.Records()
 	if len(records) > 1 {
-		m.loader.ReadAhead(m.engine, records)
+		loan.ReadAhead(m.engine, records)
 	}
 	return part.Load(m.engine.Loading(), loan)
 }

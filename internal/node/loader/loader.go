@@ -44,6 +44,20 @@ func New(cacheBytes int64) *Loader {
 	return l
 }
 
+// tryLend takes bytes for a loan, and reports whether they were free.
+func (l *Loader) tryLend(bytes int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lent+bytes > l.maxBytes {
+		return false
+	}
+	l.lent += bytes
+	return true
+}
+
+// NewLoan returns the budget for a load that has only one part. The caller must call Repay.
+func (l *Loader) NewLoan() *Loan { return l.NewAllowance().Loan(0) }
+
 // Allowance is what the parts of one warm-up may read together.
 type Allowance struct {
 	loader *Loader
@@ -71,15 +85,20 @@ func (l *Loan) Charge(bytes int, shared bool) bool {
 		weighted *= spanWeight
 	}
 	l.used += weighted
-	used := int(l.of.used.Add(int64(weighted)))
-	if l.position == 0 { // the request cannot advance without its first command, so the others do not stop that
-		used = l.used
-	}
-	if used > l.of.loader.maxBytes {
+	l.of.used.Add(int64(weighted))
+	if l.spent() > l.of.loader.maxBytes {
 		return false
 	}
 	l.hold(bytes)
 	return true
+}
+
+// spent returns how much of the allowance is gone for the part.
+func (l *Loan) spent() int {
+	if l.position == 0 { // the request cannot advance without its first command, so the others do not stop that
+		return l.used
+	}
+	return int(l.of.used.Load())
 }
 
 // Reserve implements [engine.Budget]. Parts arrive in any order, but the core needs the first ones. So a part leaves

@@ -5,15 +5,11 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
-const (
-	// readersPerCall is how many goroutines read ahead for one batch at most, so that the next batch finds some.
-	readersPerCall = 32
-	// maxAheadBytes is how much one call reads at most. Every connection may make one at the same time, and the cache
-	// of values must still have the records when they are used.
-	maxAheadBytes = 1 << 20
-)
+// readersPerCall is how many goroutines read ahead for one batch at most, so that the next batch finds some.
+const readersPerCall = 32
 
 // Source is the engine from which records are read ahead.
 type Source interface {
@@ -25,30 +21,38 @@ type Source interface {
 }
 
 // ReadAhead loads the values of keys in parallel, so that the commands of a batch need not wait for one after the
-// other. It may omit any key, and overwrites the slice. No read is under way when it returns.
+// other. It stops where Charge would refuse or wait, and may omit any key. The values count toward the loader's bytes
+// until Repay, so that other loads do not displace them before they are used. It overwrites the slice.
 //
 // The caller reads too, and waits only for helpers that have begun. So a goroutine of the loader may call it.
-func (l *Loader) ReadAhead(from Source, keys [][]byte) {
+func (l *Loan) ReadAhead(from Source, keys [][]byte) {
 	defer from.EndReadAhead(len(keys))
 	keys = from.Uncached(keys)
 	if len(keys) == 0 {
 		return
 	}
-	call := &aheadCall{from: from, keys: keys}
-	share := maxReaders / int(l.aheadCalls.Add(1))
-	defer l.aheadCalls.Add(-1)
+	node := l.of.loader
+	call := &aheadCall{loader: node, from: from, keys: keys, maxBytes: int64(node.maxBytes - l.spent())}
+	share := maxReaders / int(node.aheadCalls.Add(1))
+	defer node.aheadCalls.Add(-1)
 	for range min(len(keys), share, readersPerCall) - 1 {
-		l.Go(call.help)
+		node.Go(call.help)
 	}
 	call.work()
 	call.open.Lock() // for good, which turns away the helpers that are still queued
+	l.lent += int(call.lent.Load())
 }
 
 // aheadCall is a call of ReadAhead. The caller and its helpers each take the next key.
 type aheadCall struct {
-	from         Source
-	keys         [][]byte
-	taken, bytes atomic.Int64
+	loader *Loader
+	from   Source
+	keys   [][]byte
+	// maxBytes is what is left of the allowance.
+	maxBytes           int64
+	taken, bytes, lent atomic.Int64
+	// refused is set once the loader has had no bytes to lend.
+	refused atomic.Bool
 	// open is held for reading by each helper that works.
 	open sync.RWMutex
 }
@@ -61,14 +65,30 @@ func (c *aheadCall) help() {
 	c.work()
 }
 
-// work loads keys until none is left, the call has read enough, or reads no longer wait for the disk.
+// work loads keys until none is left, the budget is spent, or reads no longer wait for the disk.
 func (c *aheadCall) work() {
-	for c.bytes.Load() < maxAheadBytes && c.from.WaitsForDisk() {
+	for c.hasBudget() && c.from.WaitsForDisk() {
 		next := c.taken.Add(1) - 1
 		if next >= int64(len(c.keys)) {
 			return
 		}
 		value, _ := c.from.Loading().GetShared(c.keys[next]) // the real read will meet an error too
-		c.bytes.Add(int64(len(c.keys[next]) + len(value)))
+		c.charge(len(c.keys[next]) + len(value))
 	}
+}
+
+func (c *aheadCall) hasBudget() bool { return c.bytes.Load() < c.maxBytes && !c.refused.Load() }
+
+// charge borrows the bytes of a record, unless the call is still small.
+func (c *aheadCall) charge(bytes int) {
+	total := c.bytes.Add(int64(bytes))
+	if total <= kv.LargeLoadBytes {
+		return
+	}
+	granted := c.loader.tryLend(bytes)
+	if !granted {
+		c.refused.Store(true)
+		return
+	}
+	c.lent.Add(int64(bytes))
 }
