@@ -279,3 +279,9 @@ const (
 	// WatchedFields adds the internal command that tells WATCH when the next field of a hash expires.
 	WatchedFields katakv.FeatureLevel = 15
 )
+
+// Level 16.
+const (
+	// ReliabilityGossip adds a node's packet loss and network outages to its gossip, and leaders avoid a node for them.
+	ReliabilityGossip katakv.FeatureLevel = 16
+)
