@@ -29,6 +29,9 @@ func nodeTable(view *adminapi.ClusterView) string {
 		if n.SlowNetwork != nil {
 			state += ", SLOW NETWORK"
 		}
+		if n.UnreliableNetwork != nil {
+			state += ", UNRELIABLE NETWORK"
+		}
 		if n.DiskNearlyFull {
 			state += ", DISK NEARLY FULL"
 		}

@@ -66,7 +66,7 @@ func (n *Node) pulse() {
 // the recent log writes, and how late this goroutine was scheduled. It requests a probe write if the detector needs one
 // to measure an idle disk, and logs when the node becomes slow or recovers.
 func (n *Node) monitorLatency() {
-	monitor := machine.LatencyMonitor{Machine: n.machine}
+	monitor := machine.LatencyMonitor{Machine: n.machine, Packets: n.transport.ControlPackets}
 	var before wire.Latency
 	var syncs syncMeter
 	for {
@@ -92,6 +92,7 @@ func (n *Node) monitorLatency() {
 		}
 		logSlowness(n.cfg.Logger, "disk", before.Disk, latency.Disk)
 		logSlowness(n.cfg.Logger, "network", before.Network, latency.Network)
+		logReliability(n.cfg.Logger, before.Reliability, latency.Reliability)
 		before = latency
 	}
 }
@@ -105,6 +106,24 @@ func logSlowness(log *slog.Logger, resource string, before, now wire.Speed) {
 			"resource", resource, "latency", now.Typical)
 	case before.Slow && !now.Slow:
 		log.Info("this node is no longer slower than its peers", "resource", resource)
+	}
+}
+
+// logReliability logs when this node's network has begun or ceased to count as lossy or flapping.
+func logReliability(log *slog.Logger, before, now wire.Reliability) {
+	switch {
+	case now.Lossy && !before.Lossy:
+		log.Warn("this node loses packets and hands over its leaders: repair its network or drain it",
+			"percent", now.LossPercent)
+	case before.Lossy && !now.Lossy:
+		log.Info("this node no longer loses more packets than its peers")
+	}
+	switch {
+	case now.Flapping && !before.Flapping:
+		log.Warn("this node keeps losing contact with its peers and stays a follower: repair its network or drain it",
+			"outages", now.Outages)
+	case before.Flapping && !now.Flapping:
+		log.Info("this node's network is stable again")
 	}
 }
 

@@ -1,7 +1,9 @@
 package failures
 
 import (
+	"bytes"
 	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -34,7 +36,8 @@ var burners = runtime.NumCPU()
 
 // TestNoElectionUnderFullLoad counts elections while nothing is wrong except that the machine has far more to do than it can:
 // clients with thousands of operations in flight, and processes that compute. What is asserted is what never depends on
-// how fast the machine is: nothing that was acknowledged is lost, and all replicas are equal in the end.
+// how fast the machine is: nothing that was acknowledged is lost, all replicas are equal in the end, and no node blames
+// its network.
 func TestNoElectionUnderFullLoad(t *testing.T) {
 	require.Measurement(t)
 	c := harness.StartFaulty(t, localcluster.Options{})
@@ -58,6 +61,7 @@ func TestNoElectionUnderFullLoad(t *testing.T) {
 	longest := 0.0
 	for _, n := range c.Nodes {
 		longest = max(longest, slices.Max(harness.MetricRows(t, n, "katakv_probe_gap_longest_seconds")))
+		wantReliableNetwork(t, n)
 	}
 	ws.Halt()
 	ws.Check(t)
@@ -66,6 +70,18 @@ func TestNoElectionUnderFullLoad(t *testing.T) {
 	harness.Figure(t, "longest time without an answered probe", 1000*longest, "ms")
 	harness.Figure(t, "operations per second under full load", result.OperationsPerSecond, "1/s")
 	t.Logf("%d processes that compute; failures: %v, %v", burners, result.Errors, result.FirstErrors)
+}
+
+// wantReliableNetwork checks that a node has never given up its leaders for packet loss or outages.
+func wantReliableNetwork(t *testing.T, n *localcluster.Node) {
+	t.Helper()
+	log, err := os.ReadFile(n.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bytes.Contains(log, []byte("repair its network")) {
+		t.Errorf("node %d has blamed its network:\n%s", n.ID, log)
+	}
 }
 
 // burn runs processes that only compute until the end of the test.

@@ -136,6 +136,7 @@ func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *machine.He
 	for _, s := range health.Slow {
 		if n := place[s.Node]; n != nil {
 			n.SlowDisk, n.SlowNetwork = slownessOf(s.Disk), slownessOf(s.Network)
+			n.UnreliableNetwork = unreliabilityOf(s.Reliability)
 		}
 	}
 	for _, l := range health.Lagging {
@@ -153,6 +154,21 @@ func slownessOf(s wire.Speed) *problems.Slowness {
 		return nil
 	}
 	return &problems.Slowness{LatencyMillis: s.Typical.Milliseconds()}
+}
+
+// unreliabilityOf returns the faults for which a node is avoided, or nil.
+func unreliabilityOf(r wire.Reliability) *problems.Unreliability {
+	if !r.Lossy && !r.Flapping {
+		return nil
+	}
+	u := &problems.Unreliability{}
+	if r.Lossy {
+		u.LossPercent = r.LossPercent
+	}
+	if r.Flapping {
+		u.Outages = r.Outages
+	}
+	return u
 }
 
 // newReplicaRows converts the Raft status of this node's replicas to the format of /v1/replicas and /v1/load.

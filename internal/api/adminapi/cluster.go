@@ -83,6 +83,8 @@ type NodeRow struct {
 	// SlowDisk and SlowNetwork are present while the node is avoided because it is much slower than its peers.
 	SlowDisk    *problems.Slowness `json:"slowDisk,omitempty"`
 	SlowNetwork *problems.Slowness `json:"slowNetwork,omitempty"`
+	// UnreliableNetwork is present while the node is avoided because its network loses packets or fails repeatedly.
+	UnreliableNetwork *problems.Unreliability `json:"unreliableNetwork,omitempty"`
 	// ArchivedUntil is set if the archive lacks later changes of shards that the node leads. ArchiveProblem says why.
 	ArchivedUntil  time.Time `json:"archivedUntil,omitzero"`
 	ArchiveProblem string    `json:"archiveProblem,omitempty"`

@@ -26,6 +26,7 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 			ClockHeld: time.Duration(n.ClockHeldSeconds) * time.Second,
 			ClockStep: time.Duration(n.ClockStepSeconds) * time.Second,
 			SlowDisk:  n.SlowDisk, SlowNetwork: n.SlowNetwork, Refusals: n.Refusals,
+			UnreliableNetwork: n.UnreliableNetwork,
 		}
 	}
 	for i := range v.Shards {

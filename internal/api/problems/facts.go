@@ -43,12 +43,23 @@ type Node struct {
 	Refusals []string
 	// SlowDisk and SlowNetwork are set while the node is avoided because it is much slower than its peers.
 	SlowDisk, SlowNetwork *Slowness
+	// UnreliableNetwork is set while the node is avoided because its network loses packets or fails repeatedly.
+	UnreliableNetwork *Unreliability
 }
 
 // Slowness describes a slow disk or network.
 type Slowness struct {
 	// LatencyMillis is the typical duration of a log write or round trip; zero: it is fast again, but not for long yet.
 	LatencyMillis int64 `json:"latencyMillis"`
+}
+
+// Unreliability describes a network that loses packets or fails repeatedly. If both fields are zero, it has lost
+// packets until recently.
+type Unreliability struct {
+	// LossPercent is the share of packets that are lost; zero: too few to avoid the node.
+	LossPercent uint32 `json:"lossPercent"`
+	// Outages is how often the node has recently lost contact with its peers; zero: too seldom to avoid the node.
+	Outages uint32 `json:"outages"`
 }
 
 func (n *Node) down() bool { return n.Unreachable || n.Dead }

@@ -112,22 +112,44 @@ func diskNearlyFull(c *cluster) *Problem {
 }
 
 // slowNode reports the nodes that leaders avoid because their disk or network is much slower than that of their peers,
-// or returns nil.
+// or less reliable. It returns nil if there are none.
 func slowNode(c *cluster) *Problem {
-	nodes := c.nodes(func(n *Node) bool { return n.SlowDisk != nil || n.SlowNetwork != nil })
+	isSlow := func(n *Node) bool { return n.SlowDisk != nil || n.SlowNetwork != nil }
+	nodes := c.nodes(func(n *Node) bool { return isSlow(n) || n.UnreliableNetwork != nil })
 	if len(nodes) == 0 {
 		return nil
 	}
 	disks := c.groupNodes(func(n *Node) string { return n.SlowDisk.describe("disk") })
 	networks := c.groupNodes(func(n *Node) string { return n.SlowNetwork.describe("network") })
+	faults := c.groupNodes(func(n *Node) string { return n.UnreliableNetwork.describe() })
 	summary := english.Plural(len(nodes),
 		"Node %s is much slower than its peers", "Nodes %s are much slower than their peers")
-	return &Problem{
-		Summary: fmt.Sprintf(summary, c.list(nodes)),
-		Cause:   join(append(disks, networks...), "; "),
-		Risk:    "Leaders avoid slow nodes. If another node fails, writes can become slow.",
-		Action:  "Repair the disk or network, or replace the node. Leaders return once it stays fast.",
-		Nodes:   nodes,
+	problem := &Problem{
+		Cause:  join(slices.Concat(disks, networks, faults), "; "),
+		Risk:   "Leaders avoid slow nodes. If another node fails, writes can become slow.",
+		Action: "Repair the disk or network, or replace the node. Leaders return once it stays fast.",
+		Nodes:  nodes,
+	}
+	if len(c.nodes(isSlow)) == 0 {
+		summary = english.Plural(len(nodes), "Node %s has an unreliable network", "Nodes %s have unreliable networks")
+		problem.Risk = "Leaders avoid such nodes. If another node fails, writes can stall."
+		problem.Action = "Repair the network, or replace the node. Leaders return once it stays reliable."
+	}
+	problem.Summary = fmt.Sprintf(summary, c.list(nodes))
+	return problem
+}
+
+// describe returns the cause of a slow-node problem for an unreliable network, or "" if u is nil.
+func (u *Unreliability) describe() string {
+	switch {
+	case u == nil:
+		return ""
+	case u.Outages > 0:
+		return fmt.Sprintf("it has recently lost contact with its peers %d times", u.Outages)
+	case u.LossPercent > 0:
+		return fmt.Sprintf("about %d%% of its packets are lost", u.LossPercent)
+	default:
+		return "it lost packets until recently"
 	}
 }
 

@@ -94,6 +94,10 @@ func TestFind(t *testing.T) {
 		{"slow", 3, 3, func(f *facts) {
 			f.Nodes[1].SlowDisk, f.Nodes[2].SlowNetwork = &problems.Slowness{LatencyMillis: 300}, &problems.Slowness{}
 		}, "slow-node", "n2: disk latency is about 300 ms; n3: the network was slow until recently"},
+		{"unreliable", 3, 3, func(f *facts) {
+			f.Nodes[1].UnreliableNetwork = &problems.Unreliability{LossPercent: 10}
+			f.Nodes[2].UnreliableNetwork = &problems.Unreliability{Outages: 3}
+		}, "slow-node", "n2: about 10% of its packets are lost; n3: it has recently lost contact with its peers 3 times"},
 		{"held leap", 1, 1, func(f *facts) { f.Nodes[0].ClockHeld = time.Hour }, "clock-step", "1h0m0s forward, which"},
 		{"recent step", 3, 3, func(f *facts) { f.Nodes[1].ClockStep = -time.Minute }, "clock-step", "n2: 1m0s back"},
 		{"small skew", 3, 3, func(f *facts) { f.Nodes[1].ClockOffset = 2 * time.Second }, "", ""},

@@ -102,6 +102,14 @@ var scenarios = []*Scenario{
 		network: switched, nemesis: afterSlowNode(delayLinks, repeat(degrade, 0.2, 2)),
 	},
 	{
+		Name: "packet-loss", Title: "a leader keeps losing 10 % of its packets",
+		network: switched, nemesis: afterSlowNode(losePackets, repeat(isolateLeader, 2, 6)),
+	},
+	{
+		Name: "failing-link", Title: "a leader's link fails for 2 of every 12 seconds",
+		network: bridged, nemesis: failLinkRepeatedly,
+	},
+	{
 		Name: "power", Title: "one node at a time loses power and its unsynced writes",
 		disk: powerDisk, nemesis: repeat(cutPowerOfOne, 0.5, 3),
 	},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -15,6 +16,8 @@ import (
 // the other nodes. One goroutine at a time may use it.
 type LatencyMonitor struct {
 	Machine *Machine
+	// Packets returns the counters of the control connections with a peer. It is called without a lock.
+	Packets func(katakv.NodeID) wire.Packets
 
 	detector slowness.Detector
 }
@@ -26,7 +29,8 @@ type LatencyMonitor struct {
 func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Duration) (_ wire.Latency, probeDisk bool) {
 	m, t := l.Machine, l.Machine.host.Topology()
 	var trips []liveness.RoundTrip
-	m.Watch(func(w *liveness.Watch) { trips = w.TakeRoundTrips() })
+	var outages liveness.Outages
+	m.Watch(func(w *liveness.Watch) { trips, outages = w.TakeRoundTrips(), w.Outages() })
 	// Older nodes report no latencies, and would hand the leaderships back.
 	if t.Map == nil || t.Map.FeatureLevel < feature.LatencyGossip || t.Map.Node(t.Self) == nil {
 		return wire.Latency{}, false
@@ -40,6 +44,12 @@ func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Durat
 			sample.Peers = append(sample.Peers, slowness.Peer{
 				Node: node.ID, OtherZone: node.Zone != zone, RoundTrip: trip.Mean, Latency: gossip.Latency,
 			})
+		}
+	}
+	if t.Map.FeatureLevel >= feature.ReliabilityGossip {
+		sample.Outages = outages
+		for i := range sample.Peers {
+			sample.Peers[i].Packets = l.Packets(sample.Peers[i].Node)
 		}
 	}
 	latency, probeDisk := l.detector.Step(sample)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -50,6 +51,8 @@ type Sample struct {
 	SchedulingDelay time.Duration
 	// Peers are the partners that answer.
 	Peers []Peer
+	// Outages are those since the node's start.
+	Outages liveness.Outages
 }
 
 // Peer is a node to compare with.
@@ -58,6 +61,8 @@ type Peer struct {
 	OtherZone bool
 	// RoundTrip is the mean of this interval; zero if there was none.
 	RoundTrip time.Duration
+	// Packets are the current counters of the control connections.
+	Packets wire.Packets
 	// Latency is from the peer's gossip.
 	Latency wire.Latency
 }
@@ -65,15 +70,17 @@ type Peer struct {
 // Detector judges one node. The zero value is ready.
 type Detector struct {
 	disk, network resource
+	loss          loss
+	flapping      flapping
 	delays        window
 	// distances has the shortest round trip so far to each peer in another zone.
 	distances map[katakv.NodeID]time.Duration
 }
 
-// Step compares this node's disk and network latency of the last [Interval] with those of its peers. It returns the
-// latencies and the verdicts (slow or not) to gossip, by which leaders are moved off a slow node. If probeDisk is set,
-// the caller should make a log write for the next sample, because an outdated measurement could otherwise cause or
-// prolong a verdict, here or on a peer.
+// Step compares this node's latencies, packet loss and outages with those of its peers, once per [Interval]. It returns
+// the measurements and the verdicts to gossip, by which leaders are moved off a slow node. If probeDisk is set, the
+// caller should make a log write for the next sample, because an outdated measurement could otherwise cause or prolong
+// a verdict, here or on a peer.
 func (d *Detector) Step(s Sample) (latency wire.Latency, probeDisk bool) {
 	d.delays.add(s.SchedulingDelay)
 	if s.Writes.count > 0 {
@@ -90,7 +97,12 @@ func (d *Detector) Step(s Sample) (latency wire.Latency, probeDisk bool) {
 	excused := wakeUps * d.delays.median()
 	d.disk.judge(disks, excused)
 	d.network.judge(networks, excused)
-	return wire.Latency{Disk: d.disk.Speed, Network: d.network.Speed}, slices.ContainsFunc(disks, d.disk.differsFrom)
+	d.loss.step(s.Peers)
+	d.flapping.step(s.Outages, s.Peers)
+	latency = wire.Latency{Disk: d.disk.speed(), Network: d.network.speed(), Reliability: wire.Reliability{
+		LossPercent: d.loss.percent, Lossy: d.loss.slow, Outages: d.flapping.recent, Flapping: d.flapping.flaps,
+	}}
+	return latency, slices.ContainsFunc(disks, d.disk.differsFrom)
 }
 
 // quorumRoundTrip returns this node's network latency: the lower median of its round trips to the peers, which is how
@@ -106,8 +118,7 @@ func (d *Detector) quorumRoundTrip(peers []Peer) (trip time.Duration, ok bool) {
 	if len(trips) == 0 {
 		return 0, false
 	}
-	slices.Sort(trips)
-	return trips[(len(trips)-1)/2], true
+	return lowerMedian(trips), true
 }
 
 // updateDistance returns the baseline round trip to a peer, which is due to distance and is no sign of a slow node. For

@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/slowness"
+	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -18,10 +19,26 @@ type node struct {
 	bytes             int64
 	zone              string
 	idle              bool
+	// lossOut and lossIn are the percentages of packets that the node loses.
+	lossOut, lossIn uint32
+	outages         liveness.Outages
 
+	packets  map[int]wire.Packets
 	detector slowness.Detector
 	latency  wire.Latency
 	probes   bool
+}
+
+// exchange counts 100 more packets in each direction between the node and a peer.
+func (n *node) exchange(position int, peer *node) wire.Packets {
+	if n.packets == nil {
+		n.packets = make(map[int]wire.Packets)
+	}
+	p := n.packets[position]
+	p.Sent = wire.PacketCount{Total: p.Sent.Total + 100, Lost: p.Sent.Lost + max(n.lossOut, peer.lossIn)}
+	p.Received = wire.PacketCount{Total: p.Received.Total + 100, Lost: p.Received.Lost + max(n.lossIn, peer.lossOut)}
+	n.packets[position] = p
+	return p
 }
 
 type cluster []node
@@ -32,7 +49,7 @@ func (c cluster) run(seconds int) (slow []int) {
 		slow = nil
 		for i := range c {
 			n := &c[i]
-			s := slowness.Sample{SchedulingDelay: n.delay}
+			s := slowness.Sample{SchedulingDelay: n.delay, Outages: n.outages}
 			if !n.idle || n.probes {
 				s.Writes.Add(n.sync, n.bytes)
 			}
@@ -40,6 +57,7 @@ func (c cluster) run(seconds int) (slow []int) {
 				if j != i {
 					s.Peers = append(s.Peers, slowness.Peer{
 						Node: katakv.NodeID(j + 1), OtherZone: p.zone != n.zone, RoundTrip: ms + n.link + p.link, Latency: p.latency,
+						Packets: n.exchange(j, &p),
 					})
 				}
 			}
@@ -73,6 +91,13 @@ func TestVerdicts(t *testing.T) {
 		{"large values", cluster{{sync: 200 * ms, bytes: 8 << 20}, {}, {}}, nil},
 		{"a busy node", cluster{{sync: 200 * ms, link: 200 * ms, delay: 80 * ms}, {}, {}}, nil},
 		{"a distant zone", cluster{{link: 100 * ms, zone: "far"}, {}, {}}, nil},
+		{"loss of sent packets", cluster{{lossOut: 10}, {}, {}}, []int{0}},
+		{"loss of received packets", cluster{{}, {lossIn: 10}, {}}, []int{1}},
+		{"loss on a busy node", cluster{{lossOut: 10, delay: 80 * ms}, {}, {}}, []int{0}},
+		{"two lossy nodes of five", cluster{{lossOut: 10}, {lossIn: 10}, {}, {}, {}}, []int{0, 1}},
+		{"modest loss", cluster{{lossOut: 2, lossIn: 2}, {}, {}}, nil},
+		{"loss everywhere", cluster{{lossOut: 10}, {lossOut: 5}, {lossOut: 5}}, nil},
+		{"one lossy node of two", cluster{{lossOut: 10}, {}}, nil},
 	} {
 		for _, seconds := range []int{15, 600} {
 			if got := tc.nodes.run(seconds); !slices.Equal(got, tc.want) {

@@ -83,6 +83,7 @@ type Watch struct {
 	sessions      uint64 // opened so far
 	gossipVersion uint64 // the latest version of this node's gossip; zero: none
 	grants        map[katakv.NodeID]replica.Grant
+	outages       Outages
 	out           Effects
 }
 
@@ -99,8 +100,10 @@ type peer struct {
 	// process that has ended, or out of the buffers of an interrupted connection.
 	lostAt  time.Duration
 	suspect bool
-	given   grantGiven
-	gossip  gossipState
+	// missed is set if the peer was suspected during this node's current or last outage, and has not restarted since.
+	missed bool
+	given  grantGiven
+	gossip gossipState
 	// lastAnswered is when the newest answered probe was sent; zero: none since the current process is known.
 	lastAnswered time.Duration
 	gaps         Gaps
@@ -334,6 +337,7 @@ func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 		p.gossip.confirmed = 0
 		w.endGrant(p, true)
 		w.setSuspect(p, true)
+		p.missed = false
 	}
 	p.boot = boot
 }
@@ -353,6 +357,7 @@ func (w *Watch) setSuspect(p *peer, suspect bool) {
 	if p.suspect != suspect {
 		p.suspect = suspect
 		w.out.Verdicts = append(w.out.Verdicts, Verdict{Node: p.node, Suspect: suspect})
+		w.trackOutage(p)
 	}
 }
 

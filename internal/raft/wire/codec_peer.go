@@ -146,7 +146,7 @@ func (d *decoder) reply() command.Reply {
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
 //	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal... [history-budget
-//	[node log-bytes seconds (uvarints) for each copy]]]]]]
+//	[node log-bytes seconds (uvarints) for each copy [pressure [reliability, as in latency.go]]]]]]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -175,7 +175,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasEstimates := m.Pressure > 0 ||
+	hasReliability := m.Latency.Reliability != Reliability{}
+	hasPressure := m.Pressure > 0 || hasReliability
+	hasEstimates := hasPressure ||
 		slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Node != 0 })
 	hasBudget := m.HistoryBudget > 0 || hasEstimates
 	hasRefusals := len(m.Refusals) > 0 || hasBudget
@@ -208,8 +210,11 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 			dst = appendUvarints(dst, uint64(c.Node), c.LogBytes, c.Seconds)
 		}
 	}
-	if m.Pressure > 0 {
+	if hasPressure {
 		dst = binary.AppendUvarint(dst, uint64(m.Pressure))
+	}
+	if hasReliability {
+		dst = appendReliability(dst, m.Latency.Reliability)
 	}
 	return dst
 }
@@ -278,6 +283,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.Pressure = engine.Pressure(min(d.uvarint(), uint64(engine.MaxPressure)))
+	}
+	if d.more() {
+		m.Latency.Reliability = d.reliability()
 	}
 	return m
 }

@@ -23,6 +23,9 @@ type network struct {
 	links           map[[2]katakv.NodeID]*link
 	// lag is an additional delay of all messages to a node. It keeps their order.
 	lag map[katakv.NodeID]time.Duration
+	// loss is the share of a node's packets that are lost, in both directions. TCP retransmits them, so their messages
+	// are only late.
+	loss map[katakv.NodeID]float64
 	// damaged are the snapshot streams of which a chunk was corrupted.
 	damaged map[streamKey]bool
 	// exchanged counts the messages sent, without probes and their answers.
@@ -43,12 +46,15 @@ type link struct {
 	// busyUntil is when the last message of each class arrives: messages of a class keep their order.
 	busyUntil [wire.ClassCount]time.Duration
 	delivered time.Duration // when a message last arrived
+	// control counts the messages of the control class as packets.
+	control wire.PacketCount
 }
 
 func newNetwork(c *Cluster, opts Network) *network {
 	return &network{
 		cluster: c, rng: newRand(c.opts.Seed, "network"), normal: opts, current: opts,
 		links: make(map[[2]katakv.NodeID]*link), lag: make(map[katakv.NodeID]time.Duration),
+		loss:    make(map[katakv.NodeID]float64),
 		damaged: make(map[streamKey]bool), catchUps: newCatchUps(c), failovers: newFailovers(c),
 	}
 }
@@ -116,7 +122,7 @@ func (w *network) deliver(from, to katakv.NodeID, sent wire.Message, payload []b
 	if chance(w.rng, w.current.Slow) {
 		delay = between(w.rng, w.current.MinDelay, w.current.SlowDelay)
 	}
-	delay += w.lag[to]
+	delay += w.lag[to] + w.retransmit(from, to, class)
 	if ordered {
 		delay = max(delay, l.busyUntil[class]-c.queue.now)
 		l.busyUntil[class] = c.queue.now + delay
@@ -191,6 +197,7 @@ func (c *Cluster) Heal() {
 	}
 	c.network.current = c.network.normal
 	clear(c.network.lag)
+	clear(c.network.loss)
 }
 
 // makeReliable ends loss, duplicates and long delays, until the end of the run.

@@ -104,7 +104,7 @@ func Draw(seed uint64) Plan {
 		p.Contend(rng)
 	}
 	if rng := newRand(seed, "slow node"); p.Severed == SeveredNot && chance(rng, slowShare) {
-		p.Slow = pick(rng, SlowDisk, SlowLink)
+		p.Slow = pick(rng, SlowDisk, SlowLink, LossyLink)
 	}
 	p.drawPauses(newRand(seed, "sequences of pauses"))
 	if rng := newRand(seed, "clock leaps"); chance(rng, leapingShare) {

@@ -19,6 +19,7 @@ const (
 	SlowNothing SlowComponent = ""
 	SlowDisk    SlowComponent = "disk"
 	SlowLink    SlowComponent = "link"
+	LossyLink   SlowComponent = "lossy link"
 )
 
 const (
@@ -26,13 +27,15 @@ const (
 	slowShare = 0.1
 	// slowLatency is the mean latency of that component: ten times that of the slowest healthy network.
 	slowLatency = 300 * time.Millisecond
+	// lossyShare is the share of packets that a lossy link loses.
+	lossyShare = 0.1
 	// avoidTime is how long a slow node may keep its leaders.
 	avoidTime = 30 * time.Second
 )
 
 // monitorLatency runs the detector of slowness, as a real node does.
 func (n *Node) monitorLatency() {
-	monitor := machine.LatencyMonitor{Machine: n.machine}
+	monitor := machine.LatencyMonitor{Machine: n.machine, Packets: n.controlPackets}
 	n.logWrites = slowness.Writes{}
 	n.every(slowness.Interval, kindTick, func() {
 		_, probeDisk := monitor.Step(n.logWrites, 0)
@@ -98,8 +101,13 @@ func (r *run) checkSlowNode() error {
 	r.network.makeReliable()
 	r.opts.Disk.Stall = 0
 	slow := slices.MaxFunc(r.nodes, func(a, b *Node) int { return a.dataLeaders() - b.dataLeaders() })
-	slow.slowDown(r.plan.Slow, slowLatency)
-	defer slow.slowDown(r.plan.Slow, 0)
+	if r.plan.Slow == LossyLink {
+		slow.losePackets(lossyShare)
+		defer slow.losePackets(0)
+	} else {
+		slow.slowDown(r.plan.Slow, slowLatency)
+		defer slow.slowDown(r.plan.Slow, 0)
+	}
 	if err := r.awaitAvoided(slow); err != nil {
 		return err
 	}

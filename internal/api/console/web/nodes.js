@@ -24,6 +24,7 @@ function status(n) {
   if (n.silent) return badge('Unreachable', 'critical');
   if (n.diskNearlyFull) return badge('Disk nearly full', 'warning');
   if (n.slowDisk || n.slowNetwork) return badge(n.slowDisk ? 'Slow disk' : 'Slow network', 'warning');
+  if (n.unreliableNetwork) return badge('Unreliable network', 'warning');
   if (n.state === 'draining') return badge(n.replicas > 0 ? 'Draining' : 'Drained');
   return n.lagging ? badge('Catching up', 'warning') : badge('Up', 'good');
 }
