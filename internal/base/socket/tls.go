@@ -45,6 +45,9 @@ func newTLS(tcp *net.TCPConn, config *tls.Config, side func(net.Conn, *tls.Confi
 	return &TLS{Conn: side(w, config), wire: w}
 }
 
+// NetConn returns the TCP connection, for its options and counters.
+func (t *TLS) NetConn() net.Conn { return t.wire.Conn }
+
 // HandshakeContext performs the TLS handshake, and then switches the underlying socket to non-blocking writes. If ctx
 // ends first, the connection is closed.
 func (t *TLS) HandshakeContext(ctx context.Context) error {

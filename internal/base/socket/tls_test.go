@@ -44,6 +44,14 @@ func securePair(t *testing.T) (server, client *socket.TLS) {
 	return server, client
 }
 
+func TestNetConnIsTheSocket(t *testing.T) {
+	_, client := securePair(t)
+	_, isSocket := client.NetConn().(*net.TCPConn)
+	if !isSocket {
+		t.Errorf("got a %T, want a TCP connection", client.NetConn())
+	}
+}
+
 func pattern(n int) []byte {
 	data := make([]byte, n)
 	for i := range data {
