@@ -3,44 +3,21 @@ package auth
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"log/slog"
-	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
 )
 
-const (
-	// undelayedAttempts is how many wrong passwords are answered at once: people mistype, and several connections of
-	// one application begin with the same password.
-	undelayedAttempts = 3
-
-	// firstDelay is the delay of the next wrong password. It doubles with each further one, up to maxDelay. Then one
-	// address can try at most two passwords a second for one user (maxDelayed at a time, maxDelay each), some hundred
-	// thousand a day: too few to find a random password.
-	firstDelay = 100 * time.Millisecond
-	maxDelay   = 2 * time.Second
-
-	// maxDelayed is how many attempts of one address for one user may be delayed at a time. Further ones are refused
-	// unchecked.
-	maxDelayed = 4
-
-	// forgetAfter is how long after the last wrong password an address counts from zero again.
-	forgetAfter = 5 * time.Minute
-
-	// maxSources bounds how many addresses with wrong passwords are remembered: some megabytes. Beyond it an old one of
-	// them is forgotten for each new one.
-	maxSources = 10_000
-
-	// MinBearerBytes is the least length of a password that may be sent without a user name. Such an attempt is checked
-	// against all users, so short passwords would be easier to guess.
-	MinBearerBytes = 32
-)
+// MinBearerBytes is the least length of a password that may be sent without a user name. Such an attempt is checked
+// against all users, so short passwords would be easier to guess.
+const MinBearerBytes = 32
 
 // Errors of authentication. They do not reveal whether the user exists.
 var (
@@ -54,6 +31,7 @@ type Authenticator struct {
 	Renames *access.Renames
 
 	logger *slog.Logger
+	seed   maphash.Seed // of fingerprints
 	users  atomic.Pointer[Users]
 	// compiling is held while the users of a new map are built: all clients ask for them at the same time.
 	compiling sync.Mutex
@@ -66,22 +44,9 @@ type Authenticator struct {
 	}
 }
 
-// attemptSource identifies who tries passwords: an address and the user name tried. For IPv6 the address is a /64
-// network, because one machine can use any address in it.
-type attemptSource struct {
-	address netip.Prefix
-	name    string
-}
-
-// failedAttempts counts the wrong passwords of an attemptSource.
-type failedAttempts struct {
-	count, delayed int           // wrong passwords, and how many of them are being delayed
-	last           time.Duration // by clock.Monotonic
-}
-
-// New returns an Authenticator. It logs once for each source that its wrong passwords are delayed.
+// New returns an Authenticator. It logs a warning once for each source of several wrong passwords.
 func New(logger *slog.Logger) *Authenticator {
-	a := &Authenticator{logger: logger}
+	a := &Authenticator{logger: logger, seed: maphash.MakeSeed()}
 	a.mu.failures = make(map[attemptSource]*failedAttempts)
 	return a
 }
@@ -107,12 +72,12 @@ func (a *Authenticator) Users(m *placement.Map) *Users {
 }
 
 // SignIn returns the user with this name if the password is right. Otherwise it returns [ErrWrong], delayed after
-// several wrong passwords, or [ErrBusy]. address is the client's "host:port". The password is not kept.
+// several different ones, or [ErrBusy]. address is the client's "host:port". The password is not kept.
 func (a *Authenticator) SignIn(
 	ctx context.Context, users *Users, address, name string, password []byte,
 ) (*access.User, error) {
 	hash := access.Hash(password)
-	return a.attempt(ctx, address, name, users.Find(name) != nil, func() *access.User {
+	return a.attempt(ctx, address, name, hash, users.Find(name) != nil, func() *access.User {
 		if u := users.Find(name); u != nil && (u.NeedsNoPassword() || u.AcceptsHash(hash)) {
 			return u
 		}
@@ -126,7 +91,7 @@ func (a *Authenticator) SignInByBearer(
 	ctx context.Context, users *Users, address string, password []byte,
 ) (*access.User, error) {
 	hash := access.Hash(password)
-	return a.attempt(ctx, address, "", false, func() *access.User {
+	return a.attempt(ctx, address, "", hash, false, func() *access.User {
 		if len(password) < MinBearerBytes {
 			return nil
 		}
@@ -134,17 +99,18 @@ func (a *Authenticator) SignInByBearer(
 	})
 }
 
-// attempt checks one password, and throttles guessing. try returns the user if the password is right. Failures are
-// counted by client address and user name, and repeated ones delay the result. known says whether name is that of an
-// existing user: other names are not logged.
+// attempt checks the password with this hash, and throttles guessing. try returns the user if the password is right.
+// known says whether name is that of an existing user: other names are not logged.
 func (a *Authenticator) attempt(
-	ctx context.Context, address, name string, known bool, try func() *access.User,
+	ctx context.Context, address, name, hash string, known bool, try func() *access.User,
 ) (*access.User, error) {
 	source := attemptSource{networkOf(address), name[:min(len(name), placement.MaxUserNameBytes)]}
 	a.mu.Lock()
+	now := clock.Monotonic()
 	failed := a.mu.failures[source]
-	// Reject without checking the password. Otherwise a client could bypass the delay by guessing in parallel.
-	if failed != nil && failed.delayed >= maxDelayed {
+	// Reject without looking at the password. Otherwise a client could bypass the delay by guessing in parallel, or
+	// search at full speed for the wrong passwords that other clients have sent.
+	if failed != nil && failed.busy(now) {
 		a.mu.Unlock()
 		return nil, ErrBusy
 	}
@@ -153,44 +119,34 @@ func (a *Authenticator) attempt(
 		a.mu.Unlock()
 		return u, nil
 	}
-	failed = a.countFailureLocked(source, clock.Monotonic())
-	delay := failed.delay()
-	first := failed.count == undelayedAttempts+1
-	failed.delayed++
+	if failed == nil {
+		failed = a.addSourceLocked(source, now)
+	}
+	delay := failed.add(fingerprint(maphash.String(a.seed, hash)), now)
+	warn := failed.failures == undelayedAttempts+1
 	a.mu.Unlock()
 
-	if first {
+	if warn {
 		if !known {
 			name = "(unknown)" // it may be a password in the wrong place
 		}
-		a.logger.Warn("several wrong passwords: further attempts from this address are delayed",
+		a.logger.Warn("several wrong passwords: further guesses from this address are delayed",
 			"client", address, "user", name)
 	}
 	if delay > 0 {
 		clock.SleepUnless(ctx.Done(), delay)
 	}
-	a.mu.Lock()
-	failed.delayed--
-	a.mu.Unlock()
 	return nil, ErrWrong
 }
 
-// countFailureLocked counts a wrong password of a source (client address and user name), and returns the source's
-// counters, from which the delay is computed. The count restarts after forgetAfter without failures.
-func (a *Authenticator) countFailureLocked(source attemptSource, now time.Duration) *failedAttempts {
-	failed := a.mu.failures[source]
-	if failed == nil {
-		if len(a.mu.failures) >= maxSources {
-			a.evictLocked(now)
-		}
-		failed = &failedAttempts{}
-		a.mu.failures[source] = failed
+// addSourceLocked begins to count the wrong passwords of a source.
+func (a *Authenticator) addSourceLocked(source attemptSource, now time.Duration) *failedAttempts {
+	if len(a.mu.failures) >= maxSources {
+		a.evictLocked(now)
 	}
-	if now-failed.last > forgetAfter {
-		failed.count = 0
-	}
-	failed.count++
-	failed.last = now
+	source.name = strings.Clone(source.name) // it may be the start of a very long name
+	failed := &failedAttempts{}
+	a.mu.failures[source] = failed
 	return failed
 }
 
@@ -200,37 +156,12 @@ func (a *Authenticator) evictLocked(now time.Duration) {
 	const looks = 16 // look at so many sources only: a search of all would block other attempts
 	oldest, at, looked := attemptSource{}, now+1, 0
 	for source, failed := range a.mu.failures {
-		if failed.last < at {
-			oldest, at = source, failed.last
+		if failed.lastFailure < at {
+			oldest, at = source, failed.lastFailure
 		}
 		if looked++; looked == looks {
 			break
 		}
 	}
 	delete(a.mu.failures, oldest)
-}
-
-// delay returns how long the answer to the last wrong password is delayed.
-func (failed *failedAttempts) delay() time.Duration {
-	if failed.count <= undelayedAttempts {
-		return 0
-	}
-	return backoff.Exponential{First: firstDelay, Max: maxDelay}.Delay(failed.count - undelayedAttempts - 1)
-}
-
-// networkOf returns the network by which a client's wrong passwords are counted: the IPv4 address in "host:port", or
-// the /64 network of an IPv6 address, because one machine can use any address in it. All invalid addresses share the
-// zero prefix.
-func networkOf(address string) netip.Prefix {
-	at, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return netip.Prefix{}
-	}
-	const wholeV4, networkV6 = 32, 64
-	ip, bits := at.Addr().Unmap(), networkV6
-	if ip.Is4() {
-		bits = wholeV4
-	}
-	network, _ := ip.WithZone("").Prefix(bits)
-	return network
 }

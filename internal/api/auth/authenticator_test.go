@@ -53,7 +53,7 @@ func TestGuessersWait(t *testing.T) {
 			return time.Since(begun), err
 		}
 		for i := range 12 {
-			took, err := guess(fmt.Sprintf("10.0.0.1:%d", 1000+i), "alice", "wrong")
+			took, err := guess(fmt.Sprintf("10.0.0.1:%d", 1000+i), "alice", fmt.Sprint(i, "wrong"))
 			want := min(100*time.Millisecond<<max(i-3, 0), 2*time.Second)
 			if i < 3 {
 				want = 0
@@ -63,8 +63,8 @@ func TestGuessersWait(t *testing.T) {
 			}
 		}
 		var group sync.WaitGroup
-		for range 4 {
-			group.Go(func() { _, _ = guess("10.0.0.1:2", "alice", "wrong") })
+		for i := range 4 {
+			group.Go(func() { _, _ = guess("10.0.0.1:2", "alice", fmt.Sprint(i, "also wrong")) })
 		}
 		synctest.Wait()
 		for _, tt := range []struct {

@@ -218,16 +218,16 @@ func TestGuessingIsSlow(t *testing.T) {
 		n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
 		run(t, n.address(), "ACL SETUSER u on >right ~* +@all => +OK\nACL SETUSER v on >right => +OK")
 		c, begun := connect(t, n.address()), time.Now()
-		for range 6 {
-			if got := c.do("AUTH", "u", "wrong"); !strings.HasPrefix(got, "-WRONGPASS invalid") {
+		for _, guess := range []string{"a", "b", "c", "d", "e", "f"} {
+			if got := c.do("AUTH", "u", guess); !strings.HasPrefix(got, "-WRONGPASS invalid") {
 				t.Errorf("got %s", got)
 			}
 		}
 		if took := time.Since(begun); took < 700*time.Millisecond {
 			t.Errorf("six guesses took %v", took)
 		}
-		for range 3 { // which wait for more than four seconds, all together
-			connect(t, n.address()).send(encode("AUTH", "u", "wrong"))
+		for _, guess := range []string{"g", "h", "i"} { // which wait for more than four seconds, all together
+			connect(t, n.address()).send(encode("AUTH", "u", guess))
 		}
 		synctest.Wait()
 		begun = time.Now()
