@@ -84,7 +84,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
-	n.scripts = scripts.New(n, n.Search)
+	n.scripts = scripts.New(n, n.Search, n.cfg.ScriptCacheBytes)
 	n.scripts.Connect(n.Activity, h)
 	n.Supervisor = supervisor.New(supervisor.Config{
 		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Spool: n.Spool, Peers: n.Activity, Logger: n.cfg.Logger,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/scripts"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
@@ -72,6 +73,8 @@ type Config struct {
 	MemoryBytes int64
 	// ScriptMemory is what one script may take.
 	ScriptMemory command.ScriptMemory
+	// ScriptCacheBytes limits the sources of scripts that are cached for EVALSHA.
+	ScriptCacheBytes int
 	// MachineBytes is the memory of the machine or container; 0: unknown.
 	MachineBytes int64
 
@@ -114,6 +117,7 @@ func (cfg *Config) setDefaults() {
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, katakv.DefaultRequestTimeout)
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
 	cfg.ScriptMemory.HeldBytes = cmp.Or(cfg.ScriptMemory.HeldBytes, defaultScriptBytes)
+	cfg.ScriptCacheBytes = cmp.Or(cfg.ScriptCacheBytes, scripts.DefaultMaxBytes)
 	cfg.ReadBytes = cmp.Or(cfg.ReadBytes, defaultReadBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)

@@ -144,7 +144,10 @@ func (n *Node) Info() []Section {
 			Field{fmt.Sprintf("log%d_syncs", i), strconv.FormatInt(x.Logs[i].Syncs, 10)})
 	}
 	cached := x.Engine.MemTableBytes + x.Engine.CacheBytes + x.Engine.ValueCacheBytes
-	memory := Section{Name: "Memory", Fields: []Field{{"used_memory_dataset", strconv.FormatInt(cached, 10)}}}
+	memory := Section{Name: "Memory", Fields: []Field{
+		{"used_memory_dataset", strconv.FormatInt(cached, 10)},
+		{"number_of_cached_scripts", strconv.Itoa(n.scripts.Len())},
+	}}
 	hz := strconv.Itoa(max(int(time.Second/n.cfg.TickInterval), 1))
 	server := Section{Name: "Server", Fields: []Field{{"hz", hz}, {"configured_hz", hz}}}
 	if t.Map != nil {

@@ -9,8 +9,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/bytesize"
+	"github.com/katakv/katakv/internal/node/scripts"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/script"
 )
 
 // containerNumerator and containerDenominator are the fraction of a container's limit that a node uses by default. The
@@ -155,6 +157,8 @@ type Memory struct {
 	InputBytes, CommandBytes, UnreadBytes int
 	// Script is what one script may take.
 	Script command.ScriptMemory
+	// ScriptSourceBytes limits the cache of scripts for EVALSHA, and CompiledScriptBytes that of their compiled forms.
+	ScriptSourceBytes, CompiledScriptBytes int
 	// ReadBytes is for the reads that run without waiting. HeldBytes limits what one command holds (zero: the default).
 	ReadBytes, HeldBytes int
 	// Small is set below MinMemoryBytes. Such a node keeps its memory low at some cost in speed, and empties its caches
@@ -177,6 +181,10 @@ const commandCopies, commandBaseBytes = 6, 72 << 20
 
 // scriptEighths is the part of a node's memory that one script may hold: about what the caches leave.
 const scriptEighths = 3
+
+// The sources of scripts get 1/scriptSourceShare of the memory: on the smallest node, some 700 scripts of 4 KB, where
+// Redis keeps 500. Compiled scripts are several times as large, but are needed only while they are in use.
+const scriptSourceShare, compiledScriptShare = 32, 16
 
 // Reads that run without waiting get 1/readShare of the memory. With maxReadBytes, all replies that they build are
 // below the limit of replies in memory.
@@ -209,6 +217,8 @@ func (c *Config) Memory() Memory {
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
 	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
+	m.ScriptSourceBytes = int(min(c.MemoryBytes/scriptSourceShare, scripts.DefaultMaxBytes))
+	m.CompiledScriptBytes = int(min(c.MemoryBytes/compiledScriptShare, script.DefaultCacheBytes))
 	// A script must be able to pass the largest argument on to a command.
 	m.Script.HeldBytes = 2 * m.CommandBytes
 	if m.SearchBytes >= MinMemoryBytes {

@@ -57,7 +57,7 @@ func startLoader(
 		TickInterval: loaderTickInterval, RequestTimeout: loaderTimeout, InflightBytes: memory.InflightBytes,
 		CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes, WindowBytes: memory.WindowBytes,
 		MachineBytes: cfg.MachineBytes, MemoryBytes: memory.SearchBytes, SnapshotBytesPerSecond: math.MaxInt32,
-		ScriptMemory: memory.Script,
+		ScriptMemory: memory.Script, ScriptCacheBytes: memory.ScriptSourceBytes,
 	})
 	if err != nil {
 		return nil, err

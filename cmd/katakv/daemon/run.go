@@ -24,6 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/script"
 )
 
 // Config describes the node to run.
@@ -59,6 +60,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	// appearing after the caller's final error message.
 	defer func() { out.level.Set(max(out.level.Level(), slog.LevelWarn)) }()
 	limitHeap(cfg.Memory())
+	script.LimitCaches(cfg.Memory().CompiledScriptBytes)
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
 	defer stopped()
 	cfg.reportReady = extendStart(running, extendInterval, out.Logger)
@@ -273,6 +275,7 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: memory.SearchBytes,
-		ScriptMemory: memory.Script, Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(),
+		ScriptMemory: memory.Script, ScriptCacheBytes: memory.ScriptSourceBytes,
+		Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(),
 	})
 }

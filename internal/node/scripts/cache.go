@@ -17,10 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
-// maxKnownScripts limits the bytes of a node's script cache. At the limit the cache is emptied: clients send their
-// scripts again, and those stored by SCRIPT LOAD are read from their shard again.
-const maxKnownScripts = 32 << 20
-
 // Host is the local node.
 type Host interface {
 	Topology() *router.Topology
@@ -36,37 +32,24 @@ type Indexes interface {
 type Cache struct {
 	host      Host
 	indexes   Indexes
+	known     *sources
 	functions functions
 	// hub and network are nil without [Cache.Connect].
 	hub     *activity.Hub
 	network Network
-
-	mu struct {
-		sync.RWMutex
-		byHash, bySource map[string]*knownScript
-		bytes            int
-	}
 }
 
-// knownScript is an immutable entry of the cache.
-type knownScript struct {
-	source       []byte
-	hash         string
-	needsIndexes bool
+// New returns an empty cache for up to maxBytes of scripts.
+func New(host Host, indexes Indexes, maxBytes int) *Cache {
+	return &Cache{host: host, indexes: indexes, known: newSources(maxBytes)}
 }
 
-// New returns an empty cache.
-func New(host Host, indexes Indexes) *Cache { return &Cache{host: host, indexes: indexes} }
-
-func (c *Cache) lookup(hash []byte) *knownScript {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.mu.byHash[string(hash)]
-}
+// Len returns the number of cached scripts.
+func (c *Cache) Len() int { return c.known.len() }
 
 // source returns the script with a hash; nil: it is not known.
 func (c *Cache) source(hash []byte) []byte {
-	if known := c.lookup(hash); known != nil {
+	if known := c.known.byHash(hash); known != nil {
 		return known.source
 	}
 	return nil
@@ -79,9 +62,7 @@ func (c *Cache) Name(source []byte) string {
 	if function, _, ok := script.SplitCall(source[:min(len(source), maxCallHeadBytes)]); ok {
 		return function
 	}
-	c.mu.RLock()
-	known := c.mu.bySource[string(source)]
-	c.mu.RUnlock()
+	known := c.known.bySource(source)
 	if known == nil {
 		return script.Hash(source)
 	}
@@ -92,30 +73,19 @@ func (c *Cache) Name(source []byte) string {
 const maxCallHeadBytes = 512
 
 // remember caches a script that a client has sent, so that EVALSHA finds it, and reports whether the script may need
-// the definitions of search indexes. A full cache is emptied first.
+// the definitions of search indexes.
 func (c *Cache) remember(source []byte) (needsIndexes bool) {
-	c.mu.RLock()
-	known := c.mu.bySource[string(source)]
-	c.mu.RUnlock()
-	if known != nil || len(source) > script.MaxSourceBytes {
-		return known != nil && known.needsIndexes
+	if len(source) > script.MaxSourceBytes {
+		return false
 	}
-	text := string(source)
-	known = &knownScript{[]byte(text), script.Hash(source), scripting.SourceNeedsIndexes(source)}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.byHash == nil || c.mu.bytes+len(text) > maxKnownScripts/2 { // sources are held twice
-		c.mu.byHash, c.mu.bySource, c.mu.bytes = make(map[string]*knownScript), make(map[string]*knownScript), 0
+	known := c.known.bySource(source)
+	if known != nil {
+		return known.needsIndexes
 	}
-	c.mu.byHash[known.hash], c.mu.bySource[text] = known, known
-	c.mu.bytes += len(text)
-	return known.needsIndexes
-}
-
-func (c *Cache) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.byHash, c.mu.bySource = nil, nil
+	needsIndexes = scripting.SourceNeedsIndexes(source)
+	// The copy of an empty script must not be nil, which stands for an unknown one.
+	c.known.add(knownScript{append([]byte{}, source...), script.Hash(source), needsIndexes})
+	return needsIndexes
 }
 
 // Prepare replaces the script hashes and function names in calls by source code, because shards execute scripts only by
@@ -155,7 +125,7 @@ func (c *Cache) resolveCached(op *command.Operation) bool {
 		return !c.remember(name) && !scripting.ArgumentsNeedIndexes(op)
 	}
 	if by == scripting.ByHash {
-		if known := c.lookup(name); known != nil {
+		if known := c.known.byHash(name); known != nil {
 			*op = scripting.WithSource(op, known.source)
 			return !known.needsIndexes && !scripting.ArgumentsNeedIndexes(op)
 		}
@@ -250,7 +220,7 @@ func (c *Cache) Observe(calls []router.Call) {
 				*reply = command.BulkReply(source)
 			}
 		case "flushdb":
-			c.forget()
+			c.known.clear()
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (c *Cache) Connect(hub *activity.Hub, network Network) {
 
 func (c *Cache) answerPeer(_ context.Context, q peerQuery) *peerResponse {
 	if q.Flush {
-		c.forget()
+		c.known.clear()
 		return nil
 	}
 	return &peerResponse{Source: c.source(q.Hash)}

@@ -98,3 +98,37 @@ func TestInvalidForwardFailsAlone(t *testing.T) {
 		}
 	}
 }
+
+// TestScriptTableIsBoundedInBytes forwards 128 scripts of 100 KB twice. Only those that fit into 2 MiB are left out
+// the second time.
+func TestScriptTableIsBoundedInBytes(t *testing.T) {
+	var sender, receiver wire.ScriptTable
+	forward := func(n, size int) (omitted bool) {
+		source := fmt.Appendf(nil, "return %*d", size, n)
+		m := sender.Compress(&wire.Forward{Operations: []command.Operation{command.New("eval", source, []byte("0"))}})
+		omitted = len(m.Operations[0].Args[1]) == 0
+		err := receiver.Expand(m)
+		if err != nil || !bytes.Equal(m.Operations[0].Args[1], source) {
+			t.Fatalf("script %d: got another source, or %v", n, err)
+		}
+		return omitted
+	}
+	for n := range 128 {
+		forward(n, 100_000)
+	}
+	kept := 0
+	for n := 127; n >= 0 && forward(n, 100_000); n-- {
+		kept++
+	}
+	if want := 2 << 20 / 100_000; kept != want {
+		t.Errorf("the table has kept %d scripts, want %d", kept, want)
+	}
+	forward(0, 128_000) // it fits in place of any other
+	for n := range 3 * 128 {
+		forward(n, 16_000) // now the table is full of smaller scripts
+	}
+	forward(1, 128_000)
+	if forward(1, 128_000) {
+		t.Error("a script was stored beyond the limit")
+	}
+}

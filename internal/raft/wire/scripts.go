@@ -11,9 +11,11 @@ import (
 const (
 	// scriptTableEntries is more than the number of scripts that a job queue library has.
 	scriptTableEntries = 128
-	// A script below minTableScriptBytes is as cheap to send as to look up. maxTableScriptBytes bounds a table to
-	// 16 MiB; BullMQ's largest script has 40 KB.
+	// A script below minTableScriptBytes is as cheap to send as to look up. BullMQ's largest script has 40 KB.
 	minTableScriptBytes, maxTableScriptBytes = 256, 128 << 10
+	// maxTableBytes holds all scripts of such a library. A node has two tables for each peer. Only the sender enforces
+	// the limit, because earlier releases exceed it.
+	maxTableBytes = 2 << 20
 )
 
 // ScriptEntry says that the script of a forwarded operation is an entry of the connection's [ScriptTable]. If the
@@ -25,6 +27,7 @@ type ScriptEntry struct{ Operation, Entry int }
 // connection has a table, which starts empty.
 type ScriptTable struct {
 	sources [][]byte
+	bytes   int // of all sources
 	next    int // the entry that the sender replaces next
 }
 
@@ -41,20 +44,42 @@ func (t *ScriptTable) Compress(m *Forward) *Forward {
 		if by != scripting.BySource || len(source) < minTableScriptBytes || len(source) > maxTableScriptBytes {
 			continue
 		}
+		entry := slices.IndexFunc(t.sources, func(known []byte) bool { return bytes.Equal(known, source) })
+		known := entry >= 0
+		if !known {
+			entry = t.add(source)
+		}
+		if entry < 0 {
+			continue
+		}
 		if sent == m {
 			clone := *m
 			clone.Operations, sent = slices.Clone(m.Operations), &clone
 		}
-		entry := slices.IndexFunc(t.sources, func(known []byte) bool { return bytes.Equal(known, source) })
-		if entry >= 0 {
+		if known {
 			sent.Operations[i] = scripting.WithSource(op, nil)
-		} else {
-			entry, t.next = t.next, (t.next+1)%scriptTableEntries
-			t.set(entry, source)
 		}
 		sent.Scripts = append(sent.Scripts, ScriptEntry{Operation: i, Entry: entry})
 	}
 	return sent
+}
+
+// add stores a script in the next entry whose replacement keeps the table within maxTableBytes. It returns that entry,
+// or -1 if there is none.
+func (t *ScriptTable) add(source []byte) int {
+	for range scriptTableEntries {
+		entry := t.next
+		t.next = (t.next + 1) % scriptTableEntries
+		replaced := 0
+		if entry < len(t.sources) {
+			replaced = len(t.sources[entry])
+		}
+		if t.bytes-replaced+len(source) <= maxTableBytes {
+			t.set(entry, source)
+			return entry
+		}
+	}
+	return -1
 }
 
 // Expand undoes [ScriptTable.Compress] on the receiving end of a connection. It stores the script sources that m
@@ -88,5 +113,6 @@ func (t *ScriptTable) set(entry int, source []byte) {
 	for len(t.sources) <= entry {
 		t.sources = append(t.sources, nil)
 	}
+	t.bytes += len(source) - len(t.sources[entry])
 	t.sources[entry] = bytes.Clone(source)
 }

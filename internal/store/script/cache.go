@@ -1,48 +1,73 @@
 package script
 
-import "sync" // allowed in this pure package because a cache never changes a result: equal sources give equal scripts
+import (
+	"container/list"
+	"sync" // allowed in this pure package because a cache never changes a result: equal sources give equal scripts
+)
 
-// cache holds what was compiled lately, by source. New and reused entries go to newer. When newer is full (half of
-// maxCacheBytes), it becomes older, and the entries that were in older are dropped.
+const (
+	// DefaultCacheBytes is enough for the compiled forms of some hundred scripts of the usual size.
+	DefaultCacheBytes = 64 << 20
+	// entryBytes is about what an entry takes in addition to its source and its syntax tree.
+	entryBytes = 512
+)
+
+// LimitCaches sets how much memory the process may keep for compiled scripts, and as much for compiled libraries. Call
+// it before the first script is compiled.
+func LimitCaches(bytes int) {
+	scripts.limit(bytes)
+	libraries.limit(bytes)
+}
+
+// cache holds compiled scripts or libraries by source, and evicts the least recently used. The newest entry stays even
+// if it exceeds maxBytes alone, or each of its runs would compile it again.
 type cache[T any] struct {
-	mu           sync.Mutex
-	newer, older map[string]cached[T]
-	bytes        int // of newer
+	mu              sync.Mutex
+	bySource        map[string]*list.Element
+	entries         list.List // of *cached[T], the most recently used first
+	bytes, maxBytes int
 }
 
 type cached[T any] struct {
-	value T
-	bytes int
+	source string
+	value  T
+	bytes  int
 }
 
-// maxCacheBytes is enough for some hundred scripts of the usual size.
-const maxCacheBytes = 64 << 20
+func (c *cache[T]) limit(bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxBytes = bytes
+}
 
-// get returns the compiled script or library for a source, if it is cached. A hit in the older generation is copied to
-// the newer one, so that entries in use survive when the older generation is dropped.
+// get returns the compiled script or library for a source, if it is cached.
 func (c *cache[T]) get(source []byte) (value T, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	entry, ok := c.newer[string(source)]
-	if !ok {
-		if entry, ok = c.older[string(source)]; ok {
-			c.addLocked(string(source), entry)
-		}
+	element := c.bySource[string(source)]
+	if element == nil {
+		return value, false
 	}
-	return entry.value, ok
+	c.entries.MoveToFront(element)
+	return element.Value.(*cached[T]).value, true
 }
 
-// add adds an entry that takes so many bytes of memory.
+// add adds a value that takes so many bytes of memory with its source.
 func (c *cache[T]) add(source string, value T, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.addLocked(source, cached[T]{value, bytes})
-}
-
-func (c *cache[T]) addLocked(source string, entry cached[T]) {
-	if c.newer == nil || c.bytes+entry.bytes > maxCacheBytes/2 {
-		c.newer, c.older, c.bytes = make(map[string]cached[T]), c.newer, 0
+	if c.bySource[source] != nil { // another goroutine has compiled it at the same time
+		return
 	}
-	c.newer[source] = entry
+	if c.bySource == nil {
+		c.bySource = make(map[string]*list.Element)
+	}
+	entry := &cached[T]{source: source, value: value, bytes: bytes + entryBytes}
+	c.bySource[source] = c.entries.PushFront(entry)
 	c.bytes += entry.bytes
+	for c.bytes > c.maxBytes && c.entries.Len() > 1 {
+		oldest := c.entries.Remove(c.entries.Back()).(*cached[T])
+		delete(c.bySource, oldest.source)
+		c.bytes -= oldest.bytes
+	}
 }

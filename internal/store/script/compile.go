@@ -37,7 +37,7 @@ func Hash(source []byte) string {
 const ChunkName = "user_script"
 
 // scripts has recently used scripts, by source.
-var scripts cache[*Script]
+var scripts = cache[*Script]{maxBytes: DefaultCacheBytes}
 
 // Compile returns the compiled form of a Lua script, as sent with EVAL. It caches results by source, since clients run
 // the same scripts again and again. Errors are worded for clients, and are not cached.
@@ -45,11 +45,12 @@ func Compile(source []byte) (*Script, error) {
 	if s, ok := scripts.get(source); ok {
 		return s, nil
 	}
-	s, err := compile(string(source))
+	text := string(source) // the key and the compiled form share it
+	s, err := compile(text)
 	if err != nil {
 		return nil, err
 	}
-	scripts.add(string(source), s, s.Chunk.Bytes)
+	scripts.add(text, s, s.Chunk.Bytes+len(text)) // string literals are copies, which Bytes leaves out
 	return s, nil
 }
 

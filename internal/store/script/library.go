@@ -52,7 +52,7 @@ var scriptFlags = []string{flagNoWrites, flagAllowOOM, "allow-stale", "no-cluste
 var loadLimits = lua.Limits{Steps: 1_000_000, Bytes: 16 << 20}
 
 // libraries has recently used libraries, by source.
-var libraries cache[*Library]
+var libraries = cache[*Library]{maxBytes: DefaultCacheBytes}
 
 // Load compiles a function library, as sent with FUNCTION LOAD, and executes it once, so that it registers its
 // functions. It caches results by source. Errors are worded for clients.
