@@ -79,7 +79,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		},
 	})
 	n.PubSub = channels.NewBroker(h, boot)
-	n.Invalidations = tracking.NewReporter(h)
+	n.Invalidations = tracking.NewReporter(h, tracking.DefaultMaxKeys(n.cfg.MemoryBytes))
 	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },

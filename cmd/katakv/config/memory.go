@@ -155,6 +155,9 @@ type Memory struct {
 	// holds. CommandBytes limits one command or transaction, and UnreadBytes the large replies that wait for clients
 	// (zero: the default).
 	InputBytes, CommandBytes, UnreadBytes int
+	// BacklogBytes limits the commands that each Redis port buffers for clients that read no replies, and ListedBytes
+	// the reply to KEYS (zero: the default).
+	BacklogBytes, ListedBytes int
 	// Script is what one script may take.
 	Script command.ScriptMemory
 	// ScriptSourceBytes limits the cache of scripts for EVALSHA, and CompiledScriptBytes that of their compiled forms.
@@ -181,6 +184,10 @@ const commandCopies, commandBaseBytes = 6, 72 << 20
 
 // scriptEighths is the part of a node's memory that one script may hold: about what the caches leave.
 const scriptEighths = 3
+
+// Below fullBuffersBytes, a backlog or the reply to KEYS gets 1/bufferShare of the memory, which is about what full
+// caches leave on the smallest node. From there on, that share covers their defaults.
+const bufferShare, fullBuffersBytes = 4, 256 << 20
 
 // The sources of scripts get 1/scriptSourceShare of the memory: on the smallest node, some 700 scripts of 4 KB, where
 // Redis keeps 500. Compiled scripts are several times as large, but are needed only while they are in use.
@@ -227,6 +234,10 @@ func (c *Config) Memory() Memory {
 	if m.CommandBytes < katakv.MaxCommandBytes {
 		m.Script.ChangeBytes = m.CommandBytes
 		m.HeldBytes = 2 * m.CommandBytes // the largest value and a copy
+	}
+	if m.SearchBytes < fullBuffersBytes {
+		m.BacklogBytes = int(m.SearchBytes / bufferShare)
+		m.ListedBytes = m.BacklogBytes
 	}
 	// The input budget must admit the largest command, however small the node is.
 	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)

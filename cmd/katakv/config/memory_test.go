@@ -38,3 +38,18 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitsFollowMemory(t *testing.T) {
+	// All in MiB. A buffer of zero has the default.
+	for _, test := range []struct{ memory, sources, compiled, buffers int }{
+		{96, 3, 6, 24}, {192, 6, 12, 48}, {256, 8, 16, 0}, {1024, 32, 64, 0}, {65536, 32, 64, 0},
+	} {
+		cfg := config.Default()
+		cfg.MemoryBytes = int64(test.memory) << 20
+		m := cfg.Memory()
+		got := [...]int{m.ScriptSourceBytes >> 20, m.CompiledScriptBytes >> 20, m.BacklogBytes >> 20, m.ListedBytes >> 20}
+		if want := [...]int{test.sources, test.compiled, test.buffers, test.buffers}; got != want {
+			t.Errorf("%d MiB: got %v, want %v", test.memory, got, want)
+		}
+	}
+}

@@ -132,6 +132,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			ResidentBytes: residentBytes, LogLevel: &out.level,
 			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
+			MaxBacklogBytes: memory.BacklogBytes, MaxListedBytes: memory.ListedBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },

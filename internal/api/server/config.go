@@ -23,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/kv"
 )
@@ -159,6 +160,7 @@ type Config struct {
 	InputWait       time.Duration
 	MaxBacklogBytes int
 	MaxUnreadBytes  int
+	MaxListedBytes  int // Of the reply to KEYS; at most, and by default, keyspace.MaxListedBytes.
 	IdleAfter       time.Duration
 	WriteTimeout    time.Duration
 	StopGrace       time.Duration
@@ -201,6 +203,7 @@ func (c Config) withDefaults() Config {
 	c.MaxInputBytes = cmp.Or(c.MaxInputBytes, DefaultMaxInputBytes)
 	c.MaxBacklogBytes = cmp.Or(c.MaxBacklogBytes, DefaultMaxBacklogBytes)
 	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, DefaultMaxUnreadBytes)
+	c.MaxListedBytes = cmp.Or(c.MaxListedBytes, keyspace.MaxListedBytes)
 	c.InputWait = cmp.Or(c.InputWait, DefaultInputWait)
 	c.IdleAfter = cmp.Or(c.IdleAfter, DefaultIdleAfter)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, DefaultWriteTimeout)

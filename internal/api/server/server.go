@@ -87,6 +87,7 @@ func New(config Config) *Server {
 	s.keyspace = &fanout.Port{
 		Context: s.ctx, Now: config.Now, DropIndexes: config.DropIndexes, KillScripts: config.KillScripts,
 		FlushPeerScripts: config.FlushPeerScripts, CountKeysSoon: s.keys.CountSoon,
+		MaxListedBytes: config.MaxListedBytes,
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())

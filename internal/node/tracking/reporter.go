@@ -39,8 +39,8 @@ type Reporter struct {
 	reports Reports
 }
 
-// NewReporter returns a reporter with an empty table.
-func NewReporter(host Host) *Reporter { return &Reporter{host: host, table: New(MaxKeys)} }
+// NewReporter returns a reporter with an empty table for up to maxKeys keys.
+func NewReporter(host Host, maxKeys int) *Reporter { return &Reporter{host: host, table: New(maxKeys)} }
 
 // Tracking returns the table of keys that this node's clients may have in their caches.
 func (r *Reporter) Tracking() *Table { return r.table }

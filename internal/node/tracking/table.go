@@ -12,8 +12,18 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// MaxKeys is how many keys a node tracks by default, as in Redis. Each further key invalidates another one.
-const MaxKeys = 1_000_000
+const (
+	// MaxKeys is how many keys Redis tracks by default. Each further key invalidates another one.
+	MaxKeys = 1_000_000
+	// By default a table takes up to 1/memoryShare of the node's memory. A key of the usual length, with a few readers,
+	// takes about keyBytes.
+	memoryShare, keyBytes = 8, 512
+)
+
+// DefaultMaxKeys returns how many keys a node with so many bytes of memory tracks by default.
+func DefaultMaxKeys(memoryBytes int64) int {
+	return int(min(memoryBytes/memoryShare/keyBytes, MaxKeys))
+}
 
 // Client is a connection with a client-side cache. The order in which several clients are notified is unspecified.
 type Client interface {
@@ -248,6 +258,13 @@ func (t *Table) evictFor(more int) {
 		}
 		t.drop(at)
 	}
+}
+
+// MaxKeys returns how many keys may be tracked.
+func (t *Table) MaxKeys() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.maxKeys
 }
 
 // SetMaxKeys changes how many keys are tracked.

@@ -23,6 +23,8 @@ type Port struct {
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error                                   // may be nil
 	// FlushPeerScripts empties the script caches of the other nodes. It may be nil.
 	FlushPeerScripts func(context.Context)
+	// MaxListedBytes limits the keys that one KEYS returns. It is at most keyspace.MaxListedBytes.
+	MaxListedBytes int
 	// CountKeysSoon has the shards count their keys in the background.
 	CountKeysSoon func()
 	cursorKeys    cursorKeys
@@ -77,7 +79,7 @@ const (
 	// shardsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
 	// open.
 	shardsAtOnce = 64
-	// maxListings bounds how many KEYS commands a process answers at a time: each may take keyspace.MaxListedBytes.
+	// maxListings bounds how many KEYS commands a process answers at a time: each may take Port.MaxListedBytes.
 	maxListings = 4
 )
 
@@ -184,7 +186,7 @@ func (d Database) dbSize(r *control.Request) {
 }
 
 // keys answers KEYS pattern. It collects all matching keys in memory before it replies, so it fails if they exceed
-// keyspace.MaxListedBytes, and waits while maxListings other KEYS commands are running.
+// [Port.MaxListedBytes], and waits while maxListings other KEYS commands are running.
 func (d Database) keys(r *control.Request) {
 	select {
 	case listings <- struct{}{}:
@@ -194,7 +196,7 @@ func (d Database) keys(r *control.Request) {
 		return
 	}
 	var lists []keyspace.KeyList
-	total, left := int64(0), keyspace.MaxListedBytes
+	total, left := int64(0), d.Port.MaxListedBytes
 	operationFor := func(fragment slot.Range) command.Operation {
 		return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
 	}
@@ -202,6 +204,9 @@ func (d Database) keys(r *control.Request) {
 	_, err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
+	if err != nil && err.Code == katakv.CodeTooLarge {
+		err = keyspace.TooManyKeys(d.Port.MaxListedBytes) // a shard does not know this node's limit
+	}
 	if !r.Failed(err) {
 		d.writeKeys(r, total, lists...)
 	}

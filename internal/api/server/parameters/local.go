@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -21,7 +20,7 @@ const (
 	MaxLogEntries = 10_000
 	// maxLogThreshold and maxSpikeThreshold prevent overflows.
 	maxLogThreshold, maxSpikeThreshold = 1 << 53, 24 * time.Hour
-	// MaxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 200 bytes a key.
+	// MaxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 500 bytes a key.
 	MaxTrackedKeys = 100_000_000
 	// maxPercentiles bounds the length of a line of INFO.
 	maxPercentiles = 64
@@ -34,8 +33,8 @@ func (c *Config) localParameters() []parameter {
 	m := c.Recorder
 	slow := &m.Logs[monitoring.SlowLog]
 	request, reply := &m.Logs[monitoring.LargeRequestLog], &m.Logs[monitoring.LargeReplyLog]
-	var trackedKeys atomic.Int64
-	trackedKeys.Store(tracking.MaxKeys)
+	trackedKeys := func() int64 { return int64(c.Backend.Tracking().MaxKeys()) }
+	setTrackedKeys := func(n int64) { c.Backend.Tracking().SetMaxKeys(int(n)) }
 	return []parameter{
 		variable("timeout", c.IdleTimeout.Seconds, c.IdleTimeout.SetSeconds, formatInt, parseRange(0, math.MaxInt32)),
 		number("slowlog-log-slower-than", -1, maxLogThreshold, &slow.Threshold),
@@ -53,10 +52,7 @@ func (c *Config) localParameters() []parameter {
 		// The ports of a node share these.
 		variable("maxclients", c.MaxConnections.Load, c.MaxConnections.Store, formatInt, c.parseMaxClients),
 		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, ParseLogLevel),
-		variable("tracking-table-max-keys", trackedKeys.Load, func(n int64) {
-			trackedKeys.Store(n)
-			c.Backend.Tracking().SetMaxKeys(int(n))
-		}, formatInt, parseTrackedKeys),
+		variable("tracking-table-max-keys", trackedKeys, setTrackedKeys, formatInt, parseTrackedKeys),
 	}
 }
 

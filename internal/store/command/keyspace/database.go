@@ -92,7 +92,7 @@ func listKeys(tx command.Tx, w command.Walk, pattern []byte, maxBytes, maxKeys i
 			page.add(key)
 		}
 		if len(page.Keys) > maxBytes {
-			err = tooManyKeys(MaxListedBytes)
+			err = TooManyKeys(MaxListedBytes)
 		}
 		return err == nil
 	})
@@ -104,7 +104,8 @@ func listKeys(tx command.Tx, w command.Walk, pattern []byte, maxBytes, maxKeys i
 // keys of twenty bytes. The node that answers the client has all of them in memory.
 const MaxListedBytes = katakv.MaxValueBytes
 
-func tooManyKeys(limit int) *katakv.Error {
+// TooManyKeys is the error of a KEYS whose result exceeds limit bytes.
+func TooManyKeys(limit int) *katakv.Error {
 	return katakv.Errorf(katakv.CodeTooLarge,
 		"the keys take more than %d MiB: use SCAN, which returns some at a time, or a narrower pattern", limit>>20)
 }

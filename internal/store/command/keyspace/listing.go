@@ -82,7 +82,7 @@ func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 		return nil, err
 	}
 	if l.tx.InParticipant() && len(page.Keys) > katakv.MaxReplyBytes {
-		return nil, tooManyKeys(katakv.MaxReplyBytes)
+		return nil, TooManyKeys(katakv.MaxReplyBytes)
 	}
 	all := ScanOptions{Cursor: ScanCursor(int(l.slots.First), 0), Pattern: pattern}
 	return l.withOwnWrites(&page, &all, endOf(l.slots)), nil
