@@ -129,14 +129,13 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, MaxOpen: &maxOpen, Activity: n.Activity,
-			ResidentBytes: residentBytes, LogLevel: &out.level,
+			MaxBacklogBytes: memory.BacklogBytes, MaxListedBytes: memory.ListedBytes, ResidentBytes: residentBytes,
 			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
-			MaxBacklogBytes: memory.BacklogBytes, MaxListedBytes: memory.ListedBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts,
+			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, LogLevel: &out.level,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)

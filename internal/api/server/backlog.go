@@ -35,13 +35,22 @@ type backlog struct {
 // budget is exhausted. The caller reports with add how many bytes it has filled.
 func (b *backlog) space() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
-		if _, ok := b.budget.tryResize(0, backlogChunkBytes); !ok {
+		_, ok := b.grow()
+		if !ok {
 			return nil
 		}
-		b.chunks = append(b.chunks, make([]byte, 0, backlogChunkBytes))
 	}
 	last := b.chunks[len(b.chunks)-1]
 	return last[len(last):cap(last)]
+}
+
+// grow adds an empty chunk. If the budget is exhausted, ok is false, and freed is closed when a retry may succeed.
+func (b *backlog) grow() (freed <-chan struct{}, ok bool) {
+	freed, ok = b.budget.tryResize(0, backlogChunkBytes)
+	if ok {
+		b.chunks = append(b.chunks, make([]byte, 0, backlogChunkBytes))
+	}
+	return freed, ok
 }
 
 // hasSpareCapacity reports whether the backlog of a blocked client may grow. That may wait for ever, so such clients
@@ -122,7 +131,9 @@ func (t *socketTransport) readAhead(progress func() int64, delivered <-chan stru
 			if !t.awaitReader(progress, delivered) {
 				return
 			}
-			forgotten = make([]byte, backlogChunkBytes)
+			if t.backlog.lost {
+				forgotten = make([]byte, backlogChunkBytes)
+			}
 			continue
 		}
 		n, err := t.Read(space)
@@ -155,13 +166,23 @@ func (t *socketTransport) resumesReading(delivered <-chan struct{}) bool {
 
 // awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
 // delivered. A client that reads none in that time, and has more to send, will not read until it has sent everything.
-// So its buffered commands are dropped.
+// So its buffered commands are dropped. A client with less than half of the budget waits twice as long, so that a
+// larger backlog is dropped first, and makes room for it.
 func (t *socketTransport) awaitReader(progress func() int64, delivered <-chan struct{}) bool {
-	before := progress()
+	freed, ok := t.backlog.grow()
+	if ok {
+		return true
+	}
+	before, wait := progress(), t.conn.server.config.InputWait
+	if len(t.backlog.chunks)*backlogChunkBytes < t.backlog.budget.total/2 {
+		wait *= 2
+	}
 	select {
 	case <-delivered:
 		return false
-	case <-clock.After(t.conn.server.config.InputWait):
+	case <-freed:
+		return true
+	case <-clock.After(wait):
 	}
 	if progress() == before && t.mayHaveInput() {
 		t.backlog.lost = true

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/socket"
@@ -54,6 +56,39 @@ func TestBacklogIsDroppedOnlyIfTheClientSendsMore(t *testing.T) {
 			return errors.New("the backlog of a client that only sends was kept")
 		}
 		return nil
+	})
+}
+
+// TestLargestBacklogIsDroppedFirst has two clients wait for the budget. The one that holds little has come first.
+func TestLargestBacklogIsDroppedFirst(t *testing.T) {
+	const chunks = 4
+	small, smallClient := connectTransport(t, 0)
+	large, largeClient := connectTransport(t, 0)
+	for transport, client := range map[*socketTransport]net.Conn{small: smallClient, large: largeClient} {
+		_, _ = client.Write([]byte("PING\r\n"))
+		require.Eventually(t, time.Minute, func() error {
+			if !transport.hasInput(1) {
+				return errors.New("the input has not arrived")
+			}
+			return nil
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		budget := newInputBudget(chunks*backlogChunkBytes, 0)
+		small.backlog.budget, large.backlog.budget = budget, budget
+		small.backlog.add(len(small.backlog.space()))
+		for range chunks - 1 {
+			large.backlog.add(len(large.backlog.space()))
+		}
+		var waiting sync.WaitGroup
+		for _, transport := range []*socketTransport{small, large} {
+			waiting.Go(func() { transport.awaitReader(func() int64 { return 0 }, nil) })
+			time.Sleep(small.conn.server.config.InputWait / 2)
+		}
+		waiting.Wait()
+		if small.backlog.lost || !large.backlog.lost {
+			t.Errorf("dropped: small %v, large %v, want only the large backlog", small.backlog.lost, large.backlog.lost)
+		}
 	})
 }
 
