@@ -88,14 +88,14 @@ func TestTrackingOnSmallNode(t *testing.T) {
 
 // TestKeysOnSmallNode lists 28 MB of key names, which is more than a quarter of the node's memory.
 func TestKeysOnSmallNode(t *testing.T) {
-	const keys, keyBytes = 2800, 10_000
+	const keys, keyBytes = 5200, 10_000
 	conn := harness.Dial(t, startSmallNode(t).Plain)
 	for i := 0; i < keys; i += 100 {
 		harness.Do(t, conn, "EVAL", "for i = ARGV[1], ARGV[1] + 99 do redis.call('SET', i % 4 .. ARGV[2] .. i, 1) end",
 			0, i, strings.Repeat("k", keyBytes))
 	}
 	_, err := conn.Do(t.Context(), "KEYS", "*")
-	if err == nil || !strings.Contains(err.Error(), "the keys take more than 24 MiB: use SCAN") {
+	if err == nil || !strings.Contains(err.Error(), "the keys take more than 48 MiB: use SCAN") {
 		t.Errorf("got %v, want an error that names the limit", err)
 	}
 	if got := len(harness.Do(t, conn, "KEYS", "0*").Elems); got != keys/4 {

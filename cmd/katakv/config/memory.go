@@ -185,9 +185,9 @@ const commandCopies, commandBaseBytes = 6, 72 << 20
 // scriptEighths is the part of a node's memory that one script may hold: about what the caches leave.
 const scriptEighths = 3
 
-// Below fullBuffersBytes, a backlog or the reply to KEYS gets 1/bufferShare of the memory, which is about what full
-// caches leave on the smallest node. From there on, that share covers their defaults.
-const bufferShare, fullBuffersBytes = 4, 256 << 20
+// Below fullBuffersBytes, a backlog or the reply to KEYS gets 1/bufferShare of the memory. From there on, that share
+// covers their defaults. A smaller one would refuse requests that fit into the node's container.
+const bufferShare, fullBuffersBytes = 2, 128 << 20
 
 // The sources of scripts get 1/scriptSourceShare of the memory: on the smallest node, some 700 scripts of 4 KB, where
 // Redis keeps 500. Compiled scripts are several times as large, but are needed only while they are in use.

@@ -42,7 +42,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 func TestLimitsFollowMemory(t *testing.T) {
 	// All in MiB. A buffer of zero has the default.
 	for _, test := range []struct{ memory, sources, compiled, buffers int }{
-		{96, 3, 6, 24}, {192, 6, 12, 48}, {256, 8, 16, 0}, {1024, 32, 64, 0}, {65536, 32, 64, 0},
+		{96, 3, 6, 48}, {192, 6, 12, 0}, {256, 8, 16, 0}, {1024, 32, 64, 0}, {65536, 32, 64, 0},
 	} {
 		cfg := config.Default()
 		cfg.MemoryBytes = int64(test.memory) << 20
