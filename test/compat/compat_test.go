@@ -39,6 +39,7 @@ func TestClientsWork(t *testing.T) {
 	t.Run("rueidis with client-side caching", func(t *testing.T) { testTracking(t, to) })
 	t.Run("rueidis with a cached MGET", func(t *testing.T) { testCachedMGet(t, to) })
 	t.Run("publish", func(t *testing.T) { testClusterPublish(t, to) })
+	t.Run("reports", func(t *testing.T) { testReports(t, to) })
 	t.Run("replicas", func(t *testing.T) { testReplicas(t, to) })
 	t.Run("work", func(t *testing.T) { testWork(t, to) })
 	t.Run("node dies", func(t *testing.T) { testNodeDies(t, to) })

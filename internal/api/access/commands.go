@@ -74,6 +74,9 @@ func (c *commands) set(s *command.Spec, allow bool) {
 // the bitmap that checks use, and the list of rules that is stored and shown by ACL LIST.
 func (c *commands) apply(rule string) error {
 	allow, name := rule[0] == '+', rule[1:]
+	if strings.Contains(name, "|") && hasSpaces(name) { // rules are stored and listed with spaces between them
+		return errSyntax
+	}
 	if name == "@all" {
 		c.reset(allow)
 		return nil

@@ -1,7 +1,6 @@
 package monitoring
 
 import (
-	"bytes"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -103,8 +102,8 @@ func truncateArgs(args [][]byte, others int) []string {
 	}
 	words := make([]string, 0, len(shown)+2)
 	for _, arg := range shown {
-		if more := len(arg) - maxSlowArgBytes; more > 0 {
-			words = append(words, fmt.Sprintf("%s... (%d more bytes)", bytes.Clone(arg[:maxSlowArgBytes]), more))
+		if kept := cutText(arg, maxSlowArgBytes); len(kept) < len(arg) {
+			words = append(words, fmt.Sprintf("%s... (%d more bytes)", kept, len(arg)-len(kept)))
 		} else {
 			words = append(words, string(arg))
 		}

@@ -3,6 +3,7 @@ package monitoring
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -68,7 +69,7 @@ func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, w
 	now := m.now()
 	next := denial{
 		count: 1, reason: reason, context: string(where),
-		object: object[:min(len(object), maxDeniedBytes)], user: user[:min(len(user), maxDeniedBytes)],
+		object: strings.Clone(cutText(object, maxDeniedBytes)), user: strings.Clone(cutText(user, maxDeniedBytes)),
 		created: now, updated: now, client: c.Describe(now),
 	}
 	d.Lock()
@@ -139,7 +140,7 @@ func (d *denial) write(r *control.Request, now time.Time) {
 	} else {
 		r.W.Double(age)
 	}
-	r.W.Strings("client-info", d.client)
+	r.W.Strings("client-info", plainClientLine(d.client))
 	r.W.IntField("entry-id", d.id)
 	r.W.IntField("timestamp-created", d.created.UnixMilli())
 	r.W.IntField("timestamp-last-updated", d.updated.UnixMilli())

@@ -96,11 +96,9 @@ func (s *Info) persistenceInfo() []InfoField {
 func (s *Info) statsInfo() []InfoField {
 	stats := s.Recorder.stats.Load()
 	errors := int64(0)
-	stats.errors.Lock()
-	for _, n := range stats.errors.counts {
+	for _, n := range stats.errors.snapshot() {
 		errors += n
 	}
-	stats.errors.Unlock()
 	commands := int64(0)
 	stats.eachCommand(func(_ *command.Spec, of *commandStatistics) { commands += of.calls.Load() })
 	tracked, hub := s.Backend.Tracking().Statistics(), s.Backend.Channels()
@@ -162,11 +160,9 @@ func (s *Info) latencyStats() (fields []InfoField) {
 
 // errorStats returns the section Errorstats of INFO: the number of error replies for each prefix, such as WRONGTYPE.
 func (s *Info) errorStats() (fields []InfoField) {
-	errors := &s.Recorder.stats.Load().errors
-	errors.Lock()
-	defer errors.Unlock()
-	for _, word := range slices.Sorted(maps.Keys(errors.counts)) {
-		fields = append(fields, InfoField{"errorstat_" + word, fmt.Sprintf("count=%d", errors.counts[word])})
+	counts := s.Recorder.stats.Load().errors.snapshot()
+	for _, prefix := range slices.Sorted(maps.Keys(counts)) {
+		fields = append(fields, InfoField{"errorstat_" + prefix, fmt.Sprintf("count=%d", counts[prefix])})
 	}
 	return fields
 }

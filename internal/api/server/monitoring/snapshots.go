@@ -2,7 +2,6 @@ package monitoring
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/katakv/katakv/internal/ops/saving"
 )
@@ -41,7 +40,7 @@ func snapshotInfo(saver *saving.Saver) []InfoField {
 	}
 	failure := cmp.Or(s.Err, s.RewriteErr)
 	if failure != nil {
-		fields = append(fields, InfoField{"rdb_last_bgsave_error", strings.Join(strings.Fields(failure.Error()), " ")})
+		fields = append(fields, InfoField{"rdb_last_bgsave_error", infoMessage(failure.Error())})
 	}
 	return fields
 }

@@ -1,7 +1,6 @@
 package monitoring
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,10 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
-
-// maxErrorKinds bounds how many different first words of errors are counted. There are some twenty, but DEBUG ERROR can
-// make any.
-const maxErrorKinds = 128
 
 // statistics holds the counters of a port for INFO. CONFIG RESETSTAT replaces it by a new one.
 type statistics struct {
@@ -29,10 +24,7 @@ type statistics struct {
 	// commands has an entry for each command that exists, by [command.Spec.ID].
 	commands []commandStatistics
 
-	errors struct {
-		sync.Mutex
-		counts map[string]int64 // by first word
-	}
+	errors errorCounts
 }
 
 // commandStatistics holds the counters of one command.
@@ -50,7 +42,7 @@ type commandStatistics struct {
 // connections can use them without a lock.
 func newStatistics() *statistics {
 	s := &statistics{commands: make([]commandStatistics, command.Count())}
-	s.errors.counts = make(map[string]int64)
+	s.errors.byPrefix = make(map[string]*int64)
 	return s
 }
 
@@ -76,18 +68,13 @@ func (c *commandStatistics) countExecuted(calls, failed int, shared, took time.D
 	l.add(calls, took)
 }
 
-// countError counts an error reply by its first word, for the section Errorstats of INFO. The number of different words
-// is bounded, because a client can produce any. MOVED and NOSCRIPT do not count as unexpected errors, since client
-// libraries handle them as part of normal operation.
+// countError counts an error reply by its first word, for the section Errorstats of INFO. MOVED and NOSCRIPT do not
+// count as unexpected errors, since client libraries handle them as part of normal operation.
 func (s *statistics) countError(word string) {
 	if word != "MOVED" && word != "NOSCRIPT" {
 		s.unexpectedErrors.Add(1)
 	}
-	s.errors.Lock()
-	defer s.errors.Unlock()
-	if _, known := s.errors.counts[word]; known || len(s.errors.counts) < maxErrorKinds {
-		s.errors.counts[word]++
-	}
+	s.errors.add(word)
 }
 
 // CountRejected counts a command that was rejected before it was executed, for INFO: the error, and a rejected call of
