@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,6 +49,45 @@ func TestEachMemberSavesTheCluster(t *testing.T) {
 			m[0].want("SET a automatic => OK")
 			for _, s := range m {
 				s.await("dump.rdb", "automatic")
+			}
+		})
+	}
+}
+
+// TestIdleConsumersNeedNoSnapshot covers the leader, followers, and nodes without a replica.
+func TestIdleConsumersNeedNoSnapshot(t *testing.T) {
+	t.Parallel()
+	for _, settings := range []string{"replicas=3", "replicas=1,shards=2"} {
+		t.Run(settings, func(t *testing.T) {
+			m := newMembers(t, "KATAKV_INITIAL_SETTINGS="+settings)
+			m.start("save \"\"\nappendonly yes")
+			m[0].want("XGROUP CREATE jobs g $ MKSTREAM => OK")
+			m[0].want("XGROUP CREATECONSUMER jobs g c => 1")
+			unsaved := func(s *server) bool {
+				return !strings.Contains(harness.RedisCLI(t, s.address(), "INFO", "persistence"), "rdb_changes_since_last_save:0")
+			}
+			harness.Eventually(t, func() error { // a replica that moves counts as a change
+				for _, s := range m {
+					harness.RedisCLI(t, s.address(), "SAVE")
+				}
+				// Each wait is longer than the precision of seen times, and than the interval of the nodes' polls.
+				for range 2 {
+					harness.RedisCLI(t, m[0].address(), "XREADGROUP", "GROUP", "g", "c", "BLOCK", "1100", "STREAMS", "jobs", ">")
+					harness.RedisCLI(t, m[0].address(), "XAUTOCLAIM", "jobs", "g", "c", "0", "0")
+				}
+				if slices.ContainsFunc(m, unsaved) {
+					return errors.New("a consumer that got nothing counts as a change")
+				}
+				return nil
+			})
+			m[0].want("XADD jobs 1-1 f v => 1-1")
+			for _, s := range m {
+				harness.Eventually(t, func() error {
+					if !unsaved(s) {
+						return errors.New("an entry does not count as a change")
+					}
+					return nil
+				})
 			}
 		})
 	}

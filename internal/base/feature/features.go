@@ -284,4 +284,10 @@ const (
 const (
 	// ReliabilityGossip adds a node's packet loss and network outages to its gossip, and leaders avoid a node for them.
 	ReliabilityGossip katakv.FeatureLevel = 16
+	// Touches adds the effect for a write of a record that changes no data, and the internal command that returns the
+	// index of a shard's last change.
+	Touches katakv.FeatureLevel = 16
+	// ScriptRole adds the role to INFO in scripts, and rejects the sections that scripts cannot get. An older leader
+	// would get other replies when it executes a prepared participant again.
+	ScriptRole katakv.FeatureLevel = 16
 )

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -16,7 +17,7 @@ import (
 // countTimeout bounds the waits that only make a count of changes more exact.
 const countTimeout = 500 * time.Millisecond
 
-// RemoteChanges counts the log entries of the shards that have no replica on this node.
+// RemoteChanges counts the log entries that may have changed data, in the shards that have no replica on this node.
 type RemoteChanges struct {
 	indexes map[katakv.ShardID]katakv.Index
 	count   atomic.Uint64
@@ -38,7 +39,11 @@ func (s *Service) PollChanges(ctx context.Context, c *RemoteChanges) {
 	}
 	reads := make([]command.Operation, len(remote))
 	for i, id := range remote {
-		reads[i] = internode.HoldsKeys(0, t.Map.Shard(id).Slots.First) // any strong read returns the shard's index
+		first := t.Map.Shard(id).Slots.First
+		reads[i] = internode.LastChange(first)
+		if t.Map.FeatureLevel < feature.Touches {
+			reads[i] = internode.HoldsKeys(0, first) // any strong read returns the shard's index
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
@@ -50,13 +55,24 @@ func (s *Service) PollChanges(ctx context.Context, c *RemoteChanges) {
 		c.indexes = map[katakv.ShardID]katakv.Index{}
 	}
 	for i := range calls {
-		served := &calls[i].Served
-		// A shard that is seen for the first time counts with its whole log, since any of that may be new.
-		if known := c.indexes[served.Shard]; calls[i].Reply.Err == nil && served.Index > known {
-			c.count.Add(uint64(served.Index - known))
-			c.indexes[served.Shard] = served.Index
+		if calls[i].Reply.Err == nil {
+			c.record(&calls[i])
 		}
 	}
+}
+
+// record counts the entries between the last poll of a shard and its last change.
+func (c *RemoteChanges) record(call *router.Call) {
+	changed, applied := call.Served.Index, call.Served.Index
+	if indexes := call.Reply.Array; len(indexes) == 2 {
+		changed, applied = katakv.Index(indexes[0].Int), katakv.Index(indexes[1].Int)
+	}
+	// A shard that is seen for the first time counts with its whole log, since any of that may be new.
+	known := c.indexes[call.Served.Shard]
+	if changed > known {
+		c.count.Add(uint64(changed - known))
+	}
+	c.indexes[call.Served.Shard] = max(known, applied)
 }
 
 // AwaitApplied waits briefly until this node's followers have applied all writes that were acknowledged so far.

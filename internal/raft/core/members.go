@@ -185,7 +185,7 @@ func (c *Core) applyMap() {
 		if c.onFullDisk(s) {
 			wanted.Limits = evictable
 		}
-		wanted.Closed = c.clusterMap.Settings.Closed()
+		wanted.Closed, wanted.Standby = c.clusterMap.Settings.Closed(), c.clusterMap.Settings.Follow != ""
 		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s, demands), c.clusterMap.Epoch
 		wanted.Requests.Shares, wanted.Requests.InheritedShares = c.clusterMap.RequestShares(s)
 		m.SetMembers(wanted)

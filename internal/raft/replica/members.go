@@ -53,6 +53,8 @@ type Members struct {
 	Limits *placement.DatabaseLimits
 	// Closed is set if the cluster takes no writes of clients.
 	Closed bool
+	// Standby is set if the cluster follows a primary cluster.
+	Standby bool
 	// Requests bounds the request ids that the shard stores.
 	Requests kv.RequestBudget
 	// HistoryBytes is how large the shard's history of changes may become; zero: there is none.
@@ -90,17 +92,19 @@ func (r *Replica) SetMembers(m Members) {
 	r.target = m
 	// From this level on, a large jump of the expiry clock takes an entry of its own, which can preserve TTLs.
 	r.clocks.keys.steps = m.FeatureLevel >= feature.ClockSteps
-	r.setMissEvents() // whether reads emit keyspace events for missing keys
+	r.configureReads()
 	if !r.members.settled() || r.split.wanted() || r.History.wantsChange() {
 		r.quiescence.wake()
 	}
 }
 
-// setMissEvents makes reads emit events for keys that they do not find, if clients may subscribe to such events.
-func (r *Replica) setMissEvents() {
-	if misses := r.target.Events&keyevent.Miss != 0; misses != r.raft.state.PublishesMisses {
+// configureReads passes to the state what reads need of the cluster map: whether they emit events for keys that they do
+// not find, and the role that scripts see.
+func (r *Replica) configureReads() {
+	state, misses := r.raft.state, r.target.Events&keyevent.Miss != 0
+	if misses != state.PublishesMisses || r.target.Standby != state.Standby {
 		r.Lease.ResetReadLease()
-		r.raft.state.PublishesMisses = misses
+		state.PublishesMisses, state.Standby = misses, r.target.Standby
 	}
 }
 

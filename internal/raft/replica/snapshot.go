@@ -151,7 +151,7 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
 	r.raft.state, machine.Memory, machine.Accesses = machine, r.cfg.CommandMemory, r.cfg.Accesses
 	machine.Subscribers = r.cfg.Subscribers
-	r.setMissEvents() // the new state must know whether reads emit events for missing keys
+	r.configureReads() // the state is new
 	r.recordClocks()
 	r.raft.window.reset(meta.Applied, meta.AppliedTerm)
 	r.raft.window.append(m.GetEntries())

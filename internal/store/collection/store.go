@@ -17,6 +17,10 @@ type Store interface {
 	// because it gives the key a new revision. The key's expiry time does not change. A size of 0 with a nil head
 	// deletes the key and all its subkeys; a stream without elements keeps its head.
 	Set(size int, head []byte)
+	// Touch is Set with the present size and head, for an existing collection whose data has not changed. The key gets
+	// a new revision, but no snapshot becomes due. Subkeys may have been written only with what a snapshot may lack,
+	// such as a consumer's seen time.
+	Touch()
 
 	// Expired reports whether a time, in milliseconds since 1970, has passed by the clock that decides when keys
 	// expire.

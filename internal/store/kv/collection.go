@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -157,7 +158,17 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 // Set implements [collection.Store]. It ends a change of the collection: it writes the key's record with the new
 // element count, head and revision, and keeps the TTL. Size 0 with a nil head deletes the key, its subkeys and its
 // expiry marker.
-func (c *elements) Set(size int, head []byte) {
+func (c *elements) Set(size int, head []byte) { c.set(size, head, false) }
+
+// Touch implements [collection.Store]. Below feature.Touches, it counts as a change.
+func (c *elements) Touch() {
+	c.Journal() // without one, CDC would read the whole value
+	marked := c.tx.FeatureLevel() >= feature.Touches
+	c.set(c.Size(), bytes.Clone(c.Head()), marked)
+}
+
+// set is Set with a choice of [layout.Write.Touch].
+func (c *elements) set(size int, head []byte, touch bool) {
 	t := c.tx
 	r := *c.load()
 	if !t.mayWrite(c.key) {
@@ -189,7 +200,10 @@ func (c *elements) Set(size int, head []byte) {
 	if !t.requireLevel(&r) || !t.mayIndex(c.key, &r) {
 		return
 	}
-	t.eval.pending.setRecord(t.database, c.key, r)
+	if touch {
+		t.eval.pending.raiseLevel(feature.Touches)
+	}
+	t.eval.pending.putRecord(t.database, c.key, &r, touch)
 	// The expiry marker tells the expiry sweep whether it must also delete subkeys, so it has to be kept current.
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
 		t.eval.records.putExpiryMarker(t.database, c.key, &r)

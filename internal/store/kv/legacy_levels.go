@@ -21,7 +21,7 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 	}
 	meta := &m.meta
 	// The commands write straight to the batch, so everything that is derived from effects misses their changes.
-	m.recent.forgotten, m.keyCounts = index, nil
+	m.recent.forgotten, m.recent.changed, m.keyCounts = index, index, nil
 	m.dirtyKeys.Interrupt()
 	s := commandlog.Shard{
 		Slots: meta.Slots, Clock: meta.Clock,

@@ -224,6 +224,9 @@ func (t *tx) Subscriptions() (command.Subscriptions, *katakv.Error) {
 	return t.shard.Subscribers, nil
 }
 
+// IsStandby implements [scripting.Replicated].
+func (t *tx) IsStandby() bool { return t.shard.Standby }
+
 // FeatureLevel implements [command.Tx].
 func (t *tx) FeatureLevel() katakv.FeatureLevel {
 	if t.eval == nil {

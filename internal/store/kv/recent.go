@@ -14,6 +14,8 @@ import (
 // on any goroutine.
 type Recent struct {
 	applied katakv.Index
+	// changed is an index after which no entry has a write that [Writer.KeyWrites] counts.
+	changed katakv.Index
 	locks   locks.Table
 	// deletions are ordered by index, and only appended to. From them a read of several shards
 	// ([command.Operation.Dated]) learns since when a key is absent. Deletions up to the index forgotten may be
@@ -40,6 +42,11 @@ func (m *ShardState) Recent() Recent { return m.recent }
 
 // HasLocks reports whether transactions have locked keys.
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
+
+// LastChange implements [internode.Shard].
+func (t *tx) LastChange() (changed, applied katakv.Index) {
+	return t.dating.recent.changed, t.dating.recent.applied
+}
 
 // record updates a replica's in-memory state with one applied effect of the entry at index: the recent writes for
 // WATCH, and the recent deletions for consistent reads of several shards.

@@ -54,6 +54,8 @@ type SandboxLimits struct {
 	FeatureLevel katakv.FeatureLevel
 	// Journals is [Settings.Journals].
 	Journals bool
+	// Standby is [ShardState.Standby].
+	Standby bool
 	// Full makes commands see their database as full.
 	Full bool
 	// DatabaseZero is the database that the client calls 0: zero or [slot.Single].
@@ -84,7 +86,7 @@ func (d *Demands) add(op *command.Operation) {
 // evaluator for an imaginary shard that owns all slots. Call Begin first.
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}, Accesses: limits.Accesses})
-	e.shard.Subscribers = limits.Subscribers
+	e.shard.Subscribers, e.shard.Standby = limits.Subscribers, limits.Standby
 	e.Attach(Host{Scripts: limits.Scripts, LoadTime: limits.LoadTime})
 	e.Configure(Settings{
 		MaxValueBytes: limits.MaxValueBytes, FeatureLevel: limits.FeatureLevel, Journals: limits.Journals,

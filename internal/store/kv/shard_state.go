@@ -53,6 +53,8 @@ type ShardState struct {
 
 	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
 	PublishesMisses bool
+	// Standby is set if the cluster follows a primary cluster.
+	Standby bool
 	// Memory limits the commands on this replica.
 	Memory CommandMemory
 	// Accesses, unless nil, gets the accesses to keys while the replica does not lead.
@@ -75,7 +77,10 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
 	m.dirtyKeys.Shard, m.dirtyKeys.Meta = shard, &m.meta
 	// Writes and deletions from before this point are unknown. Locks are rebuilt from the stored prepared transactions.
-	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
+	m.recent = Recent{
+		applied: meta.Applied, changed: meta.Applied, forgotten: meta.Applied,
+		writes: recentWrites{forgotten: meta.Applied},
+	}
 	if meta.Transactions > 0 {
 		m.recent.locks, m.unfinished, err = locks.Read(r, *meta.Slots)
 		if err != nil {
@@ -105,7 +110,7 @@ func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
 		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory, Accesses: m.Accesses,
-		Subscribers: m.Subscribers,
+		Subscribers: m.Subscribers, Standby: m.Standby,
 	}
 }
 

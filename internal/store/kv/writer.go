@@ -61,8 +61,8 @@ func (w *Writer) Observe(o dirtykeys.Observer) {
 // Then the engine keeps the new values at hand.
 func (w *Writer) ExpectReads(on bool) { w.expectReads = on }
 
-// KeyWrites returns how often the applied entries have written or deleted a key, or a range of keys. Cached scripts do
-// not count.
+// KeyWrites returns how often the applied entries have written or deleted a key, or a range of keys. Cached scripts and
+// touches do not count.
 func (w *Writer) KeyWrites() uint64 { return w.keyWrites }
 
 // Apply applies the entry at index, which must follow m's applied index. data is its payload, empty for Raft's own
@@ -261,8 +261,10 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		m.recent.record(index, kind, key)
 		m.keyCounts.record(kind, key)     // invalidates the cached key counts that the effect changes
 		m.dirtyKeys.Add(kind, key, value) // logs the changed key for search indexes
-		if layout.IsRecordKey(key) && !layout.IsScriptKey(key) {
+		changesData := layout.IsRecordKey(key) && !layout.IsScriptKey(key) && !layout.IsTouch(data)
+		if changesData {
 			w.keyWrites++
+			m.recent.changed = index
 		}
 		switch kind {
 		case layout.EffectPut:

@@ -336,11 +336,18 @@ func (w *writes) keySpace(size int) []byte {
 
 // setRecord writes the record of a client's key, without expiry markers.
 func (w *writes) setRecord(database uint8, key []byte, r layout.Record) {
+	w.putRecord(database, key, &r, false)
+}
+
+// putRecord is setRecord with a choice of [layout.Write.Touch]. It copies the record.
+func (w *writes) putRecord(database uint8, key []byte, r *layout.Record, touch bool) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
 		w.records = make([]layout.Record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
 	}
-	w.records = append(w.records, r)
-	w.put(layout.Write{Effect: layout.EffectPut, Key: w.recordKey(database, key), Record: &w.records[len(w.records)-1]})
+	w.records = append(w.records, *r)
+	w.put(layout.Write{
+		Effect: layout.EffectPut, Touch: touch, Key: w.recordKey(database, key), Record: &w.records[len(w.records)-1],
+	})
 }
 
 func (w *writes) deleteRecord(database uint8, key []byte) { w.delete(w.recordKey(database, key)) }
@@ -383,6 +390,8 @@ func (w *writes) put(next layout.Write) {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			w.bytes -= w.list[at].Size()
 			next.Key = w.list[at].Key // the indexes keep this copy alive anyway
+			// A touch that replaces a change must count as that change.
+			next.Touch = next.Touch && w.list[at].Touch
 			w.retire(replaced{at, w.list[at]})
 			w.list[at] = next
 			return
@@ -438,8 +447,12 @@ func (w *writes) appendTo(dst []byte) []byte {
 			dst = layout.AppendEffect(dst, next.Effect, next.Key, next.Value)
 			continue
 		}
+		kind := layout.EffectPut
+		if next.Touch {
+			kind = layout.EffectTouch
+		}
 		// This is the encoding of AppendEffect, with the record encoded in place to save a copy.
-		dst = binary.AppendUvarint(append(dst, byte(layout.EffectPut)), uint64(len(next.Key)))
+		dst = binary.AppendUvarint(append(dst, byte(kind)), uint64(len(next.Key)))
 		dst = append(dst, next.Key...)
 		dst = binary.AppendUvarint(dst, uint64(next.Record.Bytes()))
 		dst = layout.AppendRecord(dst, next.Record)

@@ -83,6 +83,9 @@ func (s *Store) Set(size int, head []byte) {
 	}
 }
 
+// Touch implements [collection.Store].
+func (s *Store) Touch() { s.Set(s.size, s.head) }
+
 func (s *Store) wrote(n int) {
 	s.Writes++
 	s.Bytes += n

@@ -62,6 +62,8 @@ type Shard interface {
 	Page(s Scan) command.Reply
 	// HoldsKeys reports whether the command's database has keys in slot from or in a later slot of the same shard.
 	HoldsKeys(from katakv.Slot) bool
+	// LastChange returns the index of the last applied entry, and an index after which no entry has changed data.
+	LastChange() (changed, applied katakv.Index)
 	// Fetch answers the query of a [Fetch].
 	Fetch(key, query []byte) command.Reply
 	// ChangeMap applies an encoded change to the cluster map.
@@ -78,6 +80,21 @@ var _ = Commands.AddInternal(&command.Spec{
 	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
 	FeatureLevel: feature.KeyPatches, ValueOverhead: command.MaxValueOverhead,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
+})
+
+// LastChange returns the operation that asks the shard of a slot for [Shard.LastChange]. The reply is an array of the
+// two indexes.
+func LastChange(s katakv.Slot) command.Operation { return command.New("lastchange", syntax.Number(s)) }
+
+var _ = Commands.AddInternal(&command.Spec{
+	Name: "lastchange", Arity: 2, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
+	FeatureLevel: feature.Touches,
+	Exec: func(tx command.Tx, _ [][]byte) command.Reply {
+		changed, applied := tx.(Shard).LastChange()
+		return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+			command.IntReply(int64(changed)), command.IntReply(int64(applied)),
+		}}
+	},
 })
 
 // No single shard can block a command such as BLPOP on keys in several slots, so the client's node does. It waits for

@@ -112,6 +112,9 @@ func (s *assembled) Damaged(what string) { s.damage = what }
 // Set implements [collection.Store]. Like the other writes, it fails the dump.
 func (s *assembled) Set(int, []byte) { s.refuseWrite() }
 
+// Touch implements [collection.Store].
+func (s *assembled) Touch() { s.refuseWrite() }
+
 // SetSubkey implements [collection.Store].
 func (s *assembled) SetSubkey(_, _ []byte) { s.refuseWrite() }
 

@@ -1,14 +1,11 @@
 package scripting
 
 import (
-	"slices"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
-	"github.com/katakv/katakv/internal/store/script"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -26,7 +23,7 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 		return command.TextsReply([][]byte{syntax.Number(uint64(now / 1000)), syntax.Number(uint64(now % 1000 * 1000))})
 	},
 	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Present() / 1000) },
-	"info":     scriptInfo,
+	"info":     (*scriptRun).info,
 	"ft.info":  (*scriptRun).indexInfo,
 	"select":   (*scriptRun).selectDatabase,
 	"flushall": (*scriptRun).flushAll,
@@ -38,19 +35,6 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 	"pubsub|numsub":        pubsubCommand(pubsubNumSub).inScript,
 	"pubsub|shardnumsub":   pubsubCommand(pubsubNumSub).inScript,
 	"pubsub|numpat":        pubsubCommand(pubsubNumPat).inScript,
-}
-
-// scriptInfo answers INFO in a script with only redis_version, by which scripts choose their commands. All other fields
-// describe one node, and a script may run on any. The reply is empty if the requested sections exclude "server".
-func scriptInfo(_ *scriptRun, args [][]byte) command.Reply {
-	hasServer := func(name []byte) bool {
-		return syntax.EqualFold(name, "server") || syntax.EqualFold(name, "default") || syntax.EqualFold(name, "all") ||
-			syntax.EqualFold(name, "everything")
-	}
-	if len(args) > 1 && !slices.ContainsFunc(args[1:], hasServer) {
-		return command.BulkReply([]byte{})
-	}
-	return command.BulkReply([]byte("# Server\r\nredis_version:" + script.RedisVersion + "\r\n"))
 }
 
 // selectDatabase executes SELECT in a script: it sets the internal number of the database for the script's further

@@ -208,13 +208,14 @@ var _ = commands.Add(&command.Spec{
 })
 
 // listTrim implements LTRIM: it keeps only the elements from start to stop, inclusive. As in Redis, an existing list
-// gets the keyspace event even if nothing is removed; no write is needed then.
+// gets the keyspace event even if nothing is removed, and aborts the transactions that watch it.
 func listTrim(tx command.Tx, args [][]byte, l *List) command.Reply {
 	first, n := spanOf(l, args)
 	if l.Len() == 0 {
 		return command.OKReply()
 	}
 	if n == l.Len() {
+		l.store.Touch()
 		tx.Event(keyevent.List, "ltrim", args[1])
 		return command.OKReply()
 	}

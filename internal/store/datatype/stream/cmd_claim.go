@@ -91,6 +91,8 @@ type claimer struct {
 	now    int64
 	justID bool
 	reply  command.Reply // the entries, or their ids
+	// changed is set once the command has changed more than the consumer's seen time.
+	changed bool
 }
 
 // newClaimer prepares XCLAIM or XAUTOCLAIM for the consumer named in args[3]. As in Redis, it creates the consumer if
@@ -100,7 +102,7 @@ func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) 
 		stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray},
 	}
 	if c.to = g.Consumer(args[3]); c.to == nil {
-		c.to = createConsumer(tx, args[1], g, args[3])
+		c.to, c.changed = createConsumer(tx, args[1], g, args[3]), true
 	}
 	c.to.SeenAt = c.now
 	return c
@@ -126,6 +128,22 @@ func (c *claimer) take(p Pending, entry command.Reply) {
 	c.to.ActiveAt = c.now
 	c.group.SetPending(p)
 	c.reply.Array = append(c.reply.Array, entry)
+	c.changed = true
+}
+
+// drop removes the id of a deleted entry from the pending entries, if it is there.
+func (c *claimer) drop(id ID) {
+	deleted := c.group.DeletePending(id)
+	c.changed = c.changed || deleted
+}
+
+// save ends the command.
+func (c *claimer) save() {
+	if c.changed {
+		c.stream.Save()
+	} else {
+		c.stream.saveSeenTimes()
+	}
 }
 
 var _ = commands.Add(&command.Spec{
@@ -146,14 +164,14 @@ func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	if g.LastID.Less(o.lastID) {
-		g.LastID = o.lastID
-	}
 	c := newClaimer(tx, args, s, g, o.justID)
+	if g.LastID.Less(o.lastID) {
+		g.LastID, c.changed = o.lastID, true
+	}
 	for _, id := range o.ids {
 		entry, exists := c.entry(id)
 		if !exists {
-			g.DeletePending(id)
+			c.drop(id)
 			continue
 		}
 		p, found := g.Pending(id)
@@ -171,7 +189,7 @@ func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 		}
 		c.take(p, entry)
 	}
-	s.Save()
+	c.save()
 	return c.reply
 }
 
@@ -262,7 +280,7 @@ func autoClaim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply 
 	})
 	// The changes are applied only now, because the pending list must not change during the scan.
 	for _, id := range gone {
-		g.DeletePending(id)
+		c.drop(id)
 	}
 	for i, p := range claimed {
 		if p.DeliveredAt = c.now; !o.justID {
@@ -270,7 +288,7 @@ func autoClaim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply 
 		}
 		c.take(p, entries[i])
 	}
-	s.Save()
+	c.save()
 	return command.Reply{
 		Kind:  command.ReplyArray,
 		Array: []command.Reply{idReply(next), c.reply, {Kind: command.ReplyArray, Array: deleted}},

@@ -117,16 +117,17 @@ func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 		return entries, false
 	}
 	c := g.Consumer(r.Consumer)
-	// A poll that finds nothing is saved only if the stored seen time is stale, since each save costs a Raft entry.
-	stale := c == nil || now-c.SeenAt >= seenPrecision
+	changed := c == nil
 	if c == nil {
 		c = createConsumer(tx, r.key, g, r.Consumer)
 	}
+	// A poll that finds nothing is saved only if the stored seen time is stale, since each save costs a Raft entry.
+	stale := now-c.SeenAt >= seenPrecision
 	c.SeenAt = now
 	entries.Kind = command.ReplyArray
 	if r.after == MaxID {
 		if r.Claims {
-			stale = g.PrepareClaims() || stale
+			changed = g.PrepareClaims() || changed
 			entries.Array = r.claimIdle(g, c, now)
 		}
 		entries.Array = r.deliver(entries.Array, g, c, now)
@@ -135,8 +136,11 @@ func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 		entries.Array = r.pending(s, g, c, now)
 		found = true
 	}
-	if stale || len(entries.Array) > 0 {
+	switch {
+	case changed || len(entries.Array) > 0:
 		s.Save()
+	case stale:
+		s.saveSeenTimes()
 	}
 	return entries, found
 }

@@ -209,6 +209,13 @@ func (s *Stream) Save() {
 	s.store.Set(s.size, head)
 }
 
+// saveSeenTimes is Save for a command that has changed nothing but [Consumer.SeenAt]. As in Redis, that makes no
+// snapshot due.
+func (s *Stream) saveSeenTimes() {
+	s.saveGroups()
+	s.store.Touch()
+}
+
 // blockLowerBound returns the subkey name at which to start a scan for the block that holds an id.
 func blockLowerBound(id ID) []byte {
 	return id.Append(append(make([]byte, 0, 1+idBytes+binary.MaxVarintLen16), entriesPrefix))

@@ -24,6 +24,7 @@ import (
 //	effect:  1 (put)           key value
 //	         2 (delete)        key
 //	         3 (delete range)  first key, end key (exclusive)
+//	         4 (touch)         key value: a put of a record that changes no data, from feature level 16 on
 //
 // Keys and values are encoded as a uvarint length and the bytes. Flag 4 marks the index at which replicas are audited.
 // In place of effects, flag 8 has a split, flag 16 a change of the history, and flag 128 a [ClockStep]. Clock and time
@@ -66,6 +67,8 @@ const (
 	EffectPut         Effect = 1
 	EffectDelete      Effect = 2
 	EffectDeleteRange Effect = 3
+	// EffectTouch encodes a put with [Write.Touch]. [TakeEffect] returns it as EffectPut.
+	EffectTouch Effect = 4
 )
 
 // Memory is the part of a shard's Meta about remembered requests: those whose replies are stored for retries.
@@ -172,6 +175,9 @@ func AppendEffect(dst []byte, kind Effect, key, value []byte) []byte {
 func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
 	r := codec.Decoder{Data: data[1:]}
 	kind = Effect(data[0])
+	if kind == EffectTouch {
+		kind = EffectPut
+	}
 	key = r.Bytes()
 	if kind != EffectDelete {
 		value = r.Bytes()
@@ -182,6 +188,9 @@ func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
 	}
 	return kind, key, value, r.Data, nil
 }
+
+// IsTouch reports whether the first effect in data, which must not be empty, is a put with [Write.Touch].
+func IsTouch(data []byte) bool { return Effect(data[0]) == EffectTouch }
 
 // Stamp holds the values of a shard's two clocks, in milliseconds since 1970. Only a [ClockStep] moves
 // Time back, and nothing moves Clock back.
@@ -195,8 +204,10 @@ type Stamp struct {
 // Write is one effect. Its slices may alias the operation that caused it.
 type Write struct {
 	Effect Effect
-	Key    []byte
-	Value  []byte // unused for a record
+	// Touch marks the put of a record that changes no data: see [collection.Store.Touch].
+	Touch bool
+	Key   []byte
+	Value []byte // unused for a record
 	// Record is the value of a client's key, else nil. It is encoded with the entry. A pointer keeps the writes small:
 	// a large collection has very many, of which one is a record.
 	Record *Record

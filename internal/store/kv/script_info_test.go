@@ -1,0 +1,36 @@
+package kv_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/kv"
+)
+
+func TestInfoInScripts(t *testing.T) {
+	for _, c := range []struct {
+		level         katakv.FeatureLevel
+		standby       bool
+		section, want string
+	}{
+		{feature.ScriptRole, false, "replication", "role:master"},
+		{feature.ScriptRole, true, "replication", "role:slave"},
+		{feature.ScriptRole, false, "everything", "role:master"},
+		{feature.ScriptRole, false, "memory", "send INFO memory outside the script"},
+		{feature.ScriptRole - 1, false, "replication", `""`},
+		{feature.ScriptRole - 1, false, "memory", `""`},
+		{feature.ScriptRole - 1, false, "server", "redis_version:"},
+	} {
+		p := newPlace(t)
+		p.m.Standby = c.standby
+		e := kv.NewEvaluator(p.e, p.m.Frozen())
+		e.Settings().FeatureLevel = c.level
+		script := do("eval", "return redis.call('info', ARGV[1])", "1", "k", c.section)
+		_, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, script)
+		if got := text(replies[0]); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
