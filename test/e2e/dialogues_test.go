@@ -76,6 +76,67 @@ var dialogues = map[string]string{
 		b CLIENT TRACKING ON BCAST REDIRECT $ID => OK
 		c SET pushed 1 => OK
 		a => ^>2 .* invalidate`,
+	"LTRIM that removes nothing": `
+		a RPUSH trimmed x => :
+		a WATCH trimmed untrimmed => OK
+		b LTRIM untrimmed 0 -1 => OK
+		a CLIENT INFO => flags=N
+		b LTRIM trimmed 0 -1 => OK
+		a MULTI => OK
+		a EXEC => ^\*-1`,
+	"rejected EXEC": `
+		a WATCH guard => OK
+		a SUBSCRIBE x => :1
+		a EXEC => ^-EXECABORT Transaction discarded because of: Can't execute 'exec'
+		a UNSUBSCRIBE => :0
+		b SET guard 1 => OK
+		a MULTI => OK
+		a EXEC => ^\*0
+		b ACL SETUSER noexec on nopass +@all -exec ~* => OK
+		c AUTH noexec x => OK
+		c WATCH guard => OK
+		c EXEC => ^-EXECABORT Transaction discarded because of: NOPERM
+		c CLIENT INFO => watch=0
+		c CLIENT ID => :
+		c MULTI => OK
+		c EXEC => ^-EXECABORT Transaction discarded because of: NOPERM
+		b CLIENT LIST ID $ID => flags=N`,
+	"client flags": `
+		a CLIENT NO-EVICT ON => OK
+		a CLIENT NO-TOUCH ON => OK
+		a WATCH flagged other => OK
+		a CLIENT INFO => flags=eT
+		b SET flagged 1 => OK
+		a CLIENT INFO => flags=deT
+		a MULTI => OK
+		a EXEC => ^\*-1
+		a CLIENT NO-EVICT OFF => OK
+		a WATCH flagged => OK
+		a CLIENT INFO => flags=T
+		a MULTI => OK
+		a EXEC => ^\*0
+		a WATCH flagged => OK
+		a DEL flagged => :1
+		a CLIENT INFO => flags=dT
+		a CLIENT NO-EVICT ON => OK
+		a RESET => RESET
+		a CLIENT INFO => flags=N`,
+	"failed authentication": `
+		a AUTH nobody x => WRONGPASS
+		a ACL LOG 1 => object .4 AUTH
+		a auth nobody x => WRONGPASS
+		a ACL LOG 1 => object .4 auth
+		a HELLO 2 AUTH nobody x => WRONGPASS
+		a ACL LOG 1 => object .5 HELLO`,
+	"redirect to nobody": `
+		a CLIENT TRACKING ON REDIRECT 0 => does not exist
+		a CLIENT TRACKING OFF REDIRECT 0 => does not exist
+		a CLIENT TRACKING ON REDIRECT -1 => does not exist
+		a CLIENT GETREDIR => :-1`,
+	"role in scripts": `
+		a EVAL "return redis.call('info', 'replication')" 0 => ^.\d+ # Replication role:master
+		a EVAL_RO "return redis.call('info')" 1 k => redis_version:.* role:master
+		a EVAL "return redis.call('info', 'REPLICATION', 'server')" 3 a b c => redis_version:.* role:master`,
 	"Lua": `
 		a EVAL "return ('a\\\r\nb\\\n\rc\\\rd' .. [[\r\ne\rf]]):gsub('\\n', '/')" 0 => a/b/c/de/f
 		a EVAL "-- comment\rreturn 1" 0 => :1

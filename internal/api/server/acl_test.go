@@ -101,7 +101,7 @@ func TestOnePassword(t *testing.T) {
 		---
 		PING => -NOAUTH Authentication required.
 		GET => -ERR wrong number of arguments for 'get' command
-		EXEC => -NOAUTH Authentication required.
+		EXEC => -EXECABORT Transaction discarded because of: NOAUTH Authentication required.
 		HELLO 3 => -NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time
 		AUTH wrong => -WRONGPASS invalid username-password pair or user is disabled.
 		AUTH a b c => -ERR syntax error
@@ -206,7 +206,7 @@ func TestNothingSecretIsShown(t *testing.T) {
 		t.Errorf("two wrong passwords: got %s", info)
 	}
 	log := c.do("ACL", "LOG")
-	for _, want := range []string{`"reason" "auth"`, `"username" "eve"`, `"object" "hello"`, `"count" :1`} {
+	for _, want := range []string{`"reason" "auth"`, `"username" "eve"`, `"object" "HELLO"`, `"count" :1`} {
 		if !strings.Contains(log, want) {
 			t.Errorf("ACL LOG has no %s: %s", want, log)
 		}

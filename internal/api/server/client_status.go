@@ -38,7 +38,8 @@ type connInfo struct {
 	user                      string
 	protocol                  int
 	database                  uint8
-	readOnly                  bool // As conn.readOnly.
+	readOnly, noTouch         bool // As in conn.
+	noEvict                   bool
 }
 
 // held is what CLIENT LIST shows of a connection's memory and transaction. The connection's goroutine writes it with
@@ -46,6 +47,8 @@ type connInfo struct {
 type held struct {
 	// queued is one more than the number of commands since MULTI; zero: no transaction is open.
 	queued, watched, transactionBytes atomic.Int64
+	// watchDirty is [transaction.dirty].
+	watchDirty atomic.Bool
 	// buffer is the memory for input, pending the part of it that an unfinished command uses.
 	buffer, pending atomic.Int64
 	// unsent are the bytes of large replies that are being sent.
@@ -81,6 +84,9 @@ func (c *clientStatus) showTransaction(t *transaction) {
 	setIfChanged(&c.held.queued, queued)
 	setIfChanged(&c.held.watched, len(t.watched))
 	setIfChanged(&c.held.transactionBytes, t.heldBytes())
+	if c.held.watchDirty.Load() != t.dirty {
+		c.held.watchDirty.Store(t.dirty)
+	}
 }
 
 // Describe returns the connection's line of CLIENT LIST, with the fields of Redis 7.2 and watch, which is newer.
@@ -144,8 +150,11 @@ func (c *clientStatus) flags(s *connInfo) (flags string) {
 		{c.push.Tracking().On(), "t"},
 		{c.push.Tracking().Broken(), "R"},
 		{c.push.Tracking().Broadcast(), "B"},
+		{c.held.watchDirty.Load(), "d"},
 		{s.readOnly, "r"},
 		{isUnix(c.net.Conn.Conn), "U"},
+		{s.noEvict, "e"},
+		{s.noTouch, "T"},
 	} {
 		if f.set {
 			flags += f.letter

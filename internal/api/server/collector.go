@@ -59,6 +59,11 @@ func (c collector) rejectCommand(args [][]byte, err *katakv.Error) {
 	c.w.deferred = append(c.w.deferred, deferred{before: len(c.w.calls), err: err})
 }
 
+// rejectResolved is rejectCommand for a command that may be EXEC.
+func (c collector) rejectResolved(spec *command.Spec, args [][]byte, err *katakv.Error) {
+	c.rejectCommand(args, c.abortIfExec(spec, args, err))
+}
+
 // collect parses buffered commands into a batch of data commands, and records an error for each command that it
 // rejects. A control command, which the server answers itself, ends the batch and is left in w.control. collect reports
 // whether all complete commands were read. An error means that the input is not valid RESP, and the connection must
@@ -102,11 +107,11 @@ func (c collector) collect(topology *router.Topology) (last bool, malformed erro
 			c.rejectCommand(args, router.ErrNoCluster)
 		case c.identity.restricted && c.denies(spec, args): // denies has written the error
 		case c.push.Refuses(spec):
-			c.rejectCommand(args, katakv.Errorf(katakv.CodeInvalid, "Can't execute '%s': "+
+			c.rejectResolved(spec, args, katakv.Errorf(katakv.CodeInvalid, "Can't execute '%s': "+
 				"only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
 				"are allowed in this context", spec.FullName()))
 		case c.push.Monitoring() && usesKeyspace(spec):
-			c.rejectCommand(args, errMonitorKeyspace)
+			c.rejectResolved(spec, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(topology): // the whole transaction has joined the batch as one call
 		case c.deferControl(queuedCommand{spec, args}, topology):
 		// The batch ends before a command that cannot join it. That command runs only after execute has finished the
@@ -246,18 +251,13 @@ func (c collector) rejectTooLarge(err *resp.TooLargeError) {
 	c.rejectCommand([][]byte{[]byte(err.Name)}, c.tooLarge(err))
 }
 
-// denies reports whether the ACL rules forbid a command, and if so adds the error to the batch. A forbidden EXEC also
-// discards the transaction, because clients assume that any reply to EXEC ends it.
+// denies reports whether the ACL rules forbid a command, and if so adds the error to the batch.
 func (c collector) denies(spec *command.Spec, args [][]byte) bool {
 	err := c.checkAccess(spec, args)
 	if err == nil {
 		return false
 	}
-	if spec == execSpec && c.transaction.open {
-		c.endTransaction()
-		err = katakv.Errorf(err.Code, "%s: the transaction is discarded", err.Message)
-	}
-	c.rejectCommand(args, err)
+	c.rejectResolved(spec, args, err)
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
@@ -45,6 +46,19 @@ func (r *request) exec() {
 func (r *request) abortExec(reason *katakv.Error) {
 	r.endTransaction()
 	r.W.Error("EXECABORT Transaction discarded because of: " + reason.Message)
+}
+
+// abortIfExec returns the error for a command that is rejected before its handler runs. As in Redis, a rejected EXEC
+// discards the transaction and the watched keys, even without MULTI.
+func (c *conn) abortIfExec(spec *command.Spec, args [][]byte, reason *katakv.Error) *katakv.Error {
+	if _, ok := parseExec(spec, args); !ok {
+		return reason
+	}
+	c.endTransaction()
+	c.status.showTransaction(&c.transaction)
+	// With this code, the prefix is the first word of the message.
+	return katakv.Errorf(katakv.CodeScript, "EXECABORT Transaction discarded because of: %s",
+		strings.TrimPrefix(reason.Error(), "ERR "))
 }
 
 // execOptions is what KATA ONCE and KATA JOURNEY before EXEC ask for.

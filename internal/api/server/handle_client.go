@@ -65,6 +65,7 @@ func (r *request) clientSetInfo() {
 }
 
 func (r *request) clientInfo() {
+	r.checkWatched()
 	r.W.Verbatim("txt", r.status.Describe(r.server.config.Now())+"\n")
 }
 
@@ -105,19 +106,26 @@ func (r *request) clientKill() {
 	r.W.Int(int64(r.onClients(actionKill, &f).Affected))
 }
 
-// acceptOnOff answers commands with ON or OFF that change nothing here, such as CLIENT NO-EVICT.
-func (r *request) acceptOnOff() {
-	if choice := strings.ToLower(string(r.Args[2])); choice != "on" && choice != "off" {
+// answerOnOff answers a subcommand whose argument is ON or OFF, and passes a valid choice to set.
+func (r *request) answerOnOff(set func(on bool)) {
+	on := control.EqualFold(r.Args[2], "on")
+	if !on && !control.EqualFold(r.Args[2], "off") {
 		r.Fail("syntax error")
 		return
 	}
+	set(on)
 	r.OK()
 }
 
+// clientNoEvict is CLIENT NO-EVICT <ON | OFF>, which only sets a flag in CLIENT LIST.
+func (r *request) clientNoEvict() { r.answerOnOff(r.setNoEvict) }
+
+func (r *request) setNoEvict(on bool) { r.status.withInfo(func(s *connInfo) { s.noEvict = on }) }
+
 // clientNoTouch is CLIENT NO-TOUCH <ON | OFF>.
-func (r *request) clientNoTouch() {
-	if on := control.EqualFold(r.Args[2], "on"); on || control.EqualFold(r.Args[2], "off") {
-		r.noTouch = on
-	}
-	r.acceptOnOff()
+func (r *request) clientNoTouch() { r.answerOnOff(r.setNoTouch) }
+
+func (r *request) setNoTouch(on bool) {
+	r.noTouch = on
+	r.status.withInfo(func(s *connInfo) { s.noTouch = on })
 }

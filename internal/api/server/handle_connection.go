@@ -63,7 +63,9 @@ func (r *request) reset() {
 	r.push.Reset() // first, or a message could be held back for the new protocol, and follow the reply
 	r.setProtocol(resp.Protocol2)
 	r.setReadOnly(false)
-	r.noTouch, r.crossSlotOn = false, false
+	r.setNoTouch(false)
+	r.setNoEvict(false)
+	r.crossSlotOn = false
 	r.setDatabase(0)
 	r.endTransaction()
 	r.reads, r.caller.Session = readState{}, session.Session{}

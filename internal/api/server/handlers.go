@@ -86,7 +86,7 @@ var handlerNames = map[string]func(*request){
 	"client|unpause":  (*request).clientUnpause,
 	"client|unblock":  (*request).clientUnblock,
 	"client|reply":    (*request).clientReply,
-	"client|no-evict": (*request).acceptOnOff,
+	"client|no-evict": (*request).clientNoEvict,
 	"client|no-touch": (*request).clientNoTouch,
 
 	"migrate": (*request).migrate,

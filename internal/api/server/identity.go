@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
@@ -167,7 +169,11 @@ func (r *request) signIn(name string, password []byte) bool {
 	}
 	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
 	if err != nil {
-		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, r.Spec.FullName(), name, r.denialContext())
+		spelling := string(r.Args[0]) // as in Redis
+		if !strings.EqualFold(spelling, r.Spec.Name) {
+			spelling = r.Spec.Name // the new name of a renamed command is a secret
+		}
+		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, spelling, name, r.denialContext())
 		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}

@@ -64,12 +64,12 @@ func (r *request) recheckRequest() *katakv.Error {
 // rejectedAfterWait writes an error if the permission for a control command was revoked since it was parsed, and
 // reports whether it did. Like any rejected command, it makes an open transaction fail; a rejected EXEC ends it.
 func (r *request) rejectedAfterWait() bool {
-	if !r.Failed(r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})) {
+	err := r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
+	if err == nil {
 		return false
 	}
-	if r.transaction.fail(); r.Spec == execSpec {
-		r.endTransaction()
-	}
+	r.transaction.fail()
+	r.Error(r.abortIfExec(r.Spec, r.Args, err))
 	return true
 }
 

@@ -24,6 +24,8 @@ type transaction struct {
 	watchedBytes int
 	// absent has those of them that WATCH has found absent; nil: there are none.
 	absent *absentKeys
+	// dirty is set once CLIENT INFO has found that a watched key has changed.
+	dirty bool
 }
 
 // queuedCommand is a command between MULTI and EXEC.
@@ -295,6 +297,17 @@ func (r *request) watchKey(w txn.Watched) {
 		}
 		t.absent.set(at, w.AbsentSince)
 	}
+}
+
+// checkWatched finds out whether a watched key has changed, by an empty transaction. Only the shards know that, and
+// they do not know who watches. No transaction may be open.
+func (r *request) checkWatched() {
+	t := &r.transaction
+	if len(t.watched) == 0 || t.dirty {
+		return
+	}
+	t.dirty = r.runTransaction(execOptions{}).Reply.Kind == command.ReplyNil
+	r.status.showTransaction(t)
 }
 
 // answerWatch answers WATCH. If the watched keys exceed maxWatchedBytes, it gives all of them up and returns an error.

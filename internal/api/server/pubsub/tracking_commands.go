@@ -52,10 +52,12 @@ func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) 
 				return t, "value is not an integer or out of range"
 			}
 			t.redirect = uint64(id)
-			if id == 0 || c.port.Find(t.redirect) != nil {
+			if c.port.Find(t.redirect) != nil {
 				continue
 			}
-			t.node = c.port.Locate(t.redirect)
+			if id > 0 {
+				t.node = c.port.Locate(t.redirect)
+			}
 			if t.node == 0 {
 				return t, "The client ID you want redirect to does not exist"
 			}
