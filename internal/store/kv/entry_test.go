@@ -180,7 +180,7 @@ func malformed(good []byte) map[string][]byte {
 		"head cut short":   good[:headBytes-3],
 		"effect cut short": good[:len(good)-1],
 		"a byte too many":  append(bytes.Clone(good), 1),
-		"unknown effect":   append(bytes.Clone(head), 4, 1, 'k', 0),
+		"unknown effect":   append(bytes.Clone(head), 5, 1, 'k', 0),
 		"effect zero":      append(bytes.Clone(head), 0, 1, 'k', 0),
 		"no key":           append(bytes.Clone(head), 1, 0, 0),
 		"long key":         append(binary.AppendUvarint(append(bytes.Clone(head), 1), 1<<63), 'k'),
