@@ -29,6 +29,10 @@ import (
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
 
+// retainedPublicationsShare sizes the pub/sub messages that are kept for retransmission, as a divisor of
+// [Config.ReadBytes]. With 1 GiB of memory, they last for 2 s at 8 MiB/s, which is enough to find a relay.
+const retainedPublicationsShare = 4
+
 // components are the parts of a node that have their own state. The client ports use the exported ones directly.
 type components struct {
 	Activity      *activity.Hub
@@ -78,8 +82,8 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 			return slices.Contains(suspects, id)
 		},
 	})
-	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h, tracking.DefaultMaxKeys(n.cfg.MemoryBytes))
+	n.PubSub = channels.NewBroker(h, boot, n.cfg.ReadBytes/retainedPublicationsShare)
 	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },

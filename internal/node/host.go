@@ -60,6 +60,14 @@ func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
 	return sent
 }
 
+// FeatureLevel returns the cluster's feature level, or zero before the node has a cluster map.
+func (h host) FeatureLevel() katakv.FeatureLevel {
+	if m := h.Topology().Map; m != nil {
+		return m.FeatureLevel
+	}
+	return 0
+}
+
 // Peers implements [channels.Network]. It returns the other nodes, and those of them that are suspected to be down. It
 // returns none until the feature level allows the exchange of subscriber counts.
 func (h host) Peers() (all, suspects []katakv.NodeID) {

@@ -162,6 +162,7 @@ func (n *Node) Start() {
 	n.group.Start(n.monitorLatency)
 	n.group.Start(n.watchDisk)
 	n.group.Start(func() { n.PubSub.Exchange.Run(n.group.Stopped(), n.Doze) })
+	n.group.Start(func() { n.PubSub.Maintain(n.group.Stopped(), n.Doze) })
 	// The backend (engine, logs and cores) exists only if the node is a member already.
 	m := n.backend.Load()
 	if m != nil {

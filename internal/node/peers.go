@@ -24,7 +24,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 	}
 	switch m := message.(type) {
 	case *wire.Publication, *wire.SubscriptionsRequest, *wire.Subscriptions, *wire.SubscriberCounts,
-		*wire.SubscriberCountsAck:
+		*wire.SubscriberCountsAck, *wire.PublicationProbe, *wire.PublicationAck, *wire.PublicationsLost, *wire.Relayed:
 		n.PubSub.Receive(from, m)
 	case *wire.Activity:
 		n.Activity.Receive(from, m)

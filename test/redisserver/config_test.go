@@ -75,3 +75,20 @@ func TestCompressedFilesOfValkeyAreRefusedWithTheRemedy(t *testing.T) {
 		harness.WantTold(t, name, output, "rdbcompression yes")
 	}
 }
+
+func TestOutputBufferLimitsAreHonored(t *testing.T) {
+	s := newServer(t, "KATAKV_MEMORY=512MiB")
+	s.start("client-output-buffer-limit pubsub 512mb 0 0\nclient-output-buffer-limit replica 1mb 1kb 5")
+	s.want(`CONFIG GET client-output-buffer-limit => normal 0 0 0 slave 1048576 1024 5 pubsub 536870912 0 0`)
+	s.await("output", "client-output-buffer-limit is capped by the node's memory")
+
+	harness.Do(t, harness.Dial(t, s.address()), "SUBSCRIBE", "news")
+	publisher, message := harness.Dial(t, s.address()), strings.Repeat("m", 1<<20)
+	accepted := 0
+	for accepted < 200 && harness.Do(t, publisher, "PUBLISH", "news", message).Int == 1 {
+		accepted++
+	}
+	if accepted < 120 || accepted > 140 {
+		t.Errorf("%d MiB have waited for the subscriber, want a quarter of the memory", accepted)
+	}
+}

@@ -158,6 +158,8 @@ type Memory struct {
 	// BacklogBytes limits the commands that each Redis port buffers for clients that read no replies, and ListedBytes
 	// the reply to KEYS (zero: the default).
 	BacklogBytes, ListedBytes int
+	// PushBytes limits the messages that wait for subscribers, monitors and tracking clients.
+	PushBytes int64
 	// Script is what one script may take.
 	Script command.ScriptMemory
 	// ScriptSourceBytes limits the cache of scripts for EVALSHA, and CompiledScriptBytes that of their compiled forms.
@@ -197,6 +199,9 @@ const scriptSourceShare, compiledScriptShare = 32, 16
 // below the limit of replies in memory.
 const readShare, maxReadBytes = 16, 128 << 20
 
+// Undelivered messages get 1/pushShare of the memory. They take it only while clients lag behind.
+const pushShare = 4
+
 // minCommandBytes is a value of the default size with its key. Every node accepts that.
 const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.DefaultMaxValueBytes
 
@@ -226,6 +231,7 @@ func (c *Config) Memory() Memory {
 	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
 	m.ScriptSourceBytes = int(min(c.MemoryBytes/scriptSourceShare, scripts.DefaultMaxBytes))
 	m.CompiledScriptBytes = int(min(c.MemoryBytes/compiledScriptShare, script.DefaultCacheBytes))
+	m.PushBytes = (c.MemoryBytes + c.SpareBytes) / pushShare
 	// A script must be able to pass the largest argument on to a command.
 	m.Script.HeldBytes = 2 * m.CommandBytes
 	if m.SearchBytes >= MinMemoryBytes {

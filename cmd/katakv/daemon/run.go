@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/membership"
@@ -124,19 +125,19 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var open, maxOpen atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
-	clients := server.NewClients(n.Activity)
+	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
-			MaxInputBytes: memory.InputBytes, Open: &open, MaxOpen: &maxOpen, Activity: n.Activity,
-			MaxBacklogBytes: memory.BacklogBytes, MaxListedBytes: memory.ListedBytes, ResidentBytes: residentBytes,
+			Open: &open, MaxOpen: &maxOpen, Activity: n.Activity, ResidentBytes: residentBytes, LogLevel: &out.level,
 			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
-			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, LogLevel: &out.level,
+			DropIndexes: n.Search.DropAll,
+			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
 		}
+		limitPort(&port, &memory)
 		mode.adjustPort(&port)
 		return server.New(port)
 	}
@@ -189,6 +190,13 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
 	})
+}
+
+// limitPort gives a Redis port its shares of the node's memory.
+func limitPort(port *server.Config, memory *config.Memory) {
+	port.MaxInputBytes, port.MaxCommandBytes = memory.InputBytes, memory.CommandBytes
+	port.MaxBacklogBytes, port.MaxUnreadBytes = memory.BacklogBytes, memory.UnreadBytes
+	port.MaxListedBytes = memory.ListedBytes
 }
 
 // awaitStop blocks until ctx ends or the node fails, and notifies systemd. For a requested stop, it also moves clients

@@ -23,6 +23,10 @@ var table = []directive{
 		names: "maxclients", value: live(integer(func(c *Config) *int { return &c.MaxClients }, 1, math.MaxInt32).set),
 		note: "The default is 12,000. Clients get at most 60 % of the open file limit.",
 	},
+	{
+		names: "client-output-buffer-limit", value: live(addOutputLimits),
+		note: "Limits [undelivered messages](redis.md#slow-subscribers). The class `replica` has no effect.",
+	},
 
 	// Access.
 	{names: "protected-mode", value: live(yesNo(func(c *Config) *bool { return &c.ProtectedMode }).set)},
@@ -173,8 +177,8 @@ var table = []directive{
 			"priority-subnets priority-preemptive-poll-interval-us maxclients-reserved",
 	},
 	{
-		class: irrelevant, note: "Client buffers and logs have fixed limits, and scripts a fixed API.",
-		names: "client-output-buffer-limit client-query-buffer-limit maxmemory-clients " +
+		class: irrelevant, note: "Input buffers and logs have fixed limits, and scripts a fixed API.",
+		names: "client-query-buffer-limit maxmemory-clients " +
 			"lua-replicate-commands lua-enable-deprecated-api lua-enable-insecure-api acllog-max-len " +
 			"slowlog-entry-max-argc slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize",
 	},

@@ -132,6 +132,18 @@ func parameter(c *Config, name string, args []string) error {
 	return nil
 }
 
+// addOutputLimits is the setter of client-output-buffer-limit. Each line changes only the classes that it names, so it
+// is appended to the earlier ones.
+func addOutputLimits(c *Config, name string, args []string) error {
+	value := strings.Join(args, " ")
+	if err := parameters.Check(name, value); err != nil {
+		return err
+	}
+	all := strings.TrimSpace(c.parameterValues()[name] + " " + value)
+	c.Parameters = append(c.Parameters, Parameter{name, all})
+	return nil
+}
+
 // capped returns a setter like parameter, for a count that Redis allows to exceed KataKV's maximum, most. A larger
 // value is lowered to most with a warning, so that an existing configuration still starts. If zeroIsUnlimited, so is
 // zero.

@@ -135,6 +135,8 @@ type Config struct {
 	Activity *activity.Hub
 	// Clients is shared by the ports of a node, and must use Activity; nil: the port has its own.
 	Clients *Clients
+	// Pushes bounds the undelivered messages of all ports of a node; nil: the port has its own budget.
+	Pushes *pubsub.Budget
 	// Refusals gets the refusals at limits; it may be nil.
 	Refusals *refusals.Recorder
 	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
@@ -219,6 +221,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})
+	}
+	if c.Pushes == nil {
+		c.Pushes = pubsub.NewBudget(pubsub.DefaultBudgetBytes, c.Logger)
 	}
 	if c.Clients == nil {
 		c.Clients = NewClients(c.Activity)

@@ -101,7 +101,7 @@ func New(config Config) *Server {
 		Context: s.ctx, Backend: config.Backend, Auth: s.auth, Recorder: s.recorder, LogLevel: config.LogLevel,
 		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxOpen,
 		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle, MostConnections: MostConnections(),
-		SyncMode: config.SyncMode,
+		SyncMode: config.SyncMode, OutputBuffers: config.Pushes,
 	}
 	s.useDirectives(&table)
 	s.parameters = parameters.New(table)
@@ -110,6 +110,7 @@ func New(config Config) *Server {
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
 		CountSent: s.recorder.CountSent, Find: config.Clients.find, Locate: s.locateClient,
 		QueuedReplyBytes: queuedFlushes * smallReplyBytes(s.unread),
+		Budget:           config.Pushes, CountOverLimit: s.recorder.CountOverOutputLimit,
 	}
 	config.Clients.addPort(s)
 	return s

@@ -290,4 +290,6 @@ const (
 	// ScriptRole adds the role to INFO in scripts, and rejects the sections that scripts cannot get. An older leader
 	// would get other replies when it executes a prepared participant again.
 	ScriptRole katakv.FeatureLevel = 16
+	// ReliablePublications lets nodes number and retransmit pub/sub messages, and relay them for each other.
+	ReliablePublications katakv.FeatureLevel = 16
 )

@@ -7,24 +7,26 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
-
-// A publication is sent to every other node at most once. It is lost where a connection is broken or its queue is full.
-// So a subscriber gets what is published after its subscription, through any node.
 
 // Host is the local node.
 type Host interface {
 	Network
 	// Broadcast sends to all other nodes if the cluster has a feature level, and returns to how many.
 	Broadcast(level katakv.FeatureLevel, m wire.Message) int
+	// FeatureLevel returns that of the cluster, or zero.
+	FeatureLevel() katakv.FeatureLevel
 }
 
 // Broker connects the subscriptions of this node's clients with those of the other nodes.
 type Broker struct {
-	host Host
-	hub  Hub
+	host    Host
+	hub     Hub
+	links   *links
+	streams sync.Map // by node, the *stream of its publications
 	// Exchange must be run by the broker's owner.
 	Exchange *Exchange
 
@@ -38,10 +40,11 @@ type answer struct {
 	*wire.Subscriptions
 }
 
-// NewBroker returns a broker without subscriptions. boot counts the node's starts.
-func NewBroker(host Host, boot katakv.BootID) *Broker {
-	b := &Broker{host: host}
-	b.Exchange = NewExchange(&b.hub, host, boot)
+// NewBroker returns a broker without subscriptions. boot counts the node's starts. retainedBytes bounds the
+// publications that are kept for retransmission.
+func NewBroker(host Host, boot katakv.BootID, retainedBytes int) *Broker {
+	b := &Broker{host: host, links: newLinks(host, boot, retainedBytes)}
+	b.Exchange = NewExchange(&b.hub, b.links, boot)
 	return b
 }
 
@@ -50,21 +53,70 @@ func (b *Broker) Channels() *Hub { return &b.hub }
 
 // Publish sends a message to the subscribers on all nodes. It returns how many subscribers of this node get it.
 func (b *Broker) Publish(kind Kind, channel, data []byte) int {
-	b.host.Broadcast(feature.PubSub, &wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
+	b.links.publish(&wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
 	return b.hub.Publish(kind, string(channel), data)
 }
 
-// Receive handles a pub/sub message from another node: a publication for the local subscribers, a PUBSUB query or its
-// answer, or an update of subscriber counts. Messages with an invalid kind are dropped, and so are late answers.
+// Maintain retransmits lost publications and finds relays, until stop is closed. It needs a goroutine of its own.
+func (b *Broker) Maintain(stop <-chan struct{}, gate *doze.Gate) {
+	ticks := gate.NewTicker(tickInterval)
+	defer ticks.Stop()
+	for {
+		if b.host.FeatureLevel() >= feature.ReliablePublications {
+			all, suspects := b.host.Peers()
+			for _, p := range b.links.tick(clock.Monotonic(), all, suspects) {
+				b.links.sendThrough(p.relay, p.to, p.probe)
+			}
+		}
+		select {
+		case <-stop:
+			return
+		case <-ticks.Next():
+		}
+	}
+}
+
+// Receive handles a pub/sub message from another node. It passes a relayed one on, or unpacks it.
 func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
+	m, isRelayed := message.(*wire.Relayed)
+	switch {
+	case !isRelayed:
+		b.receive(direct, from, message)
+	case m.To != thisNode:
+		b.host.Send(m.To, &wire.Relayed{From: from, Payload: m.Payload})
+	default:
+		if inner, err := wire.Decode(m.Payload); err == nil {
+			b.receive(from, m.From, inner)
+		}
+	}
+}
+
+// streamOf returns the stream of a peer's publications.
+func (b *Broker) streamOf(node katakv.NodeID) *stream {
+	s, known := b.streams.Load(node)
+	if !known {
+		s, _ = b.streams.LoadOrStore(node, &stream{hub: &b.hub})
+	}
+	return s.(*stream)
+}
+
+// receive handles a message that has arrived through a relay, or directly. Messages with an invalid kind are dropped,
+// and so are late answers.
+func (b *Broker) receive(relay, from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
 	case *wire.Publication:
-		if m.Kind <= byte(ShardChannel) {
-			b.hub.Publish(Kind(m.Kind), string(m.Channel), m.Data)
-		}
+		b.streamOf(from).deliver(m)
+	case *wire.PublicationsLost:
+		b.streamOf(from).skip(m)
+	case *wire.PublicationProbe:
+		expected := b.streamOf(from).observe(m.Next)
+		b.links.sendThrough(relay, from, &wire.PublicationAck{Probe: *m, Expected: expected, Next: b.links.next()})
+	case *wire.PublicationAck:
+		b.streamOf(from).observe(m.Next)
+		b.links.acknowledge(relay, from, m)
 	case *wire.SubscriptionsRequest:
 		if m.Kind < byte(KindCount) {
-			b.host.Send(from, b.answerSubscriptions(m))
+			b.links.sendThrough(relay, from, b.answerSubscriptions(m))
 		}
 	case *wire.Subscriptions:
 		waiting, _ := b.queries.Load(m.ID)
@@ -114,7 +166,7 @@ func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, n
 	query := &wire.SubscriptionsRequest{Kind: byte(kind), Pattern: pattern, Names: names}
 	answers := b.openQuery(query, katakv.MaxNodes)
 	defer b.queries.Delete(query.ID)
-	asked := b.host.Broadcast(feature.PubSub, query)
+	asked := b.links.query(query)
 	all := b.subscriptions(kind, pattern, names)
 	collect(ctx, answers, asked, func(a answer) {
 		for i, name := range a.Names {

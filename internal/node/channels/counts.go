@@ -35,6 +35,7 @@ func channelHash(channel []byte, sharded bool) uint64 {
 type table struct {
 	channels map[uint64]countedChannel
 	patterns map[string]int
+	index    patternIndex // of patterns
 }
 
 type countedChannel struct {
@@ -42,7 +43,9 @@ type countedChannel struct {
 	subscribers int
 }
 
-func newTable() *table { return &table{map[uint64]countedChannel{}, map[string]int{}} }
+func newTable() *table {
+	return &table{channels: map[uint64]countedChannel{}, patterns: map[string]int{}}
+}
 
 func (t *table) get(topic wire.Topic) int {
 	if topic.Channel != 0 {
@@ -61,8 +64,10 @@ func (t *table) set(topic wire.Topic, n int) {
 		delete(t.channels, topic.Channel)
 	case n > 0:
 		t.patterns[topic.Pattern] = n
+		t.index.add(topic.Pattern)
 	default:
 		delete(t.patterns, topic.Pattern)
+		t.index.remove(topic.Pattern)
 	}
 }
 
@@ -166,12 +171,15 @@ func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget
 
 // matching counts the subscribers of the patterns that match a channel. exact is false if budget has run out.
 func (t *table) matching(channel []byte, budget *command.MatchBudget) (n int, exact bool) {
-	for pattern, subscribers := range t.patterns {
+	if len(t.index.lists) > 0 && !budget.Spend(gramBytes, len(channel)) {
+		return 0, false
+	}
+	for pattern := range t.index.candidates(channel) {
 		if !budget.Spend(len(pattern), len(channel)) {
 			return n, false
 		}
 		if syntax.Matches([]byte(pattern), channel) {
-			n += subscribers
+			n += t.patterns[pattern]
 		}
 	}
 	return n, true

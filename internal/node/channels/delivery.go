@@ -35,7 +35,7 @@ func (b *Broker) AwaitDelivery(ctx context.Context, audience Audience) {
 	defer b.queries.Delete(barrier.ID)
 	var asked []katakv.NodeID
 	for _, node := range audience {
-		if !b.Exchange.isLate(node) && b.host.Send(node, barrier) {
+		if !b.Exchange.isLate(node) && b.links.Send(node, barrier) {
 			asked = append(asked, node)
 		}
 	}

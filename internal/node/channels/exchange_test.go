@@ -20,6 +20,10 @@ type listener int
 
 func (listener) Push(*Message) bool { return true }
 
+func (listener) Lost() {}
+
+const meshRetainedBytes = 256 << 10
+
 // mesh connects the brokers of nodes 1 to 3.
 type mesh struct {
 	t        *testing.T
@@ -28,6 +32,9 @@ type mesh struct {
 	boots    katakv.BootID
 	suspects []katakv.NodeID
 	drop     func(to katakv.NodeID, m wire.Message) bool
+	level    katakv.FeatureLevel
+	// cutFromThird are the nodes that are partitioned from node 3. Both sides suspect each other.
+	cutFromThird []katakv.NodeID
 }
 
 type meshNode struct {
@@ -39,7 +46,7 @@ type meshNode struct {
 }
 
 func newMesh(t *testing.T) *mesh {
-	m := &mesh{t: t}
+	m := &mesh{t: t, level: katakv.MaxFeatureLevel}
 	for id := range katakv.NodeID(3) {
 		m.restart(id + 1)
 	}
@@ -52,13 +59,14 @@ func (m *mesh) restart(id katakv.NodeID) {
 	}
 	m.boots++
 	n, stop := &meshNode{mesh: m, id: id}, make(chan struct{})
-	n.broker = NewBroker(n, m.boots)
+	n.broker = NewBroker(n, m.boots, meshRetainedBytes)
 	n.Hub = n.broker.Channels()
 	x := n.broker.Exchange
 	n.stop = sync.OnceFunc(func() { close(stop); <-x.stopped })
 	m.t.Cleanup(n.stop)
 	m.change(func() { m.nodes[id] = n })
 	go x.Run(stop, nil)
+	go n.broker.Maintain(stop, nil)
 	synctest.Wait()
 }
 
@@ -78,7 +86,24 @@ func (m *mesh) want(id katakv.NodeID, channel string, want int) {
 func (n *meshNode) Peers() (all, suspects []katakv.NodeID) {
 	n.mesh.mu.Lock()
 	defer n.mesh.mu.Unlock()
-	return slices.Delete([]katakv.NodeID{1, 2, 3}, int(n.id-1), int(n.id)), n.mesh.suspects
+	all = slices.Delete([]katakv.NodeID{1, 2, 3}, int(n.id-1), int(n.id))
+	return all, slices.Concat(n.mesh.suspects, n.unreachableLocked())
+}
+
+func (n *meshNode) unreachableLocked() []katakv.NodeID {
+	switch {
+	case n.id == 3:
+		return n.mesh.cutFromThird
+	case slices.Contains(n.mesh.cutFromThird, n.id):
+		return []katakv.NodeID{3}
+	}
+	return nil
+}
+
+func (n *meshNode) FeatureLevel() katakv.FeatureLevel {
+	n.mesh.mu.Lock()
+	defer n.mesh.mu.Unlock()
+	return n.mesh.level
 }
 
 func (n *meshNode) Send(to katakv.NodeID, message wire.Message) bool {
@@ -89,6 +114,7 @@ func (n *meshNode) Send(to katakv.NodeID, message wire.Message) bool {
 	}
 	m.mu.Lock()
 	target, dropped := m.nodes[to], m.drop != nil && m.drop(to, message)
+	dropped = dropped || slices.Contains(n.unreachableLocked(), to)
 	m.mu.Unlock()
 	if target != nil && !dropped {
 		target.broker.Receive(n.id, decoded)

@@ -33,24 +33,16 @@ type Message struct {
 	// Pattern is the subscribed pattern that the channel matches, if Kind is Pattern.
 	Pattern, Channel string
 	Data             []byte
-	// encoded has the results of [Message.Encoded], by protocol.
-	encoded [2][]byte
-}
-
-// Encoded returns the message in the format of a protocol version. encode is called once for all subscribers with that
-// version. Callers must not change the result.
-func (m *Message) Encoded(protocol int, encode func(m *Message) []byte) []byte {
-	at := protocol & 1
-	if m.encoded[at] == nil {
-		m.encoded[at] = encode(m)
-	}
-	return m.encoded[at]
+	// Cache lets the subscribers share their encodings. It lasts for all patterns that the channel matches.
+	Cache any
 }
 
 // Subscriber is a client. It must be comparable.
 type Subscriber interface {
-	// Push accepts a message without blocking. It reports whether the message will be sent.
+	// Push accepts a message without blocking. It reports whether the message will be sent. It must not keep m.
 	Push(m *Message) bool
+	// Lost reports, without blocking, that a message for the subscriber will never arrive.
+	Lost()
 }
 
 // Hub holds the subscriptions of a node's clients.
@@ -59,6 +51,7 @@ type Hub struct {
 	bytes int
 	// subscribers are by kind and name.
 	subscribers [KindCount]map[string]map[Subscriber]struct{}
+	patterns    patternIndex
 	// changes are those that the exchange has not taken yet.
 	changes batch
 
@@ -88,6 +81,9 @@ func (h *Hub) Subscribe(kind Kind, name string, s Subscriber) bool {
 	}
 	if names[name] == nil {
 		names[name] = make(map[Subscriber]struct{}, 1)
+		if kind == Pattern {
+			h.patterns.add(name)
+		}
 	}
 	if _, had := names[name][s]; !had {
 		names[name][s] = struct{}{}
@@ -108,34 +104,70 @@ func (h *Hub) Unsubscribe(kind Kind, name string, s Subscriber) {
 	}
 	if delete(subscribers, s); len(subscribers) == 0 {
 		delete(h.subscribers[kind], name)
+		if kind == Pattern {
+			h.patterns.remove(name)
+		}
 	}
 }
 
 // Publish delivers a message to this node's subscribers of the channel and of matching patterns, and returns how many
-// will get it. Patterns do not match shard channels. The subscribers of one name share a [Message], so that it is
-// encoded only once for each protocol version.
+// will get it. Patterns do not match shard channels. All subscribers share one [Message.Cache].
 func (h *Hub) Publish(kind Kind, channel string, data []byte) (receivers int) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	give := func(m *Message, subscribers map[Subscriber]struct{}) {
+	var m *Message // allocated only for a subscriber
+	h.eachSubscription(kind, channel, func(kind Kind, pattern string, subscribers map[Subscriber]struct{}) {
+		if m == nil {
+			m = &Message{Channel: channel, Data: data}
+		}
+		m.Kind, m.Pattern = kind, pattern
 		for s := range subscribers {
 			if s.Push(m) {
 				receivers++
 			}
 		}
-	}
+	})
+	return receivers
+}
+
+// eachSubscription visits the subscribers of a channel, and then those of each matching pattern.
+func (h *Hub) eachSubscription(
+	kind Kind, channel string, visit func(kind Kind, pattern string, subscribers map[Subscriber]struct{}),
+) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
 	if subscribers := h.subscribers[kind][channel]; len(subscribers) > 0 {
-		give(&Message{Kind: kind, Channel: channel, Data: data}, subscribers)
+		visit(kind, "", subscribers)
 	}
 	if kind != Channel {
-		return receivers
+		return
 	}
-	for pattern, subscribers := range h.subscribers[Pattern] {
-		if syntax.Matches([]byte(pattern), []byte(channel)) {
-			give(&Message{Kind: Pattern, Pattern: pattern, Channel: channel, Data: data}, subscribers)
+	name := []byte(channel)
+	for pattern := range h.patterns.candidates(name) {
+		if syntax.Matches([]byte(pattern), name) {
+			visit(Pattern, pattern, h.subscribers[Pattern][pattern])
 		}
 	}
-	return receivers
+}
+
+// reportLoss notifies the subscribers that a message on a channel is lost.
+func (h *Hub) reportLoss(kind Kind, channel string) {
+	h.eachSubscription(kind, channel, func(_ Kind, _ string, subscribers map[Subscriber]struct{}) {
+		for s := range subscribers {
+			s.Lost()
+		}
+	})
+}
+
+// reportLossToAll notifies all subscribers that messages on unknown channels are lost.
+func (h *Hub) reportLossToAll() {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, names := range h.subscribers {
+		for _, subscribers := range names {
+			for s := range subscribers {
+				s.Lost()
+			}
+		}
+	}
 }
 
 // Names returns the subscribed names of a kind that match the pattern, or all if it is nil, with the number of

@@ -22,6 +22,8 @@ func (c *client) Push(m *channels.Message) bool {
 	return !c.full
 }
 
+func (*client) Lost() {}
+
 func TestHub(t *testing.T) {
 	var h channels.Hub
 	a, b, full := &client{}, &client{}, &client{full: true}

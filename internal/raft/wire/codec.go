@@ -36,6 +36,10 @@ const (
 	kindSubscriberAck      kind = 25
 	kindIndexTransfer      kind = 26
 	kindSpoolPage          kind = 27
+	kindPublicationProbe   kind = 28
+	kindPublicationAck     kind = 29
+	kindPublicationsLost   kind = 30
+	kindRelayed            kind = 31
 	kindNodeStatusRequest  kind = 32
 	kindNodeStatus         kind = 33
 	kindBootstrapRequest   kind = 34
@@ -101,6 +105,10 @@ var decoders = [256]func(*decoder) Message{
 	kindIndexTransfer:      decodeIndexTransfer,
 	kindSpoolPage:          decodeSpoolPage,
 	kindPublication:        decodePublication,
+	kindPublicationProbe:   func(d *decoder) Message { return decodePublicationProbe(d) },
+	kindPublicationAck:     decodePublicationAck,
+	kindPublicationsLost:   decodePublicationsLost,
+	kindRelayed:            decodeRelayed,
 	kindSubscriptionsAsk:   decodeSubscriptionsRequest,
 	kindSubscriptions:      decodeSubscriptions,
 	kindSubscriberCounts:   decodeSubscriberCounts,

@@ -11,6 +11,8 @@ import (
 type Publication struct {
 	Kind          byte // see package channels
 	Channel, Data []byte
+	// Position is zero below feature level 16.
+	Position StreamPosition
 }
 
 // Class returns ClassBulk.
@@ -43,14 +45,22 @@ const MaxSubscriptionBytes = 32 << 20
 
 // A Publication is
 //
-//	kind of name(1 B) channel data (uvarint + bytes)
+//	kind of name(1 B) channel data (uvarint + bytes) [position]
 func (m *Publication) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindPublication), m.Kind)
-	return appendBytes(appendBytes(dst, m.Channel), m.Data)
+	dst = appendBytes(appendBytes(dst, m.Channel), m.Data)
+	if m.Position == (StreamPosition{}) {
+		return dst
+	}
+	return m.Position.appendTo(dst)
 }
 
 func decodePublication(d *decoder) Message {
-	return &Publication{Kind: d.byte(), Channel: d.bytes(katakv.MaxKeyBytes), Data: d.bytes(katakv.MaxValueBytes)}
+	m := &Publication{Kind: d.byte(), Channel: d.bytes(katakv.MaxKeyBytes), Data: d.bytes(katakv.MaxValueBytes)}
+	if len(d.Data) > 0 {
+		m.Position = decodeStreamPosition(d)
+	}
+	return m
 }
 
 // appendTo encodes a request for a node's pub/sub subscriptions:

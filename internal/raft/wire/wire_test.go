@@ -127,6 +127,11 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.SubscriberCounts{Boot: 2, Sequence: number(), Reset: true, Complete: true, Counts: []wire.TopicCount{
 			{Topic: wire.Topic{Channel: number() | 1}, Subscribers: 3}, {Topic: wire.Topic{Pattern: "news.*"}},
 		}},
+		&wire.Publication{Kind: 1, Channel: []byte("news"), Data: []byte("m"), Position: wire.StreamPosition{Boot: 2, Sequence: number()}},
+		&wire.PublicationProbe{Next: wire.StreamPosition{Boot: 2, Sequence: number()}, Round: 3},
+		&wire.PublicationAck{Probe: wire.PublicationProbe{Round: 3}, Expected: number(), Next: wire.StreamPosition{Boot: 4, Sequence: 5}},
+		&wire.PublicationsLost{Next: wire.StreamPosition{Boot: 2, Sequence: 9}, Channels: []wire.ChannelName{{Kind: 1, Name: "news"}}},
+		&wire.Relayed{From: 1, To: 2, Payload: []byte("payload")},
 		&wire.SubscriberCountsAck{Boot: 2, Sequence: number()},
 		&wire.AccessStatsRequest{Shard: 3, Cursor: number()},
 		&wire.SpoolPage{ID: command.SpoolID(number()), Offset: number(), Data: []byte("page")},

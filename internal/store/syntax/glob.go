@@ -56,8 +56,8 @@ func skipToMatch(first byte, text []byte) []byte {
 	return nil
 }
 
-// matchOne matches one byte with the start of the pattern, which must not be a star, and returns the rest of the
-// pattern.
+// matchOne matches one byte with the start of the pattern, and returns the rest of the pattern. It treats a star as a
+// literal.
 func matchOne(pattern []byte, c byte) (rest []byte, ok bool) {
 	if len(pattern) == 0 {
 		return nil, false
@@ -133,6 +133,25 @@ func LiteralPrefix(pattern []byte) (prefix []byte, whole bool) {
 		prefix = append(prefix, pattern[i])
 	}
 	return prefix, true
+}
+
+// Literals returns the unescaped runs of text between the wildcards and classes of a glob pattern. Every match contains
+// all of them.
+func Literals(pattern []byte) (runs [][]byte) {
+	var run []byte
+	for len(pattern) > 0 {
+		rest, _ := matchOne(pattern, 0)
+		element := pattern[:len(pattern)-len(rest)]
+		pattern = rest
+		isLiteral := element[0] != '*' && element[0] != '?' && element[0] != '['
+		if isLiteral {
+			run = append(run, element[len(element)-1])
+		}
+		if endsRun := !isLiteral || len(pattern) == 0; endsRun && run != nil {
+			runs, run = append(runs, run), nil
+		}
+	}
+	return runs
 }
 
 // SlotOfPattern returns the slot of all keys of database 0 that match the pattern. It returns false if they may be in

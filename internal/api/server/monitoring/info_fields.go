@@ -111,6 +111,7 @@ func (s *Info) statsInfo() []InfoField {
 		field("total_reads_processed", stats.reads.Load()),
 		field("total_writes_processed", stats.writes.Load()),
 		field("rejected_connections", stats.refused.Load()),
+		field("client_output_buffer_limit_disconnections", stats.overOutputLimit.Load()),
 		field("pubsub_channels", int64(hub.Number(channels.Channel))),
 		field("pubsub_patterns", int64(hub.Number(channels.Pattern))),
 		field("pubsubshard_channels", int64(hub.Number(channels.ShardChannel))),

@@ -66,6 +66,9 @@ func (m *Recorder) CountAccepted() { m.stats.Load().accepted.Add(1) }
 // CountRefused counts a connection beyond the limit.
 func (m *Recorder) CountRefused() { m.stats.Load().refused.Add(1) }
 
+// CountOverOutputLimit counts a connection that is closed because too many messages wait for it.
+func (m *Recorder) CountOverOutputLimit() { m.stats.Load().overOutputLimit.Add(1) }
+
 // CountReceived counts a read of bytes from a client.
 func (m *Recorder) CountReceived(bytes int) {
 	stats := m.stats.Load()

@@ -13,6 +13,7 @@ import (
 // statistics holds the counters of a port for INFO. CONFIG RESETSTAT replaces it by a new one.
 type statistics struct {
 	accepted, refused atomic.Int64 // connections
+	overOutputLimit   atomic.Int64 // connections
 	rate              commandRate
 	received, sent    atomic.Int64 // bytes
 	reads, writes     atomic.Int64 // calls that moved those bytes

@@ -50,6 +50,7 @@ func (c *Config) localParameters() []parameter {
 		variable("latency-tracking-info-percentiles", m.Percentiles.Load, m.Percentiles.Store,
 			formatPercentiles, parsePercentiles),
 		// The ports of a node share these.
+		c.outputLimits(),
 		variable("maxclients", c.MaxConnections.Load, c.MaxConnections.Store, formatInt, c.parseMaxClients),
 		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, ParseLogLevel),
 		variable("tracking-table-max-keys", trackedKeys, setTrackedKeys, formatInt, parseTrackedKeys),

@@ -33,6 +33,7 @@ type Config struct {
 	MaxConnections  *atomic.Int64
 	MostConnections int
 	IdleTimeout     IdleTimeout
+	OutputBuffers   OutputBuffers
 
 	// The following are set only under `katakv redis-server`.
 

@@ -48,8 +48,11 @@ type Port struct {
 	Activity     *activity.Hub
 	Scope        activity.Scope
 	Refusals     *refusals.Recorder
+	Budget       *Budget
 	WriteTimeout time.Duration
 	CountSent    func(bytes int)
+	// CountOverLimit counts a connection that is closed for its backlog.
+	CountOverLimit func()
 	// QueuedReplyBytes is how full a client's queue may be before its own replies wait for capacity.
 	QueuedReplyBytes int
 	// Find returns this node's client with an id, or nil. Locate asks the other nodes, and returns the one that has the
@@ -57,8 +60,6 @@ type Port struct {
 	Find   func(id uint64) *Client
 	Locate func(id uint64) katakv.NodeID
 
-	// pushed is how many bytes of messages and replies wait for subscribers.
-	pushed atomic.Int64
 	relays relays
 }
 
@@ -140,6 +141,7 @@ func (c *Client) ensureSubscriber() *subscriber {
 	for kind := range s.names {
 		s.names[kind] = make(map[string]struct{})
 	}
+	c.port.Budget.add(s)
 	c.port.Group.Go(s.send)
 	if c.subscriber.Store(s); c.missed.Load() {
 		s.pushInvalidation(nil, true)
@@ -176,8 +178,7 @@ func (c *Client) Subscriptions(kind channels.Kind) int64 {
 
 // Subscribed reports whether the connection has any subscription.
 func (c *Client) Subscribed() bool {
-	return c.Active() && c.Subscriptions(channels.Channel)+c.Subscriptions(channels.Pattern)+
-		c.Subscriptions(channels.ShardChannel) > 0
+	return c.Active() && c.subscriber.Load().subscriptions() > 0
 }
 
 // Queued returns how many messages and replies wait to be sent to the connection, and their bytes. It includes the
@@ -189,7 +190,7 @@ func (c *Client) Queued() (number int, bytes int64) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.queue) + len(s.held), int64(s.queued)
+	return len(s.queue) + len(s.held), s.queuedLocked()
 }
 
 // Revoked reports whether the connection has a message queue, and its ACL user was deleted or has lost the permission

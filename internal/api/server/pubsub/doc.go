@@ -1,5 +1,6 @@
 // Package pubsub sends a connection the messages that are not replies: those of pub/sub, the invalidations of CLIENT
-// TRACKING, and the lines of MONITOR. They share one queue with the replies, which keeps them in order.
+// TRACKING, and the lines of MONITOR. They share one queue with the replies, which keeps them in order. The
+// [Budget] of the node bounds the memory of all queued messages.
 //
 // # Concurrency
 //

@@ -53,6 +53,7 @@ func (c *Client) stopMonitor() {
 // closes the connection.
 func (m *monitor) Show(events []activity.Event) {
 	s := m.out
+	defer s.port.Budget.enforce()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.ended || !s.refreshUserLocked() {
@@ -74,8 +75,7 @@ func (m *monitor) Overflow() {
 	s := m.out
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !m.ended && !s.closed {
-		s.recordRefusal(errLaggingMonitor)
-		s.closeLocked()
+	if !m.ended {
+		s.closeForLocked(errLaggingMonitor)
 	}
 }

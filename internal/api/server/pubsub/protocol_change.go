@@ -38,11 +38,10 @@ func (s *subscriber) setProtocolLocked(protocol int) {
 	s.protocol, s.holding = protocol, true
 	held := s.held
 	s.held = nil
+	s.releaseLocked(held)
 	for _, push := range held {
-		converted := convertPush(push, protocol)
-		s.accountLocked(len(converted) - len(push))
-		if converted != nil {
-			s.held = append(s.held, converted)
+		if converted := convertPush(push.data, protocol); converted != nil {
+			s.enqueueLocked(&output{data: converted, tail: push.tail})
 		}
 	}
 }

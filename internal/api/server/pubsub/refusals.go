@@ -10,8 +10,14 @@ var (
 		"the channel name is over the limit of %d KiB: use a shorter one", katakv.MaxKeyBytes>>10)
 	errManySubscriptions = katakv.Errorf(katakv.CodeTooLarge,
 		"this node has too many subscriptions: unsubscribe from what is not needed, or use patterns")
-	errSlowSubscriber = katakv.Exhaustedf(
+	errStalledSubscriber = katakv.Exhaustedf(
 		"closed a subscriber or monitor that does not read: read messages faster, or use a stream instead")
+	errOutputLimit = katakv.Exhaustedf("closed a subscriber or monitor whose backlog exceeds " +
+		"client-output-buffer-limit: read messages faster, raise the limit, or use a stream instead")
+	errLargestBacklog = katakv.Exhaustedf("closed the subscriber or monitor with the largest backlog, " +
+		"since messages fill their share of the node's memory: read messages faster, or raise the setting memory")
+	errLostMessages = katakv.Exhaustedf(
+		"closed a subscriber because messages from another node were lost: check the network between the nodes")
 	errLaggingMonitor = katakv.Exhaustedf(
 		"closed a monitor that lags too far behind another node: monitor each node on its cluster port")
 	errUnreachableTarget = katakv.Exhaustedf(
@@ -33,8 +39,16 @@ func (s *subscriber) recordRefusal(err *katakv.Error) {
 func (s *subscriber) closeFor(reason *katakv.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.recordRefusal(reason)
-		s.closeLocked()
+	s.closeForLocked(reason)
+}
+
+func (s *subscriber) closeForLocked(reason *katakv.Error) {
+	if s.closed {
+		return
 	}
+	if reason == errOutputLimit || reason == errLargestBacklog {
+		s.port.CountOverLimit()
+	}
+	s.recordRefusal(reason)
+	s.closeLocked()
 }

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,20 +11,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/node/channels"
-)
-
-const (
-	// maxPushedBytes is how many bytes of messages may wait for a subscriber that does not read. Beyond it the
-	// connection is closed, like client-output-buffer-limit does in Redis.
-	maxPushedBytes = 32 << 20
-	// maxTotalPushedBytes is the same limit for all subscribers of a port together. A message counts once for each
-	// subscriber, although they share its memory.
-	maxTotalPushedBytes = 512 << 20
-	// maxPushWriteBytes is how much one write sends, unless a single message is larger.
-	maxPushWriteBytes = 64 << 10
 )
 
 var errSubscriberGone = errors.New("the connection of a subscriber is closed")
@@ -42,17 +33,24 @@ type subscriber struct {
 
 	mu      sync.Mutex
 	changed *sync.Cond
-	queue   [][]byte
-	queued  int // bytes
+	// writing has the outputs that the writer goroutine has taken from queue.
+	queue, writing []*output
+	// pushBytes and replyBytes are the sizes of the outputs in queue, writing and held. The budget reads the
+	// first without the lock.
+	pushBytes  atomic.Int64
+	replyBytes int
+	// softDeadline is when a backlog that stays above the soft limit closes the connection; zero: it is not above.
+	softDeadline time.Duration
 	// held collects messages while holding is set: from SUBSCRIBE until its reply is in the queue.
-	held    [][]byte
+	held    []*output
 	holding bool
 	// publishing is like holding, for a command that may publish to its own connection; see [Client.MessagesDue].
 	publishing bool
 	// pinned keeps Reply from releasing the held messages, because more replies of the same batch will follow.
-	pinned  bool
-	closed  bool
-	writing bool
+	pinned bool
+	closed bool
+	// blocked is set while a write waits for the client, and awaitsCapacity while a reply waits to be queued.
+	blocked, awaitsCapacity, hasDeadline bool
 	// reset is the error of the write that has found the connection reset by the client.
 	reset error
 	// protocol is that of the connection.
@@ -64,37 +62,77 @@ type subscriber struct {
 	deleted bool
 }
 
-// Push queues a published message for this connection without blocking, and reports whether it will be sent. The
-// encoding is cached in the message, and shared by all subscribers with the same RESP version. Push implements
-// [channels.Subscriber].
+// Push queues a published message for this connection without blocking, and reports whether it will be sent. It
+// implements [channels.Subscriber].
 func (s *subscriber) Push(m *channels.Message) bool {
+	defer s.port.Budget.enforce()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	data := m.Encoded(s.protocol, func(m *channels.Message) []byte { return encodeMessage(s.protocol, m) })
 	if s.closed || !s.mayReceiveLocked(m) {
 		return false
 	}
-	return s.pushLocked(data)
+	push := pushOf(m, s.protocol)
+	admitted := s.admitLocked(push.size())
+	if admitted {
+		s.enqueueLocked(push)
+	}
+	return admitted
 }
 
-// pushLocked queues an encoded message for the connection's writer goroutine, and reports whether it did. Publishers
-// must never block. So if too many bytes wait, for this connection or for the whole port, it closes the connection
-// instead. While holding or publishing is set, the message is kept aside, because it must follow a reply that is not
-// queued yet.
+// Lost closes the connection, so that the client knows that it has missed messages. It implements
+// [channels.Subscriber].
+func (s *subscriber) Lost() { s.closeFor(errLostMessages) }
+
+// pushLocked is Push for an encoded invalidation or line of MONITOR. The caller must enforce the budget after it has
+// released the lock.
 func (s *subscriber) pushLocked(data []byte) bool {
-	if s.queued+len(data) > maxPushedBytes || s.port.pushed.Load() > maxTotalPushedBytes {
-		s.recordRefusal(errSlowSubscriber)
-		s.closeLocked()
-		return false
+	admitted := s.admitLocked(len(data))
+	if admitted {
+		s.enqueueLocked(s.port.Budget.intern(data))
 	}
+	return admitted
+}
+
+// admitLocked reports whether client-output-buffer-limit allows a further push of this size. Publishers must never
+// block, so otherwise it closes the connection.
+func (s *subscriber) admitLocked(size int) bool {
+	class := parameters.NormalClients
+	if s.subscriptions() > 0 {
+		class = parameters.PubSubClients
+	}
+	limit, before := &s.port.Budget.limits.Load()[class], s.pushBytes.Load()
+	backlog := before + int64(size)
+	exceeded := limit.HardBytes > 0 && backlog > limit.HardBytes
+	switch {
+	case limit.SoftBytes == 0 || backlog <= limit.SoftBytes:
+		s.softDeadline = 0
+	case s.softDeadline == 0 || before <= limit.SoftBytes:
+		s.softDeadline = clock.Monotonic() + time.Duration(limit.SoftSeconds)*time.Second
+	case clock.Monotonic() > s.softDeadline:
+		exceeded = true
+	}
+	if exceeded {
+		s.closeForLocked(errOutputLimit)
+	}
+	return !exceeded
+}
+
+// enqueueLocked queues a push for the connection's writer goroutine. While holding or publishing is set, the push is
+// kept aside, because it must follow a reply that is not queued yet.
+func (s *subscriber) enqueueLocked(push *output) {
 	if s.holding || s.publishing {
-		s.held = append(s.held, data)
+		s.held = append(s.held, push)
 	} else {
-		s.queue = append(s.queue, data)
+		s.queue = append(s.queue, push)
 	}
-	s.accountLocked(len(data))
+	s.pushBytes.Add(int64(push.size()))
+	s.port.Budget.hold(push)
 	s.changed.Broadcast()
-	return true
+}
+
+// subscriptions returns the number of subscriptions of all kinds.
+func (s *subscriber) subscriptions() int64 {
+	return s.count[channels.Channel].Load() + s.count[channels.Pattern].Load() + s.count[channels.ShardChannel].Load()
 }
 
 // mayReceiveLocked checks whether the user may still subscribe to the message's channel or pattern, since permissions
@@ -155,11 +193,20 @@ func (s *subscriber) hasForbiddenNameLocked() bool {
 	return false
 }
 
-// accountLocked adds to the number of waiting bytes, or subtracts from it.
-func (s *subscriber) accountLocked(bytes int) {
-	s.queued += bytes
-	s.port.pushed.Add(int64(bytes))
+// releaseLocked stops counting outputs that were written or discarded.
+func (s *subscriber) releaseLocked(outputs []*output) {
+	for _, o := range outputs {
+		if o.isReply {
+			s.replyBytes -= o.size()
+		} else {
+			s.pushBytes.Add(-int64(o.size()))
+			s.port.Budget.release(o)
+		}
+	}
 }
+
+// queuedLocked returns the bytes of all pushes and replies that are not written yet.
+func (s *subscriber) queuedLocked() int64 { return s.pushBytes.Load() + int64(s.replyBytes) }
 
 // IsFull reports whether the connection must call AwaitCapacity before Reply. The client must be active.
 func (c *Client) IsFull() bool {
@@ -174,15 +221,18 @@ func (c *Client) AwaitCapacity() {
 	s := c.subscriber.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.awaitsCapacity = true
+	s.updateDeadlineLocked()
 	for s.isFullLocked() {
 		s.changed.Wait()
 	}
+	s.awaitsCapacity = false
 }
 
 func (s *subscriber) isFullLocked() bool {
-	// s.queued includes the held messages, which only a reply can release. So waiting with an empty queue could
+	// The bytes include the held messages, which only a reply can release. So waiting with an empty queue could
 	// deadlock.
-	return s.queued > s.port.QueuedReplyBytes && len(s.queue) > 0 && !s.closed
+	return s.queuedLocked() > int64(s.port.QueuedReplyBytes) && len(s.queue) > 0 && !s.closed
 }
 
 // Reply queues a copy of encoded command replies on a connection that also receives push messages, so that both reach
@@ -199,8 +249,9 @@ func (c *Client) Reply(replies []byte) error {
 		return cmp.Or(s.reset, errSubscriberGone)
 	}
 	if len(replies) > 0 {
-		s.queue = append(s.queue, append([]byte(nil), replies...))
-		s.accountLocked(len(replies))
+		s.queue = append(s.queue, &output{data: bytes.Clone(replies), isReply: true})
+		s.replyBytes += len(replies)
+		s.updateDeadlineLocked()
 	}
 	if !s.pinned {
 		s.queue = append(s.queue, s.held...)
@@ -258,64 +309,12 @@ func (c *Client) Pin(on bool) (before bool) {
 	return before
 }
 
-// send writes the queued messages and replies to the socket until the subscriber is closed. It combines small ones into
-// one write, and releases the lock while it writes. It runs on a goroutine of its own, so that a slow client delays no
-// publisher. A failed write ends the output.
-func (s *subscriber) send() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var chunk []byte
-	for {
-		for len(s.queue) == 0 && !s.closed {
-			s.changed.Wait()
-		}
-		if s.closed {
-			return
-		}
-		chunk = append(chunk[:0], s.queue[0]...)
-		n := 1
-		for n < len(s.queue) && len(chunk)+len(s.queue[n]) <= maxPushWriteBytes {
-			chunk = append(chunk, s.queue[n]...)
-			n++
-		}
-		clear(s.queue[:n])
-		if s.queue = s.queue[n:]; len(s.queue) == 0 {
-			s.queue = nil
-		}
-		s.writing = true
-		s.mu.Unlock()
-		err := s.net.WriteWithin(s.port.WriteTimeout, chunk)
-		s.port.CountSent(len(chunk))
-		if failure, ok := errors.AsType[timeoutError](err); ok && failure.Timeout() {
-			s.recordRefusal(errSlowSubscriber)
-		}
-		s.mu.Lock()
-		s.writing = false
-		if !s.closed { // closing has released all bytes
-			s.accountLocked(-len(chunk))
-		}
-		s.changed.Broadcast()
-		if socket.IsReset(err) { // the socket stays open, because it may still have commands
-			s.reset = err
-			s.discardLocked()
-			return
-		}
-		if err != nil {
-			s.closeLocked()
-			return
-		}
-		// An idle connection must not retain the buffer of a large message.
-		if cap(chunk) > maxPushWriteBytes {
-			chunk = nil
-		}
-	}
-}
-
 // closeLocked discards the queue and closes the connection.
 func (s *subscriber) closeLocked() {
 	if !s.closed {
 		s.discardLocked()
-		_ = s.net.Close()
+		// Close waits for the connection's socket callback, which may need a lock that the caller holds.
+		s.port.Group.Go(func() { _ = s.net.Close() })
 	}
 }
 
@@ -323,8 +322,10 @@ func (s *subscriber) closeLocked() {
 func (s *subscriber) discardLocked() {
 	if !s.closed {
 		s.closed = true
-		s.accountLocked(-s.queued)
-		s.queue, s.held = nil, nil
+		s.releaseLocked(s.writing)
+		s.releaseLocked(s.queue)
+		s.releaseLocked(s.held)
+		s.writing, s.queue, s.held = nil, nil, nil
 		s.changed.Broadcast()
 	}
 }
@@ -343,28 +344,10 @@ func (s *subscriber) finish(timeout time.Duration) {
 	})()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for !s.closed && (len(s.queue) > 0 || s.writing) {
+	for !s.closed && (len(s.queue) > 0 || len(s.writing) > 0) {
 		s.changed.Wait()
 	}
 	s.discardLocked()
-}
-
-// encodeMessage encodes a published message as subscribers with this RESP version receive it: its type, the matching
-// pattern for a pattern subscription, the channel and the payload.
-func encodeMessage(protocol int, m *channels.Message) []byte {
-	w := resp.NewWriter(nil, protocol)
-	elements := 3
-	if m.Kind == channels.Pattern {
-		elements++
-	}
-	w.PushHeader(elements)
-	w.BulkString([...]string{"message", "smessage", "pmessage"}[m.Kind])
-	if m.Kind == channels.Pattern {
-		w.BulkString(m.Pattern)
-	}
-	w.BulkString(m.Channel)
-	w.Bulk(m.Data)
-	return w.Bytes()
 }
 
 // userDeletedLocked reports whether the subscriber's user was deleted.

@@ -79,6 +79,7 @@ func (t *tracker) stop() (forgotten []string) {
 // a push message. A RESP2 connection gets it only as a pub/sub message, if it is the target of a REDIRECT and has a
 // subscription. The result is false if the connection is closed or about to be.
 func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
+	defer s.port.Budget.enforce()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.userDeletedLocked() { // the server closes the connection
@@ -107,6 +108,7 @@ func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 // pushRedirectBroken notifies a client with CLIENT TRACKING that its REDIRECT target has disconnected, so that it is
 // missing invalidations. Only RESP3 has such a push message, so a RESP2 client gets nothing.
 func (s *subscriber) pushRedirectBroken(redirect uint64) {
+	defer s.port.Budget.enforce()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.protocol < resp.Protocol3 {
