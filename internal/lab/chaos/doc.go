@@ -13,6 +13,7 @@
 //   - a write that is repeated under its request id gets another reply, or takes effect again;
 //   - a transaction is seen in part, or is lost, in any database;
 //   - a key expires too early or too late, or comes back;
+//   - a subscriber misses a message, keyspace event or invalidation while two nodes cannot reach each other;
 //   - a node ends although no fault explains that, or logs a panic;
 //   - a node replies with an internal error;
 //   - a shard accepts no write within [LivenessLimit] after all faults have ended, or a transaction still locks keys

@@ -86,6 +86,10 @@ var scenarios = []*Scenario{
 		network: bridged, nemesis: repeat(cutPair, 0.5, 3),
 	},
 	{
+		Name: "cut-subscribers", Title: "network partitions between the nodes of a publisher and a subscriber",
+		network: bridged, nemesis: repeat(cutSubscriber, 0.5, 1),
+	},
+	{
 		Name: "one-way", Title: "one-way network partitions",
 		network: bridged, nemesis: repeat(cutOneWay, 0.5, 3),
 	},
