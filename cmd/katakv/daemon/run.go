@@ -135,7 +135,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
 			DropIndexes: n.Search.DropAll,
-			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
+			Confirm:     n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
 		}
 		limitPort(&port, &memory)
 		mode.adjustPort(&port)
