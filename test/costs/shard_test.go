@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -131,7 +132,8 @@ func (s *shard) restart() {
 // forgetCursors has another node serve the next commands.
 func (s *shard) forgetCursors() {
 	s.database.Port = &fanout.Port{
-		Context: context.Background(), Now: func() time.Time { return time.UnixMilli(s.now) },
+		MaxListedBytes: keyspace.MaxListedBytes,
+		Context:        context.Background(), Now: func() time.Time { return time.UnixMilli(s.now) },
 		CountKeysSoon: func() { s.countWanted = true },
 	}
 }
