@@ -84,6 +84,9 @@ const (
 
 	// stalledAfter is how long a client may be silent in the middle of a command that takes from the input budget.
 	stalledAfter = 30 * time.Second
+	// contendedStall replaces stalledAfter while others wait for that budget. It is below DefaultInputWait, so that the
+	// stalled client is closed instead of them.
+	contendedStall = 3 * time.Second
 
 	// DefaultInputWait is how long a connection waits for capacity in the input budget before it is closed. Without a
 	// limit, unfinished commands could wait for each other for ever.

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
@@ -21,6 +23,8 @@ type driver struct {
 	hasNewInput bool
 	// inputShare is what the connection holds of the server's input budget, in bytes.
 	inputShare int
+	// stalledFor is how long the client has sent nothing within a command or transaction, in steps of contendedStall.
+	stalledFor time.Duration
 	// readAtOnce is set if the last turn had only reads, which were answered without waiting.
 	readAtOnce bool
 	// replied is set once the turn has had replies for [output.writeNow].

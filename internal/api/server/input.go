@@ -16,7 +16,9 @@ type inputBudget struct {
 	wait      time.Duration
 	// exceeded is set while more than total is taken.
 	exceeded atomic.Bool
-	mu       struct {
+	// waiters counts the connections that wait in resize.
+	waiters atomic.Int32
+	mu      struct {
 		sync.Mutex
 		free int
 		// waiting is the sum of the shares of the connections that wait for more.
@@ -51,6 +53,8 @@ func (b *inputBudget) resize(ctx context.Context, old, want int) bool {
 	// Count this share as waiting, so that breakDeadlock can tell when every holder of memory waits for more.
 	b.addWaiting(old)
 	defer b.addWaiting(-old)
+	b.waiters.Add(1)
+	defer b.waiters.Add(-1)
 	for !ok && !b.breakDeadlock(old, want) {
 		select {
 		case <-freed:

@@ -110,10 +110,21 @@ func (d *driver) survives(err error) bool {
 	case d.dismissed(): // the client may still send a command until its grace period ends
 		return !d.overdue()
 	case d.unfinished():
-		d.recordRefusal(nil, errStalledSender)
-		return false
+		return d.survivesStall()
 	default: // the client was silent for IdleAfter: release the large buffer
 		d.parser = resp.NewParser(d.parserLimits())
+	}
+	return true
+}
+
+// survivesStall handles a period of silence within a large command or transaction, and reports whether the connection
+// may keep its memory.
+func (d *driver) survivesStall() bool {
+	d.stalledFor += contendedStall
+	othersWait := d.server.input.waiters.Load() > 0
+	if othersWait || d.stalledFor >= stalledAfter {
+		d.recordRefusal(nil, errStalledSender)
+		return false
 	}
 	return true
 }
@@ -158,7 +169,7 @@ func (d *driver) catchUp() (handedOver bool) {
 func (d *driver) received(n int) (space []byte) {
 	d.parser.Commit(n)
 	d.server.recorder.CountReceived(n)
-	d.hasNewInput = true
+	d.hasNewInput, d.stalledFor = true, 0
 	isIdle := !d.handover.isRunning() && d.session.Next() == session.Read
 	if !isIdle || !d.answerInput() {
 		return nil
@@ -227,7 +238,7 @@ func (d *driver) accountInput() bool {
 }
 
 // armReadDeadline bounds how long a connection with a share of the input budget may be silent. With an unfinished
-// command or transaction, the timeout closes the connection; otherwise it only releases the buffer. Other connections
+// command or transaction, the timeout may close the connection; otherwise it only releases the buffer. Other connections
 // have no deadline, and need no system call for one.
 func (d *driver) armReadDeadline() {
 	until := time.Time{}
@@ -236,7 +247,7 @@ func (d *driver) armReadDeadline() {
 		return
 	case d.inputShare == 0:
 	case d.unfinished():
-		until = deadline(stalledAfter)
+		until = deadline(contendedStall)
 	default:
 		until = deadline(d.server.config.IdleAfter)
 	}

@@ -15,8 +15,8 @@ var (
 		"this node holds too many bytes of unfinished commands: send fewer large values at a time")
 	errHugeCommand = katakv.Errorf(katakv.CodeTooLarge, "closed a client whose command is too large to skip: "+
 		"send less at a time, and use RESP instead of long inline commands")
-	errStalledSender = katakv.Exhaustedf("closed a client that stalled for %v within a large command or transaction: "+
-		"send it without pauses, and check the client's network", stalledAfter)
+	errStalledSender = katakv.Exhaustedf("closed a client that stalled within a large command or transaction: " +
+		"send it without pauses, and check the client's network")
 	errStalledReader = katakv.Exhaustedf(
 		"closed a client that does not read: read replies without long pauses, or request less at a time")
 )

@@ -623,6 +623,24 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	}
 }
 
+func TestStalledUploadIsClosedBeforeThoseThatWait(t *testing.T) {
+	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+		config.MaxInputBytes, config.InputWait = 3<<19, 20*time.Second
+	})
+	value := strings.Repeat("v", 1<<20-100)
+	whole := encode("SET", "k", value)
+	prefix := whole[:len(whole)*7/8]
+	stalled, healthy := connect(t, n.address()), connect(t, n.address())
+	stalled.send(prefix)
+	waitForInput(t, healthy, len(prefix))
+	if got := healthy.do("SET", "k", value); got != "+OK" {
+		t.Errorf("got %s", got)
+	}
+	if _, err := io.ReadAll(stalled.conn); isTimeout(err) {
+		t.Error("the stalled client is still connected")
+	}
+}
+
 // TestPartialCommandsDoNotDeadlock fills the budget with incomplete commands, none of which has the memory to finish.
 func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 	const clients, valueBytes = 6, 1 << 20
