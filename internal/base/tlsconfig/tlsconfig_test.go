@@ -179,7 +179,7 @@ func TestWhoIsHeard(t *testing.T) {
 			for range 3 {
 				heard, err := say(c.dial(t.Context(), address))
 				if heard == c.want {
-					<-ended // a refusal is logged after the client has read it
+					_ = <-ended // a refusal is logged after the client has read it
 					continue
 				}
 				if err == nil {
