@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // executeAll makes entries until all operations are executed, as the nodes do that ask for them, and returns the replies.
@@ -93,5 +94,22 @@ func TestLargeCommandsAreRefused(t *testing.T) {
 	const want = "error too-large: the transaction changes more than 64 MiB: nothing was changed; split it up"
 	if replies[0] != "OK" || replies[1] != want || !strings.HasPrefix(replies[2], "error too-large") || replies[3] != "1" {
 		t.Errorf("got %.500q", replies)
+	}
+}
+
+func TestEntriesOfPipelinesFollowTheMemory(t *testing.T) {
+	const copies, valueBytes = 30, 1 << 20
+	for _, c := range []struct{ briefBytes, want int }{{128 << 10, 3}, {512 << 10, 8}, {8 << 20, 16}, {0, 16}} {
+		p := newPlace(t)
+		p.m.Memory.BriefBytes = c.briefBytes
+		p.do(set("{k}", strings.Repeat("v", valueBytes)))
+		var pipeline []command.Operation
+		for i := range copies {
+			pipeline = append(pipeline, do("copy", "{k}", fmt.Sprint("{k}", i)))
+		}
+		_, result := evaluateResult(t, kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied+1, p.clock, kv.Options{}, pipeline...)
+		if len(result.Replies) != c.want || result.Stop != kv.StopFull {
+			t.Errorf("brief reads of %d bytes: got %d copies in an entry, want %d", c.briefBytes, len(result.Replies), c.want)
+		}
 	}
 }

@@ -155,7 +155,7 @@ func (e *Evaluator) executeInOrder(ops []command.Operation) (Result, error) {
 
 // endsRequest reports whether the request's further operations should wait for another entry.
 func (e *Evaluator) endsRequest() bool {
-	isLarge := e.Full() || e.pending.bytes > largeEntryBytes
+	isLarge := e.Full() || e.pending.bytes > e.shard.Memory.pipelineBytes()
 	mustYield := e.request.Yields && e.Exhausted()
 	return isLarge || mustYield || e.overdraws()
 }

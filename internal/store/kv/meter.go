@@ -25,6 +25,18 @@ type CommandMemory struct {
 	BriefBytes int
 }
 
+// On a small node, the part of a pipeline in one entry changes up to pipelineBriefs times BriefBytes, because an entry
+// is in memory several times until it is applied. With minPipelineBytes, a batch of ordinary writes is still one entry.
+const pipelineBriefs, minPipelineBytes = 16, 3 << 20
+
+// pipelineBytes returns the size from which an entry takes no further command of a pipeline.
+func (m CommandMemory) pipelineBytes() int {
+	if m.BriefBytes == 0 {
+		return largeEntryBytes
+	}
+	return min(max(pipelineBriefs*m.BriefBytes, minPipelineBytes), largeEntryBytes)
+}
+
 // Lender has the memory for reads that run outside the cores without waiting.
 type Lender interface {
 	// Lend raises the loan of a request to at least total bytes, and returns it. It returns less if memory is short.
