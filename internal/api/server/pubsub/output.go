@@ -11,6 +11,9 @@ import (
 // to copy.
 const minSharedPayloadBytes = 1 << 10
 
+// pushFramingBytes is enough for the type and the lengths of a push, so that its buffer need not grow.
+const pushFramingBytes = 48
+
 // output is an encoded push, which may be in the queues of many connections, or the replies of one. Only holders
 // changes after it was queued.
 type output struct {
@@ -69,7 +72,12 @@ func pushOf(m *channels.Message, protocol int) *output {
 }
 
 func (e *encodings) encode(m *channels.Message, protocol int) *output {
-	w := resp.NewWriter(nil, protocol)
+	isShared := len(m.Data) >= minSharedPayloadBytes
+	size := pushFramingBytes + len(m.Pattern) + len(m.Channel)
+	if !isShared {
+		size += len(m.Data)
+	}
+	w := resp.NewWriter(make([]byte, 0, size), protocol)
 	elements := 3
 	if m.Kind == channels.Pattern {
 		elements++
@@ -80,7 +88,7 @@ func (e *encodings) encode(m *channels.Message, protocol int) *output {
 		w.BulkString(m.Pattern)
 	}
 	w.BulkString(m.Channel)
-	if len(m.Data) < minSharedPayloadBytes {
+	if !isShared {
 		w.Bulk(m.Data)
 		return &output{data: w.Bytes()}
 	}
