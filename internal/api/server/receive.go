@@ -238,8 +238,8 @@ func (d *driver) accountInput() bool {
 }
 
 // armReadDeadline bounds how long a connection with a share of the input budget may be silent. With an unfinished
-// command or transaction, the timeout may close the connection; otherwise it only releases the buffer. Other connections
-// have no deadline, and need no system call for one.
+// command or transaction, the timeout may close the connection; otherwise it only releases the buffer. Other
+// connections have no deadline, and need no system call for one.
 func (d *driver) armReadDeadline() {
 	until := time.Time{}
 	switch {
