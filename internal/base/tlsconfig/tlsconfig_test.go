@@ -179,7 +179,10 @@ func TestWhoIsHeard(t *testing.T) {
 			for range 3 {
 				heard, err := say(c.dial(t.Context(), address))
 				if heard == c.want {
-					_ = <-ended // a refusal is logged after the client has read it
+					reason := <-ended // a refusal is logged after the client has read it
+					if heard != "hello" && reason == nil {
+						t.Fatal("a refused connection has ended without an error")
+					}
 					continue
 				}
 				if err == nil {
