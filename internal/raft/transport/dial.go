@@ -45,10 +45,16 @@ func limitSilence(_, _ string, c syscall.RawConn) error {
 // enableKeepAlive turns on TCP keepalive for an accepted connection, also beneath TLS, so that the connection of a
 // vanished peer is closed. TCP_NODELAY needs no call: Go sets it on every connection.
 func enableKeepAlive(conn net.Conn) {
-	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = secured.NetConn()
-	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := beneathTLS(conn).(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(keepAlive) // if the connection is broken, reading it returns an error
 	}
+}
+
+// beneathTLS returns the connection that carries conn, or conn itself if it has no layer for TLS.
+func beneathTLS(conn net.Conn) net.Conn {
+	secured, ok := conn.(interface{ NetConn() net.Conn })
+	if !ok {
+		return conn
+	}
+	return secured.NetConn()
 }

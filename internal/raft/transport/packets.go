@@ -27,10 +27,7 @@ func (t *Transport) ControlPackets(node katakv.NodeID) wire.Packets {
 
 // packetsOf returns the counters of a connection, also beneath TLS. They are zero if it is nil, closed or not TCP.
 func packetsOf(conn net.Conn) (packets wire.Packets) {
-	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = secured.NetConn()
-	}
-	socket, ok := conn.(syscall.Conn)
+	socket, ok := beneathTLS(conn).(syscall.Conn)
 	if !ok {
 		return packets
 	}
