@@ -146,6 +146,21 @@ func TestOnlySubscribersThatMissedMessagesAreDisconnected(t *testing.T) {
 	}
 }
 
+func TestSparseMessagesAreRetainedForTheWholePeriod(t *testing.T) {
+	testMesh(t, func(t *testing.T, m *mesh) {
+		const messages = int((maxRetention - ackTimeout) / chunkPeriod)
+		r := m.subscribe(3, Channel, "news")
+		m.cutOff(1, 2)
+		for number := range messages {
+			m.send("news", number, number+1)
+			time.Sleep(chunkPeriod) // virtual time
+		}
+		m.cutOff()
+		time.Sleep(ackTimeout) // virtual time
+		r.want(t, 0, messages)
+	})
+}
+
 func TestLossOnCountlessChannelsDisconnectsAll(t *testing.T) {
 	testMesh(t, func(t *testing.T, m *mesh) {
 		first := m.subscribe(3, Channel, "0")
@@ -185,7 +200,7 @@ func TestRestartsDisconnectNobodyAndRepeatNothing(t *testing.T) {
 
 func TestMessagesArriveOnceAndInOrderDespiteFaults(t *testing.T) {
 	testMesh(t, func(t *testing.T, m *mesh) {
-		const rounds, burst = 400, 3
+		const rounds, burst = 400, 3 // shorter than maxRetention, so that no order of faults excuses a loss
 		steps, losses := rand.New(rand.NewPCG(require.Seed(t), 0)), rand.New(rand.NewPCG(require.Seed(t), 1))
 		second, third := m.subscribe(2, Channel, "news"), m.subscribe(3, Channel, "news")
 		m.change(func() { m.drop = func(katakv.NodeID, wire.Message) bool { return losses.IntN(10) == 0 } })

@@ -3,6 +3,7 @@ package channels
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -88,11 +89,23 @@ func (r *retained) chunkFor(size int, now time.Duration) *chunk {
 		if fits := len(last.records)+size <= cap(last.records); fits && now-last.begun < chunkPeriod {
 			return last
 		}
+		r.shrink(last)
 	}
 	records := make([]byte, 0, max(size, chunkBytes))
 	r.bytes += cap(records)
 	r.chunks = append(r.chunks, chunk{records: records, begun: now})
 	return &r.chunks[len(r.chunks)-1]
+}
+
+// shrink frees the unused part of a finished chunk, if that is most of it. Otherwise a few messages a second would
+// reach maxBytes before maxRetention.
+func (r *retained) shrink(c *chunk) {
+	if len(c.records) >= cap(c.records)/2 {
+		return
+	}
+	records := slices.Clone(c.records)
+	r.bytes += cap(records) - cap(c.records)
+	c.records = records
 }
 
 // since yields the retained publications from a sequence number on.
