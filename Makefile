@@ -29,7 +29,7 @@ ARCHS = $(subst $(COMMA), ,$(subst linux/,,$(PLATFORM)))
 # Docker's classic builder does not set TARGETARCH. Only builders that set it can build several platforms at once.
 BUILD_IMAGE = $(IMAGE) build --platform $(PLATFORM) $(if $(word 2,$(ARCHS)),,--build-arg TARGETARCH=$(ARCHS)) $(IMAGE_FLAGS)
 
-.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-slow-disk bench-small bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel bench-failover peer-servers bench-scale bench-after-load bench-beyond bench-beyond-quick bench-cold-gets kvrocks bench-collections bench-caches bench-steady bench-steady-quick tools figures clean
+.PHONY: build release package image redis-image image-context docker-tests kubernetes check format vet lint test integration changed tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-typical bench-failover kvrocks bench-beyond bench-beyond-quick bench-steady bench-steady-quick tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -163,74 +163,15 @@ SERVERS ?= everysec,redis-server:KATAKV_SYNC=everysec
 bench-commands:
 	$(COMMAND_BENCHMARK) $(ARGS)
 
-## bench-typical: 24 workloads, mostly reads, on katakv redis-server, compared with Redis 8.8 with everysec; three minutes.
+## bench-typical: 27 workloads, mostly reads, on katakv redis-server, compared with Redis 8.8 with everysec; three minutes.
 ## SERVERS selects, as in SERVERS=everysec,redis-server@/path/to/katakv:KATAKV_SYNC=everysec:GOMAXPROCS=16
+## ARGS='-rows SET -sync-delay 2ms' selects rows, and simulates a slow disk with strace
 bench-typical:
 	$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) $(ARGS)
-
-## bench-slow-disk: SET and pipelines on the same servers while strace delays each sync by 2 ms, then by 8 ms; three minutes
-bench-slow-disk:
-	for delay in 2ms 8ms; do echo "$$delay per sync"; \
-		$(COMMAND_BENCHMARK) -suite typical -servers $(SERVERS) -rows 'SET$$|pairs' -sync-delay $$delay $(ARGS) || exit; done
-
-## bench-small: CPU time, bytes written and memory of the same servers under a small application; half an hour, or less with ARGS='-scale 0.2'
-bench-small:
-	$(COMMAND_BENCHMARK) -suite small -servers $(SERVERS) $(ARGS)
-
-## bench-json: JSON.SET and JSON.GET compared with SET and GET, and JSON.NUMINCRBY in a large and a small document; two minutes
-bench-json:
-	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestJSONBenchmark . -bench-json -servers 1,3 $(ARGS)
-
-## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with one Redis 8.8; ten minutes. ARGS selects, as in
-## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'
-bench-apps: peer-servers
-	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestQueueBenchmark . -bench-apps $(ARGS)
-
-# The baseline of all benchmarks is Redis 8.8. If micromamba cannot install it, bench/compare uses the redis-server in PATH.
-REDIS ?= $(shell ls $(BIN)/servers/redis/bin/redis-server 2>/dev/null)
-VALKEY ?= $(shell ls $(BIN)/servers/valkey/bin/valkey-server 2>/dev/null)
-PEERS = -katakv bin/katakv -redis '$(REDIS)' -valkey '$(VALKEY)' -rounds 5 -warmup 300ms -duration 1200ms
-peer-servers:
-	-test -e $(BIN)/servers/redis/bin/redis-server || micromamba create -y -q -p $(BIN)/servers/redis -c conda-forge redis-server=8.8
-bench-scale bench-collections bench-caches: export PATH := $(abspath $(BIN))/servers/redis/bin:$(PATH)
-
-## bench-one-address: only the part of bench-peers that uses one plain port; four minutes
-bench-one-address: build peer-servers
-	$(GO) run ./bench/compare -one-address $(PEERS)
-
-## bench-search: search compared with pgvector, Redis 8.8 and SQLite FTS5; six minutes. Needs micromamba and Debian's dataset-fashion-mnist,
-## dict-gcide and sqlite3. ARGS selects, as in ARGS='-search hnsw,text -fraction 0.1 -builds 1 -baseline OLD_KATAKV'
-PGVECTOR ?= $(BIN)/peers/pgvector
-bench-search: build peer-servers
-	-test -e $(PGVECTOR)/bin/postgres || micromamba create -y -q -p $(PGVECTOR) -c conda-forge postgresql pgvector
-	$(GO) run ./bench/compare -search hnsw,exact,text,tag,writes -katakv bin/katakv -postgres $(PGVECTOR)/bin \
-		-redis $(BIN)/servers/redis/bin/redis-server -rounds 5 -warmup 100ms -duration 800ms $(ARGS)
-
-## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel 8.8; two minutes
-bench-sentinel: peer-servers
-	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
 
 ## bench-failover: outage and lost writes in containers, compared with Redis Sentinel 8.8; needs root and .ci/install; fifteen minutes
 bench-failover:
 	KATAKV_FIGURES=1 KATAKV_INTEGRATION=1 CGO_ENABLED=0 $(GO) test -count=1 -v -timeout=0 -run TestFailoverBenchmark ./test/containers
-
-## bench-multi-key: contended commands on several shards, and single-key commands, compared with the katakv binary BASELINE; three minutes
-bench-multi-key:
-	$(GO) test -count=1 -v -timeout=0 -run TestMultiKeyBenchmark ./test/e2e -baseline '$(abspath $(BASELINE))' $(ARGS)
-
-## bench-peers: KataKV compared with Redis, etcd, and the Valkey that .ci/install installs, through the cluster port and one plain port; ten minutes on a quiet machine
-bench-peers: build peer-servers
-	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
-	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd-load ./load
-	$(GO) run ./bench/compare -peers $(PEERS) -etcd bin/etcd,bin/etcd-load -svg bin/peers.svg
-
-## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; half an hour, 15 GB of disk
-bench-scale: build peer-servers
-	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 600ms -duration 1400ms -svg bin/scale.svg
-
-## bench-after-load: ten million keys are loaded, and at once read, written, and under a mixed load for ten minutes, second by second; twenty minutes
-bench-after-load: build
-	$(GO) run ./bench/compare -after-load 10000000 -katakv bin/katakv -duration 10m
 
 KVROCKS ?= $(BIN)/servers/kvrocks/bin/kvrocks
 BEYOND = $(GO) build -o $(BIN)/ ./bench/beyond && PATH="$$PATH:/usr/sbin:/sbin" exec $(BIN)/beyond -kvrocks $(KVROCKS)
@@ -246,18 +187,7 @@ bench-beyond: build kvrocks
 bench-beyond-quick: build kvrocks
 	$(BEYOND) -servers bin/katakv,kvrocks-workers -rounds 1 -data 400MB -memory 256MiB -duration 3s -ttl 4s $(ARGS)
 
-## bench-cold-gets: GETs of four times as much data as memory, beside the disk by fio; CGROUP is the directory of a control group with a memory limit
-bench-cold-gets: build
-	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 9 -warmup 2s -duration 3s
-
-## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; ten minutes
-bench-collections: build peer-servers
-	$(GO) run ./bench/compare -katakv bin/katakv -rounds 3 -warmup 100ms -duration 500ms -collections 10,1000,1000000
-
-## bench-caches: how often a key is there, in caches of 16 MiB beside Redis with the same limit and policy; two minutes
-bench-caches: build peer-servers
-	$(GO) run ./bench/compare -katakv bin/katakv -caches 16
-
+REDIS ?= $(shell ls $(BIN)/servers/redis/bin/redis-server 2>/dev/null)
 STEADY = $(GO) build -o $(BIN)/ ./bench/steady && exec $(BIN)/steady -kvrocks $(KVROCKS) -redis '$(REDIS)'
 
 ## bench-steady: seven lasting loads for two minutes each, compared with Kvrocks; needs root and micromamba; 38 minutes.

@@ -1,10 +1,8 @@
 package compat
 
 import (
-	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/katakv/katakv/internal/lab/bench"
 	"github.com/katakv/katakv/internal/testbed/redisproc"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -28,7 +26,7 @@ var (
 	benchServers  = flag.String("servers", "always,1,always+2,3x1,3",
 		"what TestCommandBenchmark compares with the first: Redis's APPENDFSYNC[+REPLICAS], NODES[xSHARDS][@BINARY], "+
 			"or redis-server[@BINARY] for katakv redis-server; KataKV's may be followed by :VARIABLE=VALUE, repeatedly")
-	benchSuite     = flag.String("suite", "writes", "the workloads of TestCommandBenchmark: writes, typical or small")
+	benchSuite     = flag.String("suite", "writes", "the workloads of TestCommandBenchmark: writes or typical")
 	benchScale     = flag.Float64("scale", 1, "multiplies the number of requests of TestCommandBenchmark")
 	benchSyncDelay = flag.Duration("sync-delay", 0, "simulate a slow disk: strace delays each sync of the servers")
 	benchCPU       = flag.Bool("cpu", false, "show CPU time relative to the first server, instead of throughput")
@@ -77,6 +75,19 @@ type sample struct {
 	leaderMicros float64
 }
 
+// cpuTime returns the CPU time that processes have used so far.
+func cpuTime(t *testing.T, pids []int) (total time.Duration) {
+	t.Helper()
+	for _, pid := range pids {
+		used, err := bench.ProcessorTime(os.DirFS("/proc"), pid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		total += used
+	}
+	return total
+}
+
 // cpuTimes returns the CPU time of each process.
 func cpuTimes(t *testing.T, pids []int) (times []time.Duration) {
 	t.Helper()
@@ -99,7 +110,7 @@ func sampleSince(t *testing.T, to target, before []time.Duration, perSecond floa
 	return s
 }
 
-// TestCommandBenchmark is `make bench-commands`, and with other flags bench-typical, bench-slow-disk and bench-small.
+// TestCommandBenchmark is `make bench-commands`, and with other flags `make bench-typical`.
 // The servers take turns in each round, so that a drift of the machine affects them alike. It fails on error replies;
 // throughput is only reported.
 func TestCommandBenchmark(t *testing.T) {
@@ -112,7 +123,8 @@ func TestCommandBenchmark(t *testing.T) {
 		servers[i] = startBenchServer(t, name)
 	}
 	columns := fmt.Sprintf("%s |\n|%s", strings.Join(names, " | "), strings.Repeat(" --- |", len(names)+1))
-	rows, clientRows := commandRows, latencyRows
+	rows := commandRows
+	var clientRows []clientRow
 	switch *benchSuite {
 	case "writes":
 	case "typical":
@@ -120,10 +132,6 @@ func TestCommandBenchmark(t *testing.T) {
 		for _, to := range servers {
 			loadTypicalData(t, to)
 		}
-	case "small":
-		fmt.Println("| cost |", columns)
-		compareSmallApplication(t, servers)
-		return
 	default:
 		t.Fatalf("unknown -suite %q", *benchSuite)
 	}
@@ -133,7 +141,7 @@ func TestCommandBenchmark(t *testing.T) {
 	}
 	fmt.Printf("%s relative to the first server: median (min to max); CPU time per operation (of the leader).\n\n", compared)
 	fmt.Println("| command |", columns)
-	table := ratioTable{logSums: make([]float64, len(servers))}
+	table := ratioTable{ratios: make([][]float64, len(servers))}
 	for _, row := range rows {
 		if selected.MatchString(row.name) {
 			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
@@ -142,18 +150,12 @@ func TestCommandBenchmark(t *testing.T) {
 	if name := "BullMQ, 4 workers"; *benchSuite == "writes" && selected.MatchString(name) {
 		table.addRow(name, startBullMQ(t, servers))
 	}
-	if table.rows > 0 {
-		fmt.Print("| geometric mean | |")
-		for _, sum := range table.logSums[1:] {
-			fmt.Printf(" %.2fx |", math.Exp(sum/float64(table.rows)))
-		}
-		fmt.Println()
-	}
 	for _, row := range clientRows {
 		if selected.MatchString(row.name) {
 			table.addRow(row.name, func(server int) sample { return row.measure(t, servers[server]) })
 		}
 	}
+	table.printMedians()
 }
 
 // scaled applies -scale to a number of requests.
@@ -163,67 +165,6 @@ func scaled(requests int) int { return max(int(float64(requests)**benchScale), 1
 type clientRow struct {
 	name    string
 	measure func(*testing.T, target) sample
-}
-
-// latencyRows have one write under way at a time, so they measure latency. The geometric mean leaves them out.
-var latencyRows = []clientRow{
-	{"serial BullMQ add", func(t *testing.T, to target) sample { return addSerially(t, to, "serial") }},
-	{"serial BullMQ add, hash tag", func(t *testing.T, to target) sample { return addSerially(t, to, "{serial}") }},
-	{"WATCH of one key by 10 clients", incrementWatched},
-}
-
-// addSerially adds jobs to a queue without workers, each after the reply to the previous one.
-func addSerially(t *testing.T, to target, queue string) sample {
-	const warmUp, jobs = 200, 400
-	if err := installNode(); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("node", "queues/bullmq_add.mjs", "redis://"+to.plain[0], queue, fmt.Sprint(warmUp), fmt.Sprint(jobs))
-	cmd.Stderr = t.Output()
-	before := cpuTimes(t, to.pids)
-	out, err := cmd.Output()
-	perSecond, malformed := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
-	if err := errors.Join(err, malformed); err != nil {
-		t.Fatal(err)
-	}
-	return sampleSince(t, to, before, perSecond, warmUp+jobs)
-}
-
-// incrementWatched increments a counter with WATCH, GET, MULTI and SET, and retries after each conflict.
-func incrementWatched(t *testing.T, to target) sample {
-	const clients, each, key = 10, 50, "watched"
-	ctx, client := t.Context(), redis.NewClient(&redis.Options{Addr: to.plain[0], PoolSize: clients})
-	defer func() { _ = client.Close() }()
-	if err := client.Set(ctx, key, 0, 0).Err(); err != nil {
-		t.Fatal(err)
-	}
-	increment := func(tx *redis.Tx) error {
-		n, err := tx.Get(ctx, key).Int()
-		if err == nil {
-			_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, key, n+1, 0).Err() })
-		}
-		return err
-	}
-	var running sync.WaitGroup
-	before, began := cpuTimes(t, to.pids), time.Now()
-	for range clients {
-		running.Go(func() {
-			for done := 0; done < each; {
-				if err := client.Watch(ctx, increment, key); err == nil {
-					done++
-				} else if !errors.Is(err, redis.TxFailedErr) {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	running.Wait()
-	s := sampleSince(t, to, before, clients*each/time.Since(began).Seconds(), clients*each)
-	if n, err := client.Get(ctx, key).Int(); n != clients*each {
-		t.Fatalf("the counter is %d, want %d: %v", n, clients*each, err)
-	}
-	return s
 }
 
 // startBenchServer starts one entry of -servers.
@@ -351,7 +292,7 @@ func runRedisBenchmark(t *testing.T, to target, args string) float64 {
 
 // startBullMQ starts a queue on each server. Its workers are suspended except while measure runs.
 func startBullMQ(t *testing.T, servers []target) (measure func(server int) sample) {
-	const inFlight, waiting = 4, 2000
+	const inFlight, waiting, turn = 4, 2000, 3 * time.Second / 7
 	bullMQ := &libraries[slices.IndexFunc(libraries, func(l library) bool { return l.name == "BullMQ" })]
 	if err := bullMQ.lacks(); err != nil {
 		t.Fatal(err)
@@ -370,27 +311,28 @@ func startBullMQ(t *testing.T, servers []target) (measure func(server int) sampl
 		}
 	}
 	return func(server int) sample {
-		c := contestant{workers: all[server], combination: combination{inFlight: inFlight}}
-		before := cpuTimes(t, servers[server].pids)
-		c.takeTurn(t, servers[server])
-		if problems := c.queue.takeProblems(); problems != "" || c.jobs == 0 {
-			t.Fatalf("%d jobs done\n%s", c.jobs, problems)
+		w, to := all[server], servers[server]
+		w.signal(syscall.SIGCONT)
+		defer suspend(t, -w.pid)
+		w.await(inFlight, time.Second) // replies that arrived during the pause must not count
+		began, jobsBefore, cpuBefore := time.Now(), w.queue.done(), cpuTimes(t, to.pids)
+		time.Sleep(turn) // real time: the benchmark's duration
+		jobs := w.queue.done() - jobsBefore
+		perSecond := float64(jobs) / time.Since(began).Seconds()
+		if problems := w.queue.takeProblems(); problems != "" || jobs == 0 {
+			t.Fatalf("%d jobs done\n%s", jobs, problems)
 		}
-		s, total := sampleSince(t, servers[server], before, c.rates[0], 1), float64(c.cpu.Microseconds())/float64(c.jobs)
-		// The turn begins with a warm-up, which c.cpu leaves out.
-		s.cpuMicros, s.leaderMicros = total, total*s.leaderMicros/s.cpuMicros
-		return s
+		return sampleSince(t, to, cpuBefore, perSecond, jobs)
 	}
 }
 
 // ratioTable prints rows with one column for each server.
 type ratioTable struct {
-	rows    int
-	logSums []float64 // of each column's median ratios
+	ratios [][]float64 // for each column, the median ratio of each row
 }
 
 func (r *ratioTable) addRow(name string, measure func(server int) sample) {
-	samples := make([][]sample, len(r.logSums))
+	samples := make([][]sample, len(r.ratios))
 	for range *benchRounds {
 		for i := range samples {
 			samples[i] = append(samples[i], measure(i))
@@ -408,8 +350,8 @@ func (r *ratioTable) addRow(name string, measure func(server int) sample) {
 			rates, ratios = append(rates, s.perSecond), append(ratios, ratio)
 			cpu, leader = append(cpu, s.cpuMicros), append(leader, s.leaderMicros)
 		}
-		median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-		if r.logSums[i] += math.Log(median(ratios)); i == 0 {
+		r.ratios[i] = append(r.ratios[i], median(ratios))
+		if i == 0 {
 			fmt.Printf(" %.0f ops/s;", median(rates))
 		} else {
 			fmt.Printf(" %.2fx (%.2f to %.2f);", median(ratios), slices.Min(ratios), slices.Max(ratios))
@@ -420,5 +362,18 @@ func (r *ratioTable) addRow(name string, measure func(server int) sample) {
 		fmt.Print(" |")
 	}
 	fmt.Println()
-	r.rows++
 }
+
+// printMedians prints the median of all rows.
+func (r *ratioTable) printMedians() {
+	if len(r.ratios[0]) == 0 {
+		return
+	}
+	fmt.Print("| median | |")
+	for _, ratios := range r.ratios[1:] {
+		fmt.Printf(" %.2fx |", median(ratios))
+	}
+	fmt.Println()
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

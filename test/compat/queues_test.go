@@ -11,7 +11,6 @@ import (
 )
 
 // TestQueues runs the queue libraries with their default settings in database 0. With five nodes, some keys have no replica on the clients' node.
-// TestQueueBenchmark makes the same checks with 200,000 waiting jobs.
 func TestQueues(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,8 +18,6 @@ import (
 
 	"github.com/katakv/katakv/internal/testbed/require"
 )
-
-var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBenchmark")
 
 // startRedisSentinel starts a sentinel for a master, and returns its address.
 func startRedisSentinel(t *testing.T, program, master string, downAfter time.Duration) string {
@@ -132,34 +128,4 @@ func redisWithSentinels(t *testing.T) (nodes []*localNode) {
 		}
 	}
 	return nodes
-}
-
-// TestSentinelBenchmark measures the time from the loss of the master until the sentinels of the other nodes name a new one.
-func TestSentinelBenchmark(t *testing.T) {
-	if *sentinelRounds == 0 {
-		t.Skip("run make bench-sentinel")
-	}
-	for fault, s := range map[string]syscall.Signal{"kill": syscall.SIGKILL, "hang": syscall.SIGSTOP} {
-		for system, start := range map[string]func(*testing.T) []*localNode{
-			"Redis":  redisWithSentinels,
-			"KataKV": func(t *testing.T) []*localNode { to, _ := startKatakv(t); return to.nodes },
-		} {
-			var seconds []float64
-			for range *sentinelRounds {
-				t.Run(system, func(t *testing.T) {
-					nodes := start(t)
-					master, began := awaitMaster(t, nodes, nil), time.Now()
-					signal(t, master.PID, s)
-					if s == syscall.SIGSTOP {
-						defer signal(t, master.PID, syscall.SIGKILL)
-					}
-					awaitMaster(t, nodes, master)
-					seconds = append(seconds, time.Since(began).Seconds())
-				})
-			}
-			if slices.Sort(seconds); len(seconds) > 0 {
-				t.Logf("%s, %s: median %.2f s (%.2f to %.2f)", system, fault, seconds[len(seconds)/2], seconds[0], seconds[len(seconds)-1])
-			}
-		}
-	}
 }

@@ -1,14 +1,8 @@
 package compat
 
 import (
-	"crypto/rand"
-	"errors"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,7 +48,6 @@ var typicalClientRows = []clientRow{
 	{"pipeline of 100 SET and TIME pairs", func(t *testing.T, to target) sample {
 		return repeatSerially(t, to, 20, setsAround("TIME"))
 	}},
-	{"serial GET beside the pairs with TIME", readBesidePipelines},
 }
 
 // typicalStrings is the number of short strings that loadTypicalData writes.
@@ -128,110 +121,4 @@ func setsAround(command ...any) func(*testing.T, *redis.Client) {
 			t.Error(err)
 		}
 	}
-}
-
-// readBesidePipelines measures how much a client that always shares syncs delays a reader.
-func readBesidePipelines(t *testing.T, to target) sample {
-	var done atomic.Bool
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	defer done.Store(true)
-	writer := benchClient(t, to)
-	writing.Go(func() {
-		for !done.Load() && !t.Failed() {
-			setsAround("TIME")(t, writer)
-		}
-	})
-	return repeatSerially(t, to, 10_000, func(t *testing.T, client *redis.Client) {
-		if err := client.Get(t.Context(), "string:000000000000").Err(); err != nil {
-			t.Fatal(err)
-		}
-	})
-}
-
-// compareSmallApplication runs the small application on all servers at once, and prints what it costs them. The
-// throughput is fixed, so they need not take turns.
-func compareSmallApplication(t *testing.T, servers []target) {
-	cpu, written := make([]float64, len(servers)), make([]float64, len(servers))
-	resident := make([]float64, len(servers))
-	var running sync.WaitGroup
-	for i, to := range servers {
-		cpu[i], written[i] = cpuTime(t, to.pids).Seconds(), procSum(t, to.pids, "io", "write_bytes:")
-		running.Go(func() { runSmallApplication(t, benchClient(t, to)) })
-	}
-	running.Wait()
-	for i, to := range servers {
-		cpu[i] = cpuTime(t, to.pids).Seconds() - cpu[i]
-		written[i] = (procSum(t, to.pids, "io", "write_bytes:") - written[i]) / (1 << 20)
-		resident[i] = procSum(t, to.pids, "status", "VmRSS:") / (1 << 10)
-	}
-	row := func(name, unit string, values []float64) {
-		fmt.Printf("| %s | %.1f %s |", name, values[0], unit)
-		for _, value := range values[1:] {
-			fmt.Printf(" %.1f %s; %.1fx |", value, unit, value/values[0])
-		}
-		fmt.Println()
-	}
-	row("CPU time", "s", cpu)
-	row("written to disk", "MiB", written)
-	row("resident memory at the end", "MiB", resident)
-}
-
-// procSum adds up a field of a file in /proc/PID.
-func procSum(t *testing.T, pids []int, file, field string) (sum float64) {
-	for _, pid := range pids {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
-		_, rest, _ := strings.Cut(string(text), "\n"+field)
-		var value float64
-		if _, malformed := fmt.Sscan(rest, &value); err != nil || malformed != nil {
-			t.Fatal(field, errors.Join(err, malformed))
-		}
-		sum += value
-	}
-	return sum
-}
-
-// runSmallApplication serves two web requests a second, and runs a worker for their jobs. After about four minutes it
-// has 500 sessions and 240 cached pages.
-func runSmallApplication(t *testing.T, client *redis.Client) {
-	const interval, fullRun = 500 * time.Millisecond, 30 * time.Minute
-	requests := scaled(int(fullRun / interval))
-	var worker sync.WaitGroup
-	defer worker.Wait()
-	worker.Go(func() {
-		for range requests {
-			if err := client.BRPop(t.Context(), callTimeout, "jobs").Err(); err != nil {
-				t.Error(err)
-				return
-			}
-		}
-	})
-	ticks := time.NewTicker(interval)
-	defer ticks.Stop()
-	for i := range requests {
-		<-ticks.C
-		session := "session:" + strconv.Itoa(i%500)
-		for _, command := range [][]any{
-			{"SET", "lock:" + session, i, "NX", "EX", 10},
-			{"GET", session},
-			{"SETEX", session, 7200, incompressible(2000)},
-			{"SETEX", "page:" + strconv.Itoa(i), 120, incompressible(2000)},
-			{"LPUSH", "jobs", incompressible(200)},
-			{"ZADD", "recent", i, i},
-			{"ZREMRANGEBYRANK", "recent", 0, -1001},
-			{"XADD", "events", "MAXLEN", "~", 1000, "*", "session", session},
-			{"DEL", "lock:" + session},
-		} {
-			if err := client.Do(t.Context(), command...).Err(); err != nil && !errors.Is(err, redis.Nil) {
-				t.Error(err)
-				return
-			}
-		}
-	}
-}
-
-func incompressible(bytes int) []byte {
-	value := make([]byte, bytes)
-	_, _ = rand.Read(value) // it never fails
-	return value
 }

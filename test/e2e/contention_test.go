@@ -3,28 +3,15 @@ package e2e
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/lab/bench"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
-)
-
-var (
-	baseline      = flag.String("baseline", "", "another katakv, with which TestMultiKeyBenchmark compares this one")
-	benchRounds   = flag.Int("bench-rounds", 5, "rounds of each workload in TestMultiKeyBenchmark")
-	benchDuration = flag.Duration("bench-duration", time.Second, "length of a round in TestMultiKeyBenchmark")
-	benchOnly     = flag.String("bench-only", "", "run only the workloads whose name contains this text")
 )
 
 // hotKeys is the number of keys for which the clients of a workload compete.
@@ -55,18 +42,7 @@ var contendedWorkloads = []workload{
 	{"12 clients: 16 GETs of 100 keys; 12: INCR", []role{{"pipelines", 12, getHot}, {"INCR", 12, incrementHot}}},
 }
 
-var uncontendedWorkloads = []workload{
-	{"1 client: 32 MULTIs on 2 of 100 keys", []role{{"pipelines", 1, transferMany}}},
-	{"30 clients: SET", []role{{"SET", 30, repeated(1, "SET", "value")}}},
-	{"30 clients: 16 SETs", []role{{"pipelines", 30, repeated(16, "SET", "value")}}},
-	{"30 clients: GET", []role{{"GET", 30, repeated(1, "GET")}}},
-	{"30 clients: 16 GETs", []role{{"pipelines", 30, repeated(16, "GET")}}},
-	{"30 clients: 8 x (SET; EXPIRE)", []role{{"pipelines", 30, setAndExpire}}},
-}
-
 func hotKey(i int) string { return fmt.Sprint("hot:", i) }
-
-func coldKey(rng *rand.Rand) string { return fmt.Sprint("cold:", rng.IntN(100_000)) }
 
 func deleteAndSet(*rand.Rand) (commands [][]any) {
 	for i := range 500 {
@@ -115,32 +91,8 @@ func transferHot(rng *rand.Rand) [][]any {
 	return [][]any{{"MULTI"}, {"DECR", hotKey(rng.IntN(hotKeys))}, {"INCR", hotKey(rng.IntN(hotKeys))}, {"EXEC"}}
 }
 
-func transferMany(rng *rand.Rand) (commands [][]any) {
-	for range 32 {
-		commands = append(commands, transferHot(rng)...)
-	}
-	return commands
-}
-
 func transferHotByScript(rng *rand.Rand) [][]any {
 	return [][]any{{"EVAL", "redis.call('decr', KEYS[1]) redis.call('incr', KEYS[2])", 2, hotKey(rng.IntN(hotKeys)), hotKey(rng.IntN(hotKeys))}}
-}
-
-func setAndExpire(rng *rand.Rand) (commands [][]any) {
-	for range 8 {
-		key := coldKey(rng)
-		commands = append(commands, []any{"SET", key, "value"}, []any{"EXPIRE", key, 3600})
-	}
-	return commands
-}
-
-func repeated(n int, name string, rest ...any) func(*rand.Rand) [][]any {
-	return func(rng *rand.Rand) (commands [][]any) {
-		for range n {
-			commands = append(commands, append([]any{name, coldKey(rng)}, rest...))
-		}
-		return commands
-	}
 }
 
 // dialPatiently connects to a plain port without the default timeout, which would assert the speed of commands on large collections.
@@ -220,91 +172,4 @@ func TestContentionCausesNoErrors(t *testing.T) {
 			t.Errorf("%s: %v", w.name, err)
 		}
 	}
-}
-
-// TestMultiKeyBenchmark prints the throughput of each workload, and the CPU time of all nodes for each pipeline of its
-// first role, compared with another release. The two clusters take turns, and the table has the medians.
-func TestMultiKeyBenchmark(t *testing.T) {
-	if *baseline == "" {
-		t.Skip("needs -baseline")
-	}
-	old, err := localcluster.Start(t.Context(), localcluster.Options{Binary: *baseline, Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer old.Stop()
-	harness.WaitReady(t, old)
-	current := harness.Start(t, localcluster.Options{})
-	// The workloads with one client could attract the leaders of only one cluster, which would distort the later rows.
-	for _, c := range []*localcluster.Cluster{old, current} {
-		if r := harness.RunKatakv(t, "set", "leader-placement=even", "--addr", c.Nodes[0].HTTP); r.Code != 0 {
-			t.Log(r.Stderr) // releases before 0.4.0 always spread their leaders
-		}
-	}
-	fmt.Println("| workload | | per second | baseline | ratio |\n| --- | --- | --- | --- | --- |")
-	for _, w := range slices.Concat(contendedWorkloads, uncontendedWorkloads) {
-		if !strings.Contains(w.name, *benchOnly) {
-			continue
-		}
-		var ours, theirs [][]float64
-		for range *benchRounds {
-			figures, err := w.measure(t, current)
-			if ours = append(ours, figures); err != nil {
-				t.Errorf("%s: %v", w.name, err)
-			}
-			if figures, err = w.measure(t, old); err == nil { // it may lack a feature
-				theirs = append(theirs, figures)
-			}
-		}
-		for i := range len(w.roles) + 1 {
-			name, a, b := "µs of CPU time", median(ours, i), median(theirs, i)
-			if i < len(w.roles) {
-				name = w.roles[i].name
-			}
-			if b == 0 {
-				fmt.Printf("| %s | %s | %.0f | fails | |\n", w.name, name, a)
-				continue
-			}
-			fmt.Printf("| %s | %s | %.0f | %.0f | %.2f (%.2f to %.2f) |\n", w.name, name, a, b, a/b,
-				slices.Min(column(ours, i))/b, slices.Max(column(ours, i))/b)
-		}
-	}
-}
-
-// measure runs one round, and returns the throughput of each role, followed by the CPU time.
-func (w *workload) measure(t *testing.T, c *localcluster.Cluster) (figures []float64, err error) {
-	cpuTime := func() (total time.Duration) {
-		for _, n := range c.Nodes {
-			used, err := bench.ProcessorTime(os.DirFS("/proc"), n.PID())
-			if err != nil {
-				t.Fatal(err)
-			}
-			total += used
-		}
-		return total
-	}
-	before, began := cpuTime(), time.Now()
-	completed, err := w.run(t, c, func([]int64) bool { return time.Since(began) > *benchDuration })
-	for _, n := range completed {
-		figures = append(figures, float64(n)/time.Since(began).Seconds())
-	}
-	return append(figures, float64((cpuTime()-before).Microseconds())/float64(completed[0])), err
-}
-
-// median returns the median of a column, or zero if there are no rows.
-func median(rows [][]float64, at int) float64 {
-	if len(rows) == 0 {
-		return 0
-	}
-	return column(rows, at)[len(rows)/2]
-}
-
-// column returns the values of a column, sorted.
-func column(rows [][]float64, at int) []float64 {
-	values := make([]float64, len(rows))
-	for i, row := range rows {
-		values[i] = row[at]
-	}
-	slices.Sort(values)
-	return values
 }
