@@ -1,5 +1,5 @@
 /*
- * Moments at which all shards can be restored together (docs/decisions/0045-moments.md). Checked: if a client had the
+ * Moments at which all shards can be restored together (docs/internals/protocols.md). Checked: if a client had the
  * reply to a write before it sent another one, and the cut has the second, then it has the first.
  *
  * A shard is one log: `last` counts the entries of its leader, `committed` those that are on a majority. A new leader

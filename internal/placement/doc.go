@@ -5,7 +5,7 @@
 // same result: today's log entries hold the new map, but every replica applies the changes in those of older releases
 // itself.
 //
-// A shard's replicas change by moves, one at a time; each move takes several changes of the map: docs/decisions/0025
+// A shard's replicas change by moves, one at a time; each move takes several changes of the map: docs/internals/protocols.md
 // says who proposes which. The controller calls these functions after every change, and proposes what they return,
 // until all return nothing:
 //

@@ -1,6 +1,6 @@
 // Package cuts finds moments at which all shards can be restored together. A [Cut] has an index of each shard's log. If
 // a client had seen a write before it sent another one, and the cut has the second, then it has the first, whatever
-// shards they are in. docs/decisions/0045 says why that is so.
+// shards they are in. docs/internals/protocols.md says why that is so.
 //
 //	a := c.Begin(now, m)                 // a few times a second; if it is not nil:
 //	ops := a.Hold()                      // send each to the leader of its shard

@@ -9,7 +9,7 @@ import (
 
 // A restore point of all shards is found by two rounds of reads, between which no shard may change. To make that
 // likely, a leader proposes nothing from the first round until the second: it holds writes. Restore points are correct
-// without that, so a hold ends whenever it could harm a client. See docs/decisions/0045.
+// without that, so a hold ends whenever it could harm a client. See docs/internals/protocols.md.
 
 const (
 	// MaxHold is how long a leader holds back writes at most. In a data center, two round trips take less, and clients

@@ -153,7 +153,7 @@ func execute(t *testing.T, c *sim.Cluster, i int, op command.Operation) command.
 }
 
 // Raft answers ReadIndex at once in a group of one voter, although right after a restart its commit index can be
-// behind entries that were acknowledged (decision 0008).
+// behind entries that were acknowledged.
 func TestSingleVoterReadsAfterRestart(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
 		c, err := sim.New(sim.Options{Seed: seed, Nodes: 1, Replicas: 1, Shards: 1, Disk: sim.Disk{MinSync: 20 * time.Millisecond, MaxSync: 40 * time.Millisecond}})
