@@ -7,7 +7,18 @@
  * a participant locks its key, the transaction takes effect when its last participant is logged, and the
  * participants are applied later.
  *
- * Each rule of the protocol is left out by defining NO_...; see README.md for what then goes wrong.
+ * Defining NO_... leaves out one rule of the protocol, which gives this counterexample:
+ *
+ *   NO_VALIDATION             a read-only script returns what a stale replica holds
+ *   NO_VALIDATED_ERRORS       a script fails because of stale data
+ *   NO_ABSENCE                a value moves between two keys, and validation finds each key absent at another moment
+ *   NO_LOCK_WAIT              validation accepts a key that a committed transaction has not written yet
+ *   NO_READ_KEYS              the commit compares only the keys that it writes, and copies a stale value
+ *   NO_SAVEPOINT              the writes of a failed script are committed with its group
+ *   NO_LATE_REPLY             a member is answered, and then its group has a conflict
+ *   NO_RESERVATION            the second attempt meets another write, and so may every further one
+ *   NO_FRESH_READ             the second attempt holds the reservations, but reads a stale copy again
+ *   NO_DISTRUST               the commit relies on a reservation that was lost with its leader
  */
 
 #ifndef WORKERS

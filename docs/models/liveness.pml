@@ -13,7 +13,22 @@
  *
  * A time is kept as an age, in ticks of the clock that measures it, up to the age that makes no more difference.
  *
- * Each rule of the protocol is left out by defining NO_...; see README.md for what then goes wrong.
+ * Defining NO_... leaves out one rule of the protocol, which gives this counterexample (node 0 leads term 1):
+ *
+ *   NO_APPEND_CONDITION       leader 0 counts the grant of node 2, which never heard of it and votes for node 1
+ *   NO_SESSION_MATCH          node 1's grant ends and it votes; then leader 0 counts its next answer
+ *   NO_EARLY_STAMP            node 1 votes while its acknowledgement waits for the disk
+ *   NO_SEND_TIME              counted from a late answer, the lease outlives the grant
+ *   NO_DRIFT_ALLOWANCE        the lease is as long as the grant, and the leader's clock stands still for a tick
+ *   NO_WITHHOLDING            node 1 votes despite its grant
+ *   NO_CORE                   Raft, not the core, withholds votes, and forgets the leader at a message of a later term
+ *   NO_PATIENCE               node 1 drops its grant when a connection breaks, but leader 0 lives
+ *   NO_WAIT                   node 1 restarts, forgets its grant and votes
+ *   NO_GIVING_UP              leader 0 keeps its lease during a transfer, whose votes ignore grants
+ *   NO_STOP_BEFORE_REVOKING   leader 0 still answers after it has revoked, while others elect
+ *   NO_OWN_ENTRY              node 1 leads term 2 and reads before it knows that the write of term 1 is committed
+ *   NO_BOTH_HALVES            leader 0 has a majority of one half of a joint configuration; nodes 1 and 2 elect under
+ *                             the other
  */
 
 #define N 3

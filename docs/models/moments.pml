@@ -9,7 +9,13 @@
  * That leaders hold back writes is not modelled. They may stop doing so at any time, so it excludes no history: it only
  * makes cuts likely.
  *
- * Each rule of the protocol is left out by defining NO_...; see README.md for what then goes wrong.
+ * Defining NO_... leaves out one rule of the protocol, which gives this counterexample:
+ *
+ *   NO_CHECK                  shard 0 answers; a client writes there and then to shard 1, which answers after that
+ *   NO_ORDER                  the same, but shard 0 is checked before the client writes
+ *   NO_COMMIT                 the last entry of shard 0 is lost after its answer; the client's second write takes that
+ *                             index
+ *   NO_STRONG_READ            in the second round a lost leader answers, which does not know of the first write
  */
 
 #ifndef SHARDS

@@ -8,7 +8,29 @@
  * A message that takes long, or a node that has crashed, is a step that is not taken yet. Leaders lose only what they
  * have in memory.
  *
- * Each rule of the protocol is left out by defining NO_...; see README.md for what then goes wrong.
+ * Defining NO_... leaves out one rule of the protocol, which gives this counterexample:
+ *
+ *   NO_REFUSAL                a finisher finds that slot 1 lacks its participant, and aborts; then the participant
+ *                             arrives, and the coordinator answers OK
+ *   NO_PRIMARY_REFUSAL        the same with the primary participant
+ *   NO_LIMIT                  the same after the refusal was forgotten
+ *   NO_WAITING_FOR_ALL        the coordinator answers when the primary is logged; another participant never arrives
+ *   NO_ASKING                 an answer is lost, and the coordinator says aborted; a finisher finds all participants
+ *   NO_RECORD, NO_KEPT_RECORD
+ *                             slot 1 applies its participant before the primary has the decision, and has no applied
+ *                             record or deletes it too early; a finisher no longer finds that participant, and aborts
+ *   NO_KEPT_DECISION          the primary deletes the decision before slot 1 has applied its participant
+ *   NO_LAST_QUESTION          a finisher has done everything, and the decision is deleted; the coordinator, which has
+ *                             lost an answer, wants to abort, and the primary knows nothing against it
+ *   NO_SLOTS                  a split gives slot 1 to another shard; a finisher asks the old one
+ *   NO_READ_PARTICIPANT       the locks of a slot that is only read are lost with its leader, and another transaction
+ *                             writes there
+ *   NO_READ_WAIT, NO_WRITE_WAIT
+ *                             after the reply, a client reads the old value, or its own write is replaced by the
+ *                             transaction
+ *   NO_DATES                  an MGET reads one key before the transaction and the other after it
+ *   NO_SETTLED                the same, where the node has taken a participant that was only logged for one that has
+ *                             taken effect
  */
 
 #ifndef SLOTS

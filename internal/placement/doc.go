@@ -5,9 +5,9 @@
 // same result: today's log entries hold the new map, but every replica applies the changes in those of older releases
 // itself.
 //
-// A shard's replicas change by moves, one at a time; each move takes several changes of the map: docs/internals/protocols.md
-// says who proposes which. The controller calls these functions after every change, and proposes what they return,
-// until all return nothing:
+// A shard's replicas change by moves, one at a time; each move takes several changes of the map, which
+// docs/internals/protocols.md lists. The controller calls these functions after every change, and proposes what they
+// return, until all return nothing:
 //
 //	PlanCancels(m)    // cancel moves whose target is no longer active
 //	Plan(m)           // begin moves, the most urgent first; see also PairAdditions

@@ -8,7 +8,8 @@ import (
 )
 
 // HoldWrites returns the operation that briefly pauses the proposals of a shard's leader, for a restore point. It is
-// answered with the index of the last entry in the leader's log, once that entry is applied. See docs/internals/protocols.md.
+// answered with the index of the last entry in the leader's log, once that entry is applied.
+// See docs/internals/protocols.md.
 func HoldWrites(shard katakv.ShardID) command.Operation {
 	return command.New("holdwrites", syntax.Number(shard))
 }
