@@ -312,6 +312,8 @@ func startBullMQ(t *testing.T, servers []target) (measure func(server int) sampl
 	}
 	return func(server int) sample {
 		w, to := all[server], servers[server]
+		checkReplies := watchErrorReplies(t, to)
+		defer checkReplies()
 		w.signal(syscall.SIGCONT)
 		defer suspend(t, -w.pid)
 		w.await(inFlight, time.Second) // replies that arrived during the pause must not count
