@@ -14,8 +14,6 @@
 // server gets fewer requests. With [Config].Rate it is an open loop, like the load of many users: a fixed number of
 // operations a second, however fast the server is.
 //
-// Servers of other protocols get the same load through a client in [Config].Exchange.
-//
 // Promises:
 //
 //   - An operation counts when its reply arrives within the measured time. With Config.WaitReplicas, the reply to WAIT
