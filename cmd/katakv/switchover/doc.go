@@ -1,5 +1,5 @@
 // Package switchover swaps the roles of a primary cluster and its standby without data loss, through their admin APIs.
-// Decision 0056 describes the protocol.
+// docs/decisions/0048-a-second-region.md describes the protocol.
 //
 // # Concurrency
 //

@@ -8,6 +8,9 @@
 // measured: when it forwarded the request, and when it got the answer. They are put in the middle, and [Step.Margin]
 // says by how much their times may be wrong.
 //
+// Followers report no steps, because their reports would travel with every append. The leader records when each one's
+// disk had the entry.
+//
 // Most requests are not traced. Then *Journey and *Leg are nil, and all methods do nothing.
 //
 // # Concurrency
