@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/katakv/katakv/bench"
 	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
@@ -30,9 +30,7 @@ type etcdStore struct{ members []*member }
 
 // member is a process of etcd.
 type member struct {
-	name   string
-	client string // host and port for clients
-	args   []string
+	bench.EtcdMember
 	binary string
 	log    string
 
@@ -40,38 +38,20 @@ type member struct {
 	done chan struct{} // closed when cmd has ended
 }
 
-// newMembers configures a new cluster on loopback, with two ports for each member and its data below dir.
-func newMembers(binary, dir string, ports []int) []*member {
-	members := make([]*member, len(ports)/2)
-	peers := make([]string, len(members))
-	peer := func(i int) string { return fmt.Sprint("http://127.0.0.1:", ports[2*i+1]) }
-	for i := range members {
-		name := fmt.Sprint("m", i+1)
-		members[i] = &member{name: name, client: fmt.Sprint("127.0.0.1:", ports[2*i]), binary: binary, log: filepath.Join(dir, name+".log")}
-		peers[i] = name + "=" + peer(i)
-	}
-	for i, m := range members {
-		m.args = []string{
-			"--name", m.name, "--data-dir", filepath.Join(dir, m.name), "--log-level", "warn",
-			"--listen-client-urls", "http://" + m.client, "--advertise-client-urls", "http://" + m.client,
-			"--listen-peer-urls", peer(i), "--initial-advertise-peer-urls", peer(i),
-			"--initial-cluster", strings.Join(peers, ","),
-		}
-	}
-	return members
-}
-
 func startEtcd(t *testing.T) store {
 	t.Helper()
 	const members = 3
 	binary := build(t, ".", "go.etcd.io/etcd/server/v3")
-	s := &etcdStore{members: newMembers(binary, t.TempDir(), freePorts(t, 2*members))}
+	s, dir := &etcdStore{}, t.TempDir()
+	for _, m := range bench.EtcdMembers(dir, freePorts(t, 2*members)) {
+		s.members = append(s.members, &member{EtcdMember: m, binary: binary, log: filepath.Join(dir, m.Name+".log")})
+	}
 	t.Cleanup(func() {
 		for _, m := range s.members {
 			_ = m.Kill()
 			if t.Failed() {
 				text, _ := os.ReadFile(m.log)
-				t.Logf("the log of %s:\n%s", m.name, text[max(0, len(text)-4096):])
+				t.Logf("the log of %s:\n%s", m.Name, text[max(0, len(text)-4096):])
 			}
 		}
 	})
@@ -101,7 +81,7 @@ func (m *member) Start() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(m.binary, m.args...)
+	cmd := exec.Command(m.binary, m.Args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	var release func()
 	err = spawn(func() (err error) {
@@ -109,7 +89,7 @@ func (m *member) Start() error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("start %s: %w", m.name, err)
+		return fmt.Errorf("start %s: %w", m.Name, err)
 	}
 	done := make(chan struct{})
 	m.cmd, m.done = cmd, done
@@ -132,7 +112,7 @@ func (m *member) end(signal syscall.Signal) error {
 		return nil
 	}
 	if err := m.cmd.Process.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("end %s: %w", m.name, err)
+		return fmt.Errorf("end %s: %w", m.Name, err)
 	}
 	<-m.done
 	return nil
@@ -149,7 +129,7 @@ func (s *etcdStore) nodes() []node {
 func (s *etcdStore) addrs() []string {
 	var addrs []string
 	for _, m := range s.members {
-		addrs = append(addrs, m.client)
+		addrs = append(addrs, m.Client)
 	}
 	return addrs
 }
@@ -185,9 +165,9 @@ func (s *etcdStore) waitReady(t *testing.T) {
 			status, err := m.status(t.Context())
 			switch {
 			case err != nil:
-				return fmt.Errorf("%s: %w", m.name, err)
+				return fmt.Errorf("%s: %w", m.Name, err)
 			case status.GetLeader() == 0:
-				return fmt.Errorf("%s knows no leader", m.name)
+				return fmt.Errorf("%s knows no leader", m.Name)
 			}
 		}
 		return nil
@@ -197,7 +177,7 @@ func (s *etcdStore) waitReady(t *testing.T) {
 func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, failover.AttemptLimit)
 	defer cancel()
-	conn, err := dialGRPC(m.client)
+	conn, err := dialGRPC(m.Client)
 	if err != nil {
 		return nil, err
 	}

@@ -52,6 +52,9 @@ func Create(limitBytes int64) (*Group, error) {
 	return g, nil
 }
 
+// At returns the existing group with the given directory.
+func At(dir string) *Group { return &Group{dir: dir} }
+
 // Command is like [exec.Command]. The process joins the group before it executes the program.
 func (g *Group) Command(program string, args ...string) *exec.Cmd {
 	const join = `echo $$ > "$0/cgroup.procs" && exec "$@"`

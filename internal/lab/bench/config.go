@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -64,6 +65,17 @@ type Config struct {
 	Proc fs.FS `json:"-"`
 	// ServerPIDs are the processes whose CPU time is measured.
 	ServerPIDs []int
+
+	// Exchange executes a worker's round on servers that do not speak the Redis protocol; nil for those that do.
+	// Workers call it concurrently. It must not keep the operations after it returns. It succeeds or fails as a whole.
+	Exchange func(ctx context.Context, worker int, operations []Operation) error `json:"-"`
+}
+
+// Operation is one read or write for [Config].Exchange.
+type Operation struct {
+	Key   []byte
+	Value []byte // to write
+	Read  bool
 }
 
 // Validate returns an error for invalid settings, which names the flags of `katakv bench`.

@@ -14,6 +14,8 @@
 // server gets fewer requests. With [Config].Rate it is an open loop, like the load of many users: a fixed number of
 // operations a second, however fast the server is.
 //
+// Servers of other protocols get the same load through a client in [Config].Exchange.
+//
 // Promises:
 //
 //   - An operation counts when its reply arrives within the measured time. With Config.WaitReplicas, the reply to WAIT
@@ -24,7 +26,7 @@
 //   - CPU time is the kernel's count for the whole process, in units of 10 ms: over five seconds of a busy server that
 //     is accurate to about one percent.
 //
-// Package cmd/katakv shows the results.
+// Other packages start servers (bench) and show results (cmd/katakv).
 //
 // # Concurrency
 //

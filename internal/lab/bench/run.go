@@ -39,13 +39,16 @@ type run struct {
 	}
 }
 
-// newRun validates config and returns the state that a benchmark's workers share. In cluster mode it asks for the slot
-// map.
+// newRun validates config and returns the state that a benchmark's workers share. It asks for the slot map if that is
+// needed: in cluster mode, unless [Config].Exchange replaces the Redis protocol.
 func newRun(ctx context.Context, config Config) (*run, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
 	r := &run{config: config, valueBlock: randomBlock(&config)}
+	if config.Exchange != nil {
+		return r, nil
+	}
 	r.options = config.Access
 	r.options.Timeout = config.Timeout
 	var err error

@@ -2,7 +2,9 @@ package bench_test
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
@@ -87,16 +89,18 @@ func TestReadsAndWrites(t *testing.T) {
 	}
 }
 
-// TestMeasuredTime counts the operations that end after the warm-up and before the end: at 21, 24, ... 69 minutes. The
-// run is long because its end also sets the deadline of real sockets.
+// TestMeasuredTime counts the operations that end after the warm-up and before the end: at 21, 24, ... 69 ms.
 func TestMeasuredTime(t *testing.T) {
-	config := config(startCluster(t, katakv.SlotCount))
-	config.Operations, config.Connections, config.Pipeline = 0, 1, 1
-	config.Warmup, config.Duration = 20*time.Minute, 50*time.Minute
-	bench.AddLatency(t, 3*time.Minute)
 	synctest.Test(t, func(t *testing.T) {
-		result := run(t, config)
-		if result.Operations != 17 || result.Seconds != 50*60 {
+		result := run(t, bench.Config{
+			Addrs: []string{"nowhere"}, Connections: 1, Pipeline: 1, Keys: 500,
+			Warmup: 20 * time.Millisecond, Duration: 50 * time.Millisecond,
+			Exchange: func(context.Context, int, []bench.Operation) error {
+				time.Sleep(3 * time.Millisecond)
+				return nil
+			},
+		})
+		if result.Operations != 17 || result.Seconds != 0.05 {
 			t.Errorf("got %+v", result)
 		}
 	})
@@ -235,34 +239,66 @@ func TestValidate(t *testing.T) {
 	}
 }
 
+// TestExchange loads something that is no server of Redis's protocol, and fails at times.
+func TestExchange(t *testing.T) {
+	var mu sync.Mutex
+	stored, calls := map[string]int{}, 0
+	config := bench.Config{Connections: 4, Pipeline: 3, Keys: 500, ValueBytes: 7, ReadPercent: 50, Operations: 3000}
+	config.Addrs = []string{"nowhere"}
+	config.Exchange = func(_ context.Context, worker int, operations []bench.Operation) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if calls++; calls%50 == 0 {
+			return errors.New("not now")
+		}
+		for _, op := range operations {
+			if worker < 0 || worker > 3 || len(operations) > 3 || op.Read != (op.Value == nil) || !op.Read && len(op.Value) != 7 {
+				t.Errorf("worker %d got %+v", worker, op)
+			}
+			if !op.Read {
+				stored[string(op.Key)]++
+			}
+		}
+		return nil
+	}
+	if err := bench.Fill(t.Context(), config); err != nil || len(stored) != 500 || stored["key:000000000499"] != 1 {
+		t.Fatalf("%d keys, %v", len(stored), err)
+	}
+	result, err := bench.Run(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if failed := result.Errors["EXCHANGE"]; failed == 0 || result.Operations+failed != 3000 || result.Reads.Operations+result.Writes.Operations != result.Operations {
+		t.Errorf("got %+v", result)
+	}
+}
+
 // TestRate schedules 200 operations in virtual time. Each is reported as completed, failed or unsent, except those that
 // the three connections have in flight at the end.
 func TestRate(t *testing.T) {
-	const (
-		scheduled, connections = 200, 3
-		interval               = 128 * time.Second // a power of two, so that the rate is exact
-	)
+	const scheduled, connections = 200, 3
 	for _, test := range []struct {
 		name              string
 		latency           time.Duration
-		refusal           string
+		err               error
 		completed, failed int64
 	}{
-		{name: "fast server", latency: interval / 2, completed: scheduled},
-		{name: "slow server", latency: 24 * interval, completed: 8 * connections},
-		{name: "slow errors", latency: 24 * interval, refusal: "TRYAGAIN later", failed: 8 * connections},
-		{name: "hangs until after the end", latency: 2 * scheduled * interval},
+		{name: "fast server", latency: time.Millisecond, completed: scheduled},
+		{name: "slow server", latency: 60 * time.Millisecond, completed: 8 * connections},
+		{name: "slow errors", latency: 60 * time.Millisecond, err: errors.New("refused"), failed: 8 * connections},
+		{name: "hangs until after the end", latency: time.Second},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c := startCluster(t, katakv.SlotCount)
-			c.refuse = func(string) string { return test.refusal }
-			bench.AddLatency(t, test.latency)
 			synctest.Test(t, func(t *testing.T) {
 				result := run(t, bench.Config{
-					Addrs: c.addrs, Connections: connections, Pipeline: 1, Keys: 500, ValueBytes: 16,
-					Duration: scheduled * interval, Rate: 1 / interval.Seconds(), Timeout: time.Hour,
+					Addrs: []string{"nowhere"}, Connections: connections, Pipeline: 1, Keys: 500, ValueBytes: 16,
+					Duration: 500 * time.Millisecond, Rate: 2 * scheduled,
+					Exchange: func(context.Context, int, []bench.Operation) error {
+						time.Sleep(test.latency)
+						return test.err
+					},
 				})
-				completed, failed := result.Operations, result.Errors["TRYAGAIN"]
+				completed, failed := result.Operations, result.Errors["EXCHANGE"]
 				if completed != test.completed || failed != test.failed {
 					t.Errorf("%d completed and %d failed, want %d and %d", completed, failed, test.completed, test.failed)
 				}

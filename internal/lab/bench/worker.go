@@ -95,9 +95,6 @@ func randomBlock(config *Config) []byte {
 	return block
 }
 
-// executeRound is a variable so that tests in virtual time can add a server's latency.
-var executeRound = (*worker).round
-
 // loop runs a benchmark worker's rounds (pipelines of operations) until the run ends, ctx ends, or no work is left.
 // After a round without success it backs off, unless a fixed rate sets the pace.
 func (w *worker) loop(ctx context.Context) {
@@ -110,7 +107,11 @@ func (w *worker) loop(ctx context.Context) {
 		if !w.awaitDue(ctx, fresh) {
 			return
 		}
-		executeRound(w, ctx, fresh)
+		if w.run.config.Exchange != nil {
+			w.exchange(ctx, fresh)
+		} else {
+			w.round(ctx, fresh)
+		}
 		if w.succeeded > 0 {
 			w.pause = 0
 		} else if w.run.schedule == nil && !w.run.pauseAfterErrors(ctx, w) {
