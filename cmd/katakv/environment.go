@@ -34,7 +34,7 @@ func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
 		sentinelPasswordVariable, daemonVariable, daemon.AdoptVariable, daemon.SkipIndexesVariable,
-		daemon.RecoverVariable, ignoreDirectivesVariable, config.SecretVariable)
+		daemon.SkipTypesVariable, daemon.RecoverVariable, ignoreDirectivesVariable, config.SecretVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

@@ -26,11 +26,11 @@ func main() {
 	ctx := onSignal(func() { os.Exit(exitAborted) })
 	args := os.Args[1:]
 	// Through a link with the name of a Redis or Valkey program, katakv stands in for that program.
-	switch filepath.Base(os.Args[0]) {
+	switch name := filepath.Base(os.Args[0]); name {
 	case redisCLIName, "valkey-cli":
 		os.Exit(runRedisCLI(ctx, args, os.Stdout, os.Stderr))
-	case redisServerName, valkeyServerName:
-		args = append([]string{redisServerName}, args...)
+	case redisServerName, valkeyServerName, stackServerName:
+		args = append([]string{name}, args...)
 	}
 	keepRootRelativePaths(args)
 	os.Exit(run(ctx, args, os.Stdin, os.Stdout, os.Stderr))

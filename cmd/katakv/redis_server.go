@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,7 @@ import (
 )
 
 // The program runs as `katakv redis-server` if it has one of these names.
-const redisServerName, valkeyServerName = "redis-server", "valkey-server"
+const redisServerName, valkeyServerName, stackServerName = "redis-server", "valkey-server", "redis-stack-server"
 
 // newRedisServerCommand builds 'katakv redis-server', which parses its arguments as Redis does, not as flags. It first
 // raises the kernel's timer slack to save CPU time. If this process was started as a daemon, it reports a failed start
@@ -27,10 +26,11 @@ const redisServerName, valkeyServerName = "redis-server", "valkey-server"
 func newRedisServerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     redisServerName + " [FILE] [--directive value ...]",
-		Aliases: []string{valkeyServerName},
+		Aliases: []string{valkeyServerName, stackServerName},
 		Short:   "Run a node from a Redis configuration",
-		Long: `Run a node with the configuration file and options of redis-server or valkey-server. A link to
-katakv with one of these names does the same. As a first or last argument, - reads directives from standard input.
+		Long: `Run a node with the configuration file and options of redis-server, valkey-server or
+redis-stack-server. A link to katakv with one of these names does the same. As a first or last argument of the first
+two, - reads directives from standard input.
 
 The data is in the subdirectory katakv of Redis's dir. The first start loads dump.rdb or the append-only files that
 Redis would have loaded. SAVE, BGSAVE, the save points and a shutdown write snapshots to those files, so backup scripts
@@ -73,13 +73,10 @@ metrics, is open only if KATAKV_HTTP_LISTEN is set.`,
 // start to.
 func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error {
 	var input bytes.Buffer // what was read of standard input, for a daemon
-	cfg, err := loadRedisSettings(args, io.TeeReader(cmd.InOrStdin(), &input))
+	name := cmd.CalledAs()
+	cfg, err := loadRedisSettings(name, args, io.TeeReader(cmd.InOrStdin(), &input))
 	if err != nil {
 		return &settingsError{err}
-	}
-	name := redisServerName
-	if cmd.CalledAs() == valkeyServerName || filepath.Base(os.Args[0]) == valkeyServerName {
-		name = valkeyServerName
 	}
 	if launcher == nil && runsAsDaemon(cfg.Redis) {
 		return startDaemon(name, args, &input)
@@ -106,12 +103,12 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	return err
 }
 
-// loadRedisSettings combines Redis's directives with the KATAKV_* variables.
-func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
+// loadRedisSettings combines Redis's directives with the KATAKV_* variables. name is that of the program.
+func loadRedisSettings(name string, args []string, stdin io.Reader) (config.Config, error) {
 	env := redisconf.Environment{IgnoreDirectives: os.Getenv(config.EnvName(ignoreDirectivesVariable))}
 	env.HasPeers = os.Getenv(config.EnvName("peers")) != ""
-	if config.IsRedisImage(os.LookupEnv) {
-		env.StackArguments = os.Getenv(redisconf.StackVariable)
+	if isLauncher := name == stackServerName; isLauncher || config.IsRedisImage(os.LookupEnv) {
+		env.Stack = &redisconf.Stack{IsLauncher: isLauncher, Getenv: os.Getenv, HasData: config.HasOwnData}
 	}
 	redis, err := redisconf.Load(args, stdin, env)
 	if unknown, ok := errors.AsType[*redisconf.UnknownError](err); ok {

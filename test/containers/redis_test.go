@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -207,6 +208,33 @@ func TestSetupsOfOtherImages(t *testing.T) {
 	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "on a tmpfs", "move --port", "--dir /bitnami/redis/data")
 	c.start()
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
+}
+
+// TestServicesOfRedisStack starts each of Redis Stack's commands on files that a crashed Redis has left.
+func TestServicesOfRedisStack(t *testing.T) {
+	t.Parallel()
+	const options = "--appendonly yes --loadmodule /opt/redis-stack/lib/redistimeseries.so"
+	for _, service := range []struct{ command, volume, file, variable string }{
+		{"", "/data", "/redis-stack.conf", "REDIS_ARGS=" + options},
+		{"/entrypoint.sh", "/stack", "/redis-stack.conf", "REDIS_DATA_DIR=/stack"},
+		{"redis-stack-server " + options, "/var/lib/redis-stack", "/opt/redis-stack/etc/redis-stack.conf", "REDIS_ARGS="},
+	} {
+		t.Run(service.volume, func(t *testing.T) {
+			m, volume := newMachine(t), newDirectory(t, 0, 0o755)
+			must(t, os.WriteFile(volume+"/appendonly.aof", resp.AppendCommandStrings(nil, "SET", "key", "latest"), 0o600))
+			config := "requirepass secret\ndaemonize yes\n"
+			if service.command == "/entrypoint.sh" {
+				config += "appendonly yes\n"
+			}
+			m.run(redisImage, []string{
+				"--volume", volume + ":" + service.volume, "--volume", newFile(t, config) + ":" + service.file,
+				"--env", service.variable,
+			}, strings.Fields(service.command)...).await("/opt/redis-stack/bin/redis-cli", "-e", "-a", "secret", "ping")
+			wantReply(t, m.dial(client.Options{Password: "secret"}), "latest", "GET", "key")
+			out, _ := execute("redis-cli", "-u", "redis://"+m.address(6379), "get", "key")
+			harness.WantTold(t, "a client without the password", out, "NOAUTH")
+		})
+	}
 }
 
 func TestServeLeavesRoot(t *testing.T) {

@@ -75,6 +75,11 @@ func findData(dir string, self redisfiles.Server) (string, DataOwner) {
 	return furtherPath(dir, self.DBFilename, all), DataOwner{Server: self, Neighbor: usual.DBFilename, unclaimed: true}
 }
 
+// HasOwnData reports whether a server has KataKV's data in its usual place within Redis's dir.
+func HasOwnData(dir string) bool {
+	return slices.ContainsFunc(claimsIn(dir), func(c claim) bool { return c.hasData })
+}
+
 // YieldData selects a directory of its own for a new server that has lost the race for the usual one, and reports
 // whether it has.
 func (c *Config) YieldData() bool {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -247,7 +248,11 @@ func (a *adoption) adopt(
 		return ctx.Err()
 	case err != nil:
 		if _, ok := errors.AsType[replay.IndexError](err); ok {
-			err = fmt.Errorf("%w. To start without them, set %s=true", err, config.EnvName(SkipIndexesVariable))
+			err = fmt.Errorf("%w. To start without those indexes, set %s=true", err, config.EnvName(SkipIndexesVariable))
+		}
+		if _, ok := errors.AsType[*replay.TypeError](err); ok {
+			err = fmt.Errorf("%w. To start without those keys, set %s=true: Redis's files are kept", err,
+				config.EnvName(SkipTypesVariable))
 		}
 		if facts.state.HasData && facts.source != otherFiles && len(facts.unknown()) > 0 {
 			err = fmt.Errorf("%w. To start with KataKV's data instead, set %s", err, assignment(facts.keep()))
@@ -266,6 +271,10 @@ func (a *adoption) adopt(
 	if len(lost) > 0 && len(a.files.Files) > 0 {
 		logger.Warn("the loaded files lack search indexes that the replaced data had, as after a Redis has saved "+
 			"them: run FT.CREATE again", "indexes", strings.Join(lost, " "))
+	}
+	if loaded.LeftOut > 0 {
+		logger.Warn("only Redis's files have the keys that were left out: the first snapshot moves those files to "+
+			filepath.Join(a.settings.Dir, redisfiles.OriginalsName), "keys", loaded.LeftOut)
 	}
 	debug.FreeOSMemory() // the node is about to allocate its own caches
 	logger.Info("adopted Redis's data", "rdbKeys", loaded.Keys, "aofCommands", loaded.Commands,
@@ -286,10 +295,10 @@ func (a *adoption) build(
 	if err != nil {
 		return loaded, nil, err
 	}
-	skipIndexes, _ := strconv.ParseBool(os.Getenv(config.EnvName(SkipIndexesVariable))) // anything else is false
 	nextLog := clock.Monotonic() + progressInterval
 	loaded, err = l.load(a.files, replay.Options{
-		LoadTruncated: cfg.Redis.AOFLoadTruncated, IgnoreChecksum: !cfg.Redis.RDBChecksum, SkipIndexes: skipIndexes,
+		LoadTruncated: cfg.Redis.AOFLoadTruncated, IgnoreChecksum: !cfg.Redis.RDBChecksum,
+		SkipIndexes: isEnabled(SkipIndexesVariable), SkipTypes: isEnabled(SkipTypesVariable),
 		Unrename:  func(args [][]byte) { cfg.Redis.Renames.Translate(args) },
 		Databases: cfg.Redis.Databases,
 		OnWarning: func(text string) { logger.Warn(text) },
@@ -308,6 +317,11 @@ func (a *adoption) build(
 		err = l.split(shards)
 	}
 	return loaded, indexes, cmp.Or(l.stop(), err)
+}
+
+func isEnabled(variable string) bool {
+	enabled, _ := strconv.ParseBool(os.Getenv(config.EnvName(variable))) // anything else is false
+	return enabled
 }
 
 // checkUnchanged returns an error if a Redis is still appending to the files.

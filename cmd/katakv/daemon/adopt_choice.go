@@ -20,6 +20,8 @@ const (
 	AdoptVariable = "adopt"
 	// SkipIndexesVariable lets an adoption leave out the search indexes that it cannot recreate.
 	SkipIndexesVariable = "adopt-skip-indexes"
+	// SkipTypesVariable lets an adoption leave out the keys of the types that KataKV lacks.
+	SkipTypesVariable = "adopt-skip-types"
 )
 
 // adoptionStep is what a start does about Redis's files.

@@ -30,6 +30,8 @@ type Accounts struct {
 	lines [][]string
 }
 
+func (a *Accounts) areDefined() bool { return a.Password != "" || a.File != "" || a.lines != nil }
+
 // addUser applies the directive "user NAME RULES...". It stores the text for [Accounts.Users] to compile, because a
 // later acl-pubsub-default changes what the rules mean. Compiling here only validates them.
 func addUser(c *Config, _ string, args []string) error {

@@ -68,7 +68,7 @@ type Config struct {
 
 	// Ignored lists the irrelevant directives that were given, sorted by name.
 	Ignored []string
-	// Warnings describe directives that take effect with another value.
+	// Warnings describe directives that take effect with another value, in part, or not at all.
 	Warnings []string
 
 	// given has the last arguments of each directive, and tolerated the names in [Environment.IgnoreDirectives].
@@ -76,6 +76,8 @@ type Config struct {
 	tolerated []string
 	// subjects has the result of subjectOf for each directive that was given.
 	subjects []string
+	// files are the paths of the configuration files that were read.
+	files    []string
 	hasPeers bool // see [Environment]
 }
 
@@ -139,11 +141,8 @@ func Load(args []string, stdin io.Reader, env Environment) (*Config, error) {
 	}
 	c.hasPeers = env.HasPeers
 	c.tolerated = strings.Fields(strings.ToLower(strings.ReplaceAll(env.IgnoreDirectives, ",", " ")))
-	if err := c.readArguments(args, stdin); err != nil {
+	if err := c.readSources(args, stdin, env.Stack); err != nil {
 		return nil, err
-	}
-	if err := c.readStackArguments(env.StackArguments); err != nil {
-		return nil, fmt.Errorf("%s: %w", StackVariable, err)
 	}
 	if err := c.finish(); err != nil {
 		return nil, err
@@ -163,6 +162,13 @@ func (c *Config) Files() redisfiles.Settings {
 func (c *Config) Given(name string) bool {
 	_, given := c.given[name]
 	return given
+}
+
+// warnf adds to Warnings, unless they have the same text.
+func (c *Config) warnf(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.Warnings, text) {
+		c.Warnings = append(c.Warnings, text)
+	}
 }
 
 // finish completes the configuration after all directives have been read, since they may come in any order. It resolves
@@ -221,7 +227,6 @@ func (c *Config) Reported() parameters.Directives {
 // mayIgnore reports whether CONFIG SET accepts a value without effect, as the start would. It accepts no path.
 func mayIgnore(name, value string) bool {
 	row := lookup(name)
-	isPath := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "dirname") ||
-		name == "loadmodule" || name == "search-ext-load"
+	isPath := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "dirname") || name == "search-ext-load"
 	return row != nil && !isPath && row.ignores([]string{value})
 }

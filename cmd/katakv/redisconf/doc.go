@@ -1,4 +1,5 @@
-// Package redisconf reads the command line and the configuration files of redis-server and valkey-server.
+// Package redisconf reads the command line and the configuration files of redis-server and valkey-server, and the
+// variables of Redis Stack.
 //
 // [Load] returns one validated [Config]. A table assigns each directive of Redis and Valkey to one of three
 // classes: honored directives set a field of the Config, irrelevant ones are listed in [Config.Ignored], and

@@ -47,12 +47,19 @@ func (c *Config) readArguments(args []string, stdin io.Reader) error {
 		}
 	}
 	options, err := splitOptions(args)
-	if err != nil {
-		return err
+	if err == nil {
+		err = c.applyAll(options)
 	}
+	if err != nil {
+		return fmt.Errorf("command line: %w", err)
+	}
+	return nil
+}
+
+func (c *Config) applyAll(options [][]string) error {
 	for _, words := range options {
 		if err := c.apply(words, 0); err != nil {
-			return fmt.Errorf("command line: %w", err)
+			return err
 		}
 	}
 	return nil
@@ -69,7 +76,7 @@ func splitOptions(args []string) (options [][]string, _ error) {
 		case isOption && !needsValue:
 			words, ok := splitWords([]byte(text)) // one argument may have the name and its values
 			if !ok || len(words) == 0 {
-				return nil, fmt.Errorf("command line: option %d has no name, or %w", len(options)+1, errQuotes)
+				return nil, fmt.Errorf("option %d has no name, or %w", len(options)+1, errQuotes)
 			}
 			options = append(options, words)
 			needsValue = len(words) == 1 && !strings.EqualFold(text, "save") && !strings.EqualFold(text, "sentinel")
@@ -127,9 +134,10 @@ func (c *Config) readFile(path string, depth int) error {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
 	defer file.Close()
+	c.files = append(c.files, path)
 	// Docker mounts an empty directory in place of a file that the host lacks, and Redis reads it as an empty file.
 	if info, err := file.Stat(); err == nil && info.IsDir() {
-		c.Warnings = append(c.Warnings, path+" is a directory, and is treated as an empty configuration file")
+		c.warnf("%s is a directory, and is treated as an empty configuration file", path)
 		return nil
 	}
 	return c.read(file, path, depth)

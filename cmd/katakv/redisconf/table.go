@@ -104,6 +104,7 @@ var table = []directive{
 	{names: "busy-reply-threshold lua-time-limit", value: live(setBusyThreshold)},
 	{names: "script-timeout", value: live(parameter), note: "[Only KataKV has it](#katakvs-own-settings)."},
 	{names: "search-default-dialect", value: live(parameter)},
+	{names: "loadmodule", value: live(loadModule), note: "Only for [known modules](#modules)."},
 	{names: "notify-keyspace-events", value: live(parameter), note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", value: live(capped(parameters.MaxTrackedKeys, true))},
 
@@ -239,15 +240,11 @@ var table = []directive{
 	},
 	{
 		class: unsupported, names: "cluster-enabled", harmless: isOneOf("no"),
-		note: "run `katakv serve`, whose cluster port serves Redis Cluster clients",
+		note: "remove the line, and set `KATAKV_CLUSTER_LISTEN=0.0.0.0:7200` to open a port for Redis Cluster clients",
 	},
 	{
 		class: unsupported, names: "sentinel",
 		note: "three nodes with `KATAKV_PEERS` fail over by themselves; `KATAKV_SENTINEL_LISTEN` opens a Sentinel port",
-	},
-	{
-		class: unsupported, names: "loadmodule", harmless: isBuiltInModule,
-		note: "only the JSON and search modules are built in; remove the line if no application uses this module",
 	},
 	{
 		class: unsupported, names: "import-mode", harmless: isOneOf("no"),

@@ -108,8 +108,14 @@ func parseMemory(value string) (int64, error) {
 	return n, nil
 }
 
-// listOf returns the values of a directive that takes several. They may also come as one argument.
-func listOf(args []string) []string { return strings.Fields(strings.Join(args, " ")) }
+// listOf returns the values of a directive that takes several. They may also come as one argument, from which Redis
+// removes quotes again. That is why --save "" works in a variable.
+func listOf(args []string) []string {
+	if words, ok := splitWords([]byte(strings.Join(args, " "))); ok {
+		args = words
+	}
+	return strings.Fields(strings.Join(args, " "))
+}
 
 // isOneOf returns a [directive.harmless] that accepts these values.
 func isOneOf(values ...string) func([]string) bool {
@@ -150,7 +156,7 @@ func addOutputLimits(c *Config, name string, args []string) error {
 func capped(most int, zeroIsUnlimited bool) setter {
 	return func(c *Config, name string, args []string) error {
 		if n, err := strconv.Atoi(strings.Join(args, " ")); err == nil && (n > most || n == 0 && zeroIsUnlimited) {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("%s is limited to %d", name, most))
+			c.warnf("%s is limited to %d", name, most)
 			args = []string{strconv.Itoa(most)}
 		}
 		return parameter(c, name, args)
@@ -240,8 +246,7 @@ func setKeepAlive(c *Config, value string) error {
 func setDatabases(c *Config, value string) error {
 	n, err := parseInteger(value, 1, math.MaxInt32)
 	if c.Databases = min(n, slot.Single); n > slot.Single {
-		c.Warnings = append(c.Warnings,
-			fmt.Sprintf("databases is limited to %d: SELECT fails for higher numbers", slot.Single))
+		c.warnf("databases is limited to %d: SELECT fails for higher numbers", slot.Single)
 	}
 	return err
 }
@@ -267,7 +272,7 @@ func setMaxBulk(c *Config, value string) error {
 		return errors.New("it must be at least 1mb")
 	}
 	if c.MaxBulkBytes = int(min(n, katakv.MaxValueBytes)); n > katakv.MaxValueBytes {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("proto-max-bulk-len is limited to %dmb", katakv.MaxValueBytes>>20))
+		c.warnf("proto-max-bulk-len is limited to %dmb", katakv.MaxValueBytes>>20)
 	}
 	return err
 }
@@ -287,19 +292,10 @@ func renameCommand(c *Config, _ string, args []string) error {
 	return c.Renames.Add(args[0], args[1])
 }
 
-// builtInModules are the files of the modules whose commands KataKV implements.
-var builtInModules = []string{
-	"redisearch.so", "module-enterprise.so", "libsearch.so", "rejson.so", "librejson.so", "libjson.so",
-}
-
-func isBuiltInModule(args []string) bool {
-	return len(args) > 0 && slices.Contains(builtInModules, strings.ToLower(filepath.Base(args[0])))
-}
-
 // addSavePoints applies the directive save. As in Redis, the first one replaces the defaults, later ones add to it, and
 // an empty one removes all.
 func addSavePoints(c *Config, name string, args []string) error {
-	points, err := saving.ParsePoints(strings.Join(args, " "))
+	points, err := saving.ParsePoints(strings.Join(listOf(args), " "))
 	if points == nil || !c.Given(name) {
 		c.SavePoints = nil
 	}

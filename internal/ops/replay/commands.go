@@ -37,7 +37,7 @@ func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	r.out.at.logged = true // unlike those for RDB data, these commands may fail without ending the load
 	for selected := int64(0); ; r.progress.Commands++ {
 		name, err := r.readName(in)
-		r.out.at.offset = in.Start()
+		r.out.at.offset, r.out.at.afterPlaceholder = in.Start(), r.placeholders.types != nil
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
@@ -135,6 +135,9 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	}
 	switch spec, known := command.Lookup(name); {
 	case !known:
+		if typeName, found := typeOfCommand(string(name)); found {
+			return r.loadForeignCommand(in, database, typeName)
+		}
 	case spec.PerKey != "" && in.Left() > spec.Step && in.Left()%spec.Step == 0:
 		r.args[0] = []byte(spec.PerKey)
 		return r.sendInChunks(in, database, spec.Step, spec.Step)
@@ -217,7 +220,7 @@ var errNotLogged = errors.New("this is no command that Redis writes to an AOF, s
 func (r *replay) prepare(args [][]byte) error {
 	spec, refusal := command.Resolve(args)
 	if refusal != nil {
-		return refusal
+		return fmt.Errorf("%w. To load this AOF, first %s", refusal, rewriteAdvice)
 	}
 	onData := spec.Flags.Has(command.SpecWrite) || spec.Flags.Has(command.SpecReadOnly) ||
 		spec.Group == command.GroupScripting

@@ -36,7 +36,7 @@ func (s *sender) rejected(b *batch, i int, reply string) {
 	case strings.HasPrefix(reply, "MISCONF"): // its advice is for a running cluster
 		err = errors.New("the disk is nearly full: KataKV needs room for its own copy of the data")
 	case !origin.logged, hasPrefix(reply, nodeErrors): // fatal, and rewriting the AOF would not help
-	case isTolerated(args[0], reply):
+	case isTolerated(args[0], reply) && !origin.afterPlaceholder:
 		if s.tolerated.Add(1) <= maxToleratedWarnings {
 			s.warn(origin.wrap(err).Error() + ". Redis skips such a command, too")
 		}

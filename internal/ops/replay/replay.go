@@ -2,6 +2,7 @@ package replay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -20,8 +21,8 @@ type Options struct {
 	Unrename func(args [][]byte)
 	// Databases is the value of the directive databases; zero: the default.
 	Databases int
-	// SkipIndexes turns an [IndexError] into warnings.
-	SkipIndexes bool
+	// SkipIndexes turns an [IndexError] into warnings, and SkipTypes a [TypeError].
+	SkipIndexes, SkipTypes bool
 	// Now is the present, in milliseconds since 1970. Keys of a snapshot that have expired by then are not loaded.
 	Now int64
 	// OnProgress is called after each batch of commands. OnWarning may be called from any goroutine.
@@ -35,6 +36,8 @@ type Progress struct {
 	Bytes int64
 	// Keys are those of RDB data, and Commands those of an AOF.
 	Keys, Commands int64
+	// LeftOut counts the keys that SkipTypes has left out.
+	LeftOut int64
 }
 
 // Run loads Redis's RDB or AOF files into an empty node, by sending it commands over connections from dial. It checks a
@@ -59,7 +62,8 @@ func Run(ctx context.Context, files *redisfiles.Set, dial Dial, options Options)
 		r.finishedBytes += p.file.Size
 	}
 	r.progress.Bytes = r.finishedBytes
-	return r.progress, r.checkIndexes()
+	err = errors.Join(r.checkTypes(ctx), r.checkIndexes())
+	return r.progress, err
 }
 
 // replay is the state of one [Run].
@@ -70,6 +74,7 @@ type replay struct {
 
 	databases     databases
 	indexProblems []indexProblem
+	placeholders  placeholders
 	packed        packedStrings
 	// args and argBytes are memory for the current command of an AOF.
 	args     [][]byte
@@ -110,6 +115,9 @@ type position struct {
 	offset int64
 	// logged is set for a command of an AOF, as opposed to one that writes a key of RDB data.
 	logged bool
+	// afterPlaceholder is set once there may be [placeholders]. Redis deletes a vector set or an array with its last
+	// element, but its placeholder stays. So a later command may fail only here, and must not be skipped.
+	afterPlaceholder bool
 }
 
 func (p position) wrap(err error) error {

@@ -51,19 +51,26 @@ func withoutLimit(args [][]byte) [][]byte {
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]
 	ttl, ok := syntax.ParseInt(args[2])
-	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= decodeChunkBytes || t == rdb.ModuleType {
+	t, module := rdb.TypeOf(payload)
+	_, isForeign := findType(module)
+	isSentWhole := !isForeign && (len(payload) <= decodeChunkBytes || t == rdb.ModuleType)
+	if !ok || isSentWhole {
 		return r.out.send(database, args)
 	}
 	if ttl != 0 && !slices.ContainsFunc(args[4:], func(option []byte) bool { return isAny(option, "absttl") }) {
 		ttl += r.Now
 	}
-	value, refusal := dump.Parse(payload)
-	if refusal != nil {
-		return fmt.Errorf("%s: %w", describe(args), refusal)
-	}
-	r.argBytes = nil // key and value point into this buffer, which write would reuse
+	name := describe(args)
+	r.argBytes = nil // key and payload point into this buffer, which write would reuse
 	if err := r.sendAny(database, "DEL", key); err != nil {
 		return err
+	}
+	if isForeign {
+		return r.sendPlaceholder(database, key, module, ttl)
+	}
+	value, refusal := dump.Parse(payload)
+	if refusal != nil {
+		return fmt.Errorf("%s: %w", name, refusal)
 	}
 	return r.write(ctx, database, &rdb.Record{Key: key, Value: value, ExpireAt: ttl})
 }

@@ -151,13 +151,15 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	switch {
 	case expired, record.Skipped == rdb.SkippedEmpty, command.IsStaging(record.Key):
 		return nil
-	case record.Skipped != "":
-		return fmt.Errorf("it cannot be stored: %s. Delete it in Redis, and let Redis rewrite its files",
-			record.Skipped)
+	case record.Skipped != "" && record.SkippedType == "":
+		return fmt.Errorf("it cannot be stored: %s. To load the rest, %s", record.Skipped, deleteAdvice(r.aof))
 	}
 	database, err := r.findDatabase(int64(record.Database))
 	if err != nil {
 		return err
+	}
+	if record.SkippedType != "" {
+		return r.sendPlaceholder(database, record.Key, record.SkippedType, record.ExpireAt)
 	}
 	if !record.More {
 		r.progress.Keys++

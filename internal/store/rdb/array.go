@@ -5,6 +5,9 @@ package rdb
 //	count  0, or 1 and the insert position  { index  tag  value }
 const formArray = 28
 
+// ArrayType is what TYPE answers for an array.
+const ArrayType = "array"
+
 // The tags of array elements.
 const (
 	arrayString = iota

@@ -64,6 +64,8 @@ type Record struct {
 	ExpireAt int64
 	// Skipped says why the record has no Value; otherwise it is empty.
 	Skipped string
+	// SkippedType is set if that reason is the key's type: [ArrayType], or the name of a module's type.
+	SkippedType string
 	// Library is the source of a function library, for readers that take it instead of skipping it.
 	Library string
 	// Indexes are search indexes of Database, likewise.
@@ -270,7 +272,7 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	r.beginChunk(form, record)
 	if form == formArray && r.version < valkeyVersion {
 		d.skipArray()
-		record.Skipped = d.unsupported(unreadForms[form]).Message
+		record.Skipped, record.SkippedType = d.unsupported(unreadForms[form]).Message, ArrayType
 		return record, r.decodeError(fmt.Sprintf("the value of key %.100q", record.Key))
 	}
 	value, err := d.value(form, r.version)
@@ -283,8 +285,10 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 		}
 	case d.failed:
 		return nil, r.decodeError(fmt.Sprintf("the value of key %.100q", record.Key))
-	case d.tooLong, form == formModule:
+	case d.tooLong:
 		record.Skipped = err.Message
+	case form == formModule:
+		record.Skipped, record.SkippedType = err.Message, value.Module
 	case value.Type != String && len(value.Elements) == 0:
 		record.Skipped = SkippedEmpty
 	default:
