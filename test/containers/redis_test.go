@@ -210,7 +210,7 @@ func TestSetupsOfOtherImages(t *testing.T) {
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
 }
 
-// TestServicesOfRedisStack starts each of Redis Stack's commands on files that a crashed Redis has left.
+// TestServicesOfRedisStack starts each command of Redis Stack, and that of valkey-bundle, on an AOF.
 func TestServicesOfRedisStack(t *testing.T) {
 	t.Parallel()
 	const options = "--appendonly yes --loadmodule /opt/redis-stack/lib/redistimeseries.so"
@@ -218,6 +218,7 @@ func TestServicesOfRedisStack(t *testing.T) {
 		{"", "/data", "/redis-stack.conf", "REDIS_ARGS=" + options},
 		{"/entrypoint.sh", "/stack", "/redis-stack.conf", "REDIS_DATA_DIR=/stack"},
 		{"redis-stack-server " + options, "/var/lib/redis-stack", "/opt/redis-stack/etc/redis-stack.conf", "REDIS_ARGS="},
+		{"bundle-docker-entrypoint.sh /valkey.conf --dir /bundle", "/bundle", "/valkey.conf", "VALKEY_EXTRA_FLAGS=--daemonize no " + options},
 	} {
 		t.Run(service.volume, func(t *testing.T) {
 			m, volume := newMachine(t), newDirectory(t, 0, 0o755)

@@ -75,8 +75,9 @@ func findData(dir string, self redisfiles.Server) (string, DataOwner) {
 	return furtherPath(dir, self.DBFilename, all), DataOwner{Server: self, Neighbor: usual.DBFilename, unclaimed: true}
 }
 
-// HasOwnData reports whether a server has KataKV's data in its usual place within Redis's dir.
+// HasOwnData reports whether a server with this dir of Redis has KataKV's data already.
 func HasOwnData(dir string) bool {
+	dir = cmp.Or(os.Getenv(EnvName("data")), dir)
 	return slices.ContainsFunc(claimsIn(dir), func(c claim) bool { return c.hasData })
 }
 

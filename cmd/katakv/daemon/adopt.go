@@ -248,7 +248,8 @@ func (a *adoption) adopt(
 		return ctx.Err()
 	case err != nil:
 		if _, ok := errors.AsType[replay.IndexError](err); ok {
-			err = fmt.Errorf("%w. To start without those indexes, set %s=true", err, config.EnvName(SkipIndexesVariable))
+			err = fmt.Errorf("%w. To start without those indexes, set %s=true", err,
+				config.EnvName(SkipIndexesVariable))
 		}
 		if _, ok := errors.AsType[*replay.TypeError](err); ok {
 			err = fmt.Errorf("%w. To start without those keys, set %s=true: Redis's files are kept", err,

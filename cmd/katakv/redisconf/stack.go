@@ -7,11 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/katakv/katakv"
 )
 
 // Redis Stack starts its server through one of two scripts. Each passes these sources, and a later one overrides an
@@ -193,87 +190,4 @@ func (c *Config) stackOptions(s *Stack) ([][]string, error) {
 		c.warnf("as in Redis Stack, the words before the first --option in %s have no effect", optionsVariable)
 	}
 	return splitOptions(words[first:])
-}
-
-func (c *Config) warnOfModuleVariables(s *Stack) {
-	for _, variable := range moduleVariables {
-		if s.Getenv(variable.name) != "" {
-			c.warnf("%s has no effect, because the container has a command: use --loadmodule", variable.name)
-		}
-	}
-}
-
-// readBypassed handles the sources of Redis Stack's entrypoint in a container that has another command. Neither Redis
-// Stack nor the official image reads them then, so they could move the port of a server that works, or select older
-// files. Only their restrictions of access apply, so that a new command cannot open a server.
-func (c *Config) readBypassed(s *Stack) error {
-	if err := c.readBypassedOptions(s); err != nil {
-		return fmt.Errorf("%s: %w", optionsVariable, err)
-	}
-	if dir := s.Getenv(dirVariable); dir != "" && filepath.Clean(dir) != c.Dir {
-		c.warnf("%s has no effect, because the container has a command: use --dir", dirVariable)
-	}
-	file := s.find(entrypointFile)
-	if file == "" || slices.Contains(c.files, file) {
-		return nil
-	}
-	c.warnf("%s is not the configuration, because the container has a command: make it the first argument. "+
-		"Only its passwords and users apply, unless there are others", file)
-	if c.Accounts.areDefined() {
-		return nil
-	}
-	bypassed, err := defaults()
-	if err != nil {
-		return err
-	}
-	bypassed.hasPeers, bypassed.tolerated = c.hasPeers, c.tolerated
-	err = bypassed.readFile(file, 0)
-	c.Accounts = bypassed.Accounts
-	return err
-}
-
-// accessDirectives decide who may use the server, besides those for TLS.
-var accessDirectives = []string{
-	"requirepass", "user", "aclfile", "acl-pubsub-default", "rename-command", "protected-mode", "bind",
-}
-
-// subjectOf returns what a directive sets: its name, with that of the user or command if it may be given for several.
-func subjectOf(words []string) string {
-	switch name := strings.ToLower(words[0]); {
-	case len(words) > 1 && name == "user":
-		return name + " " + words[1]
-	case len(words) > 1 && name == "rename-command":
-		return name + " " + strings.ToLower(words[1])
-	default:
-		return name
-	}
-}
-
-// readBypassedOptions applies those options of optionsVariable that restrict access, and warns about the others.
-// Directives that the configuration has itself are skipped, as when a shell has expanded the variable into the command.
-func (c *Config) readBypassedOptions(s *Stack) error {
-	options, err := c.stackOptions(s)
-	if err != nil {
-		return err
-	}
-	options = slices.DeleteFunc(options, func(o []string) bool { return slices.Contains(c.subjects, subjectOf(o)) })
-	usesTLS := slices.ContainsFunc(options, func(o []string) bool { return strings.EqualFold(o[0], "tls-port") })
-	hasPassword := c.Accounts.Password != ""
-	var skipped []string
-	for _, words := range options {
-		name, _, _ := strings.Cut(strings.ToLower(words[0]), "=")
-		forTLS := usesTLS && (name == "port" || strings.HasPrefix(name, "tls-"))
-		restricts := forTLS || slices.Contains(accessDirectives, name)
-		mayDropPassword := hasPassword && (name == "aclfile" || subjectOf(words) == "user "+katakv.DefaultUser)
-		if !restricts || mayDropPassword {
-			skipped = append(skipped, "--"+name)
-		} else if err := c.apply(words, 0); err != nil {
-			return err
-		}
-	}
-	if skipped != nil {
-		c.warnf("the container has a command, so only the options for access in %s apply: move %s to the command",
-			optionsVariable, strings.Join(skipped, ", "))
-	}
-	return nil
 }

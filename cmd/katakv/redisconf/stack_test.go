@@ -43,6 +43,7 @@ func (s stackService) load(t *testing.T) string {
 
 func TestServicesOfRedisStack(t *testing.T) {
 	type texts = map[string]string
+	withAOF := texts{"data/dump.rdb": "x", "data/appendonly.aof": "x"}
 	const access = "--port 7000 --requirepass secret --user app on >x --rename-command config c --save 60 1"
 	for _, test := range []struct {
 		name    string
@@ -137,6 +138,34 @@ func TestServicesOfRedisStack(t *testing.T) {
 				"password=secret;", "users=1;", "renames=true;", "port=6379;", "dir=/data;", "dialect=1;", "warnings=3;",
 				"move --port, --save", "REDIS_DATA_DIR has no effect", "REDISEARCH_ARGS has no effect",
 			},
+		},
+		{
+			"a command would skip the AOF",
+			stackService{command: ",--port,1", files: withAOF, variables: texts{"REDIS_ARGS": "--appendonly yes"}},
+			[]string{"error: /data/appendonly.aof would not be loaded", "add '--appendonly yes'"},
+		},
+		{
+			"a command would skip the file's data",
+			stackService{
+				command: ",--port,1", files: texts{"redis-stack.conf": "dbfilename a.rdb", "other/a.rdb": "x"},
+				variables: texts{"REDIS_DATA_DIR": "$/other"},
+			},
+			[]string{"error: /other/a.rdb would not be loaded", "add '--dbfilename a.rdb --dir /other'"},
+		},
+		{
+			"a command after the adoption",
+			stackService{command: ",--port,1", files: withAOF, variables: texts{"REDIS_ARGS": "--appendonly yes"}, ownData: []string{"/data"}},
+			[]string{"aof=false;", "move --appendonly"},
+		},
+		{
+			"a command that has never had an AOF",
+			stackService{command: ",--port,1", files: texts{"data/dump.rdb": "x"}, variables: texts{"REDIS_ARGS": "--appendonly yes"}},
+			[]string{"aof=false;", "move --appendonly"},
+		},
+		{
+			"a command that decides",
+			stackService{command: ",--appendonly,no", files: withAOF, variables: texts{"REDIS_ARGS": "--appendonly yes"}},
+			[]string{"aof=false;", "warnings=0;"},
 		},
 		{"beside another user", stackService{command: ",--user other on", variables: texts{"REDIS_ARGS": access}}, []string{"users=2;"}},
 		{

@@ -240,7 +240,8 @@ var table = []directive{
 	},
 	{
 		class: unsupported, names: "cluster-enabled", harmless: isOneOf("no"),
-		note: "remove the line, and set `KATAKV_CLUSTER_LISTEN=0.0.0.0:7200` to open a port for Redis Cluster clients",
+		note: "remove the line, and set `KATAKV_CLUSTER_LISTEN=0.0.0.0:7200` to open a port for Redis Cluster " +
+			"clients; copy a cluster of several primaries with `katakv import`",
 	},
 	{
 		class: unsupported, names: "sentinel",
