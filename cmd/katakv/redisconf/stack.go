@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -89,7 +90,7 @@ func (c *Config) readSources(args []string, stdin io.Reader, s *Stack) (err erro
 // readAsEntrypoint applies the sources of Redis Stack's /entrypoint.sh.
 func (c *Config) readAsEntrypoint(s *Stack) error {
 	workDir := c.Dir
-	dir := c.resolve(cmp.Or(s.Getenv(dirVariable), s.root+entrypointDir))
+	dir := filepath.Clean(c.resolve(cmp.Or(s.Getenv(dirVariable), s.root+entrypointDir)))
 	if err := c.readStackDefaults(s.find(entrypointFile), dir, s); err != nil {
 		return err
 	}

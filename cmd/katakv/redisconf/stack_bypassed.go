@@ -3,6 +3,7 @@ package redisconf
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,7 +28,7 @@ func (c *Config) readBypassed(s *Stack) error {
 	if err != nil {
 		return err
 	}
-	if dir := s.Getenv(dirVariable); dir != "" && c.resolve(dir) != c.Dir {
+	if dir := s.Getenv(dirVariable); dir != "" && filepath.Clean(c.resolve(dir)) != c.Dir {
 		c.warnf("%s has no effect, because the container has a command: use --dir", dirVariable)
 		skipped = append(skipped, []string{"dir", dir})
 	}
