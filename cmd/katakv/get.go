@@ -86,6 +86,8 @@ func (f *getFlags) show(ctx context.Context, conn *client.Conn, key string, out,
 		return err
 	case kind.Text() == rdb.DocumentModule:
 		return f.showDocument(ctx, conn, key, out)
+	case kind.Text() == rdb.FilterModule:
+		return f.showFilter(ctx, conn, key, out)
 	case f.wanted(): // a journey traces one request, and a collection takes several
 		return refused
 	}

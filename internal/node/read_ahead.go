@@ -26,6 +26,20 @@ func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *load
 	return m.engine
 }
 
+// subkeyLoader implements [kv.AheadReader] for a warm-up, or for a read under leases.
+type subkeyLoader struct {
+	engine      loader.Source
+	loan        *loader.Loan
+	mustNotWait bool
+}
+
+// ReadAhead loads subkeys in parallel while reads wait for the disk.
+func (l *subkeyLoader) ReadAhead(keys [][]byte) {
+	if l.engine.WaitsForDisk() && !l.mustNotWait {
+		l.loan.ReadAhead(l.engine, keys)
+	}
+}
+
 // With fewer keys than leastPrefetched there is little to overlap. With more than mostPrefetched, the first records
 // could leave the CPU cache before they are read.
 const leastPrefetched, mostPrefetched = 3, 256

@@ -85,6 +85,8 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	w.prefetch(m, batch.Calls)
 	w.loan.from, r.Lender = &n.readMemory, &w.loan
 	defer w.loan.repay()
+	w.subkeys = subkeyLoader{engine: m.engine, loan: ahead, mustNotWait: batch.FromPeer()}
+	r.Ahead = &w.subkeys
 	r.Read(reader, now)
 	if !r.End(n.Topology().Self, m.readLeases) {
 		return false

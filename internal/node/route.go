@@ -34,6 +34,7 @@ type waiter struct {
 	batch   router.Batch
 	reading *router.LocalRead
 	loan    loan
+	subkeys subkeyLoader
 	keys    [][]byte      // memory for prefetch
 	done    chan struct{} // receives one token when the batch has its replies
 }

@@ -63,6 +63,10 @@ type Change struct {
 	SetMultiKeyCommands *SetMultiKeyCommands `json:"setMultiKeyCommands,omitempty"`
 	SetSearchDialect    *SetSearchDialect    `json:"setSearchDialect,omitempty"`
 
+	SetBloomErrorRate   *SetBloomErrorRate   `json:"setBloomErrorRate,omitempty"`
+	SetBloomInitialSize *SetBloomInitialSize `json:"setBloomInitialSize,omitempty"`
+	SetBloomExpansion   *SetBloomExpansion   `json:"setBloomExpansion,omitempty"`
+
 	SetBusyReplyThreshold *SetBusyReplyThreshold `json:"setBusyReplyThreshold,omitempty"`
 	SetScriptTimeout      *SetScriptTimeout      `json:"setScriptTimeout,omitempty"`
 
@@ -190,6 +194,21 @@ type SetMultiKeyCommands struct {
 // SetSearchDialect changes [Settings.SearchDefaultDialect].
 type SetSearchDialect struct {
 	Dialect SearchDialect `json:"dialect" minimum:"1" maximum:"4"`
+}
+
+// SetBloomErrorRate changes [Settings.BloomErrorRate].
+type SetBloomErrorRate struct {
+	Rate BloomErrorRate `json:"rate"`
+}
+
+// SetBloomInitialSize changes [Settings.BloomInitialSize].
+type SetBloomInitialSize struct {
+	Capacity BloomInitialSize `json:"capacity"`
+}
+
+// SetBloomExpansion changes [Settings.BloomExpansion].
+type SetBloomExpansion struct {
+	Factor BloomExpansion `json:"factor" minimum:"-1"`
 }
 
 // SetScriptTimeout changes [Settings.ScriptTimeLimit].

@@ -52,6 +52,11 @@ type Settings struct {
 	// SearchDefaultDialect applies to search queries without DIALECT.
 	SearchDefaultDialect SearchDialect `json:"searchDefaultDialect,omitempty"`
 
+	// BloomErrorRate, BloomInitialSize and BloomExpansion are the [BloomDefaults].
+	BloomErrorRate   BloomErrorRate   `json:"bloomErrorRate,omitempty"`
+	BloomInitialSize BloomInitialSize `json:"bloomInitialSize,omitempty"`
+	BloomExpansion   BloomExpansion   `json:"bloomExpansion,omitempty"`
+
 	// BusyReplyThreshold and ScriptTimeout are zero for their defaults. [Settings.BusyAfter] and
 	// [Settings.ScriptTimeLimit] return the effective values.
 	BusyReplyThreshold BusyThreshold `json:"busyReplyThreshold,omitempty"`
@@ -208,6 +213,33 @@ var SettingTable = []Setting{{
 		field:  func(s *Settings) *SearchDialect { return &s.SearchDefaultDialect },
 		syntax: dialects, check: checkDialect, level: feature.SearchDialect,
 		format: "set the default search dialect to %v",
+	},
+}, {
+	Name: "bf-error-rate", Default: "0.01", Config: ConfigSet,
+	Usage: "default error rate of a new Bloom filter",
+	value: &typed[SetBloomErrorRate, BloomErrorRate]{
+		field:  func(s *Settings) *BloomErrorRate { return &s.BloomErrorRate },
+		syntax: syntax[BloomErrorRate]{kind: "RATE", parse: parseBloomErrorRate},
+		check:  parsable(parseBloomErrorRate), level: feature.BloomFilters,
+		format: "set the default error rate of Bloom filters to %v",
+	},
+}, {
+	Name: "bf-initial-size", Default: "100", Config: ConfigSet,
+	Usage: "default capacity of a new Bloom filter",
+	value: &typed[SetBloomInitialSize, BloomInitialSize]{
+		field:  func(s *Settings) *BloomInitialSize { return &s.BloomInitialSize },
+		syntax: syntax[BloomInitialSize]{kind: "N", parse: parseBloomInitialSize},
+		check:  parsable(parseBloomInitialSize), level: feature.BloomFilters,
+		format: "set the default capacity of Bloom filters to %v",
+	},
+}, {
+	Name: "bf-expansion-factor", Default: "2", Config: ConfigSet,
+	Usage: "default expansion of a new Bloom filter; 0 makes it non-scaling",
+	value: &typed[SetBloomExpansion, BloomExpansion]{
+		field:  func(s *Settings) *BloomExpansion { return &s.BloomExpansion },
+		syntax: syntax[BloomExpansion]{kind: "N", parse: parseBloomExpansion},
+		check:  parsable(parseBloomExpansion), level: feature.BloomFilters,
+		format: "set the default expansion of Bloom filters to %v",
 	},
 }, {
 	Name: "busy-reply-threshold", Default: "5s",

@@ -308,8 +308,10 @@ func valueOf(t *testing.T, conn *client.Conn, key []byte) string {
 	if v.Expire(time.Now().UnixMilli()) {
 		return ""
 	}
-	text := fmt.Sprintf("%s until %d: ", dump.TypeNames[v.Type], harness.Do(t, conn, "PEXPIRETIME", key).Int)
+	text := fmt.Sprintf("%s until %d: ", dump.TypeName(&v), harness.Do(t, conn, "PEXPIRETIME", key).Int)
 	switch {
+	case v.Filter != nil:
+		return text + strconv.Quote(string(dump.Encode(&v)))
 	case v.Type == rdb.StreamType:
 		return text + streamOf(v.Stream)
 	case bytes.HasPrefix(v.Text, []byte("HYLL")) && len(v.Text) > 16: // without the cached estimate

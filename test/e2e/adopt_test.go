@@ -169,7 +169,7 @@ func TestAdoptionStops(t *testing.T) {
 		}, appendOnly, "is not the last one"},
 		{"missing file", map[string]string{manifestPath: manifestText, basePath: snapshot}, appendOnly, "do not exist"},
 		{"manifest", map[string]string{manifestPath: "file x\n"}, appendOnly, "is damaged: line 1"},
-		{"module", single("BF.ADD filter x"), appendOnly, `offset 27: BF.ADD "filter": ERR unknown command`},
+		{"module", single("CF.ADD filter x"), appendOnly, `offset 27: CF.ADD "filter": ERR unknown command`},
 		{"database", single("SELECT 16", "SET b 1"), appendOnly, "database 16 is used"},
 		{"configuration", single("CONFIG SET maxmemory 1"), appendOnly, "no command that Redis writes to an AOF"},
 		{"failing script", single("EVAL redis.call('set','b',1);error('x') 0"), appendOnly, "BGREWRITEAOF"},

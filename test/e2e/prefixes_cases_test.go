@@ -36,6 +36,7 @@ var fixtures = map[command.Group][]string{
 	"geo":         {"GEOADD K 15 37 a 13 38 1", "ZRANGE K 0 -1 WITHSCORES"},
 	"hyperloglog": {"PFADD K a b", "PFCOUNT K"},
 	"json":        {`JSON.SET K $ {"n":2,"a":[1,2,3],"s":"x","t":true}`, "JSON.GET K"},
+	"bf":          {"BF.MADD K a 1", "BF.SCANDUMP K 1"},
 	"stream": {
 		"XADD K 1-1 f v", "XADD K 1-2 f w", "XGROUP CREATE K g 0", "XREADGROUP GROUP g a COUNT 1 STREAMS K >", "XRANGE K - +",
 	},
@@ -52,6 +53,7 @@ var enlargements = map[command.Group]string{
 	"geo":         "GEOADD K 15 37 LARGE1 13 38 LARGE2",
 	"hyperloglog": "PFADD K MANY", // the dense encoding, of 12 KiB
 	"json":        `JSON.ARRAPPEND K $.a "LARGELARGE"`,
+	"bf":          "BF.MADD K MANY",
 	"stream":      "XADD K 1-3 f LARGELARGE",
 }
 
@@ -85,6 +87,9 @@ func (c *prefixCase) fixture() (writes, reads []call) {
 		group = "json"
 	} else if fixtures[group] == nil {
 		group = "string"
+	}
+	if c.Name == "bf.reserve" { // its key must not exist
+		return nil, []call{{args: []string{"EXISTS", c.keys[0]}}}
 	}
 	lines := fixtures[group]
 	if c.largeValues {
@@ -224,6 +229,9 @@ var jsonArguments = map[string]string{
 	"json.mset":      "$.n 3 l $.a []",
 }
 
+// filterArguments has what follows the key of those BF commands whose drawn arguments would be wrong.
+var filterArguments = map[string]string{"bf.reserve": "0.1 10", "bf.loadchunk": "9 12345678", "bf.scandump": "1"}
+
 // drawPrefixCase returns a call that succeeds on its fixture, with several keys if the command takes several.
 func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	t.Helper()
@@ -236,6 +244,9 @@ func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	if s.Group == command.GroupJSON || strings.HasPrefix(s.Name, "json.") {
 		line := strings.ReplaceAll(s.FullName(), "|", " ") + " k " + cmp.Or(jsonArguments[s.Name], "$.*")
 		return newPrefixCase(strings.Fields(line)...).withKeys("{" + s.FullName() + "}")
+	}
+	if rest, ok := filterArguments[s.Name]; ok {
+		return newPrefixCase(strings.Fields(s.Name + " k " + rest)...).withKeys("{" + s.Name + "}")
 	}
 	for range maxPrefixDraws {
 		drawn := d.step(r)

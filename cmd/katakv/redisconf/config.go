@@ -122,6 +122,9 @@ func defaults() (*Config, error) {
 		Parameters: []Parameter{
 			{"notify-keyspace-events", ""},
 			{"search-default-dialect", "1"},
+			{"bf-error-rate", "0.01"},
+			{"bf-initial-size", "100"},
+			{"bf-expansion-factor", "2"},
 			{"busy-reply-threshold", fmt.Sprint(placement.DefaultBusyThreshold.Milliseconds())},
 		},
 		TLS:    TLS{authClients: "yes"},

@@ -104,6 +104,7 @@ var table = []directive{
 	{names: "busy-reply-threshold lua-time-limit", value: live(setBusyThreshold)},
 	{names: "script-timeout", value: live(parameter), note: "[Only KataKV has it](#katakvs-own-settings)."},
 	{names: "search-default-dialect", value: live(parameter)},
+	{names: "bf-error-rate bf-initial-size bf-expansion-factor", value: live(parameter)},
 	{names: "notify-keyspace-events", value: live(parameter), note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", value: live(capped(parameters.MaxTrackedKeys, true))},
 
@@ -229,7 +230,7 @@ var table = []directive{
 	},
 	{
 		class: irrelevant, note: "They tune modules, or transports that are not enabled.",
-		names: "search-* search.* json.* bf-* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector " +
+		names: "search-* search.* json.* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector " +
 			"json-legacy-rdb-depth-limit",
 	},
 

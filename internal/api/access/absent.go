@@ -15,7 +15,7 @@ import (
 
 // absentCategories are those of Redis's arrays and of its bundled modules.
 var absentCategories = []string{
-	"@array", "@bloom", "@cms", "@cuckoo", "@tdigest", "@timeseries", "@topk",
+	"@array", "@cms", "@cuckoo", "@tdigest", "@timeseries", "@topk",
 }
 
 // errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/datatype/bloom"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
@@ -127,9 +128,11 @@ func (x *exchange) writeItems(p *itemsPage) {
 	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
 	_ = out.WriteByte('{')
 	writeAttributes(out, &p.record)
-	if p.kind == nil {
+	switch {
+	case p.record.Type == bloom.ID: // it only counts its items
+	case p.kind == nil:
 		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(p.record.Elements))
-	} else {
+	default:
 		_, _ = out.WriteString(`,"items":[`)
 		if p.writeItems(out, "\n"); len(p.components) > 0 {
 			_ = out.WriteByte('\n')

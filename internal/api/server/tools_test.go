@@ -218,7 +218,7 @@ func TestCommandsOfTools(t *testing.T) {
 		{"WAITAOF 1 1 0", "[:1 :1]"},
 		{"WAITAOF 2 1 0", "-ERR value is out of range, value must between 0 and 1"},
 		{"WAITAOF 1 -1 0", "-ERR value is out of range, must be positive"},
-		{"MODULE LIST", `[["name" "ReJSON" "ver" :80800 "path" "" "args" []] ["name" "search" "ver" :80800 "path" "" "args" []]]`},
+		{"MODULE LIST", `[["name" "ReJSON" "ver" :80800 "path" "" "args" []] ["name" "bf" "ver" :80800 "path" "" "args" []] ["name" "search" "ver" :80800 "path" "" "args" []]]`},
 		{"MEMORY USAGE a", "nil"},
 		{"SET abc 12345", "+OK"},
 		{"MEMORY USAGE abc SAMPLES 0", ":8"},

@@ -292,4 +292,7 @@ const (
 	ScriptRole katakv.FeatureLevel = 16
 	// ReliablePublications lets nodes number and retransmit pub/sub messages, and relay them for each other.
 	ReliablePublications katakv.FeatureLevel = 16
+	// BloomFilters adds the data type of Bloom filters, and the bf-* settings to the cluster map and to prepared
+	// participants.
+	BloomFilters katakv.FeatureLevel = 16
 )

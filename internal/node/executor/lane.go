@@ -99,7 +99,7 @@ func (l *Lane) begin() {
 		MaxValueBytes: topology.Map.Settings.MaxValueBytes, FeatureLevel: topology.Map.FeatureLevel,
 		Full: l.members[0].full, Journals: topology.Map.Settings.Feed, Subscribers: l.executor.cfg.Subscribers,
 		LoadTime: l.executor.cfg.LoadTime, Scripts: l.executor.cfg.Scripts, Accesses: l.executor.cfg.Accesses,
-		Standby: topology.Map.Settings.Follow != "",
+		Standby: topology.Map.Settings.Follow != "", Bloom: topology.Map.Settings.BloomDefaults(),
 	}
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single

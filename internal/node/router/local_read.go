@@ -29,6 +29,8 @@ type ReadLeases interface {
 type LocalRead struct {
 	// Lender, unless nil, has the memory for the replies. If that is short, the router gets the batch.
 	Lender kv.Lender
+	// Ahead, unless nil, loads the subkeys that a command reads at once.
+	Ahead kv.AheadReader
 
 	batch   *Batch
 	source  ReadLeases           // where the read leases were found
@@ -105,6 +107,7 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	// A read of a collection checks that r.current is still published, so that its subkeys come from one state.
 	r.answers.Guard(r)
 	r.answers.Borrow(r.Lender)
+	r.answers.ReadAheadWith(r.Ahead)
 	if r.batch.Receiver != nil {
 		r.answers.EncodeAs(r.batch.Receiver.Encoding())
 	}

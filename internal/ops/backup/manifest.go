@@ -24,7 +24,9 @@ import (
 const (
 	// Format is the version of manifest, frames and records. It must rise with every change that older programs would
 	// misunderstand, but not for new fields that they may ignore.
-	Format = 5
+	Format = 6
+	// formatBeforeFilters is the Format of what holds no Bloom filter.
+	formatBeforeFilters = 5
 	// formatBeforeTextRules is the Format of what holds no search index with Unicode's text rules or narrow vectors.
 	formatBeforeTextRules = 4
 	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
@@ -42,7 +44,7 @@ const (
 // formatOfIndexes returns the lowest format for search indexes.
 func formatOfIndexes(all []definitions.Exported) int {
 	if definitions.FeatureLevel(all) >= feature.TextRules {
-		return Format
+		return formatBeforeFilters
 	}
 	return formatBeforeTextRules
 }
@@ -51,6 +53,8 @@ func formatOfIndexes(all []definitions.Exported) int {
 // format than it needs, so that older releases can restore it.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
+	case level >= feature.BloomFilters:
+		return Format
 	case level >= feature.JSON: // also the level of feature.Search and feature.RangeDeletions
 		return formatBeforeTextRules
 	case level >= feature.Streams:

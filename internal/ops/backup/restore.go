@@ -178,6 +178,10 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
+	if m.Format > formatBeforeFilters && cluster.FeatureLevel < feature.BloomFilters {
+		const what = "a backup with Bloom filters"
+		return errors.New(command.FeatureLevelError(what, feature.BloomFilters, cluster.FeatureLevel).Message)
+	}
 	if m.Format > formatBeforeTextRules && cluster.FeatureLevel < feature.TextRules {
 		const what = "a backup with search indexes that have TEXT_RULES 2 or vectors of 8 or 16 bits"
 		return errors.New(command.FeatureLevelError(what, feature.TextRules, cluster.FeatureLevel).Message)

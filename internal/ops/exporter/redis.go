@@ -19,13 +19,13 @@ type redisTarget struct {
 	pool  *remote.Pool
 	exact bool
 	// lacksNack is set for Valkey and Redis before 8.8: see forOlderStreams.
-	lacksNack      bool
-	lacksDocuments bool
+	lacksNack bool
+	lacks     map[*dump.Module]bool
 }
 
 // ToRedis connects to the target of an export, a standalone Redis or Valkey master of version 5.0 or later. It detects
-// what the server lacks, so that commands can be adapted: exact expiry times, newer stream commands, and JSON
-// documents.
+// what the server lacks, so that commands can be adapted: exact expiry times, newer stream commands, and the types
+// of modules.
 func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 	info, err := s.ReadInfo(ctx)
 	switch {
@@ -38,16 +38,19 @@ func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 	case !info.AtLeast(5, 0):
 		return nil, errors.New(info.Name() + " is too old: the target must be version 5.0 or later")
 	}
-	pool := remote.NewPool(s, keycopy.Workers)
-	probe := pool.Run(ctx, 0, dump.DocumentProbe)[0]
-	// An error reply is a valid result of the probe. Only a failed connection is fatal.
-	if probe.Err != nil && !remote.IsReply(probe.Err) {
-		return nil, probe.Err
+	target := &redisTarget{
+		pool: remote.NewPool(s, keycopy.Workers), exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8),
+		lacks: map[*dump.Module]bool{},
 	}
-	return &redisTarget{
-		pool: pool, exact: info.AtLeast(7, 0), lacksNack: !info.AtLeast(8, 8),
-		lacksDocuments: dump.LacksDocuments(probe.Value),
-	}, nil
+	for _, module := range dump.Modules {
+		probe := target.pool.Run(ctx, 0, module.Probe())[0]
+		// An error reply is a valid result of the probe. Only a failed connection is fatal.
+		if probe.Err != nil && !remote.IsReply(probe.Err) {
+			return nil, probe.Err
+		}
+		target.lacks[module] = dump.LacksModule(probe.Value)
+	}
+	return target, nil
 }
 
 func (s *redisTarget) Name() string      { return "the Redis" }
@@ -55,34 +58,38 @@ func (s *redisTarget) ExactExpiry() bool { return s.exact }
 func (s *redisTarget) Durable() bool     { return false }
 
 // Run executes commands on the target Redis as one pipeline, and returns one result for each. It adapts them to what
-// the server supports. Newer stream commands are translated. The RESTORE of a JSON document on a server without JSON
-// fails with [dump.ErrNoDocuments].
+// the server supports. Newer stream commands are translated. Writing a type that the server lacks fails with
+// [dump.Module.ErrMissing].
 func (s *redisTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
 	commands = slices.Clone(commands)
-	var refused []int
+	refused := map[int]error{}
 	for i, args := range commands {
-		switch {
-		case s.lacksDocuments && restoresDocument(args):
+		switch module := moduleWrittenBy(args); {
+		case s.lacks[module]:
 			// Send a command that the server rejects, rather than none. That keeps the replies aligned, and aborts a
 			// surrounding MULTI.
-			commands[i], refused = []any{"JSON.SET"}, append(refused, i)
+			commands[i], refused[i] = []any{module.Command}, module.ErrMissing
 		case s.lacksNack:
 			commands[i] = forOlderStreams(args)
 		}
 	}
 	results := s.pool.Run(ctx, database, commands...)
-	for _, i := range refused {
-		results[i].Err = dump.ErrNoDocuments
+	for i, err := range refused {
+		results[i].Err = err
 	}
 	return results
 }
 
-func restoresDocument(args []any) bool {
-	if args[0] != "RESTORE" {
-		return false
+// moduleWrittenBy returns the type of the value that a command of a copy writes, or nil if every server has it.
+func moduleWrittenBy(args []any) *dump.Module {
+	switch args[0] {
+	case "RESTORE":
+		payload, _ := args[3].([]byte)
+		return dump.ModuleOf(payload)
+	case "BF.LOADCHUNK":
+		return dump.Modules[rdb.FilterModule]
 	}
-	payload, _ := args[3].([]byte)
-	return rdb.HoldsDocument(payload)
+	return nil
 }
 
 func (s *redisTarget) Do(ctx context.Context, database int, args []any) error {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/ops/keycopy"
-	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 	"github.com/katakv/katakv/internal/store/command"
@@ -187,7 +186,6 @@ func (s *Survey) add(types map[string]TypeShare, d remote.Database, samples []sa
 		return
 	}
 	each := float64(d.Keys) / float64(len(samples)) // keys that one sample stands for
-	supported := slices.Collect(maps.Values(dump.TypeNames))
 	counted := map[string]TypeShare{}
 	for _, key := range samples {
 		t := counted[key.kind]
@@ -196,7 +194,7 @@ func (s *Survey) add(types map[string]TypeShare, d remote.Database, samples []sa
 		counted[key.kind] = t
 		switch {
 		case len(s.Obstacles) >= namedKeys:
-		case !slices.Contains(supported, key.kind):
+		case command.TypeNamed(key.kind) == command.TypeNone:
 			s.Obstacles = append(s.Obstacles, fmt.Sprintf("%.60q in database %d is of type %s, "+
 				"which clusters do not have", key.key, d.Number, key.kind))
 		case key.kind == "string" && key.bytes > maxValueBytes:

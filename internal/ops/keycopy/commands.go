@@ -217,6 +217,7 @@ func (c *change) of(key Key) *change {
 var executableGroups = map[command.Group]bool{
 	command.GroupString: true, command.GroupBitmap: true, command.GroupHash: true, command.GroupSet: true,
 	command.GroupList: true, command.GroupSortedSet: true, command.GroupGeo: true, command.GroupStream: true,
+	command.GroupBloom: true,
 }
 
 // isExecutable reports whether a replicated command with one key can be replayed on the target. A command with a

@@ -36,7 +36,7 @@ func TestEffects(t *testing.T) {
 		{"xadd a nomkstream minid = 3-0 limit 5 idmpauto * * f 1", "[] [] 4 false"},
 		{"XADD a MAXLEN 3 IDMP * * 5-0 f 1", "[{4 a}] [] 4 false"},
 		{"JSON.MSET a $ 1 b $ 2", "[{4 a} {4 b}] [] 4 false"},
-		{"BF.ADD a 1", "[] [] 4 true"},
+		{"CF.ADD a 1", "[] [] 4 true"},
 	}
 	for _, test := range tests {
 		e := effectOf(4, bytes.Fields([]byte(test.command)))

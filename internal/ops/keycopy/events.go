@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 const (
@@ -90,7 +91,7 @@ func (e *events) checkSetting(ctx context.Context) error {
 		return nil
 	}
 	e.run.lacksModuleEvents.Store(true)
-	if probe, _ := conn.Do(ctx, dump.DocumentProbe...); !dump.LacksDocuments(probe) {
+	if probe, _ := conn.Do(ctx, dump.Modules[rdb.DocumentModule].Probe()...); !dump.LacksModule(probe) {
 		e.run.config.OnNote(errNoModuleEvents.Error())
 	}
 	return nil

@@ -200,7 +200,7 @@ func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (
 		return dump.Value{}, replayState{}, err
 	}
 	collection := p.collector.Value()
-	if spoiled || len(collection.Elements) == 0 && collection.Stream == nil {
+	if spoiled || len(collection.Elements) == 0 && collection.Stream == nil && collection.Filter == nil {
 		return dump.Value{}, replayState{}, paging.ErrChanged
 	}
 	v, at := p.valueAt(&p.last, dump.Encode(collection))

@@ -46,7 +46,7 @@ func largeValues() map[string]dump.Value {
 		for i := range 4 * dump.MaxChunkWords {
 			v.Elements = append(v.Elements, fmt.Append(nil, 1_000_000+i))
 		}
-		values[dump.TypeNames[t]] = dump.Value{Payload: dump.Encode(&v)}
+		values[dump.TypeName(&v)] = dump.Value{Payload: dump.Encode(&v)}
 	}
 	return values
 }

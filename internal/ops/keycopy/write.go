@@ -98,15 +98,15 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 }
 
 // changesSilently reports whether a value may change without a keyspace notification. A stream does when consumers read
-// its entries.
+// its entries, and a Bloom filter always.
 func (r *run) changesSilently(v dump.Value) bool {
-	return r.config.Method == MethodEvents && rdb.HoldsStream(v.Payload)
+	return r.config.Method == MethodEvents && (rdb.HoldsStream(v.Payload) || rdb.HoldsFilter(v.Payload))
 }
 
 // mayBeReconfigured reports whether a stream may have had an XCFGSET that no event has reported. Comparisons ignore
 // its settings.
 func (r *run) mayBeReconfigured(v dump.Value) bool {
-	if !r.changesSilently(v) {
+	if !r.changesSilently(v) || !rdb.HoldsStream(v.Payload) {
 		return false
 	}
 	parsed, err := dump.Parse(v.Payload)
@@ -153,7 +153,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		if text != "" && !r.awaitsChange() || r.mayBeReconfigured(v.value) {
 			left = append(left, v)
 		}
-		// A stream may differ because of a change that sent no notification. It is copied, but not reported.
+		// The value may differ because of a change that sent no notification. It is copied, but not reported.
 		if r.changesSilently(v.value) {
 			text = ""
 		}

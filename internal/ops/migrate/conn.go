@@ -7,7 +7,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/katakv/katakv/client"
@@ -120,15 +119,19 @@ func (c *Conn) exchange(
 
 // Write sends keys to the destination of a MIGRATE by pipelined RESTOREs. It returns a result for each: nil if the key
 // was acknowledged, the server's error reply, or [ErrSilent] if the outcome is unknown. A collection whose RESTORE is
-// rejected is written again in chunks. JSON documents are sent only if the server is not known to lack JSON.
+// rejected is written again in chunks. The types of modules are sent unless the server is known to lack them.
 func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 	var commands [][]any
 	var sent []int // index in copies of each command
 	results, size := make([]error, len(copies)), 0
-	checkDocuments := sync.OnceValue(func() error { return c.checkDocuments(ctx) })
+	checked := map[*dump.Module]error{nil: nil}
 	for i, key := range copies {
-		if rdb.HoldsDocument(key.Payload) && checkDocuments() != nil {
-			results[i] = checkDocuments()
+		module := dump.ModuleOf(key.Payload)
+		if _, known := checked[module]; !known {
+			checked[module] = c.checkModule(ctx, module)
+		}
+		if checked[module] != nil {
+			results[i] = checked[module]
 			continue
 		}
 		restore := []any{"RESTORE", key.Key, strconv.FormatInt(key.Expires, 10), key.Payload, "ABSTTL"}
@@ -142,25 +145,25 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 		results[sent[i]] = refusal
 		return nil
 	})
-	for i := range copies {
+	for _, i := range sent {
 		if !remote.IsRefusal(results[i]) {
 			continue
 		}
 		// KataKV accepts large collections only in chunks, and old versions of Redis reject some payload encodings.
 		// Chunks are no alternative if parsing has dropped some of the content (Lost).
 		v, unreadable := dump.Parse(copies[i].Payload)
-		if unreadable == nil && v.Type != rdb.String && v.Type != rdb.ModuleType && v.Lost == "" {
+		if unreadable == nil && v.Type != rdb.String && v.Module != rdb.DocumentModule && v.Lost == "" {
 			results[i] = c.writeChunks(ctx, &copies[i], &v)
 		}
 	}
 	return results
 }
 
-// checkDocuments returns an error if JSON documents cannot be sent to the other server.
-func (c *Conn) checkDocuments(ctx context.Context) error {
-	return c.exchange(ctx, 0, [][]any{dump.DocumentProbe}, func(_ int, reply client.Value, _ error) error {
-		if dump.LacksDocuments(reply) {
-			return dump.ErrNoDocuments
+// checkModule returns an error if values of a type cannot be sent to the other server.
+func (c *Conn) checkModule(ctx context.Context, module *dump.Module) error {
+	return c.exchange(ctx, 0, [][]any{module.Probe()}, func(_ int, reply client.Value, _ error) error {
+		if dump.LacksModule(reply) {
+			return module.ErrMissing
 		}
 		return nil
 	})

@@ -156,6 +156,8 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 		return r.sendStreamWrite(database, args)
 	case "restore", "restore-asking":
 		return r.sendRestore(ctx, database, args)
+	case "bf.loadchunk":
+		return r.sendFilterChunk(database, args)
 	case "flushall", "flushdb": // they also drop indexes
 		r.forgetIndexProblems(database, string(name) == "flushall")
 	}

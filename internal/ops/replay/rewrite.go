@@ -45,13 +45,15 @@ func withoutLimit(args [][]byte) [][]byte {
 	return args
 }
 
-// sendRestore replays a RESTORE of an AOF. A small payload or a module value is sent unchanged. A large value is
-// decoded and written like a key of an RDB file, a collection in chunks. Deleting the key first is safe: Redis has
-// logged the command because it succeeded, so the key was absent or was replaced.
+// sendRestore replays a RESTORE of an AOF. A small payload or a module value is sent unchanged. A large value or a
+// Bloom filter is decoded and written like a key of an RDB file, a collection in chunks. Deleting the key first is
+// safe: Redis has logged the command because it succeeded, so the key was absent or was replaced.
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]
 	ttl, ok := syntax.ParseInt(args[2])
-	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= decodeChunkBytes || t == rdb.ModuleType {
+	t, _ := rdb.TypeOf(payload)
+	isWhole := (len(payload) <= decodeChunkBytes || t == rdb.ModuleType) && !rdb.HoldsFilter(payload)
+	if !ok || isWhole {
 		return r.out.send(database, args)
 	}
 	if ttl != 0 && !slices.ContainsFunc(args[4:], func(option []byte) bool { return isAny(option, "absttl") }) {

@@ -186,13 +186,15 @@ func (r *replay) write(ctx context.Context, database int64, record *rdb.Record) 
 	return r.sendAny(database, "PEXPIREAT", record.Key, record.ExpireAt)
 }
 
-// loadValue writes an RDB value other than a string to the node. Module values and small streams are sent whole with
+// loadValue writes an RDB value other than a string to the node. JSON documents and small streams are sent whole with
 // RESTORE. Everything else is sent as commands that add the elements in chunks, which bounds memory.
 func (r *replay) loadValue(ctx context.Context, database int64, record *rdb.Record) error {
 	v := &record.Value
 	switch {
 	case record.LongStream != nil:
 		return r.loadLongStream(ctx, database, record)
+	case v.Filter != nil:
+		return r.loadFilter(database, record)
 	case v.Type == rdb.ModuleType, v.Type == rdb.StreamType:
 		if payload := dump.Encode(v); v.Type == rdb.ModuleType || len(payload) <= decodeChunkBytes {
 			return r.sendAny(database, "RESTORE", record.Key, 0, payload)

@@ -25,6 +25,7 @@ type catalogSettings struct {
 	Limits         placement.DatabaseLimits `json:"limits,omitzero"`
 	PlainDatabase0 placement.PlainDatabase0 `json:"plainDatabase0,omitempty"`
 	MaxValueBytes  int                      `json:"maxValueBytes,omitempty"`
+	Bloom          placement.BloomDefaults  `json:"bloom,omitzero"`
 }
 
 // appliedCatalog is what the standby remembers of the last catalog that it has applied.
@@ -40,7 +41,8 @@ type appliedCatalog struct {
 // if the standby has no permission to read them.
 func catalogOf(m *placement.Map, denied Denied) *Catalog {
 	s := &m.Settings
-	c := &Catalog{Epoch: m.Epoch, catalogSettings: catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes}}
+	c := &Catalog{Epoch: m.Epoch}
+	c.catalogSettings = catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes, s.BloomDefaults()}
 	if m.FeatureLevel >= feature.CopiedDialect {
 		c.SearchDialect = cmp.Or(s.SearchDefaultDialect, 1)
 	}
@@ -63,6 +65,9 @@ func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 	if c.SearchDialect != 0 { // a separate change, because the standby's feature level may be too low for it
 		dialect := &placement.SetSearchDialect{Dialect: c.SearchDialect}
 		changes = append(changes, placement.Change{SetSearchDialect: dialect})
+	}
+	if c.Bloom != m.Settings.BloomDefaults() { // likewise
+		changes = append(changes, placement.Combine(c.Bloom.Changes()...))
 	}
 	names := applied.Users
 	leftOut := denied.describe()

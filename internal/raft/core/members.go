@@ -178,7 +178,7 @@ func (c *Core) applyMap() {
 			}
 		}
 		wanted.Split, wanted.MaxValueBytes = splits[s.ID], c.clusterMap.Settings.MaxValueBytes
-		wanted.FeatureLevel = c.clusterMap.FeatureLevel
+		wanted.FeatureLevel, wanted.Bloom = c.clusterMap.FeatureLevel, c.clusterMap.Settings.BloomDefaults()
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds
 		wanted.Limits, wanted.Journals = limits, c.clusterMap.Settings.Feed
 		// To evict for disk space, a leader must also track the databases that have an eviction policy but no limit.

@@ -185,7 +185,7 @@ func (w *writePath) settings() kv.Settings {
 	t, s := w.target, kv.DefaultSettings()
 	s.MaxValueBytes = cmp.Or(t.MaxValueBytes, katakv.DefaultMaxValueBytes)
 	s.Events, s.Feeds, s.Journals, s.Requests = t.Events, t.Feeds, t.Journals, t.Requests
-	s.Shortage = w.throttle.shortage
+	s.Shortage, s.Bloom = w.throttle.shortage, t.Bloom
 	knowsMap := t.Voters != nil
 	if knowsMap {
 		s.FeatureLevel = t.FeatureLevel

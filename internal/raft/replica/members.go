@@ -41,6 +41,8 @@ type Members struct {
 	Split *layout.Split
 	// MaxValueBytes is the cluster's limit on values.
 	MaxValueBytes int
+	// Bloom has the parameters of new Bloom filters.
+	Bloom placement.BloomDefaults
 	// FeatureLevel is that of the cluster.
 	FeatureLevel katakv.FeatureLevel
 	// Events are the classes of key events that clients may subscribe to.

@@ -9,7 +9,7 @@ package collection
 type Store interface {
 	Meter
 
-	// Size is the number of elements; 0 if the key does not exist, or holds an empty stream.
+	// Size is the number of elements; 0 if the key does not exist, or holds an empty stream or Bloom filter.
 	Size() int
 	// Head returns the head; nil if the key does not exist.
 	Head() []byte
@@ -28,6 +28,10 @@ type Store interface {
 
 	// Subkey returns the value of a subkey, if it exists.
 	Subkey(name []byte) (value []byte, found bool)
+	// Subkeys is Subkey for many small subkeys, whose names lie in a row and have nameBytes each. Those that are on the
+	// disk are read in parallel. It visits the ones that exist with their index, in any order. value is valid during
+	// the call of visit, which must not write to the Store. The command may be refused after some visits.
+	Subkeys(names []byte, nameBytes int, visit func(i int, value []byte))
 	// Ascend visits the subkeys whose names lie in [from, to), in order, until visit returns false. Descend visits them
 	// in reverse order. A nil to means no upper bound. name and value are valid during the call of visit, which must
 	// not write to the Store.
@@ -70,6 +74,15 @@ func LastByDescend(s Store, from, to []byte) (name, value []byte, found bool) {
 	}
 	name, value = last.At(0)
 	return name, value, true
+}
+
+// SubkeysOneByOne implements [Store.Subkeys] with [Store.Subkey].
+func SubkeysOneByOne(s Store, names []byte, nameBytes int, visit func(i int, value []byte)) {
+	for i := range len(names) / nameBytes {
+		if value, found := s.Subkey(names[i*nameBytes:][:nameBytes]); found {
+			visit(i, value)
+		}
+	}
 }
 
 // HeadOf returns the head. Every collection that has elements has one.

@@ -7,7 +7,7 @@ type Evidence uint8
 const (
 	EvidenceSuccess  Evidence = iota + 1 // any reply but an error
 	EvidenceOK                           // OK
-	EvidencePositive                     // a number above zero
+	EvidencePositive                     // a number above zero, or true
 	EvidenceCount                        // the number of the command's keys
 	EvidenceElement                      // a string, or an array that is not empty
 )
@@ -24,7 +24,7 @@ func (op *Operation) Modified(i int, reply *Reply) bool {
 	case EvidenceOK:
 		return reply.Kind == ReplyOK
 	case EvidencePositive:
-		return reply.Kind == ReplyInt && reply.Int > 0
+		return (reply.Kind == ReplyInt || reply.Kind == ReplyBool) && reply.Int > 0
 	case EvidenceCount:
 		// A lower count does not say which of the keys were modified.
 		return reply.Int == int64(op.NumKeys())

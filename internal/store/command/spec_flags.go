@@ -123,6 +123,7 @@ const (
 	GroupGeo         Group = "geo"
 	GroupStream      Group = "stream"
 	GroupJSON        Group = "json"
+	GroupBloom       Group = "bf"
 	GroupSearch      Group = "search"
 	GroupKeyspace    Group = "generic"
 	GroupConnection  Group = "connection"

@@ -3,6 +3,7 @@ package command
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/keycounts"
 )
@@ -87,6 +88,8 @@ type Tx interface {
 	Event(class keyevent.Classes, name string, key []byte)
 	// MaxValueBytes is the cluster's limit for the size of a value.
 	MaxValueBytes() int
+	// BloomDefaults are the cluster's parameters for new Bloom filters, in an operation that may write.
+	BloomDefaults() placement.BloomDefaults
 
 	// Execute executes the commands of a transaction in order. If one returns an error, the others still take effect.
 	// If one is refused because it reads or returns too much, none takes effect.

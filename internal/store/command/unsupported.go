@@ -10,7 +10,7 @@ import (
 // Unsupported names commands of Redis, Valkey or their modules that have no row in the table. Their error starts with
 // "unknown command", by which clients detect a missing feature, and continues with the reason.
 type Unsupported struct {
-	// Names are in lower case, separated by spaces. "bf.*" stands for all commands with that prefix.
+	// Names are in lower case, separated by spaces. "ts.*" stands for all commands with that prefix.
 	Names, Reason string
 }
 
@@ -26,8 +26,8 @@ var UnsupportedCommands = []Unsupported{
 		"KataKV does not support vector sets",
 	},
 	{
-		"bf.* cf.* cms.* tdigest.* topk.* ts.*",
-		"KataKV does not support modules such as time series and probabilistic types",
+		"cf.* cms.* tdigest.* topk.* ts.*",
+		"KataKV does not support time series, or probabilistic types other than Bloom filters and HyperLogLog",
 	},
 	{
 		"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.synadd " +
@@ -42,7 +42,7 @@ var UnsupportedCommands = []Unsupported{
 }
 
 // UnsupportedReason returns why KataKV lacks a command of Redis, Valkey or a module, for the "unknown command" error.
-// It looks the name up in UnsupportedCommands, in any case, where "bf.*" matches all commands of that module.
+// It looks the name up in UnsupportedCommands, in any case, where "ts.*" matches all commands of that module.
 func UnsupportedReason(name []byte) (reason string, known bool) {
 	wanted := string(syntax.Lower(nil, name[:min(len(name), maxNameBytes)]))
 	module, _, dotted := strings.Cut(wanted, ".")

@@ -3,6 +3,8 @@ package hyperloglog
 import (
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/katakv/katakv/internal/base/murmur"
 )
 
 // The format of a HyperLogLog, which is that of Redis:
@@ -98,7 +100,7 @@ func (s Sketch) Raise(r *Registers, dense bool) (next Sketch, ok bool) {
 
 // place returns the register of an element, and the value that the register must have at least.
 func place(element []byte) (register int, value byte) {
-	hash := murmur64A(element, 0xadc83b19)
+	hash := murmur.Sum64A(element, 0xadc83b19)
 	return int(hash % numRegisters), byte(bits.TrailingZeros64(hash/numRegisters|1<<maxZeros) + 1)
 }
 

@@ -64,6 +64,9 @@ func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 // Borrow makes reads take their memory from l. If that has too little, [TakesTooLong] is true of the reply.
 func (a *Answers) Borrow(l Lender) { a.tx.meter.lender = l }
 
+// ReadAheadWith makes commands that read many subkeys at once announce them to r.
+func (a *Answers) ReadAheadWith(r AheadReader) { a.tx.view.ahead = r }
+
 // EncodeAs lets reads return [command.Spooled] replies in a client's encoding, as if their operations named it.
 func (a *Answers) EncodeAs(e command.Encoding) { a.tx.encoding = e }
 

@@ -164,4 +164,12 @@ var memoryTable = []struct {
 			json.strlen k# $.a[1]; json.strappend k# $.s "x"; json.strappend k0 $.a[1] "x"; json.arrlen k# $.a
 			json.arrappend k# $.a 1; json.arrinsert k# $.a 1 1; json.arrindex k# $.a 2; json.arrpop k# $.a; json.arrtrim k# $.a 0 0`,
 	},
+	{
+		name:   "bloom",
+		large:  []string{"bf.reserve k# 0.00001 20000", "bf.madd k#" + elementsOf(" %[2]s")},
+		sparse: []string{"bf.reserve k# 0.01 200000", "bf.add k# LARGE"},
+		lines: `
+			bf.reserve out# 0.01 1000000000; bf.add k# a; bf.add out# LARGE; bf.madd k# a b c; bf.insert k# items a b
+			bf.exists k# a; bf.mexists k# a LARGE; bf.card k#; bf.info k#; bf.scandump k# 1; bf.loadchunk k# 9 12345678`,
+	},
 }

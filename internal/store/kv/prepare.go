@@ -86,6 +86,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
 		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
 		MaxValue: e.settings.MaxValueBytes, AtTrialLevel: e.settings.FeatureLevel >= feature.TrialLevel,
+		Bloom: e.settings.Bloom,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -183,13 +184,13 @@ func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *l
 	// commands. The present time is restored below, so the entry's stamp does not go back.
 	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.settings.MaxValueBytes
 	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
-	level := e.settings.FeatureLevel
-	d.trial, e.settings.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
+	level, bloom := e.settings.FeatureLevel, e.settings.Bloom
+	d.trial, e.settings.FeatureLevel, e.settings.Bloom = &logged.Trial, logged.FeatureLevel(level), logged.Bloom
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	var replies []command.Reply
 	e.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
-	d.trial, e.settings.FeatureLevel = nil, level
+	d.trial, e.settings.FeatureLevel, e.settings.Bloom = nil, level, bloom
 	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
 	return replies

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/patch"
@@ -50,6 +51,7 @@ type SandboxHost interface {
 // SandboxLimits are what the cluster allows commands.
 type SandboxLimits struct {
 	MaxValueBytes int
+	Bloom         placement.BloomDefaults
 	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
 	FeatureLevel katakv.FeatureLevel
 	// Journals is [Settings.Journals].
@@ -90,6 +92,7 @@ func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e.Attach(Host{Scripts: limits.Scripts, LoadTime: limits.LoadTime})
 	e.Configure(Settings{
 		MaxValueBytes: limits.MaxValueBytes, FeatureLevel: limits.FeatureLevel, Journals: limits.Journals,
+		Bloom:  limits.Bloom,
 		Events: keyevent.Classes(math.MaxUint16), // each shard drops the classes that nobody has subscribed to
 	})
 	e.tx.sandbox = &Sandbox{limits: limits, host: host, e: e}

@@ -3,6 +3,7 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -38,6 +39,8 @@ func (e *Evaluator) Attach(h Host) {
 type Settings struct {
 	// MaxValueBytes is the cluster's limit on the size of values.
 	MaxValueBytes int
+	// Bloom has the parameters of new Bloom filters.
+	Bloom placement.BloomDefaults
 	// FeatureLevel is that of the cluster. Entries must not need a higher one: they would stop older nodes.
 	FeatureLevel katakv.FeatureLevel
 	// Events are the classes of key events that clients may have subscribed to.
@@ -71,5 +74,6 @@ func (e *Evaluator) Configure(s Settings) {
 func (s *Settings) ofCommands() Settings {
 	return Settings{
 		MaxValueBytes: s.MaxValueBytes, FeatureLevel: s.FeatureLevel, Events: s.Events, Journals: s.Journals,
+		Bloom: s.Bloom,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -498,6 +499,9 @@ func (t *tx) BeginAudit() { t.eval.pending.audit = true }
 
 // MaxValueBytes implements [command.Tx].
 func (t *tx) MaxValueBytes() int { return t.eval.settings.MaxValueBytes }
+
+// BloomDefaults implements [command.Tx].
+func (t *tx) BloomDefaults() placement.BloomDefaults { return t.eval.settings.Bloom }
 
 // Commands between nodes find these interfaces by type assertions.
 var _ interface {

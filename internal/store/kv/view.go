@@ -57,6 +57,8 @@ type view struct {
 	meta    *layout.Meta // of the applied state
 	// warmsUp is set if the results are discarded: see [WarmUp].
 	warmsUp bool
+	// ahead, unless nil, prepares the reads of several subkeys.
+	ahead AheadReader
 }
 
 // storesAny reports whether the engine holds a key in a span.

@@ -101,6 +101,8 @@ type WarmUpPart struct {
 	of     *WarmUp
 	chosen []int
 	sweep  func(*Evaluator) // or nil
+	// Ahead, unless nil, loads the subkeys that a command reads at once.
+	Ahead AheadReader
 }
 
 // Parts groups the operations by their first key, since a command's reads depend on the earlier writes of its key.
@@ -168,6 +170,7 @@ func (p WarmUpPart) Run(r engine.Reader) (tooLong bool) {
 func (p WarmUpPart) read(r engine.Reader, state *ShardState) (tooLong bool) {
 	a := NewAnswers(r)
 	a.tx.view.warmsUp = true
+	a.ReadAheadWith(p.Ahead)
 	a.SetPresentTime(p.of.stamp.Time)
 	a.StopLongReads()
 	for _, i := range p.chosen {
@@ -185,6 +188,7 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) (tooLong bool) 
 	e.Configure(settings.Settings)
 	e.request.Cached = r
 	e.tx.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
+	e.tx.view.ahead = p.Ahead
 	e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = maxWarmedSubkeys, true
 	e.Begin(state.meta.Applied+1, p.of.stamp)
 	if p.sweep != nil {

@@ -17,12 +17,12 @@ type ChunkOptions struct {
 }
 
 // NewChunkReader is [NewReader], but returns a large collection in chunks, one record each, so that memory does not
-// grow with its size: see [Record.More]. Like Redis, it ignores what follows the end of the RDB data, such as the
-// commands of an AOF.
+// grow with its size: see [Record.More]. The bitmaps of a [Filter] stay in the file. Like Redis, it ignores what
+// follows the end of the RDB data, such as the commands of an AOF.
 func NewChunkReader(file *io.SectionReader, options ChunkOptions) (*Reader, error) {
 	r, err := NewReader(file, options.MaxBytes)
 	if err == nil {
-		r.chunks, r.d.maxUnpacked = &chunkReader{ChunkOptions: options, file: file}, math.MaxInt64
+		r.chunks, r.d.file, r.d.maxUnpacked = &chunkReader{ChunkOptions: options}, file, math.MaxInt64
 	}
 	return r, err
 }
@@ -33,7 +33,6 @@ func (r *Reader) Offset() int64 { return r.d.position() }
 // chunkReader is the state of a [Reader] that divides large values.
 type chunkReader struct {
 	ChunkOptions
-	file io.ReaderAt
 	// key is the record of the current key without its value, and start the offset of its current chunk.
 	key   Record
 	form  byte
@@ -98,7 +97,7 @@ func (r *Reader) beginChunk(form byte, record *Record) {
 func (r *Reader) endChunk(record *Record, v *Value) {
 	record.More = r.d.items.left > 0
 	if dropped := r.d.items.dropped; dropped > 0 {
-		nodes := io.NewSectionReader(r.chunks.file, r.chunks.start, r.d.position()-r.chunks.start)
+		nodes := io.NewSectionReader(r.d.file, r.chunks.start, r.d.position()-r.chunks.start)
 		record.LongStream = &LongStream{Len: dropped + uint64(len(v.Stream.Entries)), nodes: nodes}
 		v.Stream.Entries = nil
 	}

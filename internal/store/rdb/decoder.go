@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"io"
 	"strconv"
 )
 
@@ -9,10 +10,12 @@ import (
 // their results are meaningless. So callers need to check it only in loops and at the end. A string that is too long is
 // skipped and empty, and sets tooLong.
 type decoder struct {
-	modules bool // decode the values of all modules, not only documents
+	modules bool // decode the values of all modules, not only documents and filters
 	data    []byte
 	// source has what follows data in a file. It is nil for a payload, which is whole.
 	source *source
+	// file is the same file, if it can be read again at any offset.
+	file io.ReaderAt
 	// maxBytes is how long a string of the value may be.
 	maxBytes        int
 	failed, tooLong bool
@@ -142,12 +145,8 @@ func (d *decoder) text() []byte {
 func (d *decoder) textUpTo(maxBytes int) []byte {
 	n, special := d.length()
 	switch special {
-	case textInt8:
-		return strconv.AppendInt(nil, int64(int8(d.number(1, binary.LittleEndian))), 10)
-	case textInt16:
-		return strconv.AppendInt(nil, int64(int16(d.number(2, binary.LittleEndian))), 10)
-	case textInt32:
-		return strconv.AppendInt(nil, int64(int32(d.number(4, binary.LittleEndian))), 10)
+	case textInt8, textInt16, textInt32:
+		return d.numberText(special)
 	case textLZF:
 		return d.compressed(maxBytes)
 	}
@@ -157,6 +156,17 @@ func (d *decoder) textUpTo(maxBytes int) []byte {
 		return nil
 	}
 	return d.take(n)
+}
+
+// numberText reads a string that is stored as an integer, of the kind that special announces.
+func (d *decoder) numberText(special byte) []byte {
+	switch special {
+	case textInt8:
+		return strconv.AppendInt(nil, int64(int8(d.number(1, binary.LittleEndian))), 10)
+	case textInt16:
+		return strconv.AppendInt(nil, int64(int16(d.number(2, binary.LittleEndian))), 10)
+	}
+	return strconv.AppendInt(nil, int64(int32(d.number(4, binary.LittleEndian))), 10)
 }
 
 // compressed reads an LZF-compressed string: its compressed length, its original length and its data. It skips the

@@ -11,35 +11,47 @@ import "encoding/binary"
 func decompressLZF(data []byte, size int) ([]byte, bool) {
 	value := make([]byte, 0, min(size, len(data)*8)) // size is untrusted, so bound the allocation by the input
 	for len(data) > 0 {
-		control := int(data[0])
-		data = data[1:]
-		if control < 1<<5 {
-			n := control + 1
-			if n > len(data) || len(value)+n > size {
-				return nil, false
-			}
-			value, data = append(value, data[:n]...), data[n:]
-			continue
-		}
-		n := control >> 5
-		if n == 7 && len(data) > 0 {
-			n += int(data[0])
-			data = data[1:]
-		}
-		if len(data) == 0 {
+		var ok bool
+		value, data, ok = appendLZF(value, data)
+		if !ok || len(value) > size {
 			return nil, false
-		}
-		from := len(value) - (control&0x1f)<<8 - int(data[0]) - 1
-		data = data[1:]
-		if n += 2; from < 0 || len(value)+n > size {
-			return nil, false
-		}
-		// Byte by byte, because the source may overlap the bytes that this reference produces.
-		for i := range n {
-			value = append(value, value[from+i])
 		}
 	}
 	return value, len(value) == size
+}
+
+// appendLZF appends the result of the first literal run or back reference in data to the output so far, and returns the
+// rest of data. ok is false if there is none, or if it is invalid.
+func appendLZF(value, data []byte) (grown, rest []byte, ok bool) {
+	if len(data) < 2 {
+		return nil, nil, false
+	}
+	control := int(data[0])
+	data = data[1:]
+	if control < maxLiterals {
+		n := control + 1
+		if n > len(data) {
+			return nil, nil, false
+		}
+		return append(value, data[:n]...), data[n:], true
+	}
+	n := control >> 5
+	if n == shortMatches {
+		n += int(data[0])
+		data = data[1:]
+	}
+	if len(data) == 0 {
+		return nil, nil, false
+	}
+	from := len(value) - (control&0x1f)<<8 - int(data[0]) - 1
+	if from < 0 {
+		return nil, nil, false
+	}
+	// The source may overlap the bytes that this reference produces. It then repeats, and each copy doubles it.
+	for end := len(value) + n + 2; len(value) < end; {
+		value = append(value, value[from:min(len(value), from+end-len(value))]...)
+	}
+	return value, data[1:], true
 }
 
 // The ranges of the format.

@@ -66,18 +66,22 @@ func (d *decoder) moduleID() (string, int) {
 // Module encodes the whole value of a Redis module's data type, which consists of the strings texts. name has nine
 // letters, which form the type's 64-bit id together with version, at six bits each.
 func (e *Encoder) Module(name string, version int, texts ...[]byte) *Encoder {
-	id := uint64(version)
-	for i := range 9 {
-		id |= uint64(strings.IndexByte(moduleLetters, name[i])) << (64 - 6*(i+1))
-	}
-	e.begin(formModule)
-	e.length(id)
+	e.beginModule(name, version)
 	for _, text := range texts {
 		e.length(moduleText)
 		e.Text(text)
 	}
 	e.length(moduleEnd)
 	return e
+}
+
+func (e *Encoder) beginModule(name string, version int) {
+	id := uint64(version)
+	for i := range 9 {
+		id |= uint64(strings.IndexByte(moduleLetters, name[i])) << (64 - 6*(i+1))
+	}
+	e.begin(formModule)
+	e.length(id)
 }
 
 // ParseModule is [ParseUpTo] that also accepts the value of any module, if that consists of strings.
@@ -87,14 +91,16 @@ func ParseModule(payload []byte, maxBytes, maxElements int) (Value, *katakv.Erro
 	})
 }
 
-// moduleValue reads a value of a Redis module's data type. JSON documents are always decoded. Other types are decoded
-// only if d.modules is set, and must consist of strings. Without d.modules they are skipped and return an error, so
-// that the reader of a file can continue with the next key.
+// moduleValue reads a value of a Redis module's data type. JSON documents and Bloom filters are always decoded. Other
+// types are decoded only if d.modules is set, and must consist of strings. Without d.modules they are skipped and
+// return an error, so that the reader of a file can continue with the next key.
 func (d *decoder) moduleValue() (Value, *katakv.Error) {
 	v := Value{Type: ModuleType}
 	switch v.Module, v.ModuleVersion = d.moduleID(); {
 	case v.Module == DocumentModule:
 		return d.document(v.ModuleVersion)
+	case v.Module == FilterModule:
+		return d.filter(v.ModuleVersion)
 	case !d.modules:
 		d.skipModuleValue()
 		return v, d.unsupported(fmt.Sprintf("value of a module: %s %d", v.Module, v.ModuleVersion))

@@ -34,6 +34,8 @@ type Value struct {
 	// that the module has saved.
 	Module        string
 	ModuleVersion int
+	// Filter replaces the Elements of a [FilterModule].
+	Filter *Filter
 	// Lost describes any content of the input that the Value cannot hold. It is usually empty.
 	Lost string
 }

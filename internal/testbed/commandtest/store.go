@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -311,6 +312,9 @@ func (s *Store) MaxValueBytes() int {
 	}
 	return s.MaxBytes
 }
+
+// BloomDefaults implements [command.Tx].
+func (*Store) BloomDefaults() placement.BloomDefaults { return placement.BloomDefaults{} }
 
 // Copy implements [command.Tx].
 func (s *Store) Copy(from, to []byte) {

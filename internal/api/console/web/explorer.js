@@ -4,7 +4,7 @@ import { Problem, ask, askJSON, keyPath, now, root } from './api.js';
 import { documentPath, documentType, hideDocument, receiveDocument, showDocument, showsDocument, showsSelection } from './document.js';
 import { byID, bytes as size, count, el, node, plural, say, shard, users } from './dom.js';
 import { Key } from './escape.js';
-import { binary, changeItem, hideItems, holds, itemsPath, removeItem, showItems, showsItems } from './items.js';
+import { binary, changeItem, filterType, hideItems, holds, itemsPath, removeItem, showItems, showsItems } from './items.js';
 import { showJourney } from './journey.js';
 import { agree } from './loss.js';
 import { poll } from './pages.js';
@@ -18,6 +18,7 @@ let key = null; // the key in view, whose replicas are kept up to date
 let writing = false;
 let revision = null; // for a conditional PUT or DELETE; empty: the key was absent; null: not known
 let expires = null; // when the key expires; null: never
+let showsFilter = false;
 let elements = 0; // of a collection, or the bytes of a document
 let length = 0; // of a string or document, in bytes
 
@@ -115,7 +116,7 @@ function offer() {
   byID('persist').disabled = !expires;
   byID('ttl').replaceChildren(ttl(expires));
   const download = byID('download');
-  download.toggleAttribute('href', got && revision !== '' && !showsItems());
+  download.toggleAttribute('href', got && revision !== '' && !showsItems() && !showsFilter);
   if (download.hasAttribute('href')) {
     download.href = `${root}${valuePath(key)}&consistency=${encodeURIComponent(byID('level').value)}`;
     download.download = key.text.replace(/[^\p{L}\p{N}.-]+/gu, '_').slice(0, 60);
@@ -127,6 +128,7 @@ async function get() {
   clearValue();
   hideItems();
   hideDocument();
+  showsFilter = false;
   revision = null;
   expires = null;
   length = 0;
@@ -167,6 +169,16 @@ async function readItems(path, send = (at, options) => travel('GET', options, at
     if (page.type === documentType) {
       elements = page.elements;
       await readDocument();
+      return;
+    }
+    if (page.type === filterType) {
+      ({ revision, elements } = page);
+      showsFilter = true;
+      expires = answer.headers.get('Kata-Expires');
+      clearValue('A Bloom filter does not store its items: test for one with BF.EXISTS.');
+      const by = node(answer.headers.get('Kata-Node'));
+      tell(`Revision ${revision}, Bloom filter of ${plural(page.elements, 'item')}. Served by ${by}.`);
+      offer();
       return;
     }
     if (!page.items) { // the key holds a string by now
@@ -356,7 +368,7 @@ byID('store').addEventListener('submit', (event) => {
 });
 byID('delete').addEventListener('click', async () => {
   const asked = key;
-  const lost = holds() || (length > maxShownBytes ? `a value of ${size(length)}` : '');
+  const lost = showsFilter ? 'a Bloom filter' : holds() || (length > maxShownBytes ? `a value of ${size(length)}` : '');
   if ((!lost || await agree(asked, lost)) && asked === key) write('DELETE');
 });
 byID('remove').addEventListener('click', () => writeItems(() => removeItem(key)));

@@ -6,6 +6,8 @@ import { fieldsBytes, fieldsText, parseFields, showGroups } from './entries.js';
 import { Key, escape } from './escape.js';
 import { clearValue, maxShownBytes, showLines, showValue, valueToPut } from './value.js';
 
+export const filterType = 'MBbloom--'; // has items, but cannot list them
+
 const cellBytes = 120; // how much of an item the table shows
 
 const kinds = {

@@ -2,6 +2,7 @@
 
 import { ask } from './api.js';
 import { documentType } from './document.js';
+import { filterType } from './items.js';
 import { badge, byID, bytes, el, plural, say, table, users } from './dom.js';
 import { Key } from './escape.js';
 import './explorer.js';
@@ -31,6 +32,7 @@ const bytesOf = (r) => (r.keyBase64 === undefined ? encoder.encode(r.key) : Uint
 
 function typeAndSize(r) {
   if (r.type === documentType) return [badge('JSON'), bytes(r.elements)];
+  if (r.type === filterType) return [badge('Bloom filter'), plural(r.elements, 'item')];
   return [badge(r.type ?? 'string'), r.type ? plural(r.elements, 'element') : bytes(r.valueBytes)];
 }
 

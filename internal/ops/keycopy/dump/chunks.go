@@ -23,6 +23,9 @@ func Chunks(key string, v *rdb.Value) iter.Seq[[][]any] {
 	if v.Type == rdb.StreamType {
 		return StreamChunks(key, v.Stream, uint64(len(v.Stream.Entries)), slices.Values(v.Stream.Entries))
 	}
+	if v.Filter != nil {
+		return filterChunks(key, v.Filter)
+	}
 	return collectionChunks(key, v)
 }
 
@@ -95,6 +98,9 @@ func Encode(v *rdb.Value) []byte {
 	case rdb.StreamType:
 		return rdb.NewStream(v.Stream).Payload()
 	case rdb.ModuleType:
+		if v.Filter != nil {
+			return new(rdb.Encoder).Filter(v.Filter).Payload()
+		}
 		return rdb.NewDocument(v.Elements[0]).Payload()
 	case rdb.List:
 		e = rdb.NewList(len(v.Elements))

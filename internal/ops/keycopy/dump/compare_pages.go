@@ -20,11 +20,15 @@ const (
 // DifferenceInPages describes how the target's collection under key differs from v, the source's value, or returns "".
 // It reads the target in pages through do, so that a large key does not block it. kind is the target's reply to TYPE.
 func DifferenceInPages(ctx context.Context, do remote.Executor, key string, v *rdb.Value, kind string) (string, error) {
-	if kind != TypeNames[v.Type] {
-		return "is a " + TypeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
+	if kind != TypeName(v) {
+		return "is a " + TypeName(v) + " at the source, and a " + kind + " at the target", nil
 	}
 	if v.Type == rdb.StreamType {
 		return (&streamPages{do: do, key: key}).difference(ctx, v.Stream)
+	}
+	if v.Filter != nil {
+		here, err := readDigest(ctx, do, key)
+		return filterDifference(v.Filter, here), err
 	}
 	elements, err := readElements(ctx, do, key, v)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
@@ -35,14 +34,3 @@ func documentDifference(source, here []byte) string {
 	return fmt.Sprintf("is a JSON document of %d bytes at the source, and another one of %d at the target",
 		len(source), len(here))
 }
-
-// ErrNoDocuments refuses a document for a server that [LacksDocuments]. It must not be sent the payload: its error
-// would not name the cause, and old versions of Redis exit on the value of an unknown module.
-var ErrNoDocuments = remote.ParseError("-ERR the target cannot store JSON documents: it needs Redis 8 with its " +
-	"modules, RedisJSON or valkey-json")
-
-// DocumentProbe is the command whose reply [LacksDocuments] interprets.
-var DocumentProbe = []any{"COMMAND", "INFO", "json.set"}
-
-// LacksDocuments reports whether a server is known to have no JSON type.
-func LacksDocuments(reply client.Value) bool { return len(reply.Elems) == 1 && reply.Elems[0].IsNull() }

@@ -88,8 +88,7 @@ func (p *Replacement) attempt(ctx context.Context) error {
 }
 
 // stage writes all chunks of the collection to the temporary staging key name. Each chunk renews that key's time to
-// live. Chunks of hashes, sets and sorted sets run in parallel, and those of lists and streams in order. No chunk is in
-// flight when it returns.
+// live. Chunks of lists and streams run in order, and all others in parallel. No chunk is in flight when it returns.
 func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
@@ -122,7 +121,7 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 }
 
 // unordered are the commands that may add elements to a collection in any order, and more than once.
-var unordered = map[any]bool{"HSET": true, "SADD": true, "ZADD": true}
+var unordered = map[any]bool{"HSET": true, "SADD": true, "ZADD": true, "BF.LOADCHUNK": true}
 
 // publication returns the commands that turn the complete staging key into the real key: they replace its temporary
 // time to live by the value's expiry, and rename it.

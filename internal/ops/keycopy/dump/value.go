@@ -2,6 +2,7 @@ package dump
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -48,11 +49,14 @@ func Parse(payload []byte) (rdb.Value, *katakv.Error) {
 	return v, err
 }
 
-// TypeNames are those that TYPE answers.
-var TypeNames = map[rdb.Type]string{
+// typeNames are those that TYPE answers.
+var typeNames = map[rdb.Type]string{
 	rdb.String: "string", rdb.List: "list", rdb.Set: "set", rdb.Hash: "hash", rdb.SortedSet: "zset",
-	rdb.StreamType: "stream", rdb.ModuleType: rdb.DocumentModule,
+	rdb.StreamType: "stream",
 }
+
+// TypeName returns what TYPE answers for a value.
+func TypeName(v *rdb.Value) string { return cmp.Or(v.Module, typeNames[v.Type]) }
 
 // OnlyAtTarget is a difference that is mended by deleting the key.
 const OnlyAtTarget = "exists at the target only"
@@ -98,11 +102,13 @@ func differentValues(source, here []byte, now time.Time) string {
 		return "cannot be read at the source: " + errA.Error()
 	case errB != nil:
 		return "cannot be read at the target: " + errB.Error()
-	case a.Type != b.Type:
-		return fmt.Sprintf("is a %s at the source, and a %s at the target", TypeNames[a.Type], TypeNames[b.Type])
+	case TypeName(&a) != TypeName(&b):
+		return fmt.Sprintf("is a %s at the source, and a %s at the target", TypeName(&a), TypeName(&b))
 	case a.Type == rdb.String && !bytes.Equal(a.Text, b.Text):
 		return fmt.Sprintf("is a string of %d bytes at the source, and another one of %d at the target",
 			len(a.Text), len(b.Text))
+	case a.Filter != nil:
+		return filterDifference(a.Filter, digestOf(b.Filter))
 	case a.Type == rdb.ModuleType:
 		return documentDifference(a.Elements[0], b.Elements[0])
 	case a.Type == rdb.StreamType:
@@ -119,11 +125,11 @@ func differentElements(t rdb.Type, source, here []element, now time.Time) string
 	source, here = slices.DeleteFunc(source, expired), slices.DeleteFunc(here, expired)
 	if len(source) != len(here) {
 		return fmt.Sprintf("is a %s with %d elements at the source, and %d at the target",
-			TypeNames[t], len(source), len(here))
+			typeNames[t], len(source), len(here))
 	}
 	for i := range source {
 		if !source[i].equal(&here[i]) {
-			return fmt.Sprintf("is a %s whose element %.40q differs", TypeNames[t], source[i].name)
+			return fmt.Sprintf("is a %s whose element %.40q differs", typeNames[t], source[i].name)
 		}
 	}
 	return ""

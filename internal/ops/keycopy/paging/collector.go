@@ -51,6 +51,8 @@ func New(kind, key string, o Options) Collector {
 		}
 	case "stream":
 		return &streamCollector{key: key}
+	case rdb.FilterModule:
+		return &filterCollector{key: key}
 	}
 	return nil
 }

@@ -112,6 +112,11 @@ func (s *Store) Subkey(name []byte) ([]byte, bool) {
 	return p.value, ok
 }
 
+// Subkeys implements [collection.Store].
+func (s *Store) Subkeys(names []byte, nameBytes int, visit func(i int, value []byte)) {
+	collection.SubkeysOneByOne(s, names, nameBytes, visit)
+}
+
 // Ascend implements [collection.Store].
 func (s *Store) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	if s.Refuses {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/datatype/bloom"
 	"github.com/katakv/katakv/internal/store/datatype/hash"
 	"github.com/katakv/katakv/internal/store/datatype/json"
 	"github.com/katakv/katakv/internal/store/datatype/list"
@@ -27,6 +28,7 @@ var types = []*command.DataType{
 	zset.Type,
 	stream.Type,
 	json.Type,
+	bloom.Type,
 }
 
 // The commands that the server answers without a shard.

@@ -80,6 +80,11 @@ func (s *assembled) Subkey(name []byte) (value []byte, found bool) {
 	return value, found
 }
 
+// Subkeys implements [collection.Store].
+func (s *assembled) Subkeys(names []byte, nameBytes int, visit func(i int, value []byte)) {
+	collection.SubkeysOneByOne(s, names, nameBytes, visit)
+}
+
 // Ascend implements [collection.Store].
 func (s *assembled) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	s.subkeys.ascend(from, to, visit)

@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -61,6 +63,7 @@ type Trial struct {
 	Time     int64
 	Random   uint64 // state of the generator
 	MaxValue int    // the limit for the size of values
+	Bloom    placement.BloomDefaults
 	// AtTrialLevel is set if the leader had reached [feature.TrialLevel], which changes the results of some commands.
 	AtTrialLevel bool
 }
@@ -80,6 +83,7 @@ func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 //	version(1 B, 1)
 //	index, position, time, random, max value, primary, changes, repeats, first slot, last slot, databases (uvarints)
 //	number of locked keys (uvarint), the hash of each (u32)
+//	with bloomMark: the bits of the error rate, the initial size, and the expansion plus 1 (uvarints)
 //	operation, see package command
 type Prepared struct {
 	Trial
@@ -96,6 +100,9 @@ const (
 	// trialLevelMark is the bit of a nonzero stored count of changes that holds [Trial.AtTrialLevel]. No count reaches
 	// it, and older programs only compare the count with zero.
 	trialLevelMark = 1 << 34
+	// bloomMark is the bit of that count which says that [Trial.Bloom] is stored. Below [feature.BloomFilters]
+	// that is always zero, and is left out.
+	bloomMark = 1 << 35
 )
 
 // Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
@@ -108,6 +115,9 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	if p.AtTrialLevel && changes > 0 {
 		changes |= trialLevelMark
 	}
+	if p.Bloom != (placement.BloomDefaults{}) {
+		changes |= bloomMark
+	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
 		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Primary),
@@ -115,6 +125,10 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 		uint64(len(l.keys)))
 	for _, hash := range l.keys {
 		data = binary.BigEndian.AppendUint32(data, hash)
+	}
+	if changes&bloomMark != 0 {
+		data = layout.AppendUvarints(data,
+			math.Float64bits(float64(p.Bloom.ErrorRate)), uint64(p.Bloom.InitialSize), uint64(p.Bloom.Expansion+1))
 	}
 	return command.AppendOperation(data, op)
 }
@@ -134,12 +148,17 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
 	p.MaxValue, p.Primary = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
 	changes := r.Uvarint(1 << 62)
-	p.Changes, p.AtTrialLevel = int(changes&^trialLevelMark), changes&trialLevelMark != 0
+	p.Changes, p.AtTrialLevel = int(changes&^(trialLevelMark|bloomMark)), changes&trialLevelMark != 0
 	l := &Lock{Index: p.Index, Repeats: r.Uvarint(any64)}
 	l.Home, l.Holder = SplitTransactionKey(key)
 	l.Slots = slot.Range{First: katakv.Slot(r.Uvarint(lastSlot)), Last: katakv.Slot(r.Uvarint(lastSlot))}
 	l.databases = uint32(r.Uvarint(1<<32 - 1))
 	hashes := r.Take(4 * r.Uvarint(uint64(len(data))))
+	if changes&bloomMark != 0 {
+		p.Bloom.ErrorRate = placement.BloomErrorRate(math.Float64frombits(r.Uvarint(any64)))
+		p.Bloom.InitialSize = placement.BloomInitialSize(r.Uvarint(math.MaxInt32))
+		p.Bloom.Expansion = placement.BloomExpansion(r.Uvarint(math.MaxInt32)) - 1
+	}
 	if r.Failed {
 		return p, errPreparedFormat
 	}

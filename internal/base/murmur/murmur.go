@@ -1,10 +1,9 @@
-package hyperloglog
+package murmur
 
 import "encoding/binary"
 
-// murmur64A is the hash MurmurHash64A by Austin Appleby. Redis hashes the elements of a HyperLogLog with it, so
-// sketches are interchangeable only if the results match bit for bit.
-func murmur64A(data []byte, seed uint64) uint64 {
+// Sum64A is the hash MurmurHash64A by Austin Appleby.
+func Sum64A(data []byte, seed uint64) uint64 {
 	const m, r = 0xc6a4a7935bd1e995, 47
 	h := seed ^ uint64(len(data))*m
 	for ; len(data) >= 8; data = data[8:] {
