@@ -31,12 +31,21 @@ var foreignTypes = []foreignType{
 	{"graphmeta", "parts of graphs", ""},
 }
 
-func findType(name string) (foreignType, bool) {
-	at := slices.IndexFunc(foreignTypes, func(t foreignType) bool { return t.name == name })
-	if at < 0 {
-		return foreignType{name: name, plural: "values of the module type " + name}, false
+func isForeignType(name string) bool {
+	return slices.ContainsFunc(foreignTypes, func(t foreignType) bool { return t.name == name })
+}
+
+// pluralOf returns the words for the values that the RDB reader has skipped, given the name of their type.
+func pluralOf(name string) string {
+	if name == rdb.FilterModule {
+		return "oversized Bloom filters, or those of other RedisBloom versions"
 	}
-	return foreignTypes[at], true
+	for _, t := range foreignTypes {
+		if t.name == name {
+			return t.plural
+		}
+	}
+	return "values of the module type " + name
 }
 
 // typeOfCommand returns the name of the type that a lower-case command writes, if that is a foreign one.
@@ -75,7 +84,6 @@ func (c *typeCount) add(database int64, key []byte) {
 }
 
 func (c *typeCount) String() string {
-	t, _ := findType(c.name)
 	count := fmt.Sprint(c.keys, " keys")
 	if c.keys == 1 {
 		count = "1 key"
@@ -85,7 +93,7 @@ func (c *typeCount) String() string {
 	} else {
 		count += ":"
 	}
-	return fmt.Sprintf("%s (%s %s)", t.plural, count, strings.Join(c.samples, ", "))
+	return fmt.Sprintf("%s (%s %s)", pluralOf(c.name), count, strings.Join(c.samples, ", "))
 }
 
 // TypeError reports all keys whose types KataKV lacks.
