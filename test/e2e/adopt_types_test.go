@@ -32,6 +32,7 @@ func snapshotWithModules(t *testing.T) string {
 	w.Key(0, []byte("expired"), 1000).Module("TDIS-TYPE", 0)
 	w.Key(0, []byte("top"), 33e12).Module("TopK-TYPE", 0)
 	w.Key(3, []byte("seen"), 0).Module("MBbloomCF", 4)
+	w.Key(3, []byte("old"), 0).Module(rdb.FilterModule, 1)
 	w.Key(3, []byte("odd\n"), 0).Module("something", 1)
 	check(t, w.Close())
 	return data.String()
@@ -44,6 +45,7 @@ func TestAdoptionWithoutUnsupportedTypes(t *testing.T) {
 	types := []string{
 		"time series (2500 keys, such as 'series:", "top-k lists (1 key: 'top')",
 		"cuckoo filters (1 key: 'seen' in database 3)", "values of the module type something (1 key: 'odd",
+		"other RedisBloom versions (1 key: 'old'",
 	}
 	for advice, layout := range map[string]struct {
 		files map[string]string
@@ -63,7 +65,7 @@ func TestAdoptionWithoutUnsupportedTypes(t *testing.T) {
 				t.Errorf("an expired key is reported:\n%s", log)
 			}
 			a := v.start(skipTypes)
-			a.wantLog(t, append(slices.Clone(types), "LEFT OUT", "keys=2503", "katakv-originals")...)
+			a.wantLog(t, append(slices.Clone(types), "LEFT OUT", "keys=2504", "katakv-originals")...)
 			if keys := contentsOf(t, a.addr); len(keys) != 1 || !maps.Equal(redisFiles(t, v.dir), before) {
 				t.Fatalf("got the keys %v, or Redis's files have changed", keys)
 			}

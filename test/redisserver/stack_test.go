@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -57,4 +58,16 @@ func TestRedisStackServer(t *testing.T) {
 	s.startProgram("output", s.path("redis-stack-server"), "stack.conf", "--bind 127.0.0.1 --port "+s.port, "--dir", s.dir)
 	s.want("PING => NOAUTH\nAUTH secret => OK\nCONFIG GET search-default-dialect => 3")
 	s.await("output", "does not support time series")
+}
+
+// TestBloomArguments also has a filter that Redis has created with them, in an AOF.
+func TestBloomArguments(t *testing.T) {
+	s := newServer(t)
+	s.env = append(s.stackVariables("--appendonly yes"), "REDISBLOOM_ARGS=ERROR_RATE 0.001 initial_size 400")
+	s.write("stack/appendonly.aof", string(resp.AppendCommandStrings(nil, "BF.ADD", "logged", "a")))
+	s.startProgram("output", s.path("redis-server"))
+	s.want(`CONFIG GET bf-error-rate => 0.001
+		BF.ADD new a => 1
+		BF.INFO new CAPACITY => 400
+		BF.INFO logged CAPACITY => 400`)
 }

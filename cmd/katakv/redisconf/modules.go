@@ -14,7 +14,7 @@ type module struct {
 	files string
 	// lacks names the features that KataKV does not have; empty if the module is built in.
 	lacks string
-	// directives maps the names of its arguments to the parameters with the same effect.
+	// directives maps the upper-case names of its arguments to the parameters with the same effect.
 	directives map[string]string
 	// restricts is set if its arguments may restrict access, so that they cannot be ignored.
 	restricts bool
@@ -26,7 +26,14 @@ var modules = []module{
 		directives: map[string]string{"DEFAULT_DIALECT": "search-default-dialect"},
 	},
 	{files: "rejson.so librejson.so libjson.so rediscompat.so libvalkeylua.so"},
-	{files: "redisbloom.so", lacks: "cuckoo filters, count-min sketches, top-k lists or t-digests"},
+	{
+		files: "redisbloom.so", lacks: "cuckoo filters, count-min sketches, top-k lists or t-digests",
+		directives: map[string]string{
+			"ERROR_RATE": "bf-error-rate", "BF-ERROR-RATE": "bf-error-rate",
+			"INITIAL_SIZE": "bf-initial-size", "BF-INITIAL-SIZE": "bf-initial-size",
+			"BF-EXPANSION-FACTOR": "bf-expansion-factor",
+		},
+	},
 	{files: "libvalkey_bloom.so", lacks: "the format of Valkey's Bloom filters"},
 	{files: "redistimeseries.so", lacks: "time series"},
 	{files: "redisgraph.so", lacks: "graphs"},

@@ -207,7 +207,7 @@ func TestModulesOfBundles(t *testing.T) {
 		"/usr/lib/valkey/libvalkey_bloom.so":              "Bloom filters",
 		"/usr/lib/valkey/libvalkey_ldap.so":               "LDAP",
 	} {
-		c, err := loadText("loadmodule " + path)
+		c, err := loadText("bf.bloom-capacity 10\nredisgears_2.error-verbosity 2\nloadmodule " + path)
 		if err != nil {
 			t.Fatal(err)
 		}

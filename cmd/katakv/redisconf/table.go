@@ -231,8 +231,8 @@ var table = []directive{
 	},
 	{
 		class: irrelevant, note: "They tune modules, or transports that are not enabled.",
-		names: "search-* search.* json.* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector " +
-			"json-legacy-rdb-depth-limit",
+		names: "search-* search.* json.* bf.* cf-* ts-* redisgears_2.* rdma-bind rdma-rx-size " +
+			"rdma-completion-vector json-legacy-rdb-depth-limit",
 	},
 
 	{
