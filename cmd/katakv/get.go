@@ -28,7 +28,8 @@ func newGetCommand() *cobra.Command {
 		Long: `Print the value of a key. A string is printed unchanged, followed by a newline on a terminal. The
 exit code is 1 if the key does not exist.
 
-A JSON document is printed on one line, or indented on a terminal.
+A JSON document is printed on one line, or indented on a terminal. Of a Bloom
+filter, the properties are printed.
 
 Other types are printed as one item per line, in tab-separated columns:
 

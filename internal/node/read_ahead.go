@@ -28,16 +28,28 @@ func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *load
 
 // subkeyLoader implements [kv.AheadReader] for a warm-up, or for a read under leases.
 type subkeyLoader struct {
-	engine      loader.Source
-	loan        *loader.Loan
-	mustNotWait bool
+	of *backend
+	// loan is nil until it is needed, unless it is that of a warm-up.
+	loan *loader.Loan
 }
 
 // ReadAhead loads subkeys in parallel while reads wait for the disk.
 func (l *subkeyLoader) ReadAhead(keys [][]byte) {
-	if l.engine.WaitsForDisk() && !l.mustNotWait {
-		l.loan.ReadAhead(l.engine, keys)
+	if !l.of.engine.WaitsForDisk() {
+		return
 	}
+	if l.loan == nil {
+		l.loan = l.of.loader.NewLoan()
+	}
+	l.loan.ReadAhead(l.of.engine, keys)
+}
+
+// repay ends the loan of a read under leases.
+func (l *subkeyLoader) repay() {
+	if l.loan != nil {
+		l.loan.Repay()
+	}
+	*l = subkeyLoader{}
 }
 
 // With fewer keys than leastPrefetched there is little to overlap. With more than mostPrefetched, the first records

@@ -85,8 +85,11 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	w.prefetch(m, batch.Calls)
 	w.loan.from, r.Lender = &n.readMemory, &w.loan
 	defer w.loan.repay()
-	w.subkeys = subkeyLoader{engine: m.engine, loan: ahead, mustNotWait: batch.FromPeer()}
-	r.Ahead = &w.subkeys
+	r.Ahead = nil
+	if m.engine.WaitsForDisk() && !batch.FromPeer() { // a wait would hold up the peer's connection
+		w.subkeys.of, r.Ahead = m, &w.subkeys
+		defer w.subkeys.repay()
+	}
 	r.Read(reader, now)
 	if !r.End(n.Topology().Self, m.readLeases) {
 		return false

@@ -48,6 +48,6 @@ func (m *backend) load(part kv.WarmUpPart, loan *loader.Loan) kv.Loaded {
 	if len(records) > 1 {
 		loan.ReadAhead(m.engine, records)
 	}
-	part.Ahead = &subkeyLoader{engine: m.engine, loan: loan}
+	part.Ahead = &subkeyLoader{of: m, loan: loan}
 	return part.Load(m.engine.Loading(), loan)
 }

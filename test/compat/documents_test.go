@@ -27,22 +27,28 @@ func TestDocuments(t *testing.T) {
 			}
 			runGoRedisSpecs(t, specs, args...)
 		})
-		for _, c := range []struct {
-			name, interpreter, program string
-			lacks                      func() error
-		}{
-			{"node-redis", "node", "documents/noderedis.mjs", installNode},
-			{"redis-py", newerPython, "documents/redispy.py", works(newerPython, "-c", "import redis")},
-		} {
-			t.Run(c.name+" RESP"+protocol, func(t *testing.T) {
-				if err := c.lacks(); err != nil {
-					missing(t, err.Error())
-				}
-				if err := works(c.interpreter, c.program, to.plain[0], to.cluster[0], protocol)(); err != nil {
-					t.Fatal(err)
-				}
-			})
-		}
+		runModuleClients(t, "documents", to.plain[0], to.cluster[0], protocol)
+	}
+}
+
+// runModuleClients runs the programs for node-redis and redis-py in a directory.
+func runModuleClients(t *testing.T, dir, plain, cluster, protocol string) {
+	t.Helper()
+	for _, c := range []struct {
+		name, interpreter, program string
+		lacks                      func() error
+	}{
+		{"node-redis", "node", dir + "/noderedis.mjs", installNode},
+		{"redis-py", newerPython, dir + "/redispy.py", works(newerPython, "-c", "import redis")},
+	} {
+		t.Run(c.name+" RESP"+protocol, func(t *testing.T) {
+			if err := c.lacks(); err != nil {
+				missing(t, err.Error())
+			}
+			if err := works(c.interpreter, c.program, plain, cluster, protocol)(); err != nil {
+				t.Fatal(err)
+			}
+		})
 	}
 }
 

@@ -203,6 +203,8 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 		{13, []any{"FT.CREATE", "unicode", "TEXT_RULES", 2, "SCHEMA", "t", "TEXT"}, hasSearch},
 		{13, []any{"FT.HYBRID", "idx", "SEARCH", "*", "VSIM", "@v", "$v"}, true},
 		{14, []any{"SYNC"}, true},
+		{16, []any{"BF.ADD", "filter", "item"}, true},
+		{16, []any{"CONFIG", "SET", "bf-initial-size", 5}, true},
 	} {
 		if gated.applies && previousLevel < gated.level {
 			_, err := harness.Dial(t, r.Nodes[0].Plain).Do(t.Context(), gated.command...)

@@ -300,6 +300,7 @@ func (a *adoption) build(
 					"rdbKeys", p.Keys, "aofCommands", p.Commands)
 			}
 		},
+		BloomParameters: cfg.Redis.BloomParameters(),
 	})
 	if err == nil {
 		indexes, err = l.indexNames()

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/reconfig"
@@ -50,6 +51,13 @@ func (c *Config) LocalParameters() map[string]string {
 		_, shared := parameters.ClusterChange(name, value)
 		return shared
 	})
+	return values
+}
+
+// BloomParameters returns the defaults for new Bloom filters.
+func (c *Config) BloomParameters() map[string]string {
+	values := c.parameterValues()
+	maps.DeleteFunc(values, func(name, _ string) bool { return !strings.HasPrefix(name, "bf-") })
 	return values
 }
 

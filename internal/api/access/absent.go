@@ -40,7 +40,8 @@ func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
 	}
 	for i := range u.selectors {
 		for _, rule := range u.selectors[i].commands.rules {
-			if rule == "-@json" || rule == "-@search" || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
+			ofModule := rule == "-@json" || rule == "-@search" || rule == "-@bloom"
+			if ofModule || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
 				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
 					"omit it, or finish upgrading the cluster", rule, feature.AbsentCategories)
 			}

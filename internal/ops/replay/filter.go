@@ -1,13 +1,28 @@
 package replay
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
+
+// setBloomParameters gives the node the defaults with which Redis would load an AOF.
+func (r *replay) setBloomParameters(ctx context.Context) error {
+	if !r.aof {
+		return nil
+	}
+	for name, value := range r.BloomParameters {
+		if _, err := r.out.executor(0)(ctx, "CONFIG", "SET", name, value); err != nil {
+			return fmt.Errorf("set %s: %w", name, err)
+		}
+	}
+	return nil
+}
 
 // loadFilter writes a Bloom filter, reading its bitmaps from the RDB file as it sends them.
 func (r *replay) loadFilter(database int64, record *rdb.Record) error {

@@ -21,6 +21,7 @@ var dataErrors = []string{
 	"WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "ERR no such key", "ERR index out of range",
 	"ERR value is not an integer", "ERR hash value is not an integer", "ERR increment or decrement would overflow",
 	"ERR The ID specified in X", "ERR The XGROUP subcommand requires the key to exist",
+	"ERR non scaling filter is full",
 }
 
 // nodeErrors begin the replies that are about the node, such as its full disk, and not about the command.

@@ -16,6 +16,8 @@ type Dial func() io.ReadWriteCloser
 type Options struct {
 	// LoadTruncated and IgnoreChecksum are Redis's "aof-load-truncated yes" and "rdbchecksum no".
 	LoadTruncated, IgnoreChecksum bool
+	// BloomParameters are the bf-* directives by name. The filters that an AOF creates depend on them.
+	BloomParameters map[string]string
 	// Unrename, unless nil, replaces a name from rename-command in args[0] by the command's own, in lower case.
 	Unrename func(args [][]byte)
 	// Databases is the value of the directive databases; zero: the default.
@@ -52,6 +54,9 @@ func Run(ctx context.Context, files *redisfiles.Set, dial Dial, options Options)
 	}
 	r.out = newSender(ctx, dial, options.OnWarning, r.report)
 	defer r.out.close()
+	if err := r.setBloomParameters(ctx); err != nil {
+		return Progress{}, err
+	}
 	for _, p := range plans {
 		if err := r.load(ctx, p); err != nil {
 			return r.progress, err

@@ -38,6 +38,7 @@ func documentation() string {
 		{command.GroupSortedSet, "Sorted sets"},
 		{command.GroupGeo, "Geospatial"},
 		{command.GroupStream, "Streams"},
+		{command.GroupBloom, "Bloom filters"},
 		{command.GroupKeyspace, "Keys"},
 		{command.GroupSearch, "Search"},
 		{command.GroupTransactions, "Transactions"},

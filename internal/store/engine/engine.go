@@ -31,6 +31,12 @@ type Appender interface {
 	AppendValue(dst, key []byte) ([]byte, error)
 }
 
+// Prefetcher is a Reader that can load values from its memory into the CPU cache, so that their cache misses overlap.
+type Prefetcher interface {
+	// Prefetch makes the next GetShared of each key faster.
+	Prefetch(keys [][]byte)
+}
+
 // Keeper is a Reader that keeps data which callers derive from its records, as long as it has capacity. The key of such
 // data is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans;
 // after other changes the caller must notice that the data is out of date.

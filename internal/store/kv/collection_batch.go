@@ -7,6 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
+// prefetchedSubkeys is how many subkeys are loaded into the CPU cache at a time, as in package prefetch.
+const prefetchedSubkeys = 32
+
 // AheadReader loads engine keys together, so that reading them one after the other does not wait for each.
 type AheadReader interface {
 	// ReadAhead may omit any key, and may overwrite the slice, but not the keys.
@@ -31,16 +34,27 @@ func (c *elements) Subkeys(names []byte, nameBytes int, visit func(i int, value 
 	if t.view.ahead != nil && count > 1 && !isNew {
 		t.view.ahead.ReadAhead(slices.AppendSeq(make([][]byte, 0, count), slices.Chunk(keys, keyBytes)))
 	}
-	bytes := len(keys)
-	for i := 0; i < count && t.refusal == nil; i++ {
-		key := keys[i*keyBytes:][:keyBytes]
-		p, pending := t.view.pendingWrite(key)
-		if !pending && !isNew {
-			p.value, p.present = t.view.readBeforePending(key, engine.Reader.GetShared)
+	prefetcher, _ := t.view.reader.(engine.Prefetcher)
+	group := make([][]byte, 0, min(count, prefetchedSubkeys))
+	i, bytes := 0, len(keys)
+	for row := range slices.Chunk(keys, prefetchedSubkeys*keyBytes) {
+		group = slices.AppendSeq(group[:0], slices.Chunk(row, keyBytes))
+		if prefetcher != nil && !isNew {
+			prefetcher.Prefetch(group)
 		}
-		if p.present {
-			bytes += len(p.value)
-			visit(i, p.value)
+		for _, key := range group {
+			p, pending := t.view.pendingWrite(key)
+			if !pending && !isNew {
+				p.value, p.present = t.view.readBeforePending(key, engine.Reader.GetShared)
+			}
+			if t.refusal != nil {
+				return
+			}
+			if p.present {
+				bytes += len(p.value)
+				visit(i, p.value)
+			}
+			i++
 		}
 	}
 	t.meter.mayPass(bytes)
