@@ -94,7 +94,7 @@ func TestParticipantKeepsTheBloomDefaultsOfItsTrial(t *testing.T) {
 	for want, defaults := range map[string][2]placement.BloomDefaults{"100 240 1 1 2": {{}, changed}, "7 112 1 1": {changed, {}}} {
 		p, id := newPlace(t), attempt(1)
 		for i, op := range []command.Operation{
-			shardParticipant(id, do("bf.add", "a", "item")).Operation(), txn.StepOf(id, slot.Of([]byte("a")), txn.StepCommit),
+			participantOf(id, "a", do("bf.add", "a", "item")).Operation(), txn.StepOf(id, slot.Of([]byte("a")), txn.StepCommit),
 		} {
 			e := kv.NewEvaluator(p.e, p.m)
 			e.Settings().Bloom = defaults[i]

@@ -134,6 +134,24 @@ func TestSecondLookupReadsTheWholeCollection(t *testing.T) {
 	}
 }
 
+func TestReaderKeepsFewTablesOfALargeCollection(t *testing.T) {
+	m := newMapped(t, 0, noLimits)
+	for i := range collectionKeys {
+		b := m.db.NewBatch()
+		m.must(b.Set(keyOf(i), []byte("v"), nil))
+		m.apply(b)
+		m.must(m.db.Flush())
+	}
+	m.openAll()
+	r := &reader{cache: m.blocks}
+	for i := range collectionKeys {
+		_, state := r.begin(m.usable.Load(), keyOf(i)).get(keyOf(i), r)
+		if state != memtable.Present || len(r.cursors) > 2*maxKeptCursors {
+			t.Fatalf("key %d has the state %d, with %d cursors", i, state, len(r.cursors))
+		}
+	}
+}
+
 func TestBlocksAreCachedAtTheirSecondRead(t *testing.T) {
 	m := newWithCollections(t)
 	for i, want := range []int64{1, 1, 0} {

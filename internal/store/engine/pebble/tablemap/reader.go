@@ -29,6 +29,10 @@ type reader struct {
 	sought   []byte // the key of a scan's last seek
 }
 
+// maxKeptCursors is how many tables of a collection a reader keeps blocks of. A large collection lies in hundreds of
+// tables, and each goroutine of the loader has a reader.
+const maxKeptCursors = 8
+
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
 // begin prepares a lookup of a key, or a scan of its collection, and returns the tables to search.
@@ -37,6 +41,9 @@ func (r *reader) begin(l *layers, key []byte) stack {
 	again := prefix != nil && l == r.layers && bytes.Equal(prefix, c.Start)
 	if again {
 		r.repeated, r.expectsMore = true, true
+		if r.used > maxKeptCursors {
+			r.used = 0
+		}
 		return r.narrowed
 	}
 	c.Start, r.used = append(c.Start[:0], prefix...), 0
