@@ -28,7 +28,8 @@ func newGetCommand() *cobra.Command {
 		Long: `Print the value of a key. A string is printed unchanged, followed by a newline on a terminal. The
 exit code is 1 if the key does not exist.
 
-A JSON document is printed on one line, or indented on a terminal.
+A JSON document is printed on one line, or indented on a terminal. Of a Bloom
+filter, the properties are printed.
 
 Other types are printed as one item per line, in tab-separated columns:
 
@@ -86,6 +87,8 @@ func (f *getFlags) show(ctx context.Context, conn *client.Conn, key string, out,
 		return err
 	case kind.Text() == rdb.DocumentModule:
 		return f.showDocument(ctx, conn, key, out)
+	case kind.Text() == rdb.FilterModule:
+		return f.showFilter(ctx, conn, key, out)
 	case f.wanted(): // a journey traces one request, and a collection takes several
 		return refused
 	}

@@ -75,6 +75,12 @@ func findData(dir string, self redisfiles.Server) (string, DataOwner) {
 	return furtherPath(dir, self.DBFilename, all), DataOwner{Server: self, Neighbor: usual.DBFilename, unclaimed: true}
 }
 
+// HasOwnData reports whether a server with this dir of Redis has KataKV's data already.
+func HasOwnData(dir string) bool {
+	dir = cmp.Or(os.Getenv(EnvName("data")), dir)
+	return slices.ContainsFunc(claimsIn(dir), func(c claim) bool { return c.hasData })
+}
+
 // YieldData selects a directory of its own for a new server that has lost the race for the usual one, and reports
 // whether it has.
 func (c *Config) YieldData() bool {

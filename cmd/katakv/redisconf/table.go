@@ -104,6 +104,8 @@ var table = []directive{
 	{names: "busy-reply-threshold lua-time-limit", value: live(setBusyThreshold)},
 	{names: "script-timeout", value: live(parameter), note: "[Only KataKV has it](#katakvs-own-settings)."},
 	{names: "search-default-dialect", value: live(parameter)},
+	{names: "bf-error-rate bf-initial-size bf-expansion-factor", value: live(parameter)},
+	{names: "loadmodule", value: live(loadModule), note: "Only for [known modules](#modules)."},
 	{names: "notify-keyspace-events", value: live(parameter), note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", value: live(capped(parameters.MaxTrackedKeys, true))},
 
@@ -229,8 +231,8 @@ var table = []directive{
 	},
 	{
 		class: irrelevant, note: "They tune modules, or transports that are not enabled.",
-		names: "search-* search.* json.* bf-* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector " +
-			"json-legacy-rdb-depth-limit",
+		names: "search-* search.* json.* bf.* cf-* ts-* redisgears_2.* rdma-bind rdma-rx-size " +
+			"rdma-completion-vector json-legacy-rdb-depth-limit",
 	},
 
 	{
@@ -239,15 +241,12 @@ var table = []directive{
 	},
 	{
 		class: unsupported, names: "cluster-enabled", harmless: isOneOf("no"),
-		note: "run `katakv serve`, whose cluster port serves Redis Cluster clients",
+		note: "remove the line, and set `KATAKV_CLUSTER_LISTEN=0.0.0.0:7200` to open a port for Redis Cluster " +
+			"clients; copy a cluster of several primaries with `katakv import`",
 	},
 	{
 		class: unsupported, names: "sentinel",
 		note: "three nodes with `KATAKV_PEERS` fail over by themselves; `KATAKV_SENTINEL_LISTEN` opens a Sentinel port",
-	},
-	{
-		class: unsupported, names: "loadmodule", harmless: isBuiltInModule,
-		note: "only the JSON and search modules are built in; remove the line if no application uses this module",
 	},
 	{
 		class: unsupported, names: "import-mode", harmless: isOneOf("no"),

@@ -21,6 +21,7 @@ var dataErrors = []string{
 	"WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "ERR no such key", "ERR index out of range",
 	"ERR value is not an integer", "ERR hash value is not an integer", "ERR increment or decrement would overflow",
 	"ERR The ID specified in X", "ERR The XGROUP subcommand requires the key to exist",
+	"ERR non scaling filter is full",
 }
 
 // nodeErrors begin the replies that are about the node, such as its full disk, and not about the command.
@@ -36,7 +37,7 @@ func (s *sender) rejected(b *batch, i int, reply string) {
 	case strings.HasPrefix(reply, "MISCONF"): // its advice is for a running cluster
 		err = errors.New("the disk is nearly full: KataKV needs room for its own copy of the data")
 	case !origin.logged, hasPrefix(reply, nodeErrors): // fatal, and rewriting the AOF would not help
-	case isTolerated(args[0], reply):
+	case isTolerated(args[0], reply) && !origin.afterPlaceholder:
 		if s.tolerated.Add(1) <= maxToleratedWarnings {
 			s.warn(origin.wrap(err).Error() + ". Redis skips such a command, too")
 		}

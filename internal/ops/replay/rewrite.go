@@ -45,25 +45,32 @@ func withoutLimit(args [][]byte) [][]byte {
 	return args
 }
 
-// sendRestore replays a RESTORE of an AOF. A small payload or a module value is sent unchanged. A large value is
-// decoded and written like a key of an RDB file, a collection in chunks. Deleting the key first is safe: Redis has
-// logged the command because it succeeded, so the key was absent or was replaced.
+// sendRestore replays a RESTORE of an AOF. A small payload or a module value is sent unchanged. A large value or a
+// Bloom filter is decoded and written like a key of an RDB file, a collection in chunks. Deleting the key first is
+// safe: Redis has logged the command because it succeeded, so the key was absent or was replaced.
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]
 	ttl, ok := syntax.ParseInt(args[2])
-	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= decodeChunkBytes || t == rdb.ModuleType {
+	t, module := rdb.TypeOf(payload)
+	isForeign := isForeignType(module)
+	isWhole := (len(payload) <= decodeChunkBytes || t == rdb.ModuleType) && !rdb.HoldsFilter(payload)
+	if !ok || isWhole && !isForeign {
 		return r.out.send(database, args)
 	}
 	if ttl != 0 && !slices.ContainsFunc(args[4:], func(option []byte) bool { return isAny(option, "absttl") }) {
 		ttl += r.Now
 	}
-	value, refusal := dump.Parse(payload)
-	if refusal != nil {
-		return fmt.Errorf("%s: %w", describe(args), refusal)
-	}
-	r.argBytes = nil // key and value point into this buffer, which write would reuse
+	name := describe(args)
+	r.argBytes = nil // key and payload point into this buffer, which write would reuse
 	if err := r.sendAny(database, "DEL", key); err != nil {
 		return err
+	}
+	if isForeign {
+		return r.sendPlaceholder(database, key, module, ttl)
+	}
+	value, refusal := dump.Parse(payload)
+	if refusal != nil {
+		return fmt.Errorf("%s: %w", name, refusal)
 	}
 	return r.write(ctx, database, &rdb.Record{Key: key, Value: value, ExpireAt: ttl})
 }

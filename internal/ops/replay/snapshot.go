@@ -151,13 +151,15 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	switch {
 	case expired, record.Skipped == rdb.SkippedEmpty, command.IsStaging(record.Key):
 		return nil
-	case record.Skipped != "":
-		return fmt.Errorf("it cannot be stored: %s. Delete it in Redis, and let Redis rewrite its files",
-			record.Skipped)
+	case record.Skipped != "" && record.SkippedType == "":
+		return fmt.Errorf("it cannot be stored: %s. To load the rest, %s", record.Skipped, deleteAdvice(r.aof))
 	}
 	database, err := r.findDatabase(int64(record.Database))
 	if err != nil {
 		return err
+	}
+	if record.SkippedType != "" {
+		return r.sendPlaceholder(database, record.Key, record.SkippedType, record.ExpireAt)
 	}
 	if !record.More {
 		r.progress.Keys++
@@ -186,13 +188,15 @@ func (r *replay) write(ctx context.Context, database int64, record *rdb.Record) 
 	return r.sendAny(database, "PEXPIREAT", record.Key, record.ExpireAt)
 }
 
-// loadValue writes an RDB value other than a string to the node. Module values and small streams are sent whole with
+// loadValue writes an RDB value other than a string to the node. JSON documents and small streams are sent whole with
 // RESTORE. Everything else is sent as commands that add the elements in chunks, which bounds memory.
 func (r *replay) loadValue(ctx context.Context, database int64, record *rdb.Record) error {
 	v := &record.Value
 	switch {
 	case record.LongStream != nil:
 		return r.loadLongStream(ctx, database, record)
+	case v.Filter != nil:
+		return r.loadFilter(database, record)
 	case v.Type == rdb.ModuleType, v.Type == rdb.StreamType:
 		if payload := dump.Encode(v); v.Type == rdb.ModuleType || len(payload) <= decodeChunkBytes {
 			return r.sendAny(database, "RESTORE", record.Key, 0, payload)
