@@ -146,6 +146,7 @@ func (n *Node) wirePeers() {
 		Listener: n.cfg.Listener, Dial: n.cfg.Dial, Logger: n.cfg.Logger, MayConnect: n.takesPart.Load,
 		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
 		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner}, Seed: newSeed(),
+		Readdressed: n.peerReaddressed,
 	})
 	// Membership and transport depend on each other. The membership components keep cfg, so they see this field.
 	cfg.Transport = n.transport

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -81,14 +82,26 @@ func (n *Node) logReadiness() {
 }
 
 // warnOfOutage logs that shards have no leader, with advice for the operator. If this node and the peers that it hears
-// from are no majority, the peers' addresses may have changed, so the advice also mentions --join.
+// from are no majority, the peers' addresses may have changed, so the advice also mentions --join. But peers that have
+// accepted this node's connections run at their addresses: if they do not answer, they cannot connect back.
 func (n *Node) warnOfOutage(err error) {
 	missing, heard := n.Directory.Unheard()
-	if len(heard)+1 > len(missing) {
-		n.cfg.Logger.Warn("some shards are unavailable: start the unreachable nodes", "error", err, "nodes", missing)
-		return
+	var reached []katakv.NodeID
+	for _, peer := range n.PeerStatuses() {
+		if peer.Connected && slices.Contains(missing, peer.Node) {
+			reached = append(reached, peer.Node)
+		}
 	}
-	n.cfg.Logger.Warn("the cluster has no quorum: start the unreachable nodes. If their addresses have changed, "+
-		"update the peer list, or restart this node with --join HOST:PORT, the new peer address of one of them",
-		"nodes", missing)
+	switch {
+	case len(heard)+1 > len(missing):
+		n.cfg.Logger.Warn("some shards are unavailable: start the unreachable nodes", "error", err, "nodes", missing)
+	case len(reached) > 0:
+		n.cfg.Logger.Warn("nodes accept this node's connections, but do not answer. If this node has a new IP address, "+
+			"they find it once their DNS caches expire. Otherwise check that they can connect to its peer address",
+			"nodes", reached, "address", n.cfg.Advertised.Peer)
+	default:
+		n.cfg.Logger.Warn("the cluster has no quorum: start the unreachable nodes. If their addresses have changed, "+
+			"update the peer list, or restart this node with --join HOST:PORT, the new peer address of one of them",
+			"nodes", missing)
+	}
 }

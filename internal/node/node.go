@@ -43,7 +43,7 @@ type Node struct {
 	expired   atomic.Int64 // keys that have expired in shards that this node led
 	failing   atomic.Bool
 	takesPart atomic.Bool // set once the data directory is known to be no old copy, and Raft may run
-	stopping  atomic.Bool // the node is handing over the shards that it leads
+	stopping  atomic.Bool // the node has disconnected its clients, and is about to stop
 	// engineFailed is closed when the state engine has reported a fatal error. Goroutines that are in the engine then
 	// never return.
 	engineFailed chan struct{}

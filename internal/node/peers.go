@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
+	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -79,6 +80,14 @@ func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 // PeerRefused is called by transport when a node's address refuses connections.
 func (n *Node) PeerRefused(node katakv.NodeID) {
 	n.machine.Watch(func(w *liveness.Watch) { w.Refused(clock.Boot(), node) })
+}
+
+// peerReaddressed is called by the transport when a peer has restarted with another IP address. That matters to cluster
+// clients only if they dial the peer by name.
+func (n *Node) peerReaddressed(id katakv.NodeID) {
+	if peer := n.Topology().Node(id); peer != nil && transport.HasHostName(peer.Addresses.Cluster) {
+		n.machine.Readdressed(id)
+	}
 }
 
 // Adopt decodes a cluster map and has [Node.adopt] install it in the background. If the map needs a newer program, the

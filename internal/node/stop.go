@@ -171,9 +171,9 @@ func (n *Node) failRequestsUntil(ended <-chan struct{}) {
 	}
 }
 
-// evacuate transfers this node's leaderships before a graceful shutdown. It waits until the shards have other leaders
-// and the outcome of all writes that were proposed here is known. It gives up after evacuateTimeout, after
-// evacuateStall without progress, or when all other nodes are stopping too.
+// evacuate transfers the leaderships that this node still has at the end of a graceful shutdown. It waits until the
+// shards have other leaders and the outcome of all writes that were proposed here is known. It gives up after
+// evacuateTimeout, after evacuateStall without progress, or when all other nodes are stopping too.
 func (n *Node) evacuate() {
 	n.stopping.Store(true)
 	n.machine.Evacuate()

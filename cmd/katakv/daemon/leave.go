@@ -22,8 +22,8 @@ const switchTime = 200 * time.Millisecond
 const kubernetesTimeout = 3 * time.Second
 
 // leave is the first step of a graceful shutdown. The node keeps serving, but fails its readiness check and gives up
-// the role of Sentinel master, so that load balancers and Sentinel clients move to other nodes. leave returns once the
-// shutdown delay and the wait for a quorum are over, or when the node fails.
+// its leaderships and the role of Sentinel master, so that clients of all kinds move to other nodes. leave returns once
+// the shutdown delay and the wait for a quorum are over, or when the node fails.
 func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger) error {
 	if cfg.ShutdownQuorumWait > 0 && kubernetes.RunsInPod() {
 		// The wait can last a day, and a kubelet or container runtime that restarts meanwhile may repeat its SIGTERM.

@@ -35,9 +35,8 @@ type servers struct {
 // shutDown stops a node that has served clients, and returns the error with which the process exits.
 //
 // First the client ports answer their running requests and close. The final snapshot follows, which takes as long as
-// the data needs. Then the node hands its leadership over, so that clients of other nodes are not disturbed. The HTTP
-// port stops last, to report the node's health until then, unless a restore could still write through it after the
-// snapshot.
+// the data needs. Then the node hands over any leadership that it still has. The HTTP port stops last, to report the
+// node's health until then, unless a restore could still write through it after the snapshot.
 func shutDown(n *node.Node, cfg *Config, mode mode, failure error, logger *slog.Logger, s servers) error {
 	if cfg.Redis != nil {
 		s.writers = append(s.writers, s.http)

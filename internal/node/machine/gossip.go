@@ -129,6 +129,9 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
+	if t.Map.FeatureLevel < feature.EarlyHandover {
+		next.Stopping = next.Leaves() // or older nodes would transfer leaderships back
+	}
 	// Fields that older nodes do not know stay empty until the feature level allows them.
 	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.BusyGossip
 	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.PostponedShutdown
@@ -235,14 +238,14 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 // receiveGossip stores a peer's status message, and passes what has changed to the router and the cores. If the peer
 // has a newer cluster map, this node requests it. If the peer newly suspects other nodes, this node probes them too.
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
-	stopped, slow, busy := false, false, false
+	left, slow, busy := false, false, false
 	var disk space.Status
 	var suspected []katakv.NodeID
 	var reindexing []katakv.ShardID
 	m.Route(func(r *router.Router) {
 		before := m.lastGossip[from]
 		if before != nil {
-			stopped, disk, slow = before.Stopping, before.Disk(), before.Latency.Slow()
+			left, disk, slow = before.Leaves(), before.Disk(), before.Latency.Slow()
 			reindexing, busy = before.Reindexing, before.Busy
 			// The peer has left out its measurements because they are unchanged.
 			if g.SameMeasured && !before.SameMeasured {
@@ -262,8 +265,8 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 			r.Stopping(from, g.Leading)
 		}
 	})
-	if g.Stopping != stopped {
-		m.onEveryCore(func(c *core.Core) { c.SetStopping(from, g.Stopping) })
+	if g.Leaves() != left {
+		m.onEveryCore(func(c *core.Core) { c.SetLeaving(from, g.Leaves()) })
 	}
 	if g.Busy != busy {
 		m.onEveryCore(func(c *core.Core) { c.SetBusy(from, g.Busy) })

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -23,10 +24,12 @@ type host struct {
 	told     map[katakv.NodeID]bool // by gossip
 	reply    *wire.MapReply
 	own      wire.Gossip
+	gossip   *wire.Gossip // the last that was sent
+	elapsed  time.Duration
 }
 
 func (h *host) Cores() []machine.Core                     { return nil }
-func (h *host) Monotonic() time.Duration                  { return time.Minute }
+func (h *host) Monotonic() time.Duration                  { return time.Minute + h.elapsed }
 func (h *host) Boot() time.Duration                       { return time.Minute }
 func (h *host) Time() replica.Time                        { return replica.Time{} }
 func (h *host) Publish(t *router.Topology)                { h.topology = t }
@@ -47,7 +50,7 @@ func (h *host) Send(to katakv.NodeID, m wire.Message) bool {
 	case *wire.MapReply:
 		h.reply = m
 	case *wire.Gossip:
-		h.told[to] = true
+		h.told[to], h.gossip = true, m
 	}
 	return true
 }
@@ -118,6 +121,41 @@ func TestStoppingNodeHasHandedOver(t *testing.T) {
 				t.Errorf("after gossip %d requests go to node %d, want %d", i, leader, c.leader)
 			}
 		})
+	}
+}
+
+// TestOlderNodesHearOfAShutdownEarly: they keep leaders off a node only if its gossip says Stopping.
+func TestOlderNodesHearOfAShutdownEarly(t *testing.T) {
+	for _, c := range []struct {
+		level   katakv.FeatureLevel
+		clients wire.Clients
+		want    bool
+	}{
+		{feature.EarlyHandover - 1, wire.Clients{Leaving: true}, true},
+		{feature.EarlyHandover - 1, wire.Clients{Leaving: true, Postponed: true}, false},
+		{feature.EarlyHandover, wire.Clients{Leaving: true}, false},
+	} {
+		m, h := start(t, 3)
+		h.topology.Map.FeatureLevel, h.own.Clients = c.level, c.clients
+		m.Receive(2, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		m.Gossip()
+		if h.gossip == nil || h.gossip.Stopping != c.want {
+			t.Errorf("level %d, %+v: got %+v, want Stopping to be %v", c.level, c.clients, h.gossip, c.want)
+		}
+	}
+}
+
+func TestReaddressedNodeIsAvoidedForALimitedTime(t *testing.T) {
+	m, h := start(t, 3)
+	m.Readdressed(2)
+	for _, c := range []struct {
+		elapsed time.Duration
+		want    []katakv.NodeID
+	}{{29 * time.Second, []katakv.NodeID{2}}, {30 * time.Second, nil}} {
+		h.elapsed = c.elapsed
+		if got := m.Health().Readdressed; !slices.Equal(got, c.want) {
+			t.Errorf("after %v: got %v, want %v", c.elapsed, got, c.want)
+		}
 	}
 }
 

@@ -35,6 +35,8 @@ type Health struct {
 	// Leaving are the nodes whose graceful shutdown has begun. A node that has postponed it is ready again, because
 	// clients may have no other node.
 	Leaving []katakv.NodeID
+	// Readdressed are the peers that clients may not reach by name yet; see [Machine.Readdressed].
+	Readdressed []katakv.NodeID
 	// SentinelUsed says that the cluster has Sentinel clients.
 	SentinelUsed bool
 }
@@ -62,7 +64,7 @@ func (m *Machine) Health() Health {
 	if t.Map == nil {
 		return Health{}
 	}
-	h := Health{Map: t.Map, Reindexing: make(map[katakv.NodeID]int)}
+	h := Health{Map: t.Map, Reindexing: make(map[katakv.NodeID]int), Readdressed: m.readdressedNodes()}
 	h.Suspects, _ = m.PeerStates()
 	leaders, hasSpace := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	receivers := make(map[katakv.ShardID]katakv.NodeID) // of snapshots

@@ -40,6 +40,8 @@ type Machine struct {
 	router *router.Router
 	// lastGossip has the newest gossip of each other node.
 	lastGossip map[katakv.NodeID]*wire.Gossip
+	// staleUntil has, for nodes with a new IP address, the time until which DNS caches may return the old one.
+	staleUntil map[katakv.NodeID]time.Duration
 	// troubles has the shards with any trouble. It is up to date for shards that this node leads.
 	troubles map[katakv.ShardID]core.Trouble
 	gossip   ownGossip
@@ -66,6 +68,7 @@ func New(host Host, r *router.Router, locks Locks) *Machine {
 	return &Machine{
 		host: host, locks: locks, router: r,
 		lastGossip: make(map[katakv.NodeID]*wire.Gossip), troubles: make(map[katakv.ShardID]core.Trouble),
+		staleUntil: make(map[katakv.NodeID]time.Duration),
 	}
 }
 
@@ -188,10 +191,13 @@ func (m *Machine) Tick(interval time.Duration) {
 	m.checkGossip(&own)
 	t, disk, reindexing := m.host.Topology(), own.Disk(), own.Reindexing
 	self, alone := t.Self, isAlone(t)
+	leaves, readdressed := own.Leaves(), m.readdressedNodes()
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
 		c.Put(Event{tick: true, Do: func(state *core.Core) error {
 			state.SetStalled(stalled)
+			state.SetReaddressed(readdressed)
+			state.SetLeaving(self, leaves)
 			state.SetDisk(self, disk)
 			state.UpdateShortages()
 			state.SetReindexing(self, reindexing)
@@ -277,11 +283,12 @@ func (m *Machine) Clogged() bool {
 	return m.router.Clogged()
 }
 
-// Evacuate hands over the shards that the node leads. It first sends gossip that the node stops, so that no other node
-// hands a shard back.
+// Evacuate begins to hand over the shards that the node leads, without waiting for the next tick. The host's gossip
+// must say that the node leaves. Evacuate sends it first, so that no other node hands a shard back.
 func (m *Machine) Evacuate() {
 	m.Gossip()
-	m.onEveryCore((*core.Core).Evacuate)
+	self := m.host.Topology().Self
+	m.onEveryCore(func(c *core.Core) { c.SetLeaving(self, true) })
 }
 
 // SetMap gives the cores a new cluster map, which must be durable. Call [Machine.ApplyMap] next.

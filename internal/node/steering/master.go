@@ -91,13 +91,13 @@ func (d *Director) ServesSentinelClients() bool {
 	return slices.ContainsFunc(reports, func(r affinity.Report) bool { return r.Sentinel != "" })
 }
 
-// Leave begins a graceful shutdown: the node reports that it is not ready, and gives up the roles of Sentinel master
-// and preferred node. It keeps serving. If it has Sentinel clients, Leave waits up to leaveTimeout until all sentinels
-// name another master.
+// Leave begins a graceful shutdown: the node reports that it is not ready, and gives up its leaderships and the roles
+// of Sentinel master and preferred node. It keeps serving, so cluster clients are redirected while it still answers. If
+// it has Sentinel clients, Leave waits up to leaveTimeout until all sentinels name another master.
 func (d *Director) Leave() {
 	wasMaster := d.ServesSentinelClients()
 	d.leaving.Store(true)
-	d.cfg.Machine.Gossip()
+	d.cfg.Machine.Evacuate()
 	for start := clock.Monotonic(); wasMaster && clock.Monotonic()-start < leaveTimeout; {
 		m, reports := d.Members()
 		suspects, _ := d.cfg.Machine.PeerStates()

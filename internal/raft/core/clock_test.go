@@ -60,7 +60,7 @@ func TestEntriesAreStamped(t *testing.T) {
 		h.settle()
 	}
 	tell(15, time.Hour)
-	h.cores[first].Evacuate()
+	h.leave(first)
 	next := first
 	for range 20 {
 		for _, c := range h.cores {

@@ -195,14 +195,15 @@ type Core struct {
 	durable  uint64 // of the last one known to be on disk
 	awaiting []awaitingBatch
 
-	ticks      uint64
-	evacuating bool
+	ticks uint64
 	// stalled is set while writes to the Raft log's disk make no progress.
 	stalled bool
 	// suspects are the nodes that are believed to be dead or unreachable.
 	suspects map[katakv.NodeID]bool
-	// stopping are the nodes that are about to stop.
-	stopping map[katakv.NodeID]bool
+	// leaving are the nodes that are shutting down, which may include this one.
+	leaving map[katakv.NodeID]bool
+	// readdressed is what SetReaddressed has set.
+	readdressed []katakv.NodeID
 	// full are the nodes whose disks are nearly full, and reserves what is left on them.
 	full     map[katakv.NodeID]bool
 	reserves map[katakv.NodeID]space.Reserve
@@ -241,7 +242,7 @@ func New(cfg Config) *Core {
 		nodeOf:      make(map[katakv.ReplicaID]katakv.NodeID),
 		replicasOn:  make(map[katakv.NodeID][]raftlog.ReplicaKey),
 		suspects:    make(map[katakv.NodeID]bool),
-		stopping:    make(map[katakv.NodeID]bool),
+		leaving:     make(map[katakv.NodeID]bool),
 		full:        make(map[katakv.NodeID]bool),
 		reserves:    make(map[katakv.NodeID]space.Reserve),
 		budgets:     make(map[katakv.NodeID]int64),

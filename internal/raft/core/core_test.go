@@ -668,7 +668,7 @@ func TestMessagesOfOtherNodesAreDropped(t *testing.T) {
 func TestEvacuateHandsEverythingOver(t *testing.T) {
 	h := newHarness(t, 3, 6)
 	h.elect()
-	h.cores[0].Evacuate()
+	h.leave(0)
 	for range 30 {
 		for _, c := range h.cores {
 			c.Tick()

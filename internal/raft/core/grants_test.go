@@ -100,7 +100,7 @@ func TestLeaseIsGivenUpForTheRestOfTheTerm(t *testing.T) {
 		t.Fatal("no lease")
 	}
 	c := h.cores[h.lead]
-	c.Evacuate()
+	h.leave(h.lead)
 	c.Tick()
 	_ = h.pass(h.lead) // nobody hears that
 	for now := time.Duration(2); now < 30; now++ {

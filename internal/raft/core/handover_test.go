@@ -1,9 +1,13 @@
 package core_test
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/replica"
 )
 
 // tick lets some time pass everywhere.
@@ -17,14 +21,14 @@ func (h *harness) tick(ticks int) {
 	}
 }
 
-// stop tells the others that a node stops, and lets it hand over what it leads.
+// leave tells only a node itself that it is shutting down.
+func (h *harness) leave(i int) { h.cores[i].SetLeaving(h.m.Nodes[i].ID, true) }
+
+// stop tells all nodes that one of them is shutting down.
 func (h *harness) stop(i int) {
-	for other, c := range h.cores {
-		if other != i {
-			c.SetStopping(h.m.Nodes[i].ID, true)
-		}
+	for _, c := range h.cores {
+		c.SetLeaving(h.m.Nodes[i].ID, true)
 	}
-	h.cores[i].Evacuate()
 }
 
 func TestEvacuateBeginsAtOnce(t *testing.T) {
@@ -54,6 +58,94 @@ func TestNodeThatStopsIsGivenNothingBack(t *testing.T) {
 		if n := h.cores[0].Leading(); n != 0 {
 			t.Fatalf("the node that stops leads %d shards again", n)
 		}
+	}
+}
+
+// resume tells all nodes that one of them has postponed its shutdown, or has started again.
+func (h *harness) resume(i int) {
+	for _, c := range h.cores {
+		c.SetLeaving(h.m.Nodes[i].ID, false)
+	}
+}
+
+func TestPostponedShutdownGetsLeadersBack(t *testing.T) {
+	h := newHarness(t, 3, 6)
+	h.elect()
+	h.stop(0)
+	h.settle()
+	h.resume(0)
+	h.elect()
+}
+
+func TestLeadersStayIfAllNodesLeave(t *testing.T) {
+	for nodes := 1; nodes <= 3; nodes++ {
+		h := newHarness(t, nodes, 6)
+		h.elect()
+		before := h.leads()
+		for i := range h.cores {
+			for other := range h.cores {
+				h.cores[i].SetLeaving(h.m.Nodes[(i+1+other)%nodes].ID, true) // itself last
+			}
+		}
+		h.tick(30)
+		if got := h.leads(); !slices.Equal(got, before) {
+			t.Errorf("%d nodes lead %v shards, want %v", nodes, got, before)
+		}
+	}
+}
+
+// A transfer to a voter that lags would block writes again and again, for the whole shutdown delay.
+func TestLeavingLeaderWaitsForALaggingSuccessor(t *testing.T) {
+	h := newHarness(t, 3, 1)
+	h.elect()
+	leader := h.leader(1)
+	sibling, behind := (leader+1)%3, (leader+2)%3
+	h.slowDisk = h.m.Nodes[behind].ID
+	write := func() replica.Completion {
+		h.cores[leader].Submit(h.request(1, "incr"))
+		h.settle()
+		return h.take(1)[0]
+	}
+	for range 5000 {
+		write()
+	}
+	h.tick(1)
+	h.stop(sibling)
+	h.stop(leader)
+	for range 10 {
+		if d := write(); d.Err != nil {
+			t.Fatal(d.Err)
+		}
+		h.tick(1)
+	}
+	h.releaseDisks()
+	h.tick(10)
+	if got := h.leads(); got[behind] != len(h.m.Shards) {
+		t.Errorf("the nodes lead %v shards, want all on node %d", got, behind+1)
+	}
+}
+
+func TestReaddressedNodeLeadsOnlyAsALastResort(t *testing.T) {
+	h := newHarness(t, 3, 6)
+	h.elect()
+	setReaddressed := func(nodes ...katakv.NodeID) {
+		h.cores[1].SetReaddressed(nodes)
+		h.cores[2].SetReaddressed(nodes)
+	}
+	h.stop(0)
+	h.settle()
+	setReaddressed(h.m.Nodes[0].ID)
+	h.resume(0)
+	h.tick(50)
+	h.stop(1)
+	h.tick(10)
+	if got := h.leads(); got[2] != len(h.m.Shards) {
+		t.Fatalf("the nodes lead %v shards, want all on the third", got)
+	}
+	h.stop(2)
+	h.tick(10)
+	if got := h.leads(); got[0] != len(h.m.Shards) {
+		t.Fatalf("the nodes lead %v shards, want all on the first", got)
 	}
 }
 

@@ -46,7 +46,7 @@ func (c *Core) Tick() {
 	c.ticks++
 	// Ticks normally skip idle replicas. But even an idle shard may need another leader: when this node shuts down,
 	// stalls or has just started, when a disk fills up, and at the periodic check for the preferred leader.
-	all := c.evacuating || c.stalled || c.fullChanged || c.ticks <= startTicks || c.ticks%balanceTicks == 0
+	all := c.evacuating() || c.stalled || c.fullChanged || c.ticks <= startTicks || c.ticks%balanceTicks == 0
 	c.fullChanged = false
 	c.lendWindows()
 	c.limitRetention()
@@ -74,7 +74,7 @@ func (c *Core) Tick() {
 // Idle reports whether ticks have nothing to do, so that an idle node may tick less often. As a side effect, it
 // schedules for the next pass any work that time alone has brought to an idle replica, such as an expired key.
 func (c *Core) Idle() bool {
-	idle := !c.evacuating && !c.stalled && len(c.reserves) == 0 && len(c.awaiting) == 0
+	idle := !c.evacuating() && !c.stalled && len(c.reserves) == 0 && len(c.awaiting) == 0
 	for _, m := range c.ordered {
 		if m.HasWork() {
 			c.markDirty(m)
@@ -99,14 +99,16 @@ func (c *Core) adjustLeadership(m *member) {
 		m.lastLeader = known.Leader
 	}
 	switch {
-	case known.Leads && (c.mustHandOver(m) || c.shouldLeaveFullDisk(m)) && !c.evacuating && !c.stalled:
+	case c.stalled:
+		m.Handover.TransferAway(c.successors(m, m.ID()))
+	case known.Leads && c.evacuating():
+		c.evacuate(m)
+	case known.Leads && (c.mustHandOver(m) || c.shouldLeaveFullDisk(m)):
 		if c.ticks >= m.retireAt && m.Handover.TransferAway(c.successors(m, m.ID())) {
 			m.retireAt = c.ticks + retireTicks
 		}
-	case c.evacuating, c.stalled:
-		m.Handover.TransferAway(c.successors(m, m.ID()))
 	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasSpace(m.ID()) && !m.Election.IsCandidate() &&
-		c.mayCampaignEarly(m):
+		!c.evacuating() && c.mayCampaignEarly(m):
 		m.Election.Campaign()
 	case known.Leader != 0 && m.silent > c.cfg.HeartbeatTicks+1 && c.suspects[c.nodeOf[known.Leader]]:
 		// A message that was still on its way when the node was suspected has made it the leader again.
@@ -118,7 +120,8 @@ func (c *Core) adjustLeadership(m *member) {
 	case known.Leads && c.ticks%balanceTicks == 0 && len(c.indexedSuccessors(m)) > 0:
 		m.Handover.TransferAway(c.indexedSuccessors(m))
 	case known.Leads && !c.ineligible(m.preferred) && !c.full[m.preferred] && !c.slow[m.preferred] &&
-		m.preferred != c.cfg.Self && m.preferred != 0 && c.ticks%balanceTicks == 0 && c.isIndexed(m.preferred, m):
+		m.preferred != c.cfg.Self && m.preferred != 0 && c.ticks%balanceTicks == 0 && c.isIndexed(m.preferred, m) &&
+		!slices.Contains(c.readdressed, m.preferred):
 		c.returnLeadership(m)
 	}
 }
@@ -245,26 +248,42 @@ func (c *Core) replicaAt(node katakv.NodeID, shard katakv.ShardID) katakv.Replic
 	return 0
 }
 
-// Evacuate begins to transfer all leaderships to other nodes, before a graceful shutdown. It cannot be undone. Announce
-// the shutdown to the other nodes first, or they may transfer leaderships back; see [Core.SetStopping].
-func (c *Core) Evacuate() {
-	c.evacuating = true
+// SetLeaving sets whether a node is shutting down; false also after it has postponed that, or started again. Such a
+// node gets no leaderships, and this node begins at once to transfer those that it has. Announce this node's shutdown
+// to the others first, or they may transfer leaderships back.
+func (c *Core) SetLeaving(node katakv.NodeID, leaving bool) {
+	if c.leaving[node] == leaving {
+		return
+	}
+	c.leaving[node] = leaving
+	if !c.evacuating() {
+		return
+	}
 	for _, m := range c.ordered {
-		c.adjustLeadership(m)
+		c.evacuate(m)
 		if m.HasWork() {
 			c.markDirty(m)
 		}
 	}
 }
 
-// SetStopping sets whether a node is about to stop; false also after it has started again. Such a node gets no
-// leaderships: a transfer to it would block writes until it times out.
-func (c *Core) SetStopping(node katakv.NodeID, stopping bool) {
-	c.stopping[node] = stopping
+// evacuating reports whether this node is shutting down.
+func (c *Core) evacuating() bool { return c.leaving[c.cfg.Self] }
+
+// evacuate transfers a shard's leadership, if this replica has it, away from a node that is shutting down. The node may
+// serve for minutes yet, so a lagging voter is no target: each attempt would block writes until it times out.
+func (c *Core) evacuate(m *member) {
+	lags := func(id katakv.ReplicaID) bool { return slices.Contains(m.trouble.lagging, id) }
+	keptAddress := func(id katakv.ReplicaID) bool { return !slices.Contains(c.readdressed, c.nodeOf[id]) }
+	m.Handover.TransferAway(prefer(slices.DeleteFunc(c.successors(m, m.ID()), lags), keptAddress))
 }
 
+// SetReaddressed sets the nodes whose host names may still lead clients to a former IP address. They get no leaderships
+// back, and those of a leaving node only as a last resort. Elections ignore the list, because nodes disagree on it.
+func (c *Core) SetReaddressed(nodes []katakv.NodeID) { c.readdressed = nodes }
+
 // ineligible reports whether a node should not become leader of any shard now.
-func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || c.stopping[node] }
+func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || c.leaving[node] }
 
 // successors returns the voters that may take over a shard from the leader last, by ascending replica id. It leaves out
 // replicas that are leaving or quarantined, and those on suspected or stopping nodes. The order of the nodes differs

@@ -95,7 +95,7 @@ func TestReadLeaseEndsWithTheLeadership(t *testing.T) {
 func TestReadLeaseIsWithdrawnBeforeATransfer(t *testing.T) {
 	h, lease := newReadLeaseHarness(t)
 	c := h.cores[h.lead]
-	c.Evacuate()
+	h.leave(h.lead)
 	c.Tick()
 	for now := time.Duration(2); now < 30; now++ {
 		if lease(h.lead) != nil {

@@ -94,7 +94,7 @@ func TestFollowerGetsOnlyWhatItHasMissed(t *testing.T) {
 func TestSuccessorHasRetainedTheSameEntries(t *testing.T) {
 	r := newRetaining(t, ampleRetention)
 	r.miss(200)
-	r.cores[r.leader].Evacuate()
+	r.leave(r.leader)
 	r.talk(r.leader, r.other)
 	if !r.status(r.other).Leads {
 		t.Fatal("the leadership has not moved")

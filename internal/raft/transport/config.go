@@ -66,6 +66,9 @@ type Config struct {
 	Admit func(hello *wire.Hello, speaks bool) (reason string, outdated bool)
 	// Outdated is called when another node says that this node's data directory is an old copy. Nil ignores it.
 	Outdated func(reason string)
+	// Readdressed is called when a node has restarted and connects from another IP address, before its messages are
+	// handled. It must not block. Nil ignores it.
+	Readdressed func(katakv.NodeID)
 	// MayConnect reports whether this node may connect to others, which then record its start. Until it may, Send
 	// returns false. It must not block. Nil: always.
 	MayConnect func() bool

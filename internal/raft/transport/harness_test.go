@@ -148,6 +148,7 @@ type testNode struct {
 	*recorder
 	log     *logLines
 	address string
+	where   *addresses
 }
 
 func listen(t testing.TB, address string) net.Listener {
@@ -162,7 +163,7 @@ func listen(t testing.TB, address string) net.Listener {
 // startNode starts node id and enters its address, unless change says otherwise.
 func startNode(t testing.TB, id katakv.NodeID, where *addresses, change func(*Config)) *testNode {
 	t.Helper()
-	n := &testNode{recorder: newRecorder(), log: &logLines{}}
+	n := &testNode{recorder: newRecorder(), log: &logLines{}, where: where}
 	cfg := Config{
 		Identity: Identity{Self: id, Cluster: testCluster, Boot: 1},
 		Resolve:  where.resolve,

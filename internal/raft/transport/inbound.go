@@ -112,6 +112,7 @@ func (t *Transport) inbound(conn net.Conn) {
 	if conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
+	t.recordSource(conn, hello)
 	t.receive(conn, peerClass{hello.From, hello.Carries})
 }
 

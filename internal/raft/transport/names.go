@@ -33,14 +33,20 @@ var lookupHost = net.DefaultResolver.LookupNetIP
 // still see the name, which a certificate must match.
 type chosenIP struct{}
 
+// HasHostName reports whether the host in "host:port" is a name, not an IP address.
+func HasHostName(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // dialing reports a malformed address
+	_, notIP := netip.ParseAddr(host)
+	return host != "" && notIP != nil
+}
+
 // resolve returns the addresses of the host in "host:port", sorted so that messages stay the same. It returns none if
 // the host is no name.
 func resolve(ctx context.Context, address string) ([]netip.Addr, error) {
-	host, _, _ := net.SplitHostPort(address) // dialing reports a malformed address
-	_, notIP := netip.ParseAddr(host)
-	if host == "" || notIP == nil {
+	if !HasHostName(address) {
 		return nil, nil
 	}
+	host, _, _ := net.SplitHostPort(address)
 	ips, err := lookupHost(ctx, "ip", host)
 	for i := range ips {
 		ips[i] = ips[i].Unmap()

@@ -125,7 +125,13 @@ func (s *sender) dial() (conn net.Conn, address string, err error) {
 	conn, err = tryAddresses(s.t.ctx, address, func(ctx context.Context) (net.Conn, error) {
 		return s.t.connect(ctx, s, address)
 	})
-	return conn, address, err
+	if err == nil {
+		return conn, address, nil
+	}
+	if conn = s.t.connectToSource(s, address); conn != nil {
+		return conn, address, nil
+	}
+	return nil, address, err
 }
 
 // serve marks a new connection as up, and writes queued messages to it in batches until it breaks or the transport

@@ -37,6 +37,7 @@ type Transport struct {
 		// receivers has the inbound connection of each peer and class. Elements are never removed, because they have
 		// counters.
 		receivers map[peerClass]*receiver
+		sources   map[katakv.NodeID]source // of each peer's latest inbound connection
 	}
 }
 
@@ -64,6 +65,7 @@ func New(cfg Config) *Transport {
 	t.mu.conns = map[net.Conn]struct{}{}
 	t.mu.senders = map[peerClass]*sender{}
 	t.mu.receivers = map[peerClass]*receiver{}
+	t.mu.sources = map[katakv.NodeID]source{}
 	return t
 }
 

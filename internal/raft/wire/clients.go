@@ -18,6 +18,10 @@ type Clients struct {
 	Load
 }
 
+// Leaves reports whether the sender is shutting down, and has not postponed that. It then transfers its leaderships,
+// and must not get new ones.
+func (m *Gossip) Leaves() bool { return m.Stopping || m.Clients.Leaving && !m.Clients.Postponed }
+
 // Load is the traffic that a node's clients currently send.
 type Load struct {
 	// Plain and Other are the operations per second that arrive at the plain port and at the other ports.

@@ -135,7 +135,7 @@ type Gossip struct {
 	Leading       []Leading
 	// Peer is the address of the sender, which the map may not have yet.
 	Peer string
-	// Stopping says that the sender is about to stop: it transfers its leaderships, and must not get new ones.
+	// Stopping says that the sender has disconnected its clients, and is about to stop. See [Gossip.Leaves].
 	Stopping bool
 	// Suspects are the nodes from which the sender hears nothing.
 	Suspects []katakv.NodeID

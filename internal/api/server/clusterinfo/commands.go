@@ -92,7 +92,7 @@ type slotsEntry struct {
 // client's Redis library. The reply has an entry for each shard. Adjacent ranges are not joined, because they may have
 // different followers.
 func (c Cluster) Slots(r *control.Request, library string) {
-	entries := c.view(r.Topology).slotsEntries()
+	entries := c.routingView(r.Topology).slotsEntries()
 	// node-redis with useReplicas fails if a node is both master and replica: it closes its connection to the master
 	// when it finds the same node as a replica, and then gives up. So its reply lists only leaders.
 	oneRole := strings.HasPrefix(library, "node-redis")
@@ -137,7 +137,7 @@ func (v *view) slotsEntries() []slotsEntry {
 				continue
 			}
 		}
-		nodes := append([]*viewNode{leader}, v.reachable(followers(s, leader.node.ID))...)
+		nodes := append([]*viewNode{leader}, v.reachable(v.withoutAvoided(followers(s, leader.node.ID)))...)
 		most[leader] = max(most[leader], len(nodes))
 		entries = append(entries, slotsEntry{slots, nodes})
 	}
@@ -169,7 +169,7 @@ func writeSlotsNode(w *resp.Writer, n *viewNode) {
 // itself as master, and its followers in any of those ranges as replicas. An entry for each shard of the cluster map
 // would be more exact, but clients identify a shard by its master.
 func (c Cluster) shards(r *control.Request) {
-	v := c.view(r.Topology)
+	v := c.routingView(r.Topology)
 	r.W.ArrayHeader(len(v.nodes))
 	for i := range v.nodes {
 		n := &v.nodes[i]
@@ -244,7 +244,7 @@ func (v *view) named(r *control.Request, id []byte) *viewNode {
 // listReplicas is CLUSTER REPLICAS node-id: one line, as in CLUSTER NODES, for each replica that CLUSTER SHARDS
 // names for the node.
 func (c Cluster) listReplicas(r *control.Request) {
-	v := c.view(r.Topology)
+	v := c.routingView(r.Topology)
 	master := v.named(r, r.Args[2])
 	if master == nil {
 		return

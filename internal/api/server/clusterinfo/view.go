@@ -53,6 +53,8 @@ func (c Cluster) Replicas(topology *router.Topology) (addresses []string) {
 type view struct {
 	topology *router.Topology
 	nodes    []viewNode // By node id.
+	// avoided are the nodes that routingView does not name as replicas.
+	avoided []katakv.NodeID
 }
 
 // viewNode is one node in Redis's terms.
@@ -100,6 +102,22 @@ func (c Cluster) view(topology *router.Topology) *view {
 		n.followers = slices.Compact(n.followers)
 	}
 	return v
+}
+
+// routingView is the view for replies from which clients choose the nodes that they connect to. Those name no replica
+// that is shutting down, or whose host name may lead to a former address: a client would wait there for its timeout.
+func (c Cluster) routingView(topology *router.Topology) *view {
+	v, health := c.view(topology), c.Backend.Health()
+	v.avoided = slices.Concat(health.Leaving, health.Readdressed)
+	for i := range v.nodes {
+		v.nodes[i].followers = v.withoutAvoided(v.nodes[i].followers)
+	}
+	return v
+}
+
+// withoutAvoided removes the nodes that must not be named as replicas from ids.
+func (v *view) withoutAvoided(ids []katakv.NodeID) []katakv.NodeID {
+	return slices.DeleteFunc(ids, func(id katakv.NodeID) bool { return slices.Contains(v.avoided, id) })
 }
 
 // find returns the node with the id, or nil.
