@@ -47,6 +47,9 @@ to start over.`,
 			if err != nil {
 				return usagef("--rate: %w", err)
 			}
+			if err := refuseStream(args[0], "export"); err != nil {
+				return err
+			}
 			cluster := adminapi.BackupClient{Address: node.address(), Timeout: node.timeout, Rate: bytesPerSecond}
 			display := newCopyDisplay(cmd.ErrOrStderr(), 0, quiet)
 			m, err := backup.Save(cmd.Context(), args[0], cluster, backup.SaveOptions{

@@ -36,13 +36,15 @@ the last changes are copied and verified. 'katakv set read-only=false' makes it 
 
 With FILE, write a consistent snapshot of all keys and functions in RDB format. This machine must
 reach the HTTP ports of the nodes, or else the plain port of one. Loading the file needs Redis
-5.0, or 7.0 with functions or trimmed streams, or 7.4 with hash field TTLs.
+5.0, or 7.0 with functions or trimmed streams, or 7.4 with hash field TTLs. FILE may be a pipe, or
+"-" for standard output; the summary then goes to standard error.
 
 URLs are as for 'katakv import'. A database number selects that database on both sides. Pass the
 Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
 		Example: `  katakv export redis://old:6379 --overwrite --addr 127.0.0.1:7301
   katakv export redis://old:6379 --overwrite --follow --addr 127.0.0.1:7301,127.0.0.1:7302
-  katakv export dump.rdb --addr 127.0.0.1:7301`,
+  katakv export dump.rdb --addr 127.0.0.1:7301
+  katakv export - --addr 127.0.0.1:7301 | gzip >dump.rdb.gz`,
 		Args: cobra.ExactArgs(1),
 		RunE: f.runE(f.run),
 	}

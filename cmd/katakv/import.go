@@ -41,6 +41,7 @@ source is not modified before the cutover. Sources:
   redis+sentinel://[USER@]HOST[:PORT],HOST[:PORT]/NAME[/DATABASE]
   unix:///PATH
   FILE                                      an RDB file; its keys replace existing keys of the same name
+  -                                         an RDB file on standard input, likewise
   FILE, DIR                                 an AOF, likewise: its directory, its manifest, or a single file
 
 Without DATABASE, all databases are imported under their own numbers. Pass the source's password in
@@ -58,6 +59,7 @@ writable again.`,
   katakv import redis+sentinel://s1:26379,s2:26379/mymaster --addr 127.0.0.1:7201
   katakv import rediss://old:6380/3 --database 0 --addr 127.0.0.1:7201
   katakv import dump.rdb --addr 127.0.0.1:7201
+  zcat dump.rdb.gz | katakv import - --addr 127.0.0.1:7201
   katakv import appendonlydir --addr 127.0.0.1:7201`,
 		Args: cobra.ExactArgs(1),
 		RunE: f.runE(f.run),

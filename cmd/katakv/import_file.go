@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -22,23 +23,22 @@ import (
 // wholeAOFAdvice follows the refusal of a part of an AOF.
 const wholeAOFAdvice = "Import the directory with all its files and the manifest"
 
-// runFile imports an RDB file or an append-only file (AOF) into the cluster. It rejects a single file of a multi-part
-// AOF, which has only some of the writes; --aof-base allows the base file. A file import saves no progress, so an
-// interrupted one starts over.
+// errAOFInPipe refuses an AOF in a pipe: without its name and manifest, a part cannot be told from the whole.
+var errAOFInPipe = errors.New("the input is an append-only file (AOF), and a pipe must carry an RDB file. " +
+	"Import the AOF by its path, or pipe the output of 'redis-cli --rdb -'")
+
+// fileImport copies the keys of a file to the target of c.
+type fileImport func(ctx context.Context, name string, c keycopy.Config) (keycopy.Progress, error)
+
+// runFile imports an RDB file or an append-only file (AOF) into the cluster. An RDB file may also come through a pipe,
+// or from standard input for "-". A file import saves no progress, so an interrupted one starts over.
 func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
 		return usagef("--look, --switch, --events and --database require a server URL, not a file")
 	}
-	info, err := os.Stat(name)
+	copyKeys, err := f.chooseImport(name)
 	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
-	format := redisfiles.Identify(name)
-	switch format {
-	case redisfiles.AOFPart:
-		return fmt.Errorf("import: %s is only a part of an append-only file (AOF). %s", name, wholeAOFAdvice)
-	case redisfiles.RDBDirectory:
-		return fmt.Errorf("import: directory %s has no AOF: import %s", name, filepath.Join(name, "dump.rdb"))
+		return err
 	}
 	target, err := openTarget(ctx, f.addrs)
 	if err != nil {
@@ -46,12 +46,7 @@ func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	}
 	defer target.Close()
 	c.Target = importer.ToCluster(target)
-	var progress keycopy.Progress
-	if info.IsDir() || format == redisfiles.AOF {
-		progress, err = importAOF(ctx, name, c)
-	} else {
-		progress, err = importRDB(ctx, name, importer.File{AllowAOFBase: f.aofBase}, c)
-	}
+	progress, err := copyKeys(ctx, name, c)
 	switch {
 	case interrupted(ctx):
 		err = errors.New("interrupted; run the command again to start over")
@@ -61,6 +56,60 @@ func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config
 		err = fmt.Errorf("%w. %s", err, wholeAOFAdvice)
 	}
 	return f.report(nil, progress, err)
+}
+
+// chooseImport returns the function that imports name. It rejects a single file of a multi-part AOF, which has only
+// some of the writes; --aof-base allows the base file.
+func (f *importFlags) chooseImport(name string) (fileImport, error) {
+	if namesStream(name, f.stdin) && isTerminal(f.stdin) {
+		return nil, usagef("standard input is a terminal: redirect it, and run kubectl or docker exec with -i, not -it")
+	}
+	if name == "-" || isPipe(name) {
+		return f.importPipe, nil
+	}
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, fmt.Errorf("import: %w", err)
+	}
+	switch format := redisfiles.Identify(name); {
+	case format == redisfiles.AOFPart:
+		return nil, fmt.Errorf("import: %s is only a part of an append-only file (AOF). %s", name, wholeAOFAdvice)
+	case format == redisfiles.RDBDirectory:
+		return nil, fmt.Errorf("import: directory %s has no AOF: import %s", name, filepath.Join(name, "dump.rdb"))
+	case format == redisfiles.AOF || info.IsDir():
+		return importAOF, nil
+	}
+	return func(ctx context.Context, name string, c keycopy.Config) (keycopy.Progress, error) {
+		return importRDB(ctx, name, importer.File{AllowAOFBase: f.aofBase}, c)
+	}, nil
+}
+
+// importPipe imports an RDB file from standard input or a pipe, in one pass and without temporary files.
+func (f *importFlags) importPipe(ctx context.Context, name string, c keycopy.Config) (keycopy.Progress, error) {
+	source := f.stdin
+	if !namesStream(name, f.stdin) {
+		pipe, err := openPipe(ctx, name, os.O_RDONLY)
+		if err != nil {
+			return keycopy.Progress{}, err
+		}
+		defer func() { _ = pipe.Close() }()
+		source = pipe
+	}
+	in := interruptible(ctx, source)
+	defer func() { _ = in.Close() }()
+	buffered := bufio.NewReader(in)
+	head, err := buffered.Peek(redisfiles.HeadBytes)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return keycopy.Progress{}, err
+	case len(head) == 0:
+		return keycopy.Progress{}, errors.New("the input is empty: check the command that writes it, " +
+			"and run kubectl or docker exec with -i")
+	case redisfiles.FormatOf(head) == redisfiles.AOF:
+		return keycopy.Progress{}, errAOFInPipe
+	}
+	open := func() (io.ReadCloser, error) { return io.NopCloser(buffered), nil }
+	return importer.LoadFile(ctx, importer.File{Open: open, Size: keycopy.Streamed, AllowAOFBase: f.aofBase}, c)
 }
 
 // importRDB imports the RDB file name into the target of c. file has the caller's options, and gets the size and the

@@ -123,7 +123,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 			size = info.Size()
 		}
 		in = file
-		if f.statePath == "" {
+		if f.statePath == "" && !namesDescriptor(name) {
 			f.statePath = name + ".load-state"
 		}
 	}

@@ -51,6 +51,9 @@ With --database and --into, restore one database into an empty database of a liv
   katakv restore s3://bucket/prefix --at "2026-12-22 14:05" --addr 127.0.0.1:8400`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := refuseStream(args[0], "import"); err != nil {
+				return err
+			}
 			if isArchive(cmd.Context(), args[0]) {
 				return f.runArchive(cmd, args[0])
 			}

@@ -157,7 +157,7 @@ var settings = []setting{
 		func(c *Config) *time.Duration { return &c.TickInterval }),
 	duration("request-timeout", "how long a request waits for a leader or a quorum",
 		func(c *Config) *time.Duration { return &c.RequestTimeout }),
-	duration("shutdown-delay", "how long the node keeps serving after SIGTERM while /readyz fails, for load balancers",
+	duration("shutdown-delay", "how long the node keeps serving after SIGTERM while clients move to other nodes",
 		func(c *Config) *time.Duration { return &c.ShutdownDelay }),
 	duration("shutdown-quorum-wait", "how long the node postpones a shutdown that would cost a shard its quorum",
 		func(c *Config) *time.Duration { return &c.ShutdownQuorumWait }),

@@ -53,6 +53,33 @@ type ExportOptions struct {
 // the databases that clients of the plain port see, the function libraries and the definitions of search indexes. A
 // large collection passes through a temporary file in the same directory, so it need not fit in memory.
 func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, options ExportOptions) (Exported, error) {
+	return exportRDB(ctx, filepath.Dir(file.Name()), source, options, func(e *export, nodes *streams) error {
+		if err := file.Truncate(0); err != nil { // an earlier attempt may have written to it
+			return final(err)
+		}
+		return e.write(&exportFile{export: e, file: file}, nodes)
+	})
+}
+
+// StreamRDB is [ExportRDB] for an output that cannot be rewound, such as a pipe. It cannot start over once it has
+// written to out, and after an error the output lacks the end mark of an RDB file. Temporary files go to dir.
+func StreamRDB(
+	ctx context.Context, out *Stream, dir string, source SnapshotSource, options ExportOptions,
+) (Exported, error) {
+	return exportRDB(ctx, dir, source, options, func(e *export, nodes *streams) error {
+		err := e.write(out, nodes)
+		if out.Size > 0 {
+			return final(err)
+		}
+		return err
+	})
+}
+
+// exportRDB opens the streams of a consistent snapshot and passes them to write. After a transient failure it starts
+// over.
+func exportRDB(
+	ctx context.Context, dir string, source SnapshotSource, options ExportOptions, write func(*export, *streams) error,
+) (Exported, error) {
 	var exported Exported
 	err := retry(ctx, options.OnRetry, func() error {
 		cluster, err := source.Look(ctx)
@@ -69,10 +96,10 @@ func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, option
 		}
 		defer nodes.close()
 		e := &export{
-			ExportOptions: options, ctx: ctx, dir: filepath.Dir(file.Name()),
+			ExportOptions: options, ctx: ctx, dir: dir,
 			single: cluster.Settings.PlainDatabase0.OrDefault() == placement.DatabaseSingle,
 		}
-		err = e.write(file, nodes)
+		err = write(e, nodes)
 		exported = e.done
 		return err
 	})
@@ -94,13 +121,9 @@ type export struct {
 }
 
 // write writes the RDB file from the nodes' streams of one consistent snapshot: the function libraries, and then the
-// keys of all nodes in parallel. It truncates the file first, since an earlier attempt may have written to it. Errors
-// of the file are marked final, so that the export is not retried.
-func (e *export) write(file *os.File, nodes *streams) error {
-	if err := file.Truncate(0); err != nil {
-		return final(err)
-	}
-	e.out = rdb.NewWriter(&exportFile{export: e, file: file})
+// keys of all nodes in parallel. Errors of the output are marked final, so that the export is not retried.
+func (e *export) write(out io.Writer, nodes *streams) error {
+	e.out = rdb.NewWriter(out)
 	e.out.Valkey, e.out.Compress = e.Valkey, !e.Uncompressed
 	for _, info := range e.Info {
 		e.out.AddInfo(info[0], []byte(info[1]))

@@ -1,10 +1,25 @@
 package backup
 
 import (
+	"io"
 	"os"
 
 	"github.com/katakv/katakv/internal/store/disk"
 )
+
+// Stream is the output of an RDB export that can only be appended to.
+type Stream struct {
+	Out io.Writer
+	// Size is the number of bytes that were written to Out.
+	Size int64
+}
+
+// Write implements [io.Writer].
+func (s *Stream) Write(data []byte) (int, error) {
+	n, err := s.Out.Write(data)
+	s.Size += int64(n)
+	return n, err
+}
 
 // exportFile is a file that an RDB export writes: the result, or the spool of a large collection. It syncs after each
 // syncBytes, which also keeps dirty pages from filling a container's memory.

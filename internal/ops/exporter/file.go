@@ -45,18 +45,9 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	if err != nil {
 		return File{}, err
 	}
-	config.OnProgress = throttled(config.OnProgress)
-	f, err := writeSnapshot(ctx, out, snapshots, &config)
-	if errors.As(err, &f.NoSnapshot) {
-		_, err = out.Seek(0, io.SeekStart)
-		if err = cmp.Or(err, out.Truncate(0)); err == nil {
-			s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
-			err = s.write(ctx, out)
-			f.Progress = s.progress
-		}
-	}
+	f, err := write(ctx, fileOutput{out}, snapshots, config)
 	if err == nil {
-		f.Name, f.LeftOut = name, reportIndexes(ctx, &config)
+		f.Name = name
 		f.Size, err = out.Seek(0, io.SeekEnd)
 	}
 	if err = cmp.Or(err, out.Sync(), out.Close()); err == nil {
@@ -64,6 +55,32 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	}
 	if err != nil {
 		_ = os.Remove(out.Name())
+	}
+	return f, err
+}
+
+// WriteStream is [WriteFile] for an output that cannot be rewound, such as a pipe. After an error, the output is no
+// complete RDB file. Large collections pass through a temporary file in dir.
+func WriteStream(
+	ctx context.Context, out io.Writer, dir string, snapshots Snapshots, config keycopy.Config,
+) (File, error) {
+	stream := &backup.Stream{Out: out}
+	f, err := write(ctx, streamOutput{stream, dir}, snapshots, config)
+	f.Size = stream.Size
+	return f, err
+}
+
+// write writes a consistent snapshot to out, or else the keys one by one.
+func write(ctx context.Context, out output, snapshots Snapshots, config keycopy.Config) (File, error) {
+	config.OnProgress = throttled(config.OnProgress)
+	f, err := writeSnapshot(ctx, out, snapshots, &config)
+	if errors.As(err, &f.NoSnapshot) {
+		s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
+		err = out.writeScan(ctx, &s)
+		f.Progress = s.progress
+	}
+	if err == nil {
+		f.LeftOut = reportIndexes(ctx, &config)
 	}
 	return f, err
 }
@@ -86,7 +103,7 @@ func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []strin
 // writeSnapshot writes a consistent snapshot of the cluster to out in RDB format, and reports progress and omissions
 // through config. If there is no source of snapshots, or a node's HTTP port cannot be reached, the error is a
 // [NoSnapshotError], on which the caller falls back to reading the keys one by one.
-func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, config *keycopy.Config) (File, error) {
+func writeSnapshot(ctx context.Context, out output, snapshots Snapshots, config *keycopy.Config) (File, error) {
 	source, err := snapshots()
 	if err != nil {
 		return File{}, err
@@ -94,7 +111,7 @@ func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, confi
 	progress := func(e backup.Exported) keycopy.Progress {
 		return keycopy.Progress{Phase: keycopy.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
 	}
-	exported, err := backup.ExportRDB(ctx, out, source, backup.ExportOptions{
+	exported, err := out.writeSnapshot(ctx, source, backup.ExportOptions{
 		OnRetry:    func(err error) { config.OnNote(fmt.Sprintf("The export restarts: %v", err)) },
 		OnProgress: func(e backup.Exported) { config.OnProgress(progress(e)) },
 	})

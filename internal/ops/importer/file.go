@@ -14,9 +14,9 @@ import (
 
 // File is an RDB file.
 type File struct {
-	// Open opens the file, once for copying and once for comparing.
+	// Open opens the file, once for copying and once for comparing, or only once if it is streamed.
 	Open func() (io.ReadCloser, error)
-	// Size is the length of the file in bytes, for the progress.
+	// Size is the length of the file in bytes, for the progress, or [keycopy.Streamed].
 	Size int64
 	// AllowAOFBase imports the base of an append-only file instead of returning [ErrAOFBase].
 	AllowAOFBase bool

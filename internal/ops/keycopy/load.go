@@ -18,31 +18,41 @@ const loadWriters = 8
 // Records reads a file from its beginning. It calls add for each record, and advance with the bytes that it has read.
 type Records func(add func(*rdb.Record) error, advance func(bytes int)) error
 
+// Streamed is the size of a file that can be read only once, such as a pipe.
+const Streamed = -1
+
 // Load copies the records of a file with size bytes to the target, and then reads them again to verify them. Other keys
-// of the target stay. It ignores Source, Method, State, Save and Switch of config.
+// of the target stay. If size is [Streamed], each batch of keys is verified as soon as it is written. Load ignores
+// Source, Method, State, Save and Switch of config.
 func Load(ctx context.Context, config Config, size int64, records Records) (p Progress, err error) {
 	config.GiveUpAfter = cmp.Or(config.GiveUpAfter, DefaultGiveUpAfter)
 	r := &run{config: config, queue: newQueue(1), reader: dump.Reader{Exact: config.Target.ExactExpiry()}}
 	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}
 	r.mu.lastSuccess = clock.Wall()
-	for _, t := range []task{taskCopy, taskCheck} {
-		r.mu.jobs = []job{{Task: t}} // no other goroutine runs between the passes
-		r.mu.progress.Total, r.mu.progress.Done = size, 0
-		if err = r.loadPass(ctx, records, t); err != nil {
+	passes := [][]task{{taskCopy}, {taskCheck}}
+	if size == Streamed {
+		passes = [][]task{{taskCopy, taskCheck}}
+	}
+	for _, tasks := range passes {
+		r.mu.jobs = []job{{Task: tasks[0]}} // no other goroutine runs between the passes
+		r.mu.progress.Total, r.mu.progress.Done = max(size, 0), 0
+		if err = r.loadPass(ctx, records, tasks); err != nil {
 			break
 		}
+		r.mu.jobs = []job{{Task: taskCheck}} // the copy is complete
 	}
-	// A file does not change, so the suspected differences of the second pass are confirmed and counted here.
+	// A file does not change, so the suspected differences are confirmed and counted here.
 	r.settled(clock.Wall(), r.mu.suspects)
 	p = r.progress()
 	p.Problems, p.Lag = r.problems(), 0
 	return p, err
 }
 
-// loadPass reads an RDB file once, and copies its keys to the target (taskCopy) or verifies them (taskCheck). Records
-// are collected into batches of one database, and up to loadWriters batches are written in parallel. The first failed
-// batch cancels the pass. Staging keys, the temporary keys of an unfinished copy, are skipped.
-func (r *run) loadPass(ctx context.Context, records Records, t task) error {
+// loadPass reads an RDB file once, and applies the tasks to its keys: taskCopy writes them to the target, and taskCheck
+// verifies them. Records are collected into batches of one database, and up to loadWriters batches are written in
+// parallel. The first failed batch cancels the pass. Staging keys, the temporary keys of an unfinished copy, are
+// skipped.
+func (r *run) loadPass(ctx context.Context, records Records, tasks []task) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var writers, reporter sync.WaitGroup
 	defer reporter.Wait()
@@ -56,8 +66,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 		semaphore <- struct{}{}
 		writers.Go(func() {
 			defer func() { <-semaphore }()
-			database := values[0].entry.key.Database
-			if err := r.retry(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
+			if err := r.loadBatch(ctx, values, tasks); err != nil {
 				cancel(err)
 			}
 		})
@@ -66,7 +75,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 		report() // not before the file has proved readable
 		key := Key{record.Database, string(record.Key)}
 		if record.Skipped != "" {
-			if err := r.skipped(ctx, key, record, t); err != nil {
+			if err := r.skipped(ctx, key, record, tasks[0]); err != nil {
 				return err
 			}
 		} else if !command.IsStaging(key.Name) {
@@ -75,7 +84,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 				bytes+len(v.Payload) > batchBytes) {
 				flush()
 			}
-			batch, bytes = append(batch, read{entry: entry{key: key, task: t}, value: v}), bytes+len(v.Payload)
+			batch, bytes = append(batch, read{entry: entry{key: key}, value: v}), bytes+len(v.Payload)
 		}
 		return context.Cause(ctx)
 	}, r.scanned)
@@ -84,6 +93,20 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	}
 	writers.Wait()
 	return cmp.Or(err, context.Cause(ctx))
+}
+
+// loadBatch applies one task after the other to values, which belong to one database.
+func (r *run) loadBatch(ctx context.Context, values []read, tasks []task) error {
+	database := values[0].entry.key.Database
+	for _, t := range tasks {
+		for i := range values {
+			values[i].entry.task = t
+		}
+		if err := r.retry(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // skipped handles an RDB record that has no value to copy. It creates the search indexes or loads the function library
