@@ -19,3 +19,6 @@ func (n *Node) Engine() engine.Engine { return host{n}.Engine() }
 
 // UnsyncedBytes returns how much of the log a power cut could lose.
 func (n *Node) UnsyncedBytes() int64 { return n.syncs.log.Load().UnsyncedBytes() }
+
+// WarnOfOutage logs what the node would once its shards have had no leader for outageTimeout.
+func (n *Node) WarnOfOutage(err error) { n.warnOfOutage(err) }

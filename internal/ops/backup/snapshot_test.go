@@ -145,6 +145,31 @@ func (s *snapshots) export(t *testing.T) (map[string]rdb.Record, backup.Exported
 	return records, exported
 }
 
+// A stream cannot be rewound, so its export starts over only while it has written nothing.
+func TestStreamedExportStartsOverOnlyWhileEmpty(t *testing.T) {
+	const keys, valueBytes = 400, 32 << 10
+	for _, test := range []struct {
+		cut      int64
+		complete bool
+	}{{10_000, true}, {2 << 20, false}} {
+		s := newSnapshots(t)
+		for i := range keys {
+			s.set(t, 0, fmt.Sprint("key", i), strings.Repeat("v", valueBytes), 0)
+		}
+		s.cutFirst = test.cut
+		var out bytes.Buffer
+		options := backup.ExportOptions{Uncompressed: true}
+		_, err := backup.StreamRDB(t.Context(), &backup.Stream{Out: &out}, t.TempDir(), s, options)
+		in, readErr := rdb.NewReader(&out, katakv.MaxValueBytes)
+		for readErr == nil {
+			_, readErr = in.Next()
+		}
+		if (err == nil) != test.complete || errors.Is(readErr, io.EOF) != test.complete {
+			t.Errorf("cut at %d: got %v from the export, and %v from reading it", test.cut, err, readErr)
+		}
+	}
+}
+
 func TestExportHasWhatDumpReturns(t *testing.T) {
 	s := newSnapshots(t)
 	s.cutFirst = 100_000
