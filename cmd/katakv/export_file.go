@@ -83,7 +83,9 @@ func (f *exportFlags) writeFile(
 }
 
 // writePipe exports to a named pipe or a device.
-func writePipe(ctx context.Context, name string, snapshots exporter.Snapshots, c keycopy.Config) (exporter.File, error) {
+func writePipe(
+	ctx context.Context, name string, snapshots exporter.Snapshots, c keycopy.Config,
+) (exporter.File, error) {
 	pipe, err := openPipe(ctx, name, os.O_WRONLY)
 	if err != nil {
 		return exporter.File{}, err

@@ -71,5 +71,5 @@ func refuseStream(name, instead string) error {
 	if name != "-" && !isPipe(name) {
 		return nil
 	}
-	return usagef("a backup is a directory, so it cannot pass through a pipe: use 'katakv %s -' for an RDB file", instead)
+	return usagef("a backup is a directory, not a stream: use 'katakv %s -' for an RDB file", instead)
 }

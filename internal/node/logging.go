@@ -96,8 +96,8 @@ func (n *Node) warnOfOutage(err error) {
 	case len(heard)+1 > len(missing):
 		n.cfg.Logger.Warn("some shards are unavailable: start the unreachable nodes", "error", err, "nodes", missing)
 	case len(reached) > 0:
-		n.cfg.Logger.Warn("nodes accept this node's connections, but do not answer. If this node has a new IP address, "+
-			"they find it once their DNS caches expire. Otherwise check that they can connect to its peer address",
+		n.cfg.Logger.Warn("nodes accept this node's connections, but do not answer. If this node has a new IP "+
+			"address, they find it once their DNS caches expire. Otherwise check that they can connect to it",
 			"nodes", reached, "address", n.cfg.Advertised.Peer)
 	default:
 		n.cfg.Logger.Warn("the cluster has no quorum: start the unreachable nodes. If their addresses have changed, "+

@@ -292,7 +292,7 @@ const (
 	ScriptRole katakv.FeatureLevel = 16
 	// ReliablePublications lets nodes number and retransmit pub/sub messages, and relay them for each other.
 	ReliablePublications katakv.FeatureLevel = 16
-	// EarlyHandover makes nodes keep leaders off a node from the start of its shutdown. Older nodes do that only for one
-	// that says that it is about to stop.
+	// EarlyHandover makes nodes keep leaders off a node from the start of its shutdown. Older nodes do that only for
+	// one that says that it is about to stop.
 	EarlyHandover katakv.FeatureLevel = 16
 )
