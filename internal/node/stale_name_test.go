@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -52,17 +53,32 @@ func TestNewAddressBehindAStaleName(t *testing.T) {
 	c.restart()
 	port := c.startNamed("127.0.0.2", "0", "127.0.0.2")
 	c.awaitAddresses(0, 1, 2)
+	require.Eventually(t, patience, func() error {
+		if missing, _ := c.nodes[2].Directory.Unheard(); len(missing) > 0 { // they must see the first address
+			return fmt.Errorf("%v do not answer", missing)
+		}
+		return nil
+	})
 
 	c.startNamed("127.0.0.3", port, "127.0.0.3")
 	c.awaitReady(2)
 	c.write(2, "a", 20)
 	require.Eventually(t, patience, func() error {
-		avoided := slices.Concat(c.nodes[0].Health().Readdressed, c.nodes[1].Health().Readdressed)
+		avoided := c.nodes[0].Health().Readdressed
 		if !slices.Contains(avoided, c.nodes[2].Topology().Self) {
 			return fmt.Errorf("clients are kept away from %v", avoided)
 		}
 		return nil
 	})
+
+	failed := make(chan error, 1)
+	failed <- errors.New("the node fails while its shutdown waits")
+	if err := c.nodes[0].Steering.AwaitFreshNames(0, failed); err != nil {
+		t.Errorf("a shutdown waits although it must not: %v", err)
+	}
+	if c.nodes[0].Steering.AwaitFreshNames(time.Hour, failed) == nil {
+		t.Error("a shutdown does not wait for DNS caches")
+	}
 
 	// Behind NAT, the peers cannot connect back.
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

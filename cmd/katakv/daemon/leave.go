@@ -31,6 +31,9 @@ func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger)
 		signal.Ignore(syscall.SIGTERM)
 		logger.Info("further SIGTERM signals are ignored in a pod: SIGINT aborts the shutdown")
 	}
+	if err := n.Steering.AwaitFreshNames(cfg.ShutdownQuorumWait, n.Failed()); err != nil {
+		return err
+	}
 	if n.Steering.ServesSentinelClients() {
 		// Some clients react to +switch-master by closing their connections and repeating what had no reply. No write
 		// may be running then.

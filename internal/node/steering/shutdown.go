@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/ops/affinity"
 )
 
@@ -19,6 +20,31 @@ type ShutdownOptions struct {
 	Intent func() affinity.Intent
 	// Failed ends the wait with an error.
 	Failed <-chan error
+}
+
+// AwaitFreshNames delays the start of a shutdown while clients may not reach a peer by name yet, because it has just
+// restarted with a new IP address. [Director.Leave] makes cluster clients refresh their slot maps, and one that dials
+// the old address for that misses the redirections. So a rolling update gets the pace that DNS caches need.
+//
+// The wait is at most limit, and at most [machine.StaleNameTime], even if a peer restarts again and again. It ends with
+// an error from failed.
+func (d *Director) AwaitFreshNames(limit time.Duration, failed <-chan error) error {
+	stale := d.cfg.Machine.Health().Readdressed
+	if len(stale) == 0 || limit == 0 {
+		return nil
+	}
+	d.cfg.Logger.Info("the shutdown begins once DNS caches have the new IP addresses of other nodes", "nodes", stale)
+	timeout := clock.After(min(limit, machine.StaleNameTime))
+	for len(d.cfg.Machine.Health().Readdressed) > 0 {
+		select {
+		case <-clock.After(affinity.ShutdownInterval):
+		case <-timeout:
+			return nil
+		case err := <-failed:
+			return err
+		}
+	}
+	return nil
 }
 
 // AwaitShutdown waits, after [Director.Leave], until the node should close its ports. With o.QuorumWait, it waits until
