@@ -61,8 +61,6 @@ func TestNewAddressBehindAStaleName(t *testing.T) {
 	})
 
 	c.startNamed("127.0.0.3", port, "127.0.0.3")
-	c.awaitReady(2)
-	c.write(2, "a", 20)
 	require.Eventually(t, patience, func() error {
 		avoided := c.nodes[0].Health().Readdressed
 		if !slices.Contains(avoided, c.nodes[2].Topology().Self) {
@@ -79,6 +77,8 @@ func TestNewAddressBehindAStaleName(t *testing.T) {
 	if c.nodes[0].Steering.AwaitFreshNames(time.Hour, failed) == nil {
 		t.Error("a shutdown does not wait for DNS caches")
 	}
+	c.awaitReady(2)
+	c.write(2, "a", 20)
 
 	// Behind NAT, the peers cannot connect back.
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

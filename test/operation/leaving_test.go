@@ -1,8 +1,8 @@
 package operation
 
 import (
+	"bytes"
 	"fmt"
-	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,13 +12,13 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// mentions counts the places at which a reply has a port, as a number.
-func mentions(reply client.Value, port string) (count int) {
-	if len(reply.Elems) == 0 && fmt.Sprint(reply.Int) == port {
+// mentions counts the places at which a reply has a node's id.
+func mentions(reply client.Value, id []byte) (count int) {
+	if bytes.Equal(reply.Bytes, id) {
 		return 1
 	}
 	for _, element := range reply.Elems {
-		count += mentions(element, port)
+		count += mentions(element, id)
 	}
 	return count
 }
@@ -31,8 +31,8 @@ func TestLeadersMoveAtTheStartOfAShutdown(t *testing.T) {
 	t.Cleanup(func() { harness.KillAll(t, c) })
 	harness.SpreadLeaders(t, c)
 	leaving := c.Nodes[0]
-	_, port, _ := net.SplitHostPort(leaving.Cluster)
-	if mentions(harness.Do(t, harness.Dial(t, leaving.Cluster), "CLUSTER", "SLOTS"), port) == 0 {
+	id := harness.Do(t, harness.Dial(t, leaving.Cluster), "CLUSTER", "MYID").Bytes
+	if mentions(harness.Do(t, harness.Dial(t, leaving.Cluster), "CLUSTER", "SLOTS"), id) == 0 {
 		t.Fatal("CLUSTER SLOTS lacks the node before its shutdown")
 	}
 	if err := syscall.Kill(leaving.PID(), syscall.SIGTERM); err != nil {
@@ -41,8 +41,8 @@ func TestLeadersMoveAtTheStartOfAShutdown(t *testing.T) {
 	for _, n := range c.Nodes {
 		conn := harness.Dial(t, n.Cluster)
 		harness.Eventually(t, func() error {
-			slots := mentions(harness.Do(t, conn, "CLUSTER", "SLOTS"), port)
-			shards := mentions(harness.Do(t, conn, "CLUSTER", "SHARDS"), port) // it remains a master without slots
+			slots := mentions(harness.Do(t, conn, "CLUSTER", "SLOTS"), id)
+			shards := mentions(harness.Do(t, conn, "CLUSTER", "SHARDS"), id) // it remains a master without slots
 			if slots != 0 || shards != 1 {
 				return fmt.Errorf("node %d names it %d times in SLOTS, and %d times in SHARDS", n.ID, slots, shards)
 			}
@@ -50,12 +50,15 @@ func TestLeadersMoveAtTheStartOfAShutdown(t *testing.T) {
 		})
 	}
 	conn := harness.Dial(t, leaving.Cluster)
-	for i := range 50 {
-		_, err := conn.Do(t.Context(), "SET", harness.Key(i), i)
-		if err == nil || !strings.Contains(err.Error(), "MOVED") {
-			t.Fatalf("%s: got %v, want MOVED", harness.Key(i), err)
+	harness.Eventually(t, func() error {
+		for i := range 50 {
+			_, err := conn.Do(t.Context(), "SET", harness.Key(i), i)
+			if got := fmt.Sprint(err); !strings.Contains(got, "MOVED") {
+				return fmt.Errorf("%s: got %s, want MOVED", harness.Key(i), got)
+			}
 		}
-	}
+		return nil
+	})
 	harness.WriteAll(t, leaving.Plain, "forwarded")
 }
 

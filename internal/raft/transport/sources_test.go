@@ -70,6 +70,7 @@ func TestNodeIsFoundAtTheAddressThatItConnectsFrom(t *testing.T) {
 	first := listenAt(t, "127.0.0.2", "0")
 	a := resolver.start(t, first)
 	old := startAt(t, first, "127.0.0.2", 1, a)
+	a.await(t, "message", wire.ClassControl)
 	a.send(t, 2, &wire.MapRequest{})
 	old.await(t, "message", wire.ClassControl)
 	old.where.set(1, "") // it connects no more
