@@ -295,4 +295,7 @@ const (
 	// BloomFilters adds the data type of Bloom filters, and the bf-* settings to the cluster map and to prepared
 	// participants.
 	BloomFilters katakv.FeatureLevel = 16
+	// EarlyHandover makes nodes keep leaders off a node from the start of its shutdown. Older nodes do that only for
+	// one that says that it is about to stop.
+	EarlyHandover katakv.FeatureLevel = 16
 )
