@@ -3,7 +3,6 @@ package bloom
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/katakv/katakv/internal/store/collection"
 )
@@ -143,8 +142,8 @@ func (p *pages) save() {
 	}
 }
 
-// write replaces the bytes from an offset on by data, which it keeps, and reports whether the command may continue. It
-// reads only the pages that it replaces in part or by zeros.
+// write replaces the bytes from an offset on by a copy of data, and reports whether the command may continue. It reads
+// only the pages that it replaces in part or by zeros.
 func (p *pages) write(offset uint64, data []byte) bool {
 	var name, emptied []byte
 	for len(data) > 0 && p.store.CanRead(0) {
@@ -157,9 +156,9 @@ func (p *pages) write(offset uint64, data []byte) bool {
 			loaded[0].changed = true
 		case bytes.Equal(part, zeroPage[:]):
 			emptied = number.appendName(emptied)
-		default:
+		case p.store.Hold(pageBytes):
 			name = number.appendName(name[:0])
-			p.store.SetSubkey(name, slices.Clip(part))
+			p.store.SetSubkey(name, bytes.Clone(part))
 		}
 		offset, data = offset+uint64(len(part)), data[len(part):]
 	}

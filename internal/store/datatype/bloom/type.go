@@ -1,8 +1,6 @@
 package bloom
 
 import (
-	"bytes"
-
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -27,11 +25,11 @@ var commands = command.Family{
 
 // storedBytes estimates the space that a filter takes: each probe of an item may have created a page.
 func storedBytes(s collection.Store, _ int) int {
-	size := uint64(len(s.Head()))
+	bytes := uint64(len(s.Head()))
 	for _, l := range openFilter(s).Layers {
-		size += min(l.Bytes, min(l.Items, l.Bytes)*uint64(l.Probes)*pageBytes)
+		bytes += min(l.Bytes, min(l.Items, l.Bytes)*uint64(l.Probes)*pageBytes)
 	}
-	return int(size)
+	return int(bytes)
 }
 
 func dump(s collection.Store, e *rdb.Encoder) {
@@ -55,8 +53,7 @@ func restore(s collection.Store, v *rdb.Value) {
 	f := openFilter(s)
 	f.Filter = *v.Filter
 	_ = f.EachBlock(func(offset uint64, block []byte) bool { // the decoder has checked the bitmaps
-		isZero := bytes.Count(block, []byte{0}) == len(block)
-		return isZero || s.Hold(len(block)) && f.pages.write(offset, bytes.Clone(block))
+		return f.pages.write(offset, block)
 	})
 	f.save()
 }
