@@ -74,6 +74,9 @@ var constant = []string{
 	"json.nummultby json $.number 2", "json.numpowby json $.number 2", "json.objlen json $.object",
 	"json.set json $.object.new 1", `json.strappend json $.text "b"`, "json.strlen json $.text",
 	"json.toggle json $.flag", "json.type json $.array",
+	"bf.add filter new", "bf.card filter", "bf.exists filter m#", "bf.info filter", "bf.insert filter items a b",
+	"bf.loadchunk filter 9 12345678", "bf.madd filter a b", "bf.mexists filter m# a", "bf.reserve new 0.01 1000",
+	"bf.scandump filter 0",
 }
 
 // linear are the commands whose cost in Redis grows with the elements that exist.

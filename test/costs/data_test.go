@@ -91,6 +91,7 @@ func (s *shard) load(elements []int) {
 	s.write("xnack stream claiming fail ids 1 %s-1", number(0))
 	s.each(fill{"pfadd sketch", "m#"}, elements)
 	s.loadDocument(elements)
+	s.loadFilter(elements)
 	s.loadStrings(len(elements))
 	s.write("sadd few a b c")
 	s.write("zadd zfew 1 a 2 b 3 c")
@@ -104,6 +105,12 @@ func (s *shard) loadDocument(elements []int) {
 	}
 	s.write(`json.set json $ {"object":{%s},"array":[%s],"few":[1,2],"number":1,"text":"a","flag":true}`,
 		strings.Join(members, ","), strings.Join(items, ","))
+}
+
+func (s *shard) loadFilter(elements []int) {
+	s.write("del filter")
+	s.write("bf.reserve filter 0.01 %d", 100*len(elements))
+	s.each(fill{"bf.madd filter", "m#"}, elements)
 }
 
 // loadStrings writes strings of so many bytes and more, as they are once an application has changed them.
@@ -130,6 +137,7 @@ func (s *shard) removeMost(d dataSet) {
 	s.write("del sparse sketch")
 	s.each(fill{"pfadd sketch", "m#"}, d.kept)
 	s.loadDocument(d.kept)
+	s.loadFilter(d.kept)
 	s.loadStrings(survivors)
 }
 

@@ -42,6 +42,7 @@ var coldCases = []coldCase{
 	{"zset", "ZADD K" + strings.Repeat(" N V", 8), []string{"ZADD K 3 V", "ZREMRANGEBYRANK K 0 1", "ZRANGE K 2 5"}},
 	{"stream", "XADD K 1 f VVVVVVVV", []string{"XADD K MAXLEN 1 2 f V", "XRANGE K - +", "XDEL K 1"}},
 	{"json", `JSON.SET K $ {"a":"VVVV","b":"VVVV","n":1}`, []string{"JSON.NUMINCRBY K $.n 1", "JSON.GET K $.b"}},
+	{"filter", "BF.INSERT K CAPACITY 10000 ITEMS V V V V", []string{"BF.MADD K V V", "BF.MEXISTS K 1 2 3"}},
 	{"script", "HSET K" + strings.Repeat(" N V", 8), []string{"EVAL return(redis.call('hset',ARGV[1],3,4)) 0 K"}},
 	{"transaction", "HSET K" + strings.Repeat(" N V", 8), []string{"MULTI;HGET K 3;HSET K 4 V;EXEC"}},
 }

@@ -120,7 +120,7 @@ func TestJudgesAsRedis(t *testing.T) {
 	r, rng := newRedis(t), rand.New(rand.NewPCG(require.Seed(t), 0))
 	names := shared(r)
 	// The reference server has no modules. TestStoredRulesApplyToJSON and TestPrefixes cover their categories.
-	categories := slices.DeleteFunc(slices.Clone(access.Categories), func(name string) bool { return name == "json" || name == "search" })
+	categories := slices.DeleteFunc(slices.Clone(access.Categories), func(name string) bool { return name == "json" || name == "search" || name == "bloom" })
 	pick := func(list ...string) string { return list[rng.IntN(len(list))] }
 	rule := func() string {
 		switch rng.IntN(12) {

@@ -140,7 +140,8 @@ func exists(tx command.Tx, args [][]byte) command.Reply {
 	if !tx.Hold(len(items) * collection.ValueBytes) {
 		return command.Reply{}
 	}
-	reply := command.Reply{Kind: command.ReplyArray, Array: slices.Repeat([]command.Reply{boolReply(false)}, len(items))}
+	absent := []command.Reply{boolReply(false)}
+	reply := command.Reply{Kind: command.ReplyArray, Array: slices.Repeat(absent, len(items))}
 	f, err := open(tx, args[1])
 	if err != nil || !f.exists() {
 		return reply
