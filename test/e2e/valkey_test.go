@@ -126,7 +126,7 @@ func TestCommandDocs(t *testing.T) {
 			}
 		}
 	}
-	for name, want := range map[string]string{"ARSET": "the array type", "vadd": "vector sets", "CF.ADD": "probabilistic", "FT.SUGADD": "spell checking, suggestions"} {
+	for name, want := range map[string]string{"ARSET": "the array type", "vadd": "vector sets", "CF.ADD": "time series", "FT.SUGADD": "spell checking, suggestions"} {
 		for _, args := range [][]any{{name, "key"}, {"EVAL", "return redis.call(ARGV[1])", 0, name}} {
 			if _, err := conn.Do(t.Context(), args...); err == nil || !strings.Contains(err.Error(), "does not support "+want) {
 				t.Errorf("%v: got %v", args, err)
