@@ -48,7 +48,7 @@ func TestFiltersAsRecorded(t *testing.T) {
 	path := require.SharedData(t, "bloom-replies.ndjson.xz")
 	data, err := exec.CommandContext(t.Context(), require.Tool(t, "xz"), "-dc", path).Output()
 	check(t, err)
-	conn := harness.Dial(t, adopt(t, t.TempDir(), "--appendfsync", "everysec").addr)
+	conn := harness.Dial(t, adopt(t, t.TempDir(), "KATAKV_SYNC=everysec", "KATAKV_REQUEST_TIMEOUT=1m").addr)
 	for line := range bytes.Lines(data) {
 		var recorded struct {
 			Command []string
