@@ -131,6 +131,7 @@ func TestCollections(t *testing.T) {
 	testPages(t, page, n)
 	testExpiry(t, page, n)
 	testDocuments(t, page, n)
+	testFilters(t, page, n)
 	for line := range strings.SplitSeq(page.log(), "\n") {
 		if line != "" && !refusal.MatchString(line) { // the browser notes every refusal
 			t.Errorf("the browser's log: %s", line)
