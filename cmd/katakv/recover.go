@@ -1,16 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/ops/recovery/survivor"
+	"github.com/katakv/katakv/internal/store/datadir"
 )
 
 func newRecoverCommand() *cobra.Command {
@@ -31,7 +34,8 @@ Stop all nodes first. Only the last of the three steps modifies data:
   katakv recover apply recovery.plan /var/lib/katakv`,
 		RunE: group,
 	}
-	cmd.AddCommand(newRecoverInspectCommand(), newRecoverPlanCommand(), newRecoverApplyCommand())
+	cmd.AddCommand(newRecoverInspectCommand(), newRecoverPlanCommand(), newRecoverApplyCommand(),
+		newRecoverCleanCommand(), newRecoverIdleCommand())
 	return cmd
 }
 
@@ -142,6 +146,38 @@ The command is idempotent: if it is interrupted, run it again.`,
 			}
 			return writeApplied(cmd.OutOrStdout(), plan, done)
 		},
+	}
+}
+
+// newRecoverCleanCommand builds 'katakv recover clean', which the image needs because it has no rm.
+func newRecoverCleanCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "clean DIR",
+		Short: "Delete the state from before a recovery",
+		Long: `Delete the subdirectories before-recovery-*. The recovery can then no longer be undone. The node may
+be running.`,
+		Example: `  katakv status --wait && katakv recover clean /var/lib/katakv`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			names, err := datadir.DeleteRecoveryBackups(args[0])
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Deleted %s.\n", cmp.Or(strings.Join(names, ", "), "nothing"))
+			return err
+		},
+	}
+}
+
+// newRecoverIdleCommand builds 'katakv recover idle', which the image needs because it has no sleep.
+func newRecoverIdleCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "idle",
+		Short:   "Keep a container running without a node",
+		Long:    `Do nothing until a signal arrives, so that you can run the steps of a recovery in the container.`,
+		Example: `  kubectl debug katakv-0 --copy-to=recovery -c katakv --profile=restricted -- katakv recover idle`,
+		Args:    cobra.NoArgs,
+		Run:     func(cmd *cobra.Command, _ []string) { <-cmd.Context().Done() },
 	}
 }
 

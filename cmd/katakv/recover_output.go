@@ -149,7 +149,8 @@ func writeAccepted(w io.Writer, p *recovery.Plan, accept []string, out string) e
 func writeApplied(w io.Writer, p *recovery.Plan, done *survivor.Done) error {
 	kept := "The plan was already applied, and nothing was changed."
 	if done.Kept != "" {
-		kept = fmt.Sprintf("The previous state is kept here. Delete it once the cluster is healthy.\n\n  %s", done.Kept)
+		kept = "The previous state is kept here. Once the cluster is healthy, delete it with 'katakv recover clean'." +
+			"\n\n  " + done.Kept
 	}
 	_, err := fmt.Fprintf(w, `Node %v now belongs to the recovered cluster %v.
 %s

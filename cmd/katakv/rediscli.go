@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -25,5 +26,21 @@ func runRedisCLI(ctx context.Context, args []string, stdout, stderr io.Writer) i
 		StdinIsTerminal: isTerminal(os.Stdin), StdoutIsTerminal: isTerminal(stdout),
 		Getenv:  os.Getenv,
 		NodeTLS: tlsconfig.Files{CA: setting("tls-ca"), Cert: setting("tls-cert"), Key: setting("tls-key")},
+
+		FindNode: func() (port, password string) { return findClusterNode(ctx) },
 	}, args)
+}
+
+// findClusterNode returns the plain port of a cluster's node that runs in this container of the katakv image, and the
+// password that other commands would use. Both are empty if there is no such node, or if Redis's port is open.
+func findClusterNode(ctx context.Context) (port, password string) {
+	if !inImage() || isOpen(ctx, redisImageAddress) || !isOpen(ctx, serveAddresses.Plain) {
+		return "", ""
+	}
+	_, port, _ = net.SplitHostPort(serveAddresses.Plain)
+	flags := accessFlags{passwordFile: os.Getenv(config.EnvName(passwordFileVariable))}
+	if a, err := flags.read(); err == nil { // otherwise the node answers NOAUTH
+		password = a.password
+	}
+	return port, password
 }

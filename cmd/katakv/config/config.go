@@ -108,6 +108,8 @@ type Config struct {
 	SecretMode tlsconfig.Mode
 	// ResetPasswordFile has a new password for the default user; empty: the password stays.
 	ResetPasswordFile string
+	// WatchPasswordFile is a file whose changes change the default user's password; "none" stands for no password.
+	WatchPasswordFile string
 	// ArchiveKeyFile has the keys that encrypt the cluster's archive; empty: it is not encrypted.
 	ArchiveKeyFile string
 	// FollowPasswordFile and FollowCA have the password and the CA certificates with which a standby connects to its

@@ -71,7 +71,7 @@ func readEverywhere(t *testing.T, except ...string) {
 		"tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "prefer", "tls-auth-clients": "true", "reset-password-file": "/p", "archive-key-file": "/r", "follow-password-file": "/f", "follow-ca": "/o",
 		"sentinel-listen": "127.0.0.1:5", "advertise-sentinel": "g:7", "sentinel-master-name": "shop", "sentinel-auth": "true", "sentinel-watchdog": "5s", "shutdown-quorum-wait": "1h0m0s", "shutdown-delay": "2s",
 		"peers": "a:1,e:5", "initial-password-file": "/i", "initial-settings": "shards=3",
-		"single": "true", "password-file": "/s", "statefulset": "db",
+		"single": "true", "password-file": "/s", "watch-password-file": "/w", "statefulset": "db",
 		"cluster-secret-file": "/e", "cluster-secret-mode": "prefer",
 		"tick-interval": "20ms", "request-timeout": "1s", "log-level": "debug", "log-format": "json",
 	}

@@ -67,7 +67,7 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 // the directives, so it accepts no other source of users. It joins a cluster only through a peer list. A member
 // of a larger cluster must have a peer port, and clients need at least one listener.
 func (c *Config) checkRedis(given func(name string) bool) error {
-	for _, name := range []string{"initial-password-file", "reset-password-file"} {
+	for _, name := range []string{"initial-password-file", "reset-password-file", "watch-password-file"} {
 		if given(name) {
 			return invalid(name, "redis-server takes its users from the configuration: use requirepass")
 		}

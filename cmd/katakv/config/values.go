@@ -147,6 +147,8 @@ var settings = []setting{
 		func(c *Config) *bool { return &c.TLSAuthClients }),
 	text("reset-password-file", "FILE", "reset the default user to this password and all permissions",
 		func(c *Config) *string { return &c.ResetPasswordFile }),
+	text("watch-password-file", "FILE", "a change of this file changes the default user's password; none: no password",
+		func(c *Config) *string { return &c.WatchPasswordFile }),
 	text("archive-key-file", "FILE", "archive encryption keys, the same on all nodes: 64 hex digits per line",
 		func(c *Config) *string { return &c.ArchiveKeyFile }),
 	text("follow-password-file", "FILE", "password of the primary cluster, on all nodes of a standby",

@@ -117,6 +117,10 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	if err != nil {
 		return err
 	}
+	watch, err := newPasswordWatch(cfg, logger)
+	if err != nil {
+		return err
+	}
 	n, err := openRestored(cfg, ports, logger)
 	if err != nil {
 		return err
@@ -178,13 +182,16 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 	manageMemory(ctx, n, &memory)
 	var group sync.WaitGroup
+	serving, stopTasks := context.WithCancel(ctx)
 	if password != "" {
-		resetting, done := context.WithCancel(ctx)
-		defer done()
-		group.Go(func() { resetPassword(resetting, n, password, logger) })
+		group.Go(func() { resetPassword(serving, n, password, logger) })
+	}
+	if watch != nil {
+		group.Go(func() { watch.run(serving, defaultUserOf(n, logger)) })
 	}
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
+	stopTasks()
 	stopAdmitting()
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{

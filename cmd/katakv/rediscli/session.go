@@ -3,6 +3,7 @@ package rediscli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -38,6 +39,9 @@ type Process struct {
 	Getenv func(name string) string
 	// NodeTLS are the TLS files of the node in the same container, if it has any.
 	NodeTLS tlsconfig.Files
+	// FindNode returns the port and password of a node in the same container, if it is not at Redis's port. It is only
+	// called if the command line names no server, and may be nil.
+	FindNode func() (port, password string)
 }
 
 // Run is the main function of the redis-cli substitute. It runs the command in args, or else the commands on standard
@@ -87,6 +91,9 @@ func (s *session) run(args []string) (err error) {
 		return err
 	}
 	s.choosePassword()
+	if s.FindNode != nil && !namesServer(flags) {
+		s.useNode(s.FindNode())
+	}
 	if s.tlsConfig, err = s.readTLSConfig(s.NodeTLS); err != nil {
 		return err
 	}
@@ -124,6 +131,21 @@ func (s *session) choosePassword() {
 		if password := s.Getenv(name); password != "" && !s.hasPassword {
 			s.password, s.hasPassword = password, true
 		}
+	}
+}
+
+// namesServer reports whether the parsed command line says where to connect.
+func namesServer(flags *flag.FlagSet) (named bool) {
+	flags.Visit(func(f *flag.Flag) { named = named || slices.Contains([]string{"h", "p", "s", "u"}, f.Name) })
+	return named
+}
+
+// useNode takes the port and password of the node in the same container, unless they are empty. Credentials from the
+// command line or the environment take precedence.
+func (s *session) useNode(port, password string) {
+	s.port = cmp.Or(port, s.port)
+	if password != "" && !s.hasPassword && s.user == "" {
+		s.password, s.hasPassword = password, true
 	}
 }
 

@@ -222,3 +222,21 @@ func TestInterruptEndsWaitForInput(t *testing.T) {
 		t.Errorf("got exit code %d, want 1", code)
 	}
 }
+
+func TestNodeInTheContainer(t *testing.T) {
+	_, port, _ := net.SplitHostPort(require.Redis(t, "--requirepass", "secret"))
+	for args, want := range map[string]string{
+		"ping":                 "PONG",
+		"-a wrong ping":        "NOAUTH",
+		"-p " + port + " ping": "NOAUTH", // the password goes to no server that the user has named
+	} {
+		var out strings.Builder
+		rediscli.Run(t.Context(), rediscli.Process{
+			Stdout: &out, Stderr: io.Discard, Getenv: func(string) string { return "" },
+			FindNode: func() (string, string) { return port, "secret" },
+		}, strings.Fields(args))
+		if !strings.HasPrefix(out.String(), want) {
+			t.Errorf("%s: got %q, want %s", args, out.String(), want)
+		}
+	}
+}

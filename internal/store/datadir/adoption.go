@@ -34,6 +34,9 @@ const LimitRecordName = "MAXMEMORY"
 // ConfigRecordName is the file in which a node that replaces Redis records the configuration of its last start.
 const ConfigRecordName = "CONFIGURED"
 
+// PasswordRecordName is the file in which a member records the hash of the password in its watch-password-file.
+const PasswordRecordName = "PASSWORD"
+
 // AdoptionState is what a data directory says about adoptions, which load Redis's RDB or AOF files into a new node.
 type AdoptionState struct {
 	// HasData is set if the directory belongs to a cluster, or does so once a committed adoption is finished.
@@ -265,7 +268,7 @@ func isReplaced(name string) bool {
 		slices.Contains([]string{
 			conflictName,
 			identityName, failedName, joinName, adoptedName, stoppedName, appliedName, LimitRecordName,
-			ConfigRecordName,
+			ConfigRecordName, PasswordRecordName,
 		}, name)
 }
 

@@ -10,6 +10,7 @@
 //	                diverged. If the file exists, even empty, the node does not start
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
 //	CONFIGURED      the configuration of the last start, on a node that replaces Redis
+//	PASSWORD        the hash of the password that the node has last seen in its watch-password-file
 //	ADOPTED         which files of Redis the data was loaded from, and which snapshots were written
 //	adoption-*/     what an adoption of those files is building (see adoption.go)
 //	RUN-*, STOPPED  by which a single node notices that it was copied, moved or overwritten (stop.go, arrival.go)

@@ -166,6 +166,26 @@ func (r *Rebuild) Finish() (backup string, err error) {
 	return backup, r.SetIdentity(id)
 }
 
+// DeleteRecoveryBackups deletes the files that finished recoveries have kept in a data directory, and returns the names
+// of their subdirectories. The node may be running, since it never reads them.
+func DeleteRecoveryBackups(path string) ([]string, error) {
+	id, _, err := Peek(path)
+	if err != nil {
+		return nil, err
+	}
+	if !id.Active() {
+		return nil, fmt.Errorf("%s is not the data directory of a cluster member, or its recovery is unfinished", path)
+	}
+	d := &Dir{path: path}
+	names := d.namesWith(backupPrefix)
+	for _, name := range names {
+		if err := os.RemoveAll(d.file(name)); err != nil {
+			return nil, fmt.Errorf("delete the state from before a recovery: %w", err)
+		}
+	}
+	return names, nil
+}
+
 // installBuilt moves a file or directory that the recovery has rebuilt into place, after moving the old one to the
 // backup directory. It can be repeated after a crash. If the rebuilt file is gone, an earlier call has installed it,
 // provided that the old one is in the backup.

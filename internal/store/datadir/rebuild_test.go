@@ -103,6 +103,24 @@ func TestRebuildCutShort(t *testing.T) {
 	}
 }
 
+func TestDeleteRecoveryBackups(t *testing.T) {
+	path := t.TempDir()
+	kept := filepath.Join(path, backupName(8))
+	if err := os.Mkdir(kept, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	d := &Dir{path: path, sync: (*os.File).Sync}
+	for _, stage := range []Stage{recovering, Active} {
+		if err := d.SetIdentity(Identity{Cluster: 8, Node: 3, Cores: 1, Stage: stage}); err != nil {
+			t.Fatal(err)
+		}
+		_, err := DeleteRecoveryBackups(path)
+		if finished := stage == Active; (err == nil) != finished || d.has(backupName(8)) == finished {
+			t.Errorf("at the stage %v: got %v, and the backup exists: %t", stage, err, d.has(backupName(8)))
+		}
+	}
+}
+
 func checkRebuilt(t *testing.T, path string) {
 	t.Helper()
 	d, err := Open(path)
