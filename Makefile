@@ -71,11 +71,10 @@ $(BIN)/docker:
 	set -e; for package in $@.new/*.deb; do dpkg -x $$package $@.new; rm $$package; done
 	mv $@.new $@
 
-## kubernetes: test the Helm chart on a Kubernetes control plane, with pods as processes; needs root and micromamba
+## kubernetes: the Kubernetes guides on a real cluster, or the scenarios whose name matches ONLY; needs root and .ci/install.
+## KUBE=tools/kube-kind uses an existing kind cluster
 kubernetes:
-	test -e .bin/kubernetes/bin/kube-apiserver || micromamba create -y -q -p ./.bin/kubernetes -c conda-forge \
-		kubernetes-helm kubernetes-server kubernetes-client etcd
-	KATAKV_REQUIRE=1 $(GO) -C test/deploy test -count=1 -run 'Chart|Pods|APIServer|Controller' -timeout 20m . -kubernetes
+	test/deploy/kubernetes '$(ONLY)'
 
 ## check: formatter, linters and the first tier of tests, fastest first
 check: format vet tidy lint test

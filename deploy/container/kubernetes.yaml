@@ -8,8 +8,8 @@ kind: NetworkPolicy
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 spec:
   podSelector:
     matchLabels: { app.kubernetes.io/name: katakv }
@@ -30,8 +30,8 @@ kind: PodDisruptionBudget
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 spec:
   maxUnavailable: 1 # a shard needs two of its three replicas
   selector:
@@ -42,8 +42,8 @@ kind: ServiceAccount
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 ---
 # The peer list is outside the pod template, so scaling restarts no pod. Each container reads it when it starts.
 apiVersion: v1
@@ -51,8 +51,8 @@ kind: ConfigMap
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 data:
   peers: "katakv-0.katakv-nodes:7100,katakv-1.katakv-nodes:7100,katakv-2.katakv-nodes:7100"
 ---
@@ -62,8 +62,8 @@ kind: Role
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 rules:
   - { verbs: [get], apiGroups: [apps], resources: [statefulsets], resourceNames: [katakv] }
   - { verbs: [get], apiGroups: [""], resources: [namespaces] } # a Role covers only its own namespace
@@ -73,8 +73,8 @@ kind: RoleBinding
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: katakv }
 subjects:
   - { kind: ServiceAccount, name: katakv }
@@ -85,9 +85,9 @@ kind: Service
 metadata:
   name: katakv-nodes
   labels:
-    app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
     app.kubernetes.io/component: nodes
+    app.kubernetes.io/instance: katakv
+    app.kubernetes.io/part-of: katakv
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # nodes must find each other to become ready
@@ -104,8 +104,8 @@ kind: Service
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 spec:
   type: ClusterIP
   selector: { app.kubernetes.io/name: katakv }
@@ -119,8 +119,8 @@ kind: StatefulSet
 metadata:
   name: katakv
   labels:
+    app.kubernetes.io/instance: katakv
     app.kubernetes.io/part-of: katakv
-    app.kubernetes.io/instance: "katakv"
 spec:
   replicas: 3
   serviceName: katakv-nodes
@@ -131,9 +131,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/part-of: katakv
-        app.kubernetes.io/instance: "katakv"
+        app.kubernetes.io/instance: katakv
         app.kubernetes.io/name: katakv
+        app.kubernetes.io/part-of: katakv
+      annotations:
+        katakv/if-pending: 'each pod needs its own host, and a local volume ties it to one
+          that a surplus pod may have taken: see Pending pods in the Kubernetes guide'
     spec:
       enableServiceLinks: false
       securityContext:
@@ -151,8 +154,10 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: { matchLabels: { app.kubernetes.io/name: katakv } }
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: katakv
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -185,6 +190,7 @@ spec:
             - { name: KATAKV_SHUTDOWN_DELAY, value: "5s" }
             - { name: KATAKV_SHUTDOWN_QUORUM_WAIT, value: "86400s" }
             - { name: KATAKV_STATEFULSET, value: "katakv" }
+            - { name: KATAKV_WATCH_PASSWORD_FILE, value: "/secrets/auth/password" }
             - { name: KATAKV_PASSWORD_FILE, value: /secrets/auth/password } # for commands run by kubectl exec
           ports:
             - { name: peer, containerPort: 7100 }
@@ -216,7 +222,9 @@ spec:
             - { name: data, mountPath: /data }
             - { name: auth, mountPath: /secrets/auth, readOnly: true }
       volumes:
-        - { name: auth, secret: { secretName: "katakv" } }
+        - name: auth
+          secret:
+            secretName: "katakv"
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -33,7 +33,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Pod {{ $labels.pod }} is Pending"
-          action: Run kubectl describe pod. Check free hosts, the volume claim and the image.
+          action: Run kubectl describe pod. Check free hosts, the volume claim and the image. With local volumes, a surplus pod may have taken its host.
       - alert: KatakvClusterMissing
         # The first part finds one of several clusters, for a day after it has disappeared.
         expr: |

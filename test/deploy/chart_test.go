@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,7 +57,10 @@ type release struct {
 	budget   policy.PodDisruptionBudget
 	policy   networking.NetworkPolicy
 	job      batch.Job
+	test     core.Pod
 	monitor  operator.ServiceMonitor
+	rules    operator.PrometheusRule
+	objects  []meta.PartialObjectMetadata
 	services map[string]*core.Service
 	secrets  map[string]*core.Secret
 }
@@ -68,10 +73,11 @@ func render(t *testing.T, args ...string) *release {
 	for document := range strings.SplitSeq(text, "\n---\n") {
 		var head meta.PartialObjectMetadata
 		must(t, yaml.Unmarshal([]byte(document), &head))
+		r.objects = append(r.objects, head)
 		into := map[string]any{
 			"StatefulSet": &r.nodes, "ConfigMap": &r.peers, "PodDisruptionBudget": &r.budget, "NetworkPolicy": &r.policy, "Job": &r.job,
 			"ServiceMonitor": &r.monitor, "Service": &core.Service{}, "Secret": &core.Secret{}, "ServiceAccount": &core.ServiceAccount{},
-			"Role": &rbac.Role{}, "RoleBinding": &rbac.RoleBinding{},
+			"Role": &rbac.Role{}, "RoleBinding": &rbac.RoleBinding{}, "Pod": &r.test, "PrometheusRule": &r.rules,
 		}[head.Kind]
 		switch object := into.(type) {
 		case nil:
@@ -94,14 +100,18 @@ func TestChartObjectsFitTogether(t *testing.T) {
 	run(t, kubernetesTool(t, "helm", "lint", "--strict", chart, allValues))
 	r := render(t, allValues)
 	pod, headless := r.nodes.Spec.Template, r.services[r.nodes.Spec.ServiceName]
+	ports := slices.Concat(pod.Spec.Containers[0].Ports, pod.Spec.InitContainers[0].Ports)
 	selectors := []map[string]string{r.nodes.Spec.Selector.MatchLabels, r.budget.Spec.Selector.MatchLabels, r.policy.Spec.PodSelector.MatchLabels}
+	if r.services["shop-redis-master"] == nil {
+		t.Error("the alias has no service")
+	}
 	for name, service := range r.services {
 		selectors = append(selectors, service.Spec.Selector)
 		if selects(r.monitor.Spec.Selector.MatchLabels, service.Labels) != (service == headless) {
 			t.Errorf("service %s: Prometheus must scrape the headless service and no other", name)
 		}
 		for _, port := range service.Spec.Ports {
-			if !slices.ContainsFunc(pod.Spec.Containers[0].Ports, func(p core.ContainerPort) bool {
+			if !slices.ContainsFunc(ports, func(p core.ContainerPort) bool {
 				return p.Name == port.TargetPort.StrVal || port.TargetPort.StrVal == "" && p.ContainerPort == port.Port
 			}) {
 				t.Errorf("service %s: port %s has no target", name, port.Name)
@@ -109,11 +119,11 @@ func TestChartObjectsFitTogether(t *testing.T) {
 		}
 	}
 	for _, selector := range selectors {
-		if !selects(selector, pod.Labels) || selects(selector, r.job.Spec.Template.Labels) {
-			t.Errorf("%v must select the nodes and not the job", selector)
+		if !selects(selector, pod.Labels) || selects(selector, r.job.Spec.Template.Labels) || selects(selector, r.test.Labels) {
+			t.Errorf("%v must select the nodes, and neither the job nor the test", selector)
 		}
 	}
-	for _, port := range pod.Spec.Containers[0].Ports {
+	for _, port := range ports {
 		open := slices.ContainsFunc(r.policy.Spec.Ingress[1].Ports, func(p networking.NetworkPolicyPort) bool { return p.Port.IntVal == port.ContainerPort })
 		if open == (port.Name == "peer") {
 			t.Errorf("port %s is open to clients: %v", port.Name, open)
@@ -163,28 +173,115 @@ func TestChartClusterSecret(t *testing.T) {
 	}
 }
 
+func TestChartImages(t *testing.T) {
+	digest := "sha256:" + strings.Repeat("5a", 32)
+	for values, want := range map[string]string{
+		"image.registry=a.example":                              "a.example/katakv:1 oliver006/redis_exporter:2",
+		"image.registry=a.example,global.imageRegistry=b:5000/": "b:5000/katakv:1 b:5000/oliver006/redis_exporter:2",
+		"image.repository=a.example/kv,global.imageRegistry=b":  "a.example/kv:1 b/oliver006/redis_exporter:2", // as in 0.8.0
+		"image.digest=" + digest:                                "katakv@" + digest + " oliver006/redis_exporter:2",
+	} {
+		r := render(t, "--set=image.tag=1,metrics.enabled=true,metrics.image.tag=2,"+values)
+		pod := r.nodes.Spec.Template.Spec
+		if got := pod.Containers[0].Image + " " + pod.InitContainers[0].Image; got != want || r.test.Spec.Containers[0].Image != pod.Containers[0].Image {
+			t.Errorf("%s: got %s, and %s for the test, want %s", values, got, r.test.Spec.Containers[0].Image, want)
+		}
+	}
+}
+
+// TestChartForPlatforms checks the values that admission policies ask for, in all objects and pods.
+func TestChartForPlatforms(t *testing.T) {
+	r := render(t, allValues)
+	for _, object := range r.objects {
+		if object.Labels["team"] != "shop" || object.Annotations["owner"] != "shop" {
+			t.Errorf("%s %s lacks the common labels or annotations", object.Kind, object.Name)
+		}
+	}
+	for _, pod := range []core.PodTemplateSpec{r.nodes.Spec.Template, r.job.Spec.Template, {ObjectMeta: r.test.ObjectMeta, Spec: r.test.Spec}} {
+		if got := fmt.Sprint(pod.Spec.ImagePullSecrets); got != "[{mirror} {registry}]" {
+			t.Errorf("got the pull secrets %s", got)
+		}
+		if pod.Labels["team"] != "shop" || pod.Spec.Affinity.NodeAffinity == nil {
+			t.Errorf("a pod lacks the common labels or the node affinity: %v, %v", pod.Labels, pod.Spec.Affinity)
+		}
+	}
+	if r.nodes.Spec.Template.Spec.Affinity.PodAntiAffinity == nil {
+		t.Error("a node affinity has replaced the anti-affinity")
+	}
+}
+
+func TestChartWithTheNameOfRedis(t *testing.T) {
+	r := render(t, "--set=fullnameOverride=redis")
+	selector := r.services["redis"].Spec.Selector
+	if !selects(selector, r.nodes.Spec.Template.Labels) || selects(selector, map[string]string{"app.kubernetes.io/name": "redis"}) {
+		t.Errorf("%v must select the nodes, and not the pods of Redis", selector)
+	}
+}
+
+func TestChartPassword(t *testing.T) {
+	r := render(t, "--set=auth.existingSecret=redis,auth.existingSecretPasswordKey=key,serviceMonitor.enabled=true")
+	if got := r.monitor.Spec.Endpoints[0].BasicAuth.Password; got.Name != "redis" || got.Key != "key" {
+		t.Errorf("Prometheus reads the password from %v", got)
+	}
+	r = render(t, "--set=auth.enabled=false,serviceMonitor.enabled=true,clusterSettings.feed=true")
+	volumes := slices.Concat(r.nodes.Spec.Template.Spec.Volumes, r.job.Spec.Template.Spec.Volumes)
+	if len(r.secrets) > 0 || len(volumes) > 0 || r.monitor.Spec.Endpoints[0].BasicAuth != nil {
+		t.Errorf("without a password, got the secrets %v and the volumes %v", r.secrets, volumes)
+	}
+}
+
+// TestChartWithEarlierValues renders without the newer defaults, as `helm upgrade --reuse-values` does.
+func TestChartWithEarlierValues(t *testing.T) {
+	earlier := filepath.Join(t.TempDir(), "katakv")
+	must(t, os.CopyFS(earlier, os.DirFS(chart)))
+	values := run(t, exec.Command("git", "show", "5c099de9:deploy/helm/katakv/values.yaml"))
+	must(t, os.WriteFile(earlier+"/values.yaml", []byte(values), 0o600))
+	const options = "--set=auth.password=a,metrics.enabled=true,prometheusRule.enabled=true,serviceMonitor.enabled=true"
+	for _, values := range []string{"--set=auth.password=a", options} {
+		got, want := run(t, kubernetesTool(t, "helm", "template", earlier, values)), run(t, kubernetesTool(t, "helm", "template", chart, values))
+		if got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", values, got, want)
+		}
+	}
+}
+
+func TestChartAlerts(t *testing.T) {
+	if !bytes.Equal(read(t, chart+"/alerts.yaml"), read(t, monitoring+"alerts.yaml")) {
+		t.Error("run: cp deploy/monitoring/alerts.yaml deploy/helm/katakv")
+	}
+	rules := render(t, "--set=prometheusRule.enabled=true,fullnameOverride=cache").rules.Spec.Groups[0].Rules
+	pending := rules[slices.IndexFunc(rules, func(r operator.Rule) bool { return r.Alert == "KatakvPodPending" })]
+	if !strings.Contains(pending.Expr.StrVal, "|cache)-") || !strings.Contains(pending.Annotations["summary"], "{{ $labels.pod }}") {
+		t.Errorf("got %+v, want a rule for the pods cache-N, with Prometheus's template", pending)
+	}
+}
+
 func TestChartRefusals(t *testing.T) {
 	for values, want := range map[string]string{
-		"nodeSettings.dead-after=1m":            "dead-after",
-		"clusterSettings.deadAfter=1m":          "deadAfter",
-		"archive.url=/backups":                  "shared volume",
-		"storage.size=20GB":                     "size",
-		"resources.limits.memory=256Mi":         "at least 512Mi",
-		"resources.limits.memory=0.25Gi":        "at least 512Mi",
-		"resources.limits.memory=512M":          "at least 512Mi",
-		"resources.requests.memory=2Gi":         "resources.requests.memory exceeds",
-		"nodeSettings.memory=4GiB":              "nodeSettings.memory exceeds",
-		"initialSettings.replicas=5":            "needs at least 5",
-		"clusterSettings.replicas=5":            "needs at least 5",
-		"nodeSettings.tls-auth-clients=true":    "requires tls.enabled",
-		"podAnnotations.port=9090":              "string",
-		"shards=auto,initialSettings.shards=3":  "either shards",
-		"replicas=0":                            "replicas",
-		"tls.enable=true":                       "enable",
-		"tls.existingSecret=a":                  "requires tls.enabled",
-		"auth.password=a,auth.existingSecret=b": "not both",
-		"archive.url=bucket":                    "url",
-		"nodeSettings.peers=a":                  "managed by the chart",
+		"nodeSettings.dead-after=1m":              "dead-after",
+		"clusterSettings.deadAfter=1m":            "deadAfter",
+		"archive.url=/backups":                    "shared volume",
+		"storage.size=20GB":                       "size",
+		"resources.limits.memory=64Mi":            "at least 128Mi",
+		"resources.limits.memory=0.1Gi":           "at least 128Mi",
+		"resources.limits.memory=128M":            "at least 128Mi",
+		"image.digest=1234":                       "digest",
+		"image.registry=a,image.repository=b.c/d": "names a registry",
+		"fullnameOverride=Redis":                  "must start with a letter",
+		"service.aliases={a.b}":                   "aliases",
+		"resources.requests.memory=2Gi":           "resources.requests.memory exceeds",
+		"nodeSettings.memory=4GiB":                "nodeSettings.memory exceeds",
+		"initialSettings.replicas=5":              "needs at least 5",
+		"clusterSettings.replicas=5":              "needs at least 5",
+		"nodeSettings.tls-auth-clients=true":      "requires tls.enabled",
+		"podAnnotations.port=9090":                "string",
+		"shards=auto,initialSettings.shards=3":    "either shards",
+		"replicas=0":                              "replicas",
+		"tls.enable=true":                         "enable",
+		"tls.existingSecret=a":                    "requires tls.enabled",
+		"auth.password=a,auth.existingSecret=b":   "not both",
+		"archive.url=bucket":                      "url",
+		"nodeSettings.peers=a":                    "managed by the chart",
 	} {
 		out, err := kubernetesTool(t, "helm", "template", chart, "--set", values).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {

@@ -1,11 +1,23 @@
 # See docs/guides/kubernetes.md.
 
+# Replaces the name of all objects. Changing it later creates a new, empty cluster.
+fullnameOverride: ""
+# For all objects except the volume claims. Pods get the labels too.
+commonLabels: {}
+commonAnnotations: {}
+
+global:
+  imageRegistry: "" # replaces the registry of all images, unless their repository names one
+  imagePullSecrets: []
+
 image:
   # No image is published: run `make image` and push the result to your registry.
+  registry: ""
   repository: katakv
   tag: "" # empty: the version of the chart
+  digest: "" # sha256:..., used instead of the tag
   pullPolicy: IfNotPresent
-  pullSecrets: [] # such as [{name: registry}]
+  pullSecrets: [] # such as [registry]
 
 # Number of nodes; high availability needs three. Drain a node before you lower it.
 replicas: 3
@@ -16,10 +28,13 @@ shards: ""
 scaleDownPolicy: false
 
 auth:
-  # Password of the default user when the cluster forms. Empty: a random one.
+  # false: clients need no password.
+  enabled: true
+  # Password of the default user. Empty: the current one, or a random one.
   password: ""
-  # A Secret with the key `password`, used instead. Required if you deploy the output of `helm template`.
+  # A Secret with the password, used instead. Required if you deploy the output of `helm template`.
   existingSecret: ""
+  existingSecretPasswordKey: password
 
 tls:
   enabled: false
@@ -43,12 +58,14 @@ zones:
 
 # One pod per host: `required`, or `preferred` for a test cluster with fewer hosts than pods.
 antiAffinity: required
+# Of the pods. A podAntiAffinity here replaces the one above.
+affinity: {}
 
 resources:
   requests: { cpu: "1" } # Kubernetes uses the memory limit as the request
-  limits: { memory: 1Gi } # a node uses up to three quarters of the limit
+  limits: { memory: 1Gi } # a node uses up to three quarters of the limit, which is at least 128Mi
 
-# Kubernetes does not allow changing these after the installation.
+# `helm upgrade` alone cannot change these: the guide says how to enlarge the volumes.
 storage:
   size: 20Gi
   className: "" # empty: the default class
@@ -56,7 +73,7 @@ storage:
 sentinel:
   enabled: false
   masterName: mymaster
-  # Require the password on the Sentinel port too.
+  # Require the password on the Sentinel port too. Clients may send it in either case.
   auth: false
 
 archive:
@@ -86,6 +103,18 @@ serviceMonitor:
   # With tls-auth-clients: a Secret with the tls.crt and tls.key of Prometheus. Empty: those of the nodes.
   tlsSecret: ""
 
+# The alert rules, for the Prometheus Operator. They cover all clusters, so enable them in one release.
+prometheusRule:
+  enabled: false
+  labels: {}
+
+# A redis_exporter in each pod, on port 9121, for existing Redis dashboards. It needs Kubernetes 1.29.
+metrics:
+  enabled: false
+  image: { registry: "", repository: "", tag: "", digest: "" } # empty: oliver006/redis_exporter:v1.66.0
+  resources: {} # empty: 10m of CPU and 64Mi
+  extraEnv: []
+
 networkPolicy:
   # Without TLS or clusterSecret, only this policy protects the peer port.
   enabled: true
@@ -96,6 +125,8 @@ networkPolicy:
 service:
   type: ClusterIP
   annotations: {}
+  # Further Services of the type ClusterIP, under names that applications use already.
+  aliases: [] # such as [shop-redis-master]
 
 serviceAccount:
   annotations: {}

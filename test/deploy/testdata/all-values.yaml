@@ -21,7 +21,16 @@ serviceAccount: { annotations: { a: b } }
 nodeSettings: { log-format: json, copy-rate: 100000000 }
 initialSettings: { shards: 24, strong-reads: read-index }
 clusterSettings: { feed: true, max-bytes: ["1:1GiB", "2:4GiB"], split-bytes: 8000000000 }
-service: { type: NodePort, annotations: { a: b } }
+service: { type: NodePort, annotations: { a: b }, aliases: [shop-redis-master] }
+metrics: { enabled: true, resources: { limits: { memory: 32Mi } }, extraEnv: [{ name: A, value: b }] }
+prometheusRule: { enabled: true, labels: { release: prometheus } }
+global: { imagePullSecrets: [mirror, registry] }
+commonLabels: { team: shop, app.kubernetes.io/name: db-katakv, app.kubernetes.io/component: nodes }
+commonAnnotations: { owner: shop }
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms: [{ matchExpressions: [{ key: disk, operator: Exists }] }]
 podLabels: { a: b, app.kubernetes.io/name: ignored }
 podAnnotations: { a: b }
 nodeSelector: { disk: ssd }

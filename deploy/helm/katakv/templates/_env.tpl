@@ -2,14 +2,18 @@
 {{- define "katakv.env" -}}
 {{- $name := include "katakv.name" . -}}
 {{- $host := printf "$(NAME).%s-nodes.$(NAMESPACE).svc" $name -}}
+{{- $passwordFile := and (include "katakv.passwordSecret" .) "/secrets/auth/password" -}}
 {{- $settings := dict
   "advertise-peer" (printf "$(NAME).%s-nodes:7100" $name)
   "advertise-cluster" (printf "%s:7200" $host)
   "advertise-plain" (printf "%s:7300" $host)
   "advertise-http" (printf "%s:7400" $host)
-  "initial-password-file" "/secrets/auth/password"
+  "watch-password-file" ($passwordFile | default "none")
   "shutdown-quorum-wait" (printf "%ss" (include "katakv.quorumWait" .))
   "shutdown-delay" (printf "%ds" (int .Values.shutdownDelaySeconds)) -}}
+{{- with $passwordFile -}}
+  {{- $_ := set $settings "initial-password-file" . -}}
+{{- end -}}
 {{- if include "katakv.apiAccess" . -}}
   {{- $_ := set $settings "statefulset" $name -}}
 {{- end -}}
@@ -17,7 +21,7 @@
   {{- $_ := merge $settings (dict "tls-mode" .Values.tls.mode
     "tls-cert" "/secrets/tls/tls.crt" "tls-key" "/secrets/tls/tls.key" "tls-ca" "/secrets/tls/ca.crt") -}}
 {{- end -}}
-{{- if or (not .Values.tls.enabled) (eq .Values.tls.mode "prefer") -}}
+{{- if or (not .Values.tls.enabled) (eq .Values.tls.mode "prefer") (not $passwordFile) -}}
   {{- $_ := set $settings "insecure-listen" "true" -}}
 {{- end -}}
 {{- if include "katakv.clusterSecret" . -}}
@@ -66,7 +70,9 @@
 {{- range $key, $value := $settings }}
 - { name: KATAKV_{{ $key | upper | replace "-" "_" }}, value: {{ quote $value }} }
 {{- end }}
-- { name: KATAKV_PASSWORD_FILE, value: /secrets/auth/password } # for commands run by kubectl exec
+{{- with $passwordFile }}
+- { name: KATAKV_PASSWORD_FILE, value: {{ . }} } # for commands run by kubectl exec
+{{- end }}
 {{- with .Values.archive.webIdentity }}
 {{- if .roleArn }}
 - { name: AWS_ROLE_ARN, value: {{ quote .roleArn }} }

@@ -1,24 +1,39 @@
 {{/* The name of the StatefulSet, and the prefix of all other names. Kubernetes appends 11 characters in a label of 63. */}}
 {{- define "katakv.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-katakv" .Release.Name) (contains "katakv" .Release.Name) -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) -}}
-{{- fail (printf "%s must start with a letter and have at most 52 letters, digits or hyphens: choose another release name" $name) -}}
+{{- fail (printf "%s must start with a letter and have at most 52 letters, digits or hyphens: choose another release name or fullnameOverride" $name) -}}
 {{- end -}}
 {{- $name -}}
 {{- end }}
 
-{{/* Selectors are immutable. This one also matches installations from the manifest of earlier releases. */}}
+{{/*
+Selectors are immutable. This one also matches installations from the manifest of earlier releases. A name such as
+redis needs a second label, or it would match the pods of another chart.
+*/}}
 {{- define "katakv.selector" -}}
-app.kubernetes.io/name: {{ include "katakv.name" . }}
+{{- $name := include "katakv.name" . -}}
+app.kubernetes.io/name: {{ $name }}{{ if not (contains "katakv" $name) }}, app.kubernetes.io/part-of: katakv{{ end }}
 {{- end }}
 
+{{/* The labels of an object. The argument is a list: the root context, then further labels from the chart or the user. */}}
 {{- define "katakv.labels" -}}
-app.kubernetes.io/part-of: katakv
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- $root := first . -}}
+{{- $labels := omit ($root.Values.commonLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/component" -}}
+{{- range rest . }}{{ $labels = mergeOverwrite $labels (. | default dict) }}{{ end -}}
+{{- $own := dict "app.kubernetes.io/part-of" "katakv" "app.kubernetes.io/instance" $root.Release.Name -}}
+{{- mergeOverwrite $labels $own | toYaml -}}
 {{- end }}
 
-{{- define "katakv.passwordSecret" -}}
-{{ .Values.auth.existingSecret | default (include "katakv.name" .) }}
+{{/* The metadata of an object. The argument is a dict with root, and optionally name, labels and annotations. */}}
+{{- define "katakv.metadata" -}}
+metadata:
+  name: {{ .name | default (include "katakv.name" .root) }}
+  labels: {{- include "katakv.labels" (list .root .labels) | nindent 4 }}
+  {{- with mergeOverwrite dict (.root.Values.commonAnnotations | default dict) (.annotations | default dict) }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 {{- end }}
 
 {{- define "katakv.tlsSecret" -}}
@@ -39,8 +54,10 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "katakv.pod" -}}
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- with concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) }}
+{{- $secrets := list }}
+{{- range . }}{{ $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}{{ end }}
+imagePullSecrets: {{- uniq $secrets | toYaml | nindent 2 }}
 {{- end }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -53,10 +70,32 @@ priorityClassName: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{/* Fields of every container. */}}
+{{/* The registry at the start of a repository, or empty. */}}
+{{- define "katakv.registryOf" -}}
+{{ regexFind "^([^/]*[.:][^/]*|localhost)/" . | trimSuffix "/" }}
+{{- end }}
+
+{{/*
+Fields of every container. The argument is a list: the root context and the values of an image. A repository that names
+its registry keeps it, as in releases that ignored global.imageRegistry.
+*/}}
 {{- define "katakv.container" -}}
-image: "{{ .Values.image.repository }}:{{ include "katakv.text" (.Values.image.tag | default .Chart.AppVersion) }}"
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- $root := first . -}}
+{{- $image := last . -}}
+{{- $reference := $image.repository -}}
+{{- if not (include "katakv.registryOf" $reference) -}}
+  {{- with ($root.Values.global).imageRegistry | default $image.registry -}}
+    {{- $reference = printf "%s/%s" (trimSuffix "/" .) $reference -}}
+  {{- end -}}
+{{- else if $image.registry -}}
+  {{- fail (printf "the repository %s names a registry already: remove it there, or unset the value registry" $reference) -}}
+{{- end -}}
+{{- if $image.digest -}}
+image: "{{ $reference }}@{{ $image.digest }}"
+{{- else -}}
+image: "{{ $reference }}:{{ include "katakv.text" ($image.tag | default $root.Chart.AppVersion) }}"
+{{- end }}
+imagePullPolicy: {{ $root.Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

@@ -9,8 +9,8 @@
 {{/* Fails for sizes with which the pods could not run. */}}
 {{- define "katakv.checkSizes" -}}
 {{- with $limit := include "katakv.bytes" ((.Values.resources).limits).memory | int64 -}}
-  {{- if lt $limit (include "katakv.bytes" "512Mi" | int64) -}}
-    {{- fail "resources.limits.memory must be at least 512Mi" -}}
+  {{- if lt $limit (include "katakv.bytes" "128Mi" | int64) -}}
+    {{- fail "resources.limits.memory must be at least 128Mi" -}}
   {{- end -}}
   {{- range $name, $size := dict "resources.requests" ($.Values.resources.requests).memory "nodeSettings" ($.Values.nodeSettings).memory -}}
     {{- if gt (include "katakv.bytes" $size | int64) $limit -}}

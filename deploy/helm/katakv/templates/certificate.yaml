@@ -6,7 +6,7 @@
 {{- $data := (lookup "v1" "Secret" .Release.Namespace (include "katakv.tlsSecret" .)).data }}
 {{- if not $data }}
   {{- $hosts := list "localhost" }}
-  {{- range list $name (printf "*.%s-nodes" $name) }}
+  {{- range concat (list $name (printf "*.%s-nodes" $name)) (.Values.service.aliases | default list) }}
     {{- $qualified := printf "%s.%s" . $.Release.Namespace }}
     {{- $hosts = concat $hosts (list . $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified)) }}
   {{- end }}
@@ -17,8 +17,7 @@
 apiVersion: v1
 kind: Secret
 type: kubernetes.io/tls
-metadata:
-  name: {{ include "katakv.tlsSecret" . }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{- /* Clients still trust this CA after a reinstallation. */}}
+{{ include "katakv.metadata" (dict "root" . "name" (include "katakv.tlsSecret" .) "annotations" (dict "helm.sh/resource-policy" "keep")) }}
 data: {{- toYaml $data | nindent 2 }}
 {{- end }}

@@ -2,9 +2,7 @@
 # Only nodes may reach the peer port. The network plugin must enforce policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "katakv.name" . }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" .) }}
 spec:
   podSelector:
     matchLabels: { {{ include "katakv.selector" . }} }
@@ -24,5 +22,8 @@ spec:
         - { port: 7400 }
         {{- if .Values.sentinel.enabled }}
         - { port: 7500 }
+        {{- end }}
+        {{- if (.Values.metrics).enabled }}
+        - { port: 9121 }
         {{- end }}
 {{- end }}

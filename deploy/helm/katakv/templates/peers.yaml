@@ -6,8 +6,6 @@
 # The peer list is outside the pod template, so scaling restarts no pod. Each container reads it when it starts.
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ $name }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" .) }}
 data:
   peers: {{ join "," $peers | quote }}

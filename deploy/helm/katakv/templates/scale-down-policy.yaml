@@ -5,9 +5,7 @@
 # which is applied first: a pod that is missing there could not restart. Scaling to zero removes no member.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata:
-  name: {{ $policy }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" . "name" $policy) }}
 spec:
   matchConstraints:
     namespaceSelector:
@@ -39,9 +37,7 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: {{ $policy }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" . "name" $policy) }}
 spec:
   policyName: {{ $policy }}
   validationActions: [Deny]

@@ -1,23 +1,30 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $name := include "katakv.name" . }}
-{{- $secret := .Values.serviceMonitor.existingSecret -}}
+{{- $secret := .Values.serviceMonitor.existingSecret }}
+{{- $asDefaultUser := and (not $secret) (include "katakv.passwordSecret" .) -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ $name }}
-  labels: {{- include "katakv.labels" . | fromYaml | merge dict (.Values.serviceMonitor.labels | default dict) | toYaml | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" . "labels" .Values.serviceMonitor.labels) }}
 spec:
   jobLabel: app.kubernetes.io/part-of # the alert rules and the dashboard expect job="katakv"
   selector:
-    matchLabels: {{- include "katakv.labels" . | nindent 6 }}
+    matchLabels:
+      app.kubernetes.io/part-of: katakv
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
       app.kubernetes.io/component: nodes
   endpoints:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
+      {{- if $secret }}
       basicAuth:
-        username: { name: {{ $secret | default (printf "%s-metrics" $name) | quote }}, key: username }
-        password: { name: {{ $secret | default (include "katakv.passwordSecret" .) | quote }}, key: password }
+        username: { name: {{ quote $secret }}, key: username }
+        password: { name: {{ quote $secret }}, key: password }
+      {{- else if $asDefaultUser }}
+      basicAuth:
+        username: { name: {{ $name }}-metrics, key: username }
+        password: { name: {{ include "katakv.passwordSecret" . | quote }}, key: {{ include "katakv.passwordKey" . | quote }} }
+      {{- end }}
       scheme: {{ ternary "https" "http" .Values.tls.enabled }}
       {{- if .Values.tls.enabled }}
       tlsConfig:
@@ -31,14 +38,18 @@ spec:
         keySecret: { name: {{ $client }}, key: tls.key }
         {{- end }}
       {{- end }}
-{{- if not $secret }}
+    {{- if (.Values.metrics).enabled }}
+    - port: metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      relabelings: # the alert rules take every target of the job katakv for a node
+        - { action: replace, targetLabel: job, replacement: {{ $name }}-metrics }
+    {{- end }}
+{{- if $asDefaultUser }}
 ---
 # A ServiceMonitor reads even the user name from a Secret.
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ $name }}-metrics
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" . "name" (printf "%s-metrics" $name)) }}
 data:
   username: {{ b64enc "default" }}
 {{- end }}

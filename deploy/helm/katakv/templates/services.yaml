@@ -1,10 +1,8 @@
+{{- $name := include "katakv.name" . -}}
 # Gives each pod a DNS name.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "katakv.name" . }}-nodes
-  labels: {{- include "katakv.labels" . | nindent 4 }}
-    app.kubernetes.io/component: nodes
+{{ include "katakv.metadata" (dict "root" . "name" (printf "%s-nodes" $name) "labels" (dict "app.kubernetes.io/component" "nodes")) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # nodes must find each other to become ready
@@ -17,23 +15,24 @@ spec:
     {{- if .Values.sentinel.enabled }}
     - { name: sentinel, port: 7500 }
     {{- end }}
+    {{- if (.Values.metrics).enabled }}
+    - { name: metrics, port: 9121 }
+    {{- end }}
+{{- range $service := prepend (.Values.service.aliases | default list) $name | uniq }}
+{{- $options := ternary $.Values.service (dict "type" "ClusterIP") (eq $service $name) }}
 ---
 # For clients: every ready node serves every key.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "katakv.name" . }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+{{ include "katakv.metadata" (dict "root" $ "name" $service "annotations" $options.annotations) }}
 spec:
-  type: {{ .Values.service.type }}
-  selector: { {{ include "katakv.selector" . }} }
+  type: {{ $options.type }}
+  selector: { {{ include "katakv.selector" $ }} }
   ports:
     - { name: redis, port: 6379, targetPort: plain }
     - { name: cluster, port: 7200, targetPort: cluster }
     - { name: http, port: 7400, targetPort: http }
-    {{- if .Values.sentinel.enabled }}
+    {{- if $.Values.sentinel.enabled }}
     - { name: sentinel, port: 26379, targetPort: sentinel }
     {{- end }}
+{{- end }}

@@ -10,7 +10,7 @@
 {{- end }}
 {{- $stopSeconds := add .Values.shutdownDelaySeconds 70 }}
 {{- $quorumWait := include "katakv.quorumWait" . | int }}
-{{- $secrets := dict "auth" (include "katakv.passwordSecret" .) }}
+{{- $secrets := dict }}
 {{- if .Values.tls.enabled }}
   {{- $_ := set $secrets "tls" (include "katakv.tlsSecret" .) }}
 {{- end }}
@@ -33,12 +33,30 @@
 {{- end }}
 {{- if gt (sub $running .Values.replicas) 1 }}
   {{- fail (printf "going from %v to %v replicas at once can lose a quorum: drain and remove one node at a time" $running .Values.replicas) }}
-{{- end -}}
+{{- end }}
+{{- $annotations := dict "katakv/if-pending" "each pod needs its own host, and a local volume ties it to one that a surplus pod may have taken: see Pending pods in the Kubernetes guide" }}
+{{- if (.Values.metrics).enabled }}
+  {{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9121") }}
+{{- end }}
+{{- /* Restarted pods see a new password at once. A checksum in place of the revision would help to guess it. */}}
+{{- if include "katakv.passwordChanges" . }}
+  {{- if not (contains "KATAKV_WATCH_PASSWORD_FILE" (toJson $live.spec)) }}
+    {{- fail "the running pods cannot change their password: upgrade the chart and the image first, then change auth" }}
+  {{- end }}
+  {{- $_ := set $annotations "katakv/password-revision" (toString .Release.Revision) }}
+{{- else }}
+  {{- $_ := merge $annotations (pick (dig "spec" "template" "metadata" "annotations" dict $live) "katakv/password-revision") }}
+{{- end }}
+{{- $term := printf "{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { %s } } }" $selector | fromYaml }}
+{{- $antiAffinity := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term) }}
+{{- if eq .Values.antiAffinity "preferred" }}
+  {{- $antiAffinity = dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) }}
+{{- end }}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- $_ := set $affinity "podAntiAffinity" ($affinity.podAntiAffinity | default $antiAffinity) -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  labels: {{- include "katakv.labels" . | nindent 4 }}
+{{ include "katakv.metadata" (dict "root" .) }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -48,14 +66,8 @@ spec:
     matchLabels: { {{ $selector }} }
   template:
     metadata:
-      labels: {{- include "katakv.labels" . | nindent 8 }}
-        {{ $selector }}
-        {{- with omit (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/part-of" }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      labels: {{- include "katakv.labels" (list . .Values.podLabels (dict "app.kubernetes.io/name" $name)) | nindent 8 }}
+      annotations: {{- mergeOverwrite $annotations (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "katakv.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -65,19 +77,7 @@ spec:
       {{- end }}
       # Updates and scale-downs ignore the disruption budget, so a deleted pod keeps running while a quorum needs it.
       terminationGracePeriodSeconds: {{ add $stopSeconds $quorumWait }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: { matchLabels: { {{ $selector }} } }
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector: { matchLabels: { {{ $selector }} } }
-          {{- end }}
+      affinity: {{- toYaml $affinity | nindent 8 }}
       {{- if .Values.zones.enabled }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -85,9 +85,13 @@ spec:
           whenUnsatisfiable: {{ .Values.zones.whenUnsatisfiable }}
           labelSelector: { matchLabels: { {{ $selector }} } }
       {{- end }}
+      {{- if (.Values.metrics).enabled }}
+      initContainers:
+        - {{ include "katakv.exporter" . | indent 10 | trim }}
+      {{- end }}
       containers:
         - name: katakv
-          {{- include "katakv.container" . | nindent 10 }}
+          {{- include "katakv.container" (list . .Values.image) | nindent 10 }}
           args: [serve]
           env: {{- include "katakv.env" . | nindent 12 }}
           {{- with .Values.archive.credentialsSecret }}
@@ -121,6 +125,9 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /data }
+            {{- if include "katakv.passwordSecret" . }}
+            - { name: auth, mountPath: /secrets/auth, readOnly: true }
+            {{- end }}
             {{- range $volume, $_ := $secrets }}
             - { name: {{ $volume }}, mountPath: /secrets/{{ $volume }}, readOnly: true }
             {{- end }}
@@ -131,6 +138,9 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
+        {{- if include "katakv.passwordSecret" . }}
+        - {{ include "katakv.passwordVolume" . | indent 10 | trim }}
+        {{- end }}
         {{- range $volume, $secret := $secrets }}
         - { name: {{ $volume }}, secret: { secretName: {{ quote $secret }} } }
         {{- end }}
