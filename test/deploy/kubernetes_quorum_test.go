@@ -107,7 +107,7 @@ func rollbackScenario(n *namespaceShell) {
 	n.refuses("helm rollback katakv 1", undrained) // to a revision without the policy
 	n.refuses("helm template katakv deploy/helm/katakv --skip-tests --set auth.existingSecret=katakv | kubectl apply --dry-run=server -f -", undrained)
 	n.sh("kubectl annotate %s katakv/drained-to=3", objects)
-	n.refuses("kubectl scale statefulset/katakv --replicas=6 --dry-run=server", "undoing this scale-up")
+	n.refuses(upgrade+"replicas=6", "undoing this scale-up")
 
 	n.step("the rollback deletes two pods at once")
 	n.sh("helm rollback katakv 1")

@@ -70,18 +70,20 @@ func hostsScenario(n *namespaceShell) {
 	n.settle()
 	n.awaitRollout(3)
 
-	n.step("a surplus pod takes the host of an evicted one")
+	n.step("the host is drained")
+	n.sh("kubectl drain %s --pod-selector app.kubernetes.io/name=katakv", host)
+	w.check()
+	n.sh("kubectl uncordon %s", host)
+	n.awaitRollout(3)
+
+	n.step("a surplus pod takes the host of a deleted one")
 	n.want(upgrade+"replicas=4", "If one stays Pending")
 	n.eventually("kubectl get pod katakv-3", "Pending")
-	n.sh(`kubectl drain %[1]s --pod-selector app.kubernetes.io/name=katakv; kubectl uncordon %[1]s`, host)
-	n.eventually("kubectl get pod katakv-3 -o wide; kubectl get pod katakv-1 -o wide", host)
-	if n.hostOf("katakv-1") != "" {
-		n.t.Log("the scheduler has preferred the evicted pod, so it is made to wait")
-		release := n.keepPending("katakv-1")
-		n.sh("kubectl delete pod katakv-1")
-		n.eventually("kubectl get pod katakv-3 -o wide", host)
-		release()
-	}
+	release := n.keepPending("katakv-1") // the scheduler might otherwise prefer it
+	n.sh("kubectl delete pod katakv-1")
+	n.eventually("kubectl get pod katakv-3 -o wide", host)
+	release()
+	n.eventually("kubectl get pod katakv-1", "Pending")
 	n.want("kubectl describe pod katakv-1", "surplus pod")
 	w.check()
 
@@ -170,9 +172,8 @@ func smallScenario(n *namespaceShell) {
 	n.want("helm test katakv", "Succeeded")
 
 	n.step("more data than memory")
-	n.sh(`head -c 75000 /dev/urandom | base64 -w0 >value
-		for i in $(seq 2000); do echo "SET large:$i $(<value)"; done | kubectl exec -i redis-0 -- redis-cli >replies`)
-	n.want("grep -c OK replies", "2000")
+	n.want(`head -c 112500000 /dev/urandom | base64 -w 100000 | awk '{ print "SET large:" NR, $0 }' |
+		kubectl exec -i redis-0 -- redis-cli | grep -c OK`, "1500")
 
 	class := n.field("pvc/data-redis-0", ".spec.storageClassName")
 	n.sh(`kubectl patch storageclass %s -p '{"allowVolumeExpansion": true}'`, class)
