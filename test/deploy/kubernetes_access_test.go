@@ -78,7 +78,9 @@ func tlsScenario(n *namespaceShell) {
 		plain.verify("katakv-0 -- redis-cli")
 		encrypted.verify("katakv-0 -- redis-cli")
 	}
-	n.refuses("kubectl exec katakv-0 -- redis-cli -e --tls --cacert /secrets/tls/ca.crt ping", "")
+	const withCA = "kubectl exec katakv-0 -- redis-cli --tls --cacert /secrets/tls/ca.crt "
+	n.want(withCA+"--cert /secrets/tls/tls.crt --key /secrets/tls/tls.key ping", "PONG")
+	n.refuses(withCA+"ping", "Error")
 }
 
 func (n *namespaceShell) uninstall() {

@@ -9,11 +9,38 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 )
 
 // resetInterval is the time between two attempts to set the new password.
 const resetInterval = 200 * time.Millisecond
+
+// passwordFiles are the settings by which a running node changes the default user's password.
+type passwordFiles struct {
+	reset string         // the password in reset-password-file; empty: none
+	watch *passwordWatch // nil: none
+}
+
+// readPasswordFiles runs before the node starts, so that an unreadable file fails the start.
+func readPasswordFiles(cfg *Config, logger *slog.Logger) (files passwordFiles, err error) {
+	files.reset, err = tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
+	if err != nil {
+		return files, err
+	}
+	files.watch, err = newPasswordWatch(cfg, logger)
+	return files, err
+}
+
+// apply returns when nothing is left to do, or ctx ends.
+func (f passwordFiles) apply(ctx context.Context, n *node.Node, logger *slog.Logger) {
+	if f.reset != "" {
+		resetPassword(ctx, n, f.reset, logger)
+	}
+	if f.watch != nil {
+		f.watch.run(ctx, clusterDefaultUser{resettingNode{n, logger}, auth.New(logger)})
+	}
+}
 
 // resettingNode is the node through which the password is reset.
 type resettingNode struct {

@@ -113,11 +113,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 // outdated ones. serve then shuts everything down, and returns the error with which the process exits.
 func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
-	password, err := tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
-	if err != nil {
-		return err
-	}
-	watch, err := newPasswordWatch(cfg, logger)
+	passwords, err := readPasswordFiles(cfg, logger)
 	if err != nil {
 		return err
 	}
@@ -183,12 +179,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	manageMemory(ctx, n, &memory)
 	var group sync.WaitGroup
 	serving, stopTasks := context.WithCancel(ctx)
-	if password != "" {
-		group.Go(func() { resetPassword(serving, n, password, logger) })
-	}
-	if watch != nil {
-		group.Go(func() { watch.run(serving, defaultUserOf(n, logger)) })
-	}
+	group.Go(func() { passwords.apply(serving, n, logger) })
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	stopTasks()

@@ -17,7 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
-	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -167,10 +166,6 @@ func (w *passwordWatch) save(record passwordRecord) error {
 type clusterDefaultUser struct {
 	node resettingNode
 	auth *auth.Authenticator
-}
-
-func defaultUserOf(n *node.Node, logger *slog.Logger) clusterDefaultUser {
-	return clusterDefaultUser{resettingNode{n, logger}, auth.New(logger)}
 }
 
 func (u clusterDefaultUser) current() *access.User {
