@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/kubernetes"
 )
 
-// TestWantsPods uses a mock. TestControllerTeardown in test/deploy uses the real API server.
+// TestWantsPods uses a mock. The scenario Quorum in test/deploy uses the real API server.
 func TestWantsPods(t *testing.T) {
 	const deleting = `{"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}}`
 	for name, test := range map[string]struct {
