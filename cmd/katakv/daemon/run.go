@@ -113,7 +113,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 // outdated ones. serve then shuts everything down, and returns the error with which the process exits.
 func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
-	password, err := tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
+	passwords, err := readPasswordFiles(cfg, logger)
 	if err != nil {
 		return err
 	}
@@ -178,13 +178,11 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 	manageMemory(ctx, n, &memory)
 	var group sync.WaitGroup
-	if password != "" {
-		resetting, done := context.WithCancel(ctx)
-		defer done()
-		group.Go(func() { resetPassword(resetting, n, password, logger) })
-	}
+	serving, stopTasks := context.WithCancel(ctx)
+	group.Go(func() { passwords.apply(serving, n, logger) })
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
+	stopTasks()
 	stopAdmitting()
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{
