@@ -166,7 +166,7 @@ var memoryTable = []struct {
 	},
 	{
 		name:   "bloom",
-		large:  []string{"bf.reserve k# 0.01 15000", "bf.madd k#" + elementsOf(" %[2]s")},
+		large:  []string{"bf.reserve k# 0.00001 83000", "bf.madd k#" + elementsOf(" %[1]d %.9[2]s %.8[2]s %.7[2]s %.6[2]s %[2]s")},
 		sparse: []string{"bf.reserve k# 0.01 200000", "bf.add k# LARGE"},
 		lines: `
 			bf.reserve out# 0.01 1000000000; bf.add k# a; bf.add out# LARGE; bf.madd k# a b c; bf.insert k# items a b

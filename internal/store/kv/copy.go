@@ -48,6 +48,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
 	source := r.ValueID(t.database, slot.In(t.database, from))
+	isApplied := r.MayHaveSubkeys() && t.sandbox == nil && t.view.isApplied(layout.AppendRecordKey(nil, t.database, from))
 	value := r.Payload
 	if r.Kind == layout.KindLong {
 		value = t.readLong(from, source.Slot, &r, 0, r.Size)
@@ -61,7 +62,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 		t.Event(keyevent.New, "new", to)
 	}
 	if r.IsCollection() {
-		t.copyCollection(source, r, to, move)
+		t.copyCollection(source, isApplied, r, to, move)
 	} else {
 		t.Set(to, value, r.ExpireAt)
 	}
@@ -73,8 +74,8 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 // copyCollection copies a collection, whose record is r, with all its subkeys to the key to. The command is refused if
 // there are more subkeys than it may read. A copy to another slot that exceeds maxInlineCopyBytes is left to the
 // cross-shard executor. That builds the copy under a temporary staging key and runs the command again, which then only
-// renames the staging key.
-func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
+// renames the staging key. isApplied is as for [view.scanValue].
+func (t *tx) copyCollection(source layout.ValueID, isApplied bool, r layout.Record, to []byte, move bool) {
 	if t.refusal != nil || !t.requireLevel(&r) || !t.mayIndex(to, &r) {
 		return
 	}
@@ -93,7 +94,7 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	r.Creation, r.Revision, r.Written = t.creation(), t.eval.revision(), 0
 	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
-	case !hasSubkeys || t.copySubkeys(source, s, &r, bounded):
+	case !hasSubkeys || t.copySubkeys(source, isApplied, s, &r, bounded):
 		t.eval.records.put(t.database, to, r)
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
@@ -106,14 +107,14 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 // copySubkeys copies all subkeys of the collection source to the new collection with the record r in slot s, and counts
 // them in r. It returns false only if bounded is set and the copy exceeds maxInlineCopyBytes. If the command is refused
 // for reading too much, the result is still true.
-func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
+func (t *tx) copySubkeys(source layout.ValueID, isApplied bool, s katakv.Slot, r *layout.Record, bounded bool) bool {
 	// Unless elements are packed, their number shows in advance whether the copy would exceed the read limit.
 	if !bounded && !r.DataType().PacksElements && !t.meter.canRead(r.Size) {
 		return true
 	}
 	span, size := source.Span(), 0
 	t.eval.records.addsExtraKeys(s)
-	t.fail(t.view.merge(span, false, source.Creation.Index(), func(key, value []byte) bool {
+	t.fail(t.view.scanValue(span, source.Creation, isApplied, func(key, value []byte) bool {
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}

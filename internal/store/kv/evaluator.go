@@ -336,7 +336,7 @@ const fullPosition = layout.MaxPosition / 16
 // deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
 // is being deleted or replaced, so that nobody reads the subkeys any more. A few small subkeys are deleted one by one,
 // which is cheaper in Pebble; otherwise one range deletion covers them all. It does nothing for other records.
-// isApplied says that the engine has the value's latest state, which saves sorting the unapplied writes.
+// isApplied is as for [view.scanValue].
 func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied bool) {
 	var subkeys [][]byte
 	size := 0
@@ -357,13 +357,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied boo
 			size += len(key)
 			return size <= maxSingleDeleteBytes
 		}
-		var err error
-		if isApplied {
-			err = e.tx.view.reader.Scan(span, collect)
-		} else {
-			err = e.tx.view.merge(span, false, r.Creation.Index(), collect)
-		}
-		e.tx.fail(err, "delete a collection")
+		e.tx.fail(e.tx.view.scanValue(span, r.Creation, isApplied, collect), "delete a collection")
 	}
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.

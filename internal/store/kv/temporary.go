@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -42,6 +44,9 @@ func (w *writes) dropTemporaries() {
 		return deleted[of]
 	})
 	w.temporaries = nil
+	if cap(w.list) > max(maxKeptWrites, 4*len(w.list)) {
+		w.list = slices.Clone(w.list) // a savepoint keeps the old list, as when that grows
+	}
 	w.cache.Clear() // a rollback would not find the dropped writes that it has to undo there
 }
 

@@ -81,6 +81,17 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
+// scanValue is an ascending merge. isApplied says that the engine has the value's latest state, which saves the time and
+// memory of sorting the unapplied writes.
+func (v *view) scanValue(
+	span engine.Span, creation katakv.Revision, isApplied bool, visit func(key, value []byte) bool,
+) error {
+	if isApplied {
+		return v.reader.Scan(span, visit)
+	}
+	return v.merge(span, false, creation.Index(), visit)
+}
+
 // mergeAhead scans the subkeys of one collection in a span, and merges the engine's with unapplied writes. ahead are
 // cursors over those writes, newest first. It leaves out what the range deletions of proposed entries, and those in
 // pendingRanges, have deleted. created is the index at which the collection was created.

@@ -398,10 +398,14 @@ func (w *writes) put(next layout.Write) {
 		}
 	}
 	if len(w.list) == cap(w.list) {
-		w.list = slices.Grow(w.list, len(w.list)+1) // twice as many: append would copy a long list ten times
+		// append would copy a long list ten times. Twice as many would take more memory than tiny subkeys themselves.
+		w.list = slices.Grow(w.list, max(min(len(w.list)+1, maxDoubledWrites), len(w.list)/2))
 	}
 	w.list = append(w.list, next)
 }
+
+// maxDoubledWrites is the length up to which the list doubles. A much longer one grows by half.
+const maxDoubledWrites = 1 << 14
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {

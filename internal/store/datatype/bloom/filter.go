@@ -25,8 +25,8 @@ type filter struct {
 }
 
 func openFilter(s collection.Store) *filter {
-	f := &filter{pages: pages{store: s}}
 	head := s.Head()
+	f := &filter{pages: pages{store: s, isNew: head == nil}}
 	if head == nil {
 		return f
 	}

@@ -46,6 +46,8 @@ var zeroPage [pageBytes]byte
 // pages are the bitmaps of a filter, with the changes of one command.
 type pages struct {
 	store collection.Store
+	// isNew is set if the command creates the filter. Looking for its pages would only index the command's writes.
+	isNew bool
 	// loaded has the pages that the command may change. groups has the same pages in the order in which they were
 	// loaded, so that the command's writes do not depend on the order of a map.
 	loaded map[pageNumber]*page
@@ -54,6 +56,9 @@ type pages struct {
 
 // read visits the stored ones among the pages whose names lie in a row. It reads them together.
 func (p *pages) read(names []byte, visit func(i int, bits []byte)) {
+	if p.isNew {
+		return
+	}
 	p.store.Subkeys(names, nameBytes, func(i int, bits []byte) {
 		if len(bits) != pageBytes {
 			p.store.Damaged("corrupt page")
