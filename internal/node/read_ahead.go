@@ -33,11 +33,11 @@ type subkeyLoader struct {
 	loan *loader.Loan
 }
 
-// ReadAhead loads subkeys in parallel while reads wait for the disk.
+// WaitsForDisk reports whether the engine is in disk mode.
+func (l *subkeyLoader) WaitsForDisk() bool { return l.of.engine.WaitsForDisk() }
+
+// ReadAhead loads subkeys in parallel.
 func (l *subkeyLoader) ReadAhead(keys [][]byte) {
-	if !l.of.engine.WaitsForDisk() {
-		return
-	}
 	if l.loan == nil {
 		l.loan = l.of.loader.NewLoan()
 	}

@@ -86,7 +86,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	w.loan.from, r.Lender = &n.readMemory, &w.loan
 	defer w.loan.repay()
 	r.Ahead = nil
-	if m.engine.WaitsForDisk() && !batch.FromPeer() { // a wait would hold up the peer's connection
+	if !batch.FromPeer() { // a wait would hold up the peer's connection
 		w.subkeys.of, r.Ahead = m, &w.subkeys
 		defer w.subkeys.repay()
 	}

@@ -95,7 +95,7 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.Attach(kv.Host{
 			Awaited: &w.waits, Scripts: w.cfg.Scripts, Subkeys: w.cfg.SubkeyCache, LoadTime: w.cfg.now().LoadTime,
 			Busy:            func() { w.cfg.reportBusy(w.evaluator.Bytes()) },
-			CachedForSweeps: func() engine.Reader { return w.cfg.cachedAfter(0) },
+			CachedForSweeps: func() engine.Reader { return cachedOf(w.cfg.Loader) },
 		})
 	}
 	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
@@ -205,6 +205,7 @@ func (w *writePath) optionsFor(req *Request) kv.Options {
 		DefersLongReads:     req.deferrals < maxDeferrals,
 		StopsLongReads:      w.answersProvisionally(req) && !req.Writes(),
 		Cached:              w.cfg.cachedFor(req),
+		Loader:              w.cfg.loaderFor(req),
 		Seed:                req.seed,
 	}
 }

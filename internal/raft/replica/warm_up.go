@@ -43,21 +43,24 @@ func (w *writePath) warmUpSweeps() {
 	}
 }
 
-// cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine. A
-// blocked client would lose its place by leaving the core, and the trace of a request belongs to one goroutine.
-func (c *Config) cachedFor(req *Request) engine.Reader {
-	if req.wait != nil || req.Leg != nil || req.warmth == kv.TooLarge {
+// loaderFor returns nil if a request may not leave the core for its data. A blocked client would lose its place, and
+// the trace of a request belongs to one goroutine.
+func (c *Config) loaderFor(req *Request) engine.Loader {
+	if req.wait != nil || req.Leg != nil || req.warmth == kv.TooLarge || req.warmUps >= maxWarmUps {
 		return nil
 	}
-	return c.cachedAfter(req.warmUps)
+	return c.Loader
 }
 
-// cachedAfter is cachedFor for any work that has had so many warm-ups.
-func (c *Config) cachedAfter(warmUps uint8) engine.Reader {
-	if c.Loader == nil || !c.Loader.WaitsForDisk() || warmUps >= maxWarmUps {
+// cachedFor returns the reader with which a request does not wait for the disk, or nil if it must use the engine.
+func (c *Config) cachedFor(req *Request) engine.Reader { return cachedOf(c.loaderFor(req)) }
+
+// cachedOf returns the cached reader of a loader, which may be nil, while reads wait for the disk. Else it returns nil.
+func cachedOf(l engine.Loader) engine.Reader {
+	if l == nil || !l.WaitsForDisk() {
 		return nil
 	}
-	return c.Loader.Cached()
+	return l.Cached()
 }
 
 // readerFor returns what the core reads for a request that is not evaluated.

@@ -34,6 +34,27 @@ func (t *tx) withCached(work func()) {
 	v.reader, v.waiting = t.eval.request.Cached, v.reader
 	work()
 	v.reader, v.waiting = v.waiting, nil
+	t.settleMiss()
+}
+
+// manyArgs is the length from which a command may itself make so many reads wait that it must leave the core.
+const manyArgs = 64
+
+// mayEnterDiskMode reports whether an operation watches [Options.Loader]. Short ones save the savepoint for that.
+func (t *tx) mayEnterDiskMode(op *command.Operation) bool {
+	return len(op.Args) >= manyArgs && t.eval != nil && t.eval.request.Loader != nil && mayAwaitWarmUp(op)
+}
+
+// withLoader is withCached, but only for the reads of single keys that are made while reads wait for the disk.
+func (t *tx) withLoader(work func()) {
+	t.view.loader = t.eval.request.Loader
+	work()
+	t.view.loader = nil
+	t.settleMiss()
+}
+
+// settleMiss keeps a miss from counting as a failure of the evaluator.
+func (t *tx) settleMiss() {
 	if errors.Is(t.failure, engine.ErrNotCached) {
 		t.failure = nil
 		t.refuse(errNotCached) // again, in case the command has replaced the refusal
@@ -43,6 +64,7 @@ func (t *tx) withCached(work func()) {
 // rawWaiting is raw, but waits for the disk instead of missing.
 func (v *view) rawWaiting(key []byte) (value []byte, present bool) {
 	waiting := *v
+	waiting.loader = nil
 	if v.waiting != nil {
 		waiting.reader = v.waiting
 	}

@@ -12,6 +12,8 @@ const prefetchedSubkeys = 32
 
 // AheadReader loads engine keys together, so that reading them one after the other does not wait for each.
 type AheadReader interface {
+	// WaitsForDisk reports whether ReadAhead is worth calling.
+	WaitsForDisk() bool
 	// ReadAhead may omit any key, and may overwrite the slice, but not the keys.
 	ReadAhead(keys [][]byte)
 }
@@ -31,13 +33,16 @@ func (c *elements) Subkeys(names []byte, nameBytes int, visit func(i int, value 
 		keys = append(append(keys, t.key...), name...)
 	}
 	isNew := t.eval != nil && r.Creation.Index() == t.eval.pending.index // then it has only pending subkeys
-	if t.view.ahead != nil && count > 1 && !isNew {
-		t.view.ahead.ReadAhead(slices.AppendSeq(make([][]byte, 0, count), slices.Chunk(keys, keyBytes)))
-	}
+	mayReadAhead := t.view.ahead != nil && count > 1 && !isNew
 	prefetcher, _ := t.view.reader.(engine.Prefetcher)
 	group := make([][]byte, 0, min(count, prefetchedSubkeys))
 	i, bytes := 0, len(keys)
 	for row := range slices.Chunk(keys, prefetchedSubkeys*keyBytes) {
+		if mayReadAhead && t.view.ahead.WaitsForDisk() { // the command's own first reads may have changed that
+			mayReadAhead = false
+			rest := slices.Chunk(keys[i*keyBytes:], keyBytes)
+			t.view.ahead.ReadAhead(slices.AppendSeq(make([][]byte, 0, count-i), rest))
+		}
 		group = slices.AppendSeq(group[:0], slices.Chunk(row, keyBytes))
 		if prefetcher != nil && !isNew {
 			prefetcher.Prefetch(group)

@@ -27,7 +27,10 @@ type aheadLog struct {
 	engine.Reader
 	announced          map[string]bool
 	calls, unannounced int
+	readsUntilDiskMode int
 }
+
+func (l *aheadLog) WaitsForDisk() bool { return l.unannounced >= l.readsUntilDiskMode }
 
 func (l *aheadLog) ReadAhead(keys [][]byte) {
 	l.calls++
@@ -64,6 +67,18 @@ func TestProbesAreReadTogether(t *testing.T) {
 			t.Errorf("%s: got %d pages in %d calls and %d others, want %d in %d",
 				tt.name, len(log.announced), log.calls, log.unannounced, tt.pages, tt.calls)
 		}
+	}
+}
+
+func TestProbesAreReadTogetherOnceReadsWait(t *testing.T) {
+	l := newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
+	applyAt(t, l.writer, l.machine, noon, do("bf.reserve", "filter", "0.01", "1000000000"), onItems("bf.madd", 0, 1))
+	log := &aheadLog{Reader: l.engine, announced: map[string]bool{}, readsUntilDiskMode: 1}
+	answers := kv.NewAnswers(log)
+	answers.ReadAheadWith(log)
+	answers.Read(l.machine, new(onItems("bf.mexists", 100, 600)))
+	if log.unannounced != 32 || len(log.announced) != 500-32 {
+		t.Errorf("got %d pages one by one and %d together, want 32 and the rest", log.unannounced, len(log.announced))
 	}
 }
 

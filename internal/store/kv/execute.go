@@ -24,6 +24,8 @@ type Options struct {
 	StopsLongReads bool
 	// Cached, unless nil, is what clients' commands read instead of the engine. A miss ends in [StopCold].
 	Cached engine.Reader
+	// Loader, unless nil, supplies Cached in the middle of a command with many arguments, once reads wait for the disk.
+	Loader engine.Loader
 	// Seed is that of the request's last warm-up, or zero.
 	Seed Seed
 }

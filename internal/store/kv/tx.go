@@ -142,6 +142,9 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	case t.readsCached(op):
 		t.allowRollback()
 		t.withCached(func() { reply = t.call(op) })
+	case t.mayEnterDiskMode(op):
+		t.allowRollback()
+		t.withLoader(func() { reply = t.call(op) })
 	default:
 		reply = t.call(op)
 	}

@@ -54,7 +54,9 @@ type view struct {
 	reader  engine.Reader
 	// waiting is the usual reader while [Options.Cached] has replaced it, and else nil.
 	waiting engine.Reader
-	meta    *layout.Meta // of the applied state
+	// loader is [Options.Loader] while the command may switch to its cached reader, and else nil.
+	loader engine.Loader
+	meta   *layout.Meta // of the applied state
 	// warmsUp is set if the results are discarded: see [WarmUp].
 	warmsUp bool
 	// ahead, unless nil, prepares the reads of several subkeys.
@@ -84,7 +86,11 @@ func (v *view) readBeforePending(
 	if p, ok := v.proposed(key); ok {
 		return p.value, p.present
 	}
-	value, err := get(v.reader, key)
+	reader := v.reader
+	if v.loader != nil && v.loader.WaitsForDisk() {
+		reader = v.loader.Cached()
+	}
+	value, err := get(reader, key)
 	if errors.Is(err, engine.ErrNotFound) {
 		return nil, false
 	}

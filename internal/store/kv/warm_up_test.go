@@ -137,6 +137,48 @@ func TestOverwriteAfterAMissKeepsNoExpiry(t *testing.T) {
 	}
 }
 
+// coolingEngine is an [engine.Loader] whose reads wait for the disk from the tenth on.
+type coolingEngine struct {
+	engine.Reader
+	reads int
+}
+
+func (c *coolingEngine) WaitsForDisk() bool     { return c.reads >= 10 }
+func (c *coolingEngine) Loading() engine.Reader { return c.Reader }
+func (c *coolingEngine) Cached() engine.Reader {
+	return forgetful.Reader{Reader: c.Reader, Misses: func() bool { return true }}
+}
+
+func (c *coolingEngine) Get(key []byte) ([]byte, error) {
+	c.reads++
+	return c.Reader.Get(key)
+}
+
+func (c *coolingEngine) GetShared(key []byte) ([]byte, error) { return c.Get(key) }
+
+// The first cold command after a bulk load begins outside disk mode. It must not keep the core for all of its reads.
+func TestLargeCommandLeavesTheCoreOnceReadsWait(t *testing.T) {
+	l := newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
+	var names []string
+	for i := range 2000 {
+		names = append(names, fmt.Sprint("{a}name", i))
+	}
+	onNames := func(name, key string) command.Operation { return do(name, append([]string{key}, names...)...) }
+	applyAt(t, l.writer, l.machine, noon, onNames("bf.madd", "filter"), onNames("hset", "hash"))
+	for _, op := range []command.Operation{
+		onNames("bf.madd", "filter"), onNames("hmget", "hash"), onNames("hdel", "hash"), onNames("del", "{a}"),
+	} {
+		disk := &coolingEngine{Reader: l.engine}
+		e := kv.NewEvaluator(disk, l.machine)
+		e.Begin(l.machine.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
+		result, err := e.Execute([]command.Operation{op}, kv.Options{Loader: disk})
+		if err != nil || result.Stop != kv.StopCold || disk.reads != 10 || e.Bytes() != 0 {
+			t.Errorf("%s: got stop %d after %d reads, %d bytes of changes and %v, want a warm-up after 10 reads",
+				op.Spec.Name, result.Stop, disk.reads, e.Bytes(), err)
+		}
+	}
+}
+
 // scanLog records where scans begin.
 type scanLog struct {
 	engine.Reader

@@ -43,8 +43,9 @@ func (e *Engine) Uncached(keys [][]byte) [][]byte {
 }
 
 // EndReadAhead must follow the read-ahead of so many keys. They use up credit and waits for the disk earn it, so
-// read-ahead turns itself off when the data is in memory. Charged beforehand, a large batch would turn off its own.
-func (e *Engine) EndReadAhead(keys int) { e.reads.ahead.spend(max(keys, 1)) }
+// read-ahead turns itself off when the data is in memory. Charged beforehand, a large batch would turn off its own. It
+// pays for at most one wait, because its own waits have earned nothing beyond maxAheadCredit.
+func (e *Engine) EndReadAhead(keys int) { e.reads.ahead.spend(min(max(keys, 1), waitCredit)) }
 
 // Prefetch makes GetShared faster for those of the keys whose values are cached.
 func (e *Engine) Prefetch(keys [][]byte) {

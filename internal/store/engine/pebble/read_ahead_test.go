@@ -59,6 +59,16 @@ func TestLargeBatchDoesNotEndItsOwnReadAhead(t *testing.T) {
 	}
 }
 
+// The batches that run meanwhile would read their keys one by one, and the next one would do so on a core.
+func TestLargeColdBatchDoesNotEndDiskMode(t *testing.T) {
+	e := openBeyondMemory(t, 8<<20)
+	e.reads.ahead.Store(maxAheadCredit)
+	e.EndReadAhead(2 * maxAheadCredit)
+	if !e.WaitsForDisk() {
+		t.Error("the engine says that no reads wait, although the last ones have")
+	}
+}
+
 func TestReadingAheadEndsOnceKeysAreInMemory(t *testing.T) {
 	e := openBeyondMemory(t, 8<<20)
 	if _, err := e.GetShared([]byte("key00002")); err != nil || !e.WaitsForDisk() {
