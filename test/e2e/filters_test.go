@@ -146,12 +146,13 @@ func TestFilterEventsAndEviction(t *testing.T) {
 	})
 }
 
-// An AOF may create filters with the defaults, overfill them, and load them in chunks of any size.
+// An AOF may create filters with the defaults, overfill them, and load them in chunks of any size. A key of an
+// unsupported type changes nothing about that.
 func TestFiltersOfAnAOF(t *testing.T) {
 	source := harness.Dial(t, adopt(t, t.TempDir()).addr)
 	harness.Do(t, source, "BF.RESERVE", "large", 0.01, 500_000)
 	harness.Do(t, source, filterCommand("BF.MADD", "large", 0, 2000)...)
-	log := []byte(aofOf("BF.MADD small a b", "BF.ADD small c"))
+	log := []byte(aofOf("BF.MADD small a b", "BF.ADD small c", "CF.ADD other a", "BF.ADD small c", "DEL other"))
 	for _, cursor := range []int{0, 1} {
 		chunk := harness.Do(t, source, "BF.SCANDUMP", "large", cursor).Elems
 		log = resp.AppendCommand(log, []byte("BF.LOADCHUNK"), []byte("large"), fmt.Append(nil, chunk[0].Int), chunk[1].Bytes)

@@ -21,8 +21,10 @@ var dataErrors = []string{
 	"WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "ERR no such key", "ERR index out of range",
 	"ERR value is not an integer", "ERR hash value is not an integer", "ERR increment or decrement would overflow",
 	"ERR The ID specified in X", "ERR The XGROUP subcommand requires the key to exist",
-	"ERR non scaling filter is full",
 }
+
+// filterFull begins the reply to an addition that Redis logs although it fails. No placeholder can cause it.
+const filterFull = "ERR non scaling filter is full"
 
 // nodeErrors begin the replies that are about the node, such as its full disk, and not about the command.
 var nodeErrors = []string{"MISCONF", "OOM", "TRYAGAIN", "UNKNOWN", "CLUSTERDOWN"}
@@ -37,7 +39,7 @@ func (s *sender) rejected(b *batch, i int, reply string) {
 	case strings.HasPrefix(reply, "MISCONF"): // its advice is for a running cluster
 		err = errors.New("the disk is nearly full: KataKV needs room for its own copy of the data")
 	case !origin.logged, hasPrefix(reply, nodeErrors): // fatal, and rewriting the AOF would not help
-	case isTolerated(args[0], reply) && !origin.afterPlaceholder:
+	case isTolerated(args[0], reply, origin.afterPlaceholder):
 		if s.tolerated.Add(1) <= maxToleratedWarnings {
 			s.warn(origin.wrap(err).Error() + ". Redis skips such a command, too")
 		}
@@ -49,11 +51,11 @@ func (s *sender) rejected(b *batch, i int, reply string) {
 }
 
 // isTolerated reports whether a command's error reply leaves the node with the same data as Redis, which ignores it.
-func isTolerated(name []byte, reply string) bool {
+func isTolerated(name []byte, reply string, afterPlaceholder bool) bool {
 	if isAny(name, "eval", "evalsha", "fcall") { // Redis keeps the writes of a script that fails, and KataKV does not
-		return strings.HasPrefix(reply, "NOSCRIPT")
+		return strings.HasPrefix(reply, "NOSCRIPT") && !afterPlaceholder
 	}
-	return hasPrefix(reply, dataErrors)
+	return strings.HasPrefix(reply, filterFull) || hasPrefix(reply, dataErrors) && !afterPlaceholder
 }
 
 func hasPrefix(reply string, prefixes []string) bool {
