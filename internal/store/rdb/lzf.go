@@ -1,6 +1,9 @@
 package rdb
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // decompressLZF decompresses data in the format of LibLZF, and reports whether it was valid and gave exactly size
 // bytes. The data is a series of literal runs and back references, each of which begins with a control byte:
@@ -88,10 +91,7 @@ func (c *lzfCompressor) compress(data []byte, maxBytes int) []byte {
 			at += 1 + (at-done)>>6 // ever larger steps through data that does not compress
 			continue
 		}
-		length, longest := minMatch, min(maxMatch, len(data)-at)
-		for length < longest && data[from+length] == data[at+length] {
-			length++
-		}
+		length := commonPrefix(data[at:min(at+maxMatch, len(data))], data[from:])
 		c.addLiterals(data[done:at])
 		c.addReference(at-from, length)
 		at += length
@@ -105,6 +105,18 @@ func (c *lzfCompressor) compress(data []byte, maxBytes int) []byte {
 		return nil
 	}
 	return c.out
+}
+
+// commonPrefix returns the number of leading bytes that a shares with b, which must not be shorter.
+func commonPrefix(a, b []byte) int {
+	if bytes.HasPrefix(b, a) { // as in the long runs of zeros of a sparse bitmap
+		return len(a)
+	}
+	n := 0
+	for a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 func (c *lzfCompressor) addLiterals(literals []byte) {
