@@ -7,25 +7,27 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
-// inflight enforces [Config.InflightBytes], first come, first served. Writes of indexed documents get only half of it,
-// and queue for that half separately: they may wait long for search indexes, and must not hold up other requests.
+// inflight enforces [Config.InflightBytes], first come, first served. Slow batches get only half of it, and queue for
+// that half separately, so that they do not hold up other requests. Those are writes of indexed documents, which may
+// wait long for search indexes, and reads with so many arguments that they may take a minute.
 type inflight struct {
-	limit        int64
-	all, indexed *semaphore.Weighted
+	limit     int64
+	all, slow *semaphore.Weighted
 }
 
 // inflightShare is what one batch reserves.
 type inflightShare struct {
-	bytes   int64
-	indexed bool
+	bytes int64
+	slow  bool
 }
 
 func newInflight(limit int64) inflight {
-	return inflight{limit: limit, all: semaphore.NewWeighted(limit), indexed: semaphore.NewWeighted(limit / 2)}
+	return inflight{limit: limit, all: semaphore.NewWeighted(limit), slow: semaphore.NewWeighted(limit / 2)}
 }
 
 // shareOf returns what the calls must reserve. That is capped at their limit, so that a larger batch can still run,
@@ -34,9 +36,10 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) (s in
 	for i := range calls {
 		op := &calls[i].Operation
 		s.bytes += int64(op.Bytes())
-		s.indexed = s.indexed || indexed != nil && mayWriteDocuments(op, indexed)
+		isLongRead := len(op.Args) > replica.MaxQuickArguments && !op.Writes()
+		s.slow = s.slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
 	}
-	if s.bytes = min(s.bytes, f.limit); s.indexed {
+	if s.bytes = min(s.bytes, f.limit); s.slow {
 		s.bytes = min(s.bytes, f.limit/2)
 	}
 	return s
@@ -61,33 +64,33 @@ func mayWriteDocuments(op *command.Operation, indexed *dirtykeys.Filter) bool {
 
 // acquire waits until it has reserved a share, or ctx ends.
 func (f *inflight) acquire(ctx context.Context, s inflightShare) error {
-	if s.indexed {
-		if err := f.indexed.Acquire(ctx, s.bytes); err != nil {
+	if s.slow {
+		if err := f.slow.Acquire(ctx, s.bytes); err != nil {
 			return err
 		}
 	}
 	err := f.all.Acquire(ctx, s.bytes)
-	if err != nil && s.indexed {
-		f.indexed.Release(s.bytes)
+	if err != nil && s.slow {
+		f.slow.Release(s.bytes)
 	}
 	return err
 }
 
 // tryAcquire reserves a share if that needs no waiting.
 func (f *inflight) tryAcquire(s inflightShare) bool {
-	if s.indexed && !f.indexed.TryAcquire(s.bytes) {
+	if s.slow && !f.slow.TryAcquire(s.bytes) {
 		return false
 	}
 	ok := f.all.TryAcquire(s.bytes)
-	if !ok && s.indexed {
-		f.indexed.Release(s.bytes)
+	if !ok && s.slow {
+		f.slow.Release(s.bytes)
 	}
 	return ok
 }
 
 func (f *inflight) release(s inflightShare) {
-	if f.all.Release(s.bytes); s.indexed {
-		f.indexed.Release(s.bytes)
+	if f.all.Release(s.bytes); s.slow {
+		f.slow.Release(s.bytes)
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -38,8 +39,26 @@ func TestIndexedWritesLeaveCapacityForOthers(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		if f.release(load); !f.all.TryAcquire(limit) || !f.indexed.TryAcquire(limit/2) {
+		if f.release(load); !f.all.TryAcquire(limit) || !f.slow.TryAcquire(limit/2) {
 			t.Error("capacity has leaked")
+		}
+	})
+}
+
+func TestLongReadsLeaveCapacityForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newInflight(4096)
+		shareOf := func(name string, args int) inflightShare {
+			return f.shareOf([]router.Call{{Operation: command.New(name, slices.Repeat([][]byte{{'k'}}, args)...)}}, nil)
+		}
+		long := shareOf("smismember", 100_000)
+		if !f.tryAcquire(long) {
+			t.Fatal("a long read cannot run")
+		}
+		go func() { _ = f.acquire(t.Context(), long) }()
+		synctest.Wait()
+		if !f.tryAcquire(shareOf("set", 2)) || !f.tryAcquire(shareOf("get", 1)) {
+			t.Error("short commands wait for long reads")
 		}
 	})
 }

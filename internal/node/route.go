@@ -221,7 +221,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 			w.batch.Refuse(errOverloaded)
 			return
 		}
-		if share.indexed && mayStartLate(&w.batch) { // a bulk load must slow down, not fail
+		if share.slow && mayStartLate(&w.batch) { // a bulk load must slow down, not fail
 			w.batch.Received = clock.BootByNow()
 		}
 	}

@@ -50,7 +50,7 @@ func TestLongReadsLeaveTheCore(t *testing.T) {
 	a.submit(do("set", "k", "v"), do("pexpire", "k", "1000"))
 	a.sync()
 	a.logged = nil
-	many := make([]string, maxQuickArguments)
+	many := make([]string, MaxQuickArguments)
 	for i := range many {
 		many[i] = "k"
 	}

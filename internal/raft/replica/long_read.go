@@ -10,9 +10,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// maxQuickArguments bounds the arguments of reads that the core answers itself, while other requests wait: so many keys
+// MaxQuickArguments bounds the arguments of reads that the core answers itself, while other requests wait: so many keys
 // take some 5 ms.
-const maxQuickArguments = 2000
+const MaxQuickArguments = 2000
 
 // LongRead is a request that counts keys, or reads very many keys or a large collection. That would delay the other
 // requests of the core. So the request leaves the core with a snapshot of the engine, and another goroutine answers it.
@@ -44,7 +44,7 @@ func continuesAsLongRead(req *Request, replies []command.Reply) bool {
 }
 
 // Long reports whether reads would occupy the core for too long, and must run on another goroutine: they count keys,
-// like DBSIZE, or have more than maxQuickArguments arguments in total.
+// like DBSIZE, or have more than MaxQuickArguments arguments in total.
 func Long(ops []command.Operation) bool {
 	arguments := 0
 	for i := range ops {
@@ -53,7 +53,7 @@ func Long(ops []command.Operation) bool {
 			return true
 		}
 	}
-	return arguments > maxQuickArguments
+	return arguments > MaxQuickArguments
 }
 
 // longRead packages a slow read with a snapshot of the engine and of the shard's state, so that another goroutine can

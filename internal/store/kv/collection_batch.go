@@ -62,5 +62,5 @@ func (c *elements) Subkeys(names []byte, nameBytes int, visit func(i int, value 
 			i++
 		}
 	}
-	t.meter.mayPass(bytes)
+	t.meter.mayPassSubkeys(count, bytes)
 }

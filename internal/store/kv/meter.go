@@ -286,9 +286,13 @@ func (m *meter) mayReadMore(n int) bool { return m.mayPass(n) && (m.passing || m
 
 // mayPass counts the work of reading n bytes, and reports whether the command may continue. It refuses the command if
 // that would delay other requests for too long, was canceled, or reads a state that has changed meanwhile.
-func (m *meter) mayPass(n int) bool {
+func (m *meter) mayPass(n int) bool { return m.mayPassSubkeys(1, n) }
+
+// mayPassSubkeys is mayPass for subkeys that have n bytes together. Each is a step, but the read limits count only
+// their bytes.
+func (m *meter) mayPassSubkeys(subkeys, n int) bool {
 	round := m.steps / visitedAtOnce
-	for range 1 + n/stepBytes {
+	for range subkeys + n/stepBytes {
 		m.step()
 	}
 	if m.subkeysLeft > 0 {
