@@ -176,7 +176,7 @@ func (e *Export) open(out *Exported, chunk *patch.Chunk, subkeys engine.Span, of
 func (e *Export) chunks(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened
-		o.chunk.Subkeys, o.chunk.Last = nil, true
+		o.chunk.Subkeys, o.chunk.Last = o.chunk.Subkeys[:0], true
 		err := e.view.Scan(o.subkeys, func(key, value []byte) bool {
 			if len(o.chunk.Subkeys) > 0 && len(o.chunk.Subkeys)+len(key)+len(value) > chunkBytes {
 				o.chunk.Last, o.subkeys.Start = false, bytes.Clone(key)
