@@ -48,7 +48,8 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
 	source := r.ValueID(t.database, slot.In(t.database, from))
-	isApplied := r.MayHaveSubkeys() && t.sandbox == nil && t.view.isApplied(layout.AppendRecordKey(nil, t.database, from))
+	isApplied := r.MayHaveSubkeys() && t.sandbox == nil &&
+		t.view.isApplied(layout.AppendRecordKey(nil, t.database, from))
 	value := r.Payload
 	if r.Kind == layout.KindLong {
 		value = t.readLong(from, source.Slot, &r, 0, r.Size)

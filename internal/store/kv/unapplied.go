@@ -81,8 +81,8 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
-// scanValue is an ascending merge. isApplied says that the engine has the value's latest state, which saves the time and
-// memory of sorting the unapplied writes.
+// scanValue is an ascending merge. isApplied says that the engine has the value's latest state, which saves the time
+// and memory of sorting the unapplied writes.
 func (v *view) scanValue(
 	span engine.Span, creation katakv.Revision, isApplied bool, visit func(key, value []byte) bool,
 ) error {
