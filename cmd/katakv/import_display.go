@@ -121,7 +121,7 @@ func surveyText(s *importer.Survey, rate int64) string {
 }
 
 // targetNames are what each command writes to.
-var targetNames = map[string]string{"import": "cluster", "export": "Redis"}
+var targetNames = map[string]string{"import": "cluster", "export": "Redis server"}
 
 // importText formats the final report of an import or export (command): the keys with problems, and the totals. After a
 // cutover it adds the commands that make the source writable again, for a rollback. s is nil if no cutover was
