@@ -57,6 +57,7 @@ type release struct {
 	budget   policy.PodDisruptionBudget
 	policy   networking.NetworkPolicy
 	job      batch.Job
+	cli      apps.Deployment
 	test     core.Pod
 	monitor  operator.ServiceMonitor
 	rules    operator.PrometheusRule
@@ -78,6 +79,7 @@ func render(t *testing.T, args ...string) *release {
 			"StatefulSet": &r.nodes, "ConfigMap": &r.peers, "PodDisruptionBudget": &r.budget, "NetworkPolicy": &r.policy, "Job": &r.job,
 			"ServiceMonitor": &r.monitor, "Service": &core.Service{}, "Secret": &core.Secret{}, "ServiceAccount": &core.ServiceAccount{},
 			"Role": &rbac.Role{}, "RoleBinding": &rbac.RoleBinding{}, "Pod": &r.test, "PrometheusRule": &r.rules,
+			"Deployment": &r.cli,
 		}[head.Kind]
 		switch object := into.(type) {
 		case nil:
@@ -146,6 +148,19 @@ func TestChartObjectsFitTogether(t *testing.T) {
 	}
 }
 
+func TestChartPodForCommands(t *testing.T) {
+	r := render(t, "--set=cli.memory=2Gi,tls.enabled=true")
+	pod := r.cli.Spec.Template
+	if !selects(r.cli.Spec.Selector.MatchLabels, pod.Labels) || selects(r.nodes.Spec.Selector.MatchLabels, pod.Labels) {
+		t.Errorf("a pod with the labels %v must belong to the deployment, and must not count as a node", pod.Labels)
+	}
+	cli := pod.Spec.Containers[0]
+	got := fmt.Sprint(cli.Resources.Limits.Memory(), " ", cli.Env[0].Name, " ", cli.Env[1].Name)
+	if want := "2Gi KATAKV_PASSWORD_FILE KATAKV_TLS_CA"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestChartSelectsShards(t *testing.T) {
 	for _, shards := range []string{"auto", "6"} {
 		env := render(t, "--set=shards="+shards).nodes.Spec.Template.Spec.Containers[0].Env
@@ -197,7 +212,7 @@ func TestChartForPlatforms(t *testing.T) {
 			t.Errorf("%s %s lacks the common labels or annotations", object.Kind, object.Name)
 		}
 	}
-	for _, pod := range []core.PodTemplateSpec{r.nodes.Spec.Template, r.job.Spec.Template, {ObjectMeta: r.test.ObjectMeta, Spec: r.test.Spec}} {
+	for _, pod := range []core.PodTemplateSpec{r.nodes.Spec.Template, r.job.Spec.Template, r.cli.Spec.Template, {ObjectMeta: r.test.ObjectMeta, Spec: r.test.Spec}} {
 		if got := fmt.Sprint(pod.Spec.ImagePullSecrets); got != "[{mirror} {registry}]" {
 			t.Errorf("got the pull secrets %s", got)
 		}

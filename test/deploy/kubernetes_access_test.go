@@ -43,6 +43,16 @@ func passwordScenario(n *namespaceShell) {
 			n.t.Errorf("for a moment, neither password worked: %s", failure)
 		}
 	}
+
+	n.step("changes that would lock clients out")
+	n.sh(`kubectl create secret generic typed --from-literal=password=$'old\n'`)
+	n.refuses(upgrade+"auth.password=,auth.existingSecret=typed", "ends in a newline")
+	n.refuses(upgrade+"auth.enabled=false", "uninstall")
+	w.stop()
+	n.uninstall()
+	n.install("--set auth.enabled=false")
+	n.eventually("kubectl exec katakv-0 -- redis-cli -h katakv ping", "PONG")
+	w.verify("katakv-0 -- redis-cli -h katakv")
 }
 
 func (n *namespaceShell) wantExporter() {

@@ -115,6 +115,10 @@ metrics:
   resources: {} # empty: 10m of CPU and 64Mi
   extraEnv: []
 
+cli:
+  # Adds a pod with this memory limit, such as 2Gi, in which to run `katakv import` and other commands. Empty: none.
+  memory: ""
+
 networkPolicy:
   # Without TLS or clusterSecret, only this policy protects the peer port.
   enabled: true

@@ -32,6 +32,7 @@ affinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       nodeSelectorTerms: [{ matchExpressions: [{ key: disk, operator: Exists }] }]
 podLabels: { a: b, app.kubernetes.io/name: ignored }
+cli: { memory: 1Gi }
 podAnnotations: { a: b }
 nodeSelector: { disk: ssd }
 tolerations: [{ key: database, operator: Exists }]

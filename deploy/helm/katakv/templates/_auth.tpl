@@ -22,7 +22,7 @@ secret:
 {{ if index . 1 }}{{ lookup "v1" "Secret" (index . 0) (index . 1) | dig "data" (index . 2) "" | b64dec }}{{ end }}
 {{- end }}
 
-{{/* Not empty if this upgrade gives the running pods another password, or none. `helm template` cannot tell. */}}
+{{/* What this upgrade does to the running pods' password: added, removed, changed, or empty. `helm template` cannot tell. */}}
 {{- define "katakv.passwordChanges" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "katakv.name" .) -}}
   {{- $before := "" -}}
@@ -37,6 +37,6 @@ secret:
     {{- $stored := include "katakv.storedPassword" (list $.Release.Namespace $secret (include "katakv.passwordKey" $)) -}}
     {{- $after = coalesce $.Values.auth.password $stored "not generated yet" -}}
   {{- end -}}
-  {{- if ne $before $after }}true{{ end -}}
+  {{- if eq $before $after }}{{ else if not $before }}added{{ else if not $after }}removed{{ else }}changed{{ end -}}
 {{- end -}}
 {{- end }}

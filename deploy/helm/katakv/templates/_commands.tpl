@@ -1,3 +1,38 @@
+{{/* What a command needs to reach the cluster: its flags, and the volumes and mounts with their files. */}}
+{{- define "katakv.access" -}}
+{{- $flags := dict -}}
+{{- $volumes := list -}}
+{{- if include "katakv.passwordSecret" . -}}
+  {{- $_ := set $flags "password-file" "/secrets/auth/password" -}}
+  {{- $volumes = append $volumes (include "katakv.passwordVolume" . | fromYaml) -}}
+{{- end -}}
+{{- if and .Values.tls.enabled (eq .Values.tls.mode "require") -}}
+  {{- $_ := set $flags "tls-ca" "/secrets/tls/ca.crt" -}}
+  {{- $secret := dict "secretName" (include "katakv.tlsSecret" .) -}}
+  {{- if include "katakv.mutualTLS" . -}}
+    {{- $_ := merge $flags (dict "tls-cert" "/secrets/tls/tls.crt" "tls-key" "/secrets/tls/tls.key") -}}
+  {{- else -}}
+    {{- $_ := set $secret "items" (list (dict "key" "ca.crt" "path" "ca.crt")) -}}
+  {{- end -}}
+  {{- $volumes = append $volumes (dict "name" "tls" "secret" $secret) -}}
+{{- end -}}
+{{- $mounts := list -}}
+{{- range $volumes -}}
+  {{- $mounts = append $mounts (dict "name" .name "mountPath" (printf "/secrets/%s" .name) "readOnly" true) -}}
+{{- end -}}
+{{- dict "flags" $flags "volumes" $volumes "mounts" $mounts | toYaml -}}
+{{- end }}
+
+{{/* Fields of every pod that runs commands and no node. */}}
+{{- define "katakv.commandPod" -}}
+{{ include "katakv.pod" . }}
+{{- with (.Values.affinity).nodeAffinity }}
+affinity:
+  nodeAffinity: {{- toYaml . | nindent 4 }}
+{{- end }}
+automountServiceAccountToken: false
+{{- end }}
+
 {{/*
 The spec of a pod that runs commands against the cluster. The image has no shell, so each command is a container; they
 run in order. The argument is a list: the root context and the commands, each a list of a name and arguments.
@@ -5,43 +40,24 @@ run in order. The argument is a list: the root context and the commands, each a 
 {{- define "katakv.commands" -}}
 {{- $root := first . -}}
 {{- $steps := last . -}}
-{{- $access := list (printf "--addr=%s:7400" (include "katakv.name" $root)) -}}
-{{- $volumes := list -}}
-{{- if include "katakv.passwordSecret" $root -}}
-  {{- $access = append $access "--password-file=/secrets/auth/password" -}}
-  {{- $volumes = append $volumes (include "katakv.passwordVolume" $root | fromYaml) -}}
+{{- $access := include "katakv.access" $root | fromYaml -}}
+{{- $flags := list (printf "--addr=%s:7400" (include "katakv.name" $root)) -}}
+{{- range $flag, $value := $access.flags -}}
+  {{- $flags = append $flags (printf "--%s=%s" $flag $value) -}}
 {{- end -}}
-{{- if and $root.Values.tls.enabled (eq $root.Values.tls.mode "require") -}}
-  {{- $access = append $access "--tls-ca=/secrets/tls/ca.crt" -}}
-  {{- $secret := dict "secretName" (include "katakv.tlsSecret" $root) -}}
-  {{- if include "katakv.mutualTLS" $root -}}
-    {{- $access = concat $access (list "--tls-cert=/secrets/tls/tls.crt" "--tls-key=/secrets/tls/tls.key") -}}
-  {{- else -}}
-    {{- $_ := set $secret "items" (list (dict "key" "ca.crt" "path" "ca.crt")) -}}
-  {{- end -}}
-  {{- $volumes = append $volumes (dict "name" "tls" "secret" $secret) -}}
-{{- end -}}
-{{ include "katakv.pod" $root }}
-{{- with ($root.Values.affinity).nodeAffinity }}
-affinity:
-  nodeAffinity: {{- toYaml . | nindent 4 }}
-{{- end }}
-automountServiceAccountToken: false
+{{ include "katakv.commandPod" $root }}
 restartPolicy: Never # a Job retries with a new pod, so the logs of failures remain
 {{- range $field, $list := dict "initContainers" (initial $steps) "containers" (list (last $steps)) }}
 {{ $field }}: {{- if not $list }} []{{ end }}
   {{- range $list }}
   - name: {{ first . | quote }}
     {{- include "katakv.container" (list $root $root.Values.image) | nindent 4 }}
-    args: {{- concat (rest .) $access | toYaml | nindent 6 }}
+    args: {{- concat (rest .) $flags | toYaml | nindent 6 }}
     resources:
       requests: { cpu: 50m, memory: 128Mi }
       limits: { memory: 128Mi }
-    volumeMounts: {{- if not $volumes }} []{{ end }}
-      {{- range $volumes }}
-      - { name: {{ .name }}, mountPath: /secrets/{{ .name }}, readOnly: true }
-      {{- end }}
+    volumeMounts: {{- toYaml $access.mounts | nindent 6 }}
   {{- end }}
 {{- end }}
-volumes: {{- toYaml $volumes | nindent 2 }}
+volumes: {{- toYaml $access.volumes | nindent 2 }}
 {{- end }}

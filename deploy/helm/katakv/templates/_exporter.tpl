@@ -6,6 +6,10 @@ and make a pod unready that still waits for a quorum. The defaults are here beca
 {{- if semverCompare "<1.29-0" .Capabilities.KubeVersion.Version -}}
   {{- fail "metrics.enabled needs the sidecar containers of Kubernetes 1.29" -}}
 {{- end -}}
+{{- $password := include "katakv.storedPassword" (list .Release.Namespace .Values.auth.existingSecret (include "katakv.passwordKey" .)) -}}
+{{- if and (include "katakv.passwordSecret" .) (hasSuffix "\n" $password) -}}
+  {{- fail "the password in auth.existingSecret ends in a newline, which nodes ignore but redis_exporter sends: remove it" -}}
+{{- end -}}
 {{- $image := merge dict (.Values.metrics.image | default dict) (dict "repository" "oliver006/redis_exporter" "tag" "v1.66.0") -}}
 {{- $resources := dict "requests" (dict "cpu" "10m") "limits" (dict "memory" "64Mi") -}}
 {{- $files := dict -}}

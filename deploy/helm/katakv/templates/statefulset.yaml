@@ -40,6 +40,9 @@
 {{- end }}
 {{- /* Restarted pods see a new password at once. A checksum in place of the revision would help to guess it. */}}
 {{- if include "katakv.passwordChanges" . }}
+  {{- if and (eq (include "katakv.passwordChanges" .) "removed") (gt $running 1) }}
+    {{- fail "pods that have started with a password refuse all clients once it is removed: uninstall, and install with auth.enabled=false. The volumes keep the data" }}
+  {{- end }}
   {{- if not (contains "KATAKV_WATCH_PASSWORD_FILE" (toJson $live.spec)) }}
     {{- fail "the running pods cannot change their password: upgrade the chart and the image first, then change auth" }}
   {{- end }}
