@@ -326,6 +326,11 @@ func TestInterruptedAdoption(t *testing.T) {
 		wantAll(adopt(t, dir, words...))
 	}
 
+	// A SIGTERM above may have come after the adoption, and then has left a snapshot.
+	dir = t.TempDir()
+	data = filepath.Join(dir, "katakv")
+	writeFiles(t, dir, files)
+
 	// This kill must come while it loads.
 	for loading := false; !loading; {
 		check(t, os.RemoveAll(data))

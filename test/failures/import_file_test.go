@@ -38,8 +38,8 @@ func TestImportFilesOfRedis(t *testing.T) {
 		says []string
 		keys int64
 	}{
-		{"appendonlydir", 1, []string{"2.incr.aof", "ARSET", "array"}, 0},
-		{aof + "manifest", 1, []string{"2.incr.aof", "ARSET", "array"}, 0},
+		{"appendonlydir", 1, []string{"arrays (2 keys: 'appended', 'sparse')", "BGREWRITEAOF"}, 0},
+		{aof + "manifest", 1, []string{"arrays (2 keys: 'appended', 'sparse')", "BGREWRITEAOF"}, 0},
 		{aof + "2.incr.aof", 1, []string{"append-only", "Import the directory"}, 0},
 		{aof + "2.base.rdb", 1, []string{"append-only", "Import the directory", "--aof-base"}, 0},
 		{aof + "2.base.rdb --aof-base", 0, nil, 1},
