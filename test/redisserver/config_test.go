@@ -46,7 +46,7 @@ func TestConfigKnowsTheDirectives(t *testing.T) {
 			}
 		}
 	}
-	if want := " user rename-command include"; unknown != want { // as in Redis
+	if want := " user rename-command loadmodule include"; unknown != want { // as in Redis
 		t.Errorf("CONFIG GET lacks%s, want only%s", unknown, want)
 	}
 
