@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
@@ -84,10 +85,7 @@ func (c *typeCount) add(database int64, key []byte) {
 }
 
 func (c *typeCount) String() string {
-	count := fmt.Sprint(c.keys, " keys")
-	if c.keys == 1 {
-		count = "1 key"
-	}
+	count := english.Count(c.keys, "key")
 	if c.keys > maxSamples {
 		count += ", such as"
 	} else {
