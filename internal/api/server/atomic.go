@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
@@ -17,10 +18,38 @@ import (
 // KATA CROSSSLOT ON, and KATA TRANSACTION on both ports. The router's coordinator executes them, see
 // docs/decisions/0046. Transactions within one slot need no coordinator, nor do reads such as MGET.
 
+// acceptsSeveralSlots reports whether the client expects to use keys of several slots in one command.
+func (r *routing) acceptsSeveralSlots() bool { return !r.clustered || r.crossSlotOn }
+
 // allowsCrossSlot reports whether the connection's transactions may use keys of several slots.
-func (c *conn) allowsCrossSlot(topology *router.Topology) bool {
-	return (!c.server.clustered() || c.crossSlotOn) && topology.Map.FeatureLevel >= feature.CrossShardTransactions
+func (r *routing) allowsCrossSlot(topology *router.Topology) bool {
+	return r.acceptsSeveralSlots() && topology.Map.FeatureLevel >= feature.CrossShardTransactions
 }
+
+var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
+	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
+
+// checkSlots returns a CROSSSLOT error if an operation has keys in several slots, and this connection has no way to
+// execute it.
+func (r *routing) checkSlots(op *command.Operation, topology *router.Topology) *katakv.Error {
+	runsInFragments := isDivisible(op) && r.acceptsSeveralSlots()
+	switch {
+	case runsInFragments, op.OneSlot(), isCrossSlotTxn(op):
+		return nil
+	case !r.allowsCrossSlot(topology):
+		return crossSlotError(r.clustered)
+	case pipeline.NeedsTransaction(op):
+		return nil
+	case !mayBlock(op):
+		return crossSlotError(r.clustered)
+	case op.Idempotent != nil:
+		return errCrossSlotIdempotent
+	}
+	return nil // it waits for elements, or reads streams, in each slot
+}
+
+// isDivisible reports whether a command can run as one fragment for each slot, whose replies are joined, as MGET can.
+func isDivisible(op *command.Operation) bool { return op.Spec.Join != command.JoinNone }
 
 // kataCrossSlot answers KATA CROSSSLOT ON | OFF, which lets a connection to the cluster port use keys of several slots
 // in one command or transaction.
@@ -32,7 +61,7 @@ func (r *request) kataCrossSlot() {
 		level := r.Topology.Map.FeatureLevel
 		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, level))
 	default:
-		r.crossSlotOn = word == "on"
+		r.routing.crossSlotOn = word == "on"
 		r.OK()
 	}
 }
@@ -48,16 +77,6 @@ func (r *request) kataConflicts() {
 		r.W.IntField("database", int64(c.DB%slot.Single))
 		r.W.IntField("conflicts", int64(c.Count))
 	}
-}
-
-// waitsCrossSlot reports whether an operation may wait for elements of keys in several slots, or reads streams there.
-func (c collector) waitsCrossSlot(op *command.Operation, topology *router.Topology) bool {
-	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Idempotent == nil && c.allowsCrossSlot(topology)
-}
-
-// isAtomic reports whether an operation is a transaction over several slots.
-func (c collector) isAtomic(op *command.Operation, topology *router.Topology) bool {
-	return isCrossSlotTxn(op) || c.allowsCrossSlot(topology) && pipeline.NeedsTransaction(op)
 }
 
 // isCrossSlotTxn reports whether an operation is a KATA TRANSACTION with keys in several slots.

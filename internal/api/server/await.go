@@ -20,35 +20,35 @@ import (
 // runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
-	inPipeline := r.W.Len() > 0 || r.parser.Pending()
-	if !r.awaitAdmission(candidate{writes: true}) {
+	inPipeline := r.W.Len() > 0 || r.input.Pending()
+	if !r.obligations.awaitAdmission(r.w, candidate{writes: true}) {
 		return
 	}
-	if r.shared != nil && r.tryWithoutWaiting(op, e) {
+	if r.output.shared != nil && r.tryWithoutWaiting(op, e) {
 		return
 	}
-	if !r.flush() {
+	if !r.obligations.flush(r.w) {
 		return
 	}
-	if op.Wait != nil && r.repliesLost { // the elements would be lost too
-		r.session.End()
+	if op.Wait != nil && r.link.repliesLost { // the elements would be lost too
+		r.sequencer.End()
 		return
 	}
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
-	draining := inPipeline && r.net.Gone() && !r.net.failed()
+	draining := inPipeline && r.link.net.Gone() && !r.link.net.failed()
 	if draining && op.Wait != nil {
 		op.Wait = new(*op.Wait)
 		op.Wait.Timeout = time.Millisecond
 	}
 	// Queue workers exit if a write fails, so the router retries this connection's writes from now on. The command is
 	// offered to hot keys and MONITOR here, and sampled keeps that from happening again afterwards.
-	r.caller.RetryWrites, r.sampled = true, true
+	r.submitter.RetryWrites, r.sampled = true, true
 	var t dispatch.Tally
-	r.meter.Pick(&t, &op, r.Args, dispatch.ReplyAt{Call: dispatch.NoCall})
-	r.meter.Report(&t)
+	r.stats.meter.Pick(&t, &op, r.Args, dispatch.ReplyAt{Call: dispatch.NoCall})
+	r.stats.meter.Report(&t)
 	if op.Wait != nil {
-		defer r.meter.Restart() // as in Redis, waiting does not make a command slow
+		defer r.stats.meter.Restart() // as in Redis, waiting does not make a command slow
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	withError := false
@@ -58,8 +58,8 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	})
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
 	// commands after this one must not run as if the wait had ended.
-	if poppedNothing(&call.Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
-		r.session.End()
+	if poppedNothing(&call.Reply) && (r.link.dismissed() || op.Wait != nil && r.link.net.Gone()) {
+		r.sequencer.End()
 		return
 	}
 	if withError && call.Reply.NoElements() {
@@ -75,12 +75,12 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 	if op.Idempotent != nil || e.trace != nil {
 		return false
 	}
-	wait, shared := op.Wait, r.shared
-	op.Wait, r.caller.RetryWrites = nil, true
+	wait, shared := op.Wait, r.output.shared
+	op.Wait, r.submitter.RetryWrites = nil, true
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	var popped command.Reply
 	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
-		r.runBatch(ctx, batch)
+		r.submitter.runBatch(ctx, batch)
 		if reply := &calls[0].Reply; wait != nil && wait.Takes && reply.Err == nil && !reply.NoElements() {
 			r.pop, popped = true, *reply
 		}
@@ -89,10 +89,10 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 		return false
 	}
 	if r.pop && call.Reply.Err != nil { // it was too large to withhold, and its confirmation has failed
-		if r.awaitPop(shared, r.outgoing(r.W.Bytes())) {
+		if r.output.awaitPop(shared, r.output.outgoing(r.W.Bytes())) {
 			call.Reply = popped
 		}
-		r.discardEncoded()
+		r.w.discardEncoded()
 	}
 	r.respond(call, e)
 	return true
@@ -112,23 +112,22 @@ func poppedNothing(reply *command.Reply) bool {
 func (r *request) awaitElements(ctx context.Context, batch router.Batch, draining bool) (withError bool) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	_ = r.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
-	ended, inPipeline := make(chan struct{}), r.parser.Pending()
+	_ = r.link.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
+	ended, inPipeline := make(chan struct{}), r.input.Pending()
 	r.server.group.Go(func() {
 		defer close(ended)
 		began := clock.Monotonic()
-		switch gone := !r.dismissed() && !draining && r.socket.awaitDisconnect(inPipeline); {
+		switch gone := !r.link.dismissed() && !draining && r.link.socket.awaitDisconnect(inPipeline); {
 		case gone && clock.Monotonic()-began > router.StaleTime:
 			cancel(nil) // it has given up, so no further leader may get the command
-		case gone, r.dismissed():
+		case gone, r.link.dismissed():
 			cancel(router.ErrUnblocked) // waits for the leader, which may have taken an element for this client
 		}
 	})
 	w := &blockingCall{op: batch.Calls[0].Operation, user: r.identity.user, cancel: cancel, ended: make(chan struct{})}
 	defer func() { // also after a panic, since awaitDisconnect uses the backlog
-		r.net.wake()
+		r.link.interruptRead()
 		<-ended
-		r.hasReadDeadline = true // wake has set one
 	}()
 	w.run(ctx, r, batch)
 	return w.withError.Load()
@@ -150,21 +149,21 @@ type blockingCall struct {
 // the user loses the permission, the reply becomes an error, unless the command has already popped an element, which
 // would otherwise be lost.
 func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
-	r.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
+	r.status.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
 	r.status.block(true)
 	defer func() {
 		r.status.block(false)
-		r.blockingCall.Store(nil)
+		r.status.blockingCall.Store(nil)
 		close(w.ended)
 	}()
 	reply := &batch.Calls[0].Reply
-	if err := r.recheck(&w.op); err != nil {
+	if err := r.identity.recheck(&w.op); err != nil {
 		*reply = command.ErrorReply(err)
 		return
 	}
-	r.runBatch(ctx, batch)
+	r.submitter.runBatch(ctx, batch)
 	if w.revoked.Load() && poppedNothing(reply) {
-		*reply = command.ErrorReply(cmp.Or(r.recheck(&w.op), errBrieflyRevoked))
+		*reply = command.ErrorReply(cmp.Or(r.identity.recheck(&w.op), errBrieflyRevoked))
 	}
 }
 
@@ -192,7 +191,7 @@ func (s *Server) blockingKeys() int {
 	}
 	keys := make(map[key]struct{})
 	for _, c := range s.connections() {
-		if w := c.blockingCall.Load(); w != nil && w.op.Wait != nil {
+		if w := c.status.blockingCall.Load(); w != nil && w.op.Wait != nil {
 			for i := range w.op.Wait.Keys {
 				keys[key{w.op.DB, string(w.op.Key(i))}] = struct{}{}
 			}

@@ -93,7 +93,7 @@ func (t *socketTransport) WriteAll(replies []byte) (err error) {
 	t.readAheadDuring(taken.Load, func() {
 		for len(replies) > 0 && err == nil {
 			chunk := replies[:min(len(replies), deliverBytes)]
-			err = t.WriteWithin(t.conn.server.config.WriteTimeout, chunk)
+			err = t.WriteWithin(t.server.config.WriteTimeout, chunk)
 			replies = replies[len(chunk):]
 			taken.Add(1)
 		}
@@ -107,7 +107,7 @@ func (t *socketTransport) WriteAll(replies []byte) (err error) {
 func (t *socketTransport) readAheadDuring(progress func() int64, wait func()) {
 	_ = t.SetReadDeadline(time.Time{}) // if it fails, so does the write
 	delivered, ended := make(chan struct{}), make(chan struct{})
-	t.conn.server.group.Go(func() {
+	t.server.group.Go(func() {
 		defer close(ended)
 		t.readAhead(progress, delivered)
 	})
@@ -147,8 +147,8 @@ func (t *socketTransport) readAhead(progress func() int64, delivered <-chan stru
 			continue
 		}
 		t.backlog.add(n)
-		t.conn.recordInput()
-		_ = t.SetWriteDeadline(deadline(t.conn.server.config.WriteTimeout)) // a client that sends is alive
+		t.stats.recordInput()
+		_ = t.SetWriteDeadline(deadline(t.server.config.WriteTimeout)) // a client that sends is alive
 	}
 }
 
@@ -173,7 +173,7 @@ func (t *socketTransport) awaitReader(progress func() int64, delivered <-chan st
 	if ok {
 		return true
 	}
-	before, wait := progress(), t.conn.server.config.InputWait
+	before, wait := progress(), t.server.config.InputWait
 	if len(t.backlog.chunks)*backlogChunkBytes < t.backlog.budget.total/2 {
 		wait *= 2
 	}

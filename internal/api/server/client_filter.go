@@ -123,7 +123,7 @@ func (f *clientFilter) parse(r *request, name, value []byte) (refusal string) {
 		}
 		f.Type = kind
 	case "user":
-		if r.users().Find(string(value)) == nil {
+		if r.identity.users().Find(string(value)) == nil {
 			return "No such user '" + control.Printable(value) + "'"
 		}
 		f.Users = map[string]bool{string(value): true}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -21,12 +22,13 @@ type clientStatus struct {
 	net    clientSocket
 	push   *pubsub.Client
 
-	lastActive  atomic.Int64 // when bytes last arrived, in Unix nanoseconds
-	lastCommand atomic.Pointer[command.Spec]
-	blocked     atomic.Bool
-	allBlocked  *atomic.Int64 // counts the blocked clients of the port
-	held        held
-	mu          struct {
+	lastActive   atomic.Int64 // when bytes last arrived, in Unix nanoseconds
+	lastCommand  atomic.Pointer[command.Spec]
+	blockingCall atomic.Pointer[blockingCall] // nil: none waits
+	blocked      atomic.Bool
+	allBlocked   *atomic.Int64 // counts the blocked clients of the port
+	held         held
+	mu           struct {
 		sync.Mutex
 		info connInfo
 	}
@@ -38,7 +40,7 @@ type connInfo struct {
 	user                      string
 	protocol                  int
 	database                  uint8
-	readOnly, noTouch         bool // As in conn.
+	readOnly, noTouch         bool // as in routing
 	noEvict                   bool
 }
 
@@ -61,6 +63,12 @@ const (
 	// connectionBytes is about what an idle connection takes: its structure and the stack of a goroutine.
 	connectionBytes = 10 << 10
 )
+
+func (c *clientStatus) init(s *Server, client clientSocket, push *pubsub.Client) {
+	c.opened, c.net, c.push, c.allBlocked = s.config.Now(), client, push, &s.blocked
+	c.mu.info.protocol, c.mu.info.user = resp.Protocol2, katakv.DefaultUser
+	c.lastActive.Store(c.opened.UnixNano())
+}
 
 func setIfChanged(at *atomic.Int64, n int) {
 	if at.Load() != int64(n) {

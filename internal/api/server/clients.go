@@ -138,15 +138,15 @@ func (all *Clients) execute(q *clientQuery, asker *request) *clientReport {
 func (q *clientQuery) applyTo(c *conn, asker *request) bool {
 	switch q.Action {
 	case actionKill:
-		if asker == nil || c != asker.conn {
-			return c.net.abort()
+		if asker == nil || &c.status != asker.status {
+			return c.link.net.abort()
 		}
 		if !q.Filter.SkipMe {
-			asker.session.End()
+			asker.sequencer.End()
 		}
 		return !q.Filter.SkipMe
 	case actionUnblock, actionUnblockWithError:
-		return c.blockingCall.Load().unblock(q.Action == actionUnblockWithError)
+		return c.status.blockingCall.Load().unblock(q.Action == actionUnblockWithError)
 	}
 	return false
 }

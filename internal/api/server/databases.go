@@ -100,9 +100,9 @@ func (r *request) selectDatabase() {
 
 var errSelectClustered = katakv.Errorf(katakv.CodeInvalid, "SELECT is not allowed in cluster mode")
 
-func (c *conn) setDatabase(selected uint8) {
-	c.db.selected = selected
-	c.status.withInfo(func(s *connInfo) { s.database = selected })
+func (r *request) setDatabase(selected uint8) {
+	r.db.selected = selected
+	r.status.withInfo(func(s *connInfo) { s.database = selected })
 }
 
 // keyspace returns the database of the request. Clients of a Redis Cluster ask every node, so the cluster port lists

@@ -4,7 +4,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -24,21 +23,21 @@ type deferred struct {
 }
 
 // deferControl adds a control command to the batch, if it stands between a write and further input.
-func (c collector) deferControl(q queuedCommand, topology *router.Topology) bool {
-	w := c.w
-	if !q.spec.StaysInBatch() || c.transaction.open || !c.betweenWrites() || !c.order(topology).AcrossShards() ||
-		c.session.RefusesWrites() || c.server.pauses.active() {
+func (c *collector) deferControl(w *workspace, q queuedCommand) (added bool) {
+	savesSync := q.spec.StaysInBatch() && c.betweenWrites(w)
+	if !savesSync || !c.routing.order(w.topology).AcrossShards() {
 		return false
 	}
-	c.pickQueued(&w.tally, dispatch.NoCall, q) // now, so that MONITOR shows it in order
+	mayBeHeldBack := c.sequencer.RefusesWrites() || c.server.pauses.active()
+	if mayBeHeldBack {
+		return false
+	}
+	c.stats.pickQueued(&w.tally, c.db, dispatch.NoCall, q) // now, so that MONITOR shows it in order
 	d := deferred{before: len(w.calls), queuedCommand: q}
 	if q.spec.Flags.Has(command.SpecRunsWhenParsed) {
-		r := c.newRequest(q, topology)
-		r.W = resp.NewWriter(nil, c.protocol)
-		handlers[q.spec](r)
-		d.reply = r.W.Bytes()
+		d.reply = c.responder.answerEarly(w, q)
 	}
-	c.endCachingChoiceAfter(q.spec)
+	endCachingChoiceAfter(q.spec, c.push, c.transaction)
 	w.defers, w.publishes = true, w.publishes || q.spec.Flags.Has(command.SpecPublishes)
 	w.bytes += (&command.Operation{Args: q.args}).Bytes() + len(d.reply)
 	w.deferred = append(w.deferred, d)
@@ -46,26 +45,35 @@ func (c collector) deferControl(q queuedCommand, topology *router.Topology) bool
 }
 
 // betweenWrites reports whether the command that was parsed last follows a write of the batch, and may precede another.
-func (c collector) betweenWrites() bool {
-	return c.parser.Pending() && (c.w.defers || c.w.writes)
+func (c *collector) betweenWrites(w *workspace) bool {
+	return c.parser.Pending() && (w.defers || w.writes)
+}
+
+// answerEarly runs a deferred command on which the parsing of later ones depends, such as SELECT, and returns its
+// reply.
+func (r *responder) answerEarly(w *workspace, q queuedCommand) (reply []byte) {
+	early := r.newRequest(w, q)
+	early.W = resp.NewWriter(nil, r.output.protocol)
+	handlers[q.spec](early)
+	return early.W.Bytes()
 }
 
 // answerDeferred writes the reply to a deferred command.
-func (e encoder) answerDeferred(d *deferred) {
+func (r *responder) answerDeferred(w *workspace, d *deferred) {
 	if d.err != nil {
-		e.w.writer.Error(d.err.Error())
-		e.transaction.fail() // as in Redis, a command that is rejected inside MULTI makes EXEC abort
+		w.writer.Error(d.err.Error())
+		r.transaction.fail() // as in Redis, a command that is rejected inside MULTI makes EXEC abort
 		return
 	}
-	r := e.newRequest(d.queuedCommand, e.w.topology)
-	r.sampled = true
+	late := r.newRequest(w, d.queuedCommand)
+	late.sampled = true
 	switch {
 	case d.reply != nil:
-		r.W.Raw(d.reply)
-		r.finish(d.args, d.reply)
-	case e.w.failed && e.hasEffectNow(d.spec):
-		r.answerWith((*request).skip)
+		late.W.Raw(d.reply)
+		late.finish(d.args, d.reply)
+	case r.sequencer.RefusesDeferred() && r.transaction.hasEffectNow(d.spec):
+		late.answerWith((*request).skip)
 	default:
-		r.answerWith(handlers[d.spec])
+		late.answerWith(handlers[d.spec])
 	}
 }

@@ -104,7 +104,7 @@ var errDebugDisabled = syntax.Invalidf("DEBUG command not allowed: set enable-de
 	"and restart")
 
 // resolve is [command.Resolve] with the directives applied. It may change args[0].
-func (c collector) resolve(args [][]byte) (*command.Spec, *katakv.Error) {
+func (c *collector) resolve(args [][]byte) (*command.Spec, *katakv.Error) {
 	if c.server.config.Directives == nil {
 		return command.Resolve(args)
 	}
@@ -122,7 +122,7 @@ var (
 
 // resolveWithDirectives looks up a command under `katakv redis-server`, whose Redis configuration can rename or disable
 // commands and restrict DEBUG. It also accepts some commands that [command.Resolve] rejects. It may change args[0].
-func (c collector) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Error) {
+func (c *collector) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Error) {
 	d := c.server.config.Directives
 	if !d.Renames.Translate(args) {
 		return nil, command.UnknownCommand(args)
@@ -135,7 +135,7 @@ func (c collector) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.
 		}
 		return spec, refusal
 	case spec.Parent() == debugSpec && d.DebugCommand != "yes":
-		if d.DebugCommand != "local" || !IsLocal(c.net.Conn.Conn) {
+		if d.DebugCommand != "local" || !IsLocal(c.stats.status.net.Conn.Conn) {
 			return nil, errDebugDisabled
 		}
 	}
@@ -159,7 +159,7 @@ func (d *Directives) enables(args [][]byte) *command.Spec {
 
 // checkIn returns an error unless the client may SELECT the database that KATA IN has chosen. Users are commonly
 // confined to one database by denying them SELECT. The directive databases does not apply: tools visit all of them.
-func (c collector) checkIn() *katakv.Error {
+func (c *collector) checkIn() *katakv.Error {
 	d, database := c.server.config.Directives, c.db.override.database
 	if d == nil || database == c.db.selected {
 		return nil
@@ -168,7 +168,7 @@ func (c collector) checkIn() *katakv.Error {
 	if !d.Renames.Translate(args) {
 		return katakv.Errorf(katakv.CodeNoPermission, "the 'select' command is renamed or disabled")
 	}
-	return c.checkAccess(selectSpec, args)
+	return c.identity.checkAccess(selectSpec, args)
 }
 
 // setUser returns the plan for ACL SETUSER. With the directive acl-pubsub-default allchannels, each "reset" rule also

@@ -14,45 +14,37 @@ import (
 const resetWait = 50 * time.Millisecond
 
 // isStale reports whether the connection has had neither input nor progress for [router.StaleTime] by now.
-func (c *conn) isStale(now time.Time) bool {
-	since := max(c.status.lastActive.Load(), c.progressedAt.Load())
+func (l *link) isStale(now time.Time) bool {
+	since := max(l.status.lastActive.Load(), l.progressedAt.Load())
 	return now.UnixNano()-since >= int64(router.StaleTime)
 }
 
-// recordProgress is [router.Batch.OnProgress]. It leaves a stall in place, for [conn.mayHaveGone] to find.
-func (c *conn) recordProgress() {
-	now := c.server.config.Now()
-	if !c.isStale(now) {
-		c.progressedAt.Store(now.UnixNano())
+// recordProgress is [router.Batch.OnProgress]. It leaves a stall in place, for [link.mayHaveGone] to find.
+func (l *link) recordProgress() {
+	now := l.now()
+	if !l.isStale(now) {
+		l.progressedAt.Store(now.UnixNano())
 	}
 }
 
-// mayHaveGone returns [session.Progress.MayHaveGone], after commands were answered. They count as progress unless it
-// returns true.
-func (c *conn) mayHaveGone() bool {
-	now := c.meter.Started() // the end of the last command, which saves reading the clock
-	if c.isStale(now) && c.transport.Gone() {
+// mayHaveGone returns [sequencer.Progress.MayHaveGone], for commands that were answered at a time. They count as
+// progress unless it returns true.
+func (l *link) mayHaveGone(answered time.Time) bool {
+	if l.isStale(answered) && l.transport.Gone() {
 		return true
 	}
-	c.progressedAt.Store(now.UnixNano())
+	l.progressedAt.Store(answered.UnixNano())
 	return false
-}
-
-// probe performs [session.Probe].
-func (c *conn) probe() {
-	c.transport.Sleep(resetWait, nil)
-	c.recordInput() // the commands are fresh again if the client still reads
-	c.session.Probed(c.repliesLost || c.transport.WasReset())
 }
 
 // fatal returns the error of a write if it ends the connection. It returns nil if the client has only closed the
 // connection without reading, and its commands are not stale.
-func (c *conn) fatal(err error) error {
+func (l *link) fatal(err error) error {
 	if err == nil || !socket.IsReset(err) {
 		return err
 	}
-	c.repliesLost = true
-	if c.isStale(c.server.config.Now()) {
+	l.repliesLost = true
+	if l.isStale(l.now()) {
 		return err
 	}
 	return nil

@@ -27,7 +27,7 @@ const (
 // running commands: clients handle a lost connection, whereas an error reply ends some of them, such as Celery.
 func (s *Server) Disconnect() {
 	for _, c := range s.connections() {
-		go c.net.abort() // it may wait for the socket's callback, or to send a TLS alert
+		go c.link.net.abort() // it may wait for the socket's callback, or to send a TLS alert
 	}
 }
 
@@ -36,7 +36,7 @@ func (s *Server) Disconnect() {
 func (s *Server) Dismiss() {
 	s.dismissAll()
 	for start := clock.Monotonic(); clock.Monotonic()-start < s.config.StopGrace && s.ctx.Err() == nil; {
-		if !slices.ContainsFunc(s.connections(), (*conn).dismissed) {
+		if !slices.ContainsFunc(s.connections(), func(c *conn) bool { return c.link.dismissed() }) {
 			return
 		}
 		clock.SleepUnless(s.ctx.Done(), dismissGrace)
@@ -46,7 +46,7 @@ func (s *Server) Dismiss() {
 // dismissAll closes every open connection between commands. It does not wait for that.
 func (s *Server) dismissAll() {
 	for _, c := range s.connections() {
-		c.dismiss()
+		c.link.dismiss()
 	}
 }
 
@@ -56,10 +56,10 @@ type dismissal struct {
 	closeAt atomic.Pointer[time.Time]
 }
 
-func (c *conn) dismiss() {
+func (l *link) dismiss() {
 	until := deadline(dismissGrace)
-	if c.closeAt.CompareAndSwap(nil, &until) {
-		c.net.wake()
+	if l.closeAt.CompareAndSwap(nil, &until) {
+		l.net.wake()
 	}
 }
 
@@ -84,7 +84,7 @@ func (d *dismissal) outOfTime(stopGrace time.Duration) bool {
 func (s *Server) Suspend() (resume func()) {
 	resumed := make(chan struct{})
 	s.suspended.Store(&resumed)
-	s.awaitConnections(suspendTimeout, s.sleep, func(c *conn) bool { return c.answering.Load() })
+	s.awaitConnections(suspendTimeout, s.sleep, func(c *conn) bool { return c.gate.answering.Load() })
 	return func() {
 		s.suspended.Store(nil)
 		close(resumed)
@@ -98,7 +98,7 @@ func (s *Server) awaitConnections(
 ) {
 	until := s.config.Monotonic() + limit
 	for _, c := range s.connections() {
-		for busy(c) && c.blockingCall.Load() == nil && s.config.Monotonic() < until {
+		for busy(c) && c.status.blockingCall.Load() == nil && s.config.Monotonic() < until {
 			if !sleep(suspendPoll, nil) {
 				return
 			}

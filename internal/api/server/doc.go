@@ -7,14 +7,14 @@
 //
 // # The life of a pipeline
 //
-//	Transport ──> collector ──> Backend.StartBatch ──> encoder ──> output ──> Transport
+//	Transport ──> collector ──> executor ──> Backend ──> encoder ──> output ──> Transport
 //
 // Consecutive data commands form one batch, bounded in number and bytes. Commands about the connection or the
 // server stand between batches or are deferred, so each sees the effects of what was sent before it. The replies of
 // everything that was read together leave in one write.
 //
-// Package session decides which of these steps comes next, and has all rules of order. The driver performs the steps:
-// see driver.go. handover.go explains which goroutine runs it.
+// Package sequencer decides which of these steps comes next, by its rules of order. The driver performs the steps.
+// conn.go lists the parts of a connection, and handover.go explains which goroutine runs them.
 //
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.
@@ -40,6 +40,5 @@
 //	accept loop  Server    connections          when the listener closes (Stop)
 //	connection   Server    bytes of one client  at its end, an error, or Stop
 //
-// A connection's state belongs to the goroutine that runs its driver. What CLIENT LIST shows of it to others is in its
-// clientStatus.
+// A connection's state belongs to the goroutine that runs its driver. Others reach only the parts in its conn.
 package server

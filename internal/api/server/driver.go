@@ -1,338 +1,235 @@
 package server
 
 import (
-	"time"
-
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/api/server/session"
-	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
-// driver performs the effects of a connection's [session.Session], and reports their results to it. It decides nothing
-// about order. handover.go explains which goroutine runs it.
+// driver performs the effects of a connection's [sequencer.Sequencer], and reports their results to it. handover.go
+// explains which goroutine runs it.
 type driver struct {
-	*conn
+	server      *Server
+	sequencer   *sequencer.Sequencer
+	link        *link
+	stats       *statistics
+	parser      *parser
+	transaction *transaction
+	push        *pubsub.Client
+	gate        *gate
+	output      *output
+	obligations *obligations
+
+	reader    reader
+	collector collector
+	executor  executor
+	encoder   encoder
+	responder *responder
+
+	// w is nil between turns.
+	w        *workspace
 	handover handover
 	// onInput is [driver.received] as a function value, so that a read allocates none.
 	onInput func(n int) []byte
 	// hasNewInput is set if the parser has input with which no turn has begun yet.
 	hasNewInput bool
-	// inputShare is what the connection holds of the server's input budget, in bytes.
-	inputShare int
-	// stalledFor is how long the client has sent nothing within a command or transaction, in steps of contendedStall.
-	stalledFor time.Duration
 	// readAtOnce is set if the last turn had only reads, which were answered without waiting.
 	readAtOnce bool
 	// replied is set once the turn has had replies for [output.writeNow].
 	replied bool
 }
 
-func newDriver(c *conn) *driver {
-	d := &driver{conn: c}
-	d.onInput, d.handover.done = d.received, d.completed
-	return d
-}
-
-// advance performs effects until the session waits for input, and then returns true. It returns false if the session is
-// closed, or if the runner must leave the next effect to another one.
+// advance performs effects until the sequencer waits for input, and then returns true. It returns false if the
+// connection must close, or if the runner must leave the next effect to another one.
 func (d *driver) advance(r runner) (idle bool) {
 	for {
-		effect := d.session.Next()
-		if effect == session.Read {
+		effect := d.sequencer.Next()
+		switch {
+		case effect == sequencer.Read:
 			d.endTurn()
 			return true
-		}
-		if !d.perform(effect, r) {
+		case effect == sequencer.Close:
 			return false
+		case r == onOwnGoroutine:
+			d.perform(effect)
+		default:
+			continues := d.tryPerform(effect, r)
+			if !continues {
+				return false
+			}
 		}
 	}
 }
 
-// perform performs one effect, and returns false if the runner cannot continue. The own goroutine performs all effects.
-// The others stop at these:
-//
-//	Collect, Start            a completion, which only finishes its own batch
-//	Start                     also the socket's callback, unless the turn is a usual one
-//	Reserve                   if the replies are large
-//	Encode                    if there are deferred commands or spooled replies
-//	Inspect                   a completion, if that needs the parser and the own goroutine reads meanwhile
-//	Admit, Write              if there is a pause, or the replies do not leave at once
-//	all others                always
-func (d *driver) perform(effect session.Effect, r runner) bool {
-	mayBlock := r == onOwnGoroutine
+// perform performs an effect on the connection's own goroutine. It may block.
+func (d *driver) perform(effect sequencer.Effect) {
 	switch effect {
-	case session.Collect:
-		if r == inCompletion {
-			return false
-		}
+	case sequencer.Collect:
 		d.collect()
-		return true
-	case session.Start:
-		return r != inCompletion && d.start(r)
-	case session.Reserve:
-		return d.reserve(mayBlock)
-	case session.Encode:
-		e := encoder{d.conn}
-		if !mayBlock && e.mayBlock() {
-			return false
-		}
-		e.encodeBatch()
-		return true
-	case session.Inspect:
-		return d.inspect(r)
-	case session.Close:
-		return false
-	}
-	if !mayBlock {
-		return d.tryMeet(effect)
-	}
-	d.performBlocking(effect)
-	return true
-}
-
-func (d *driver) performBlocking(effect session.Effect) {
-	switch effect {
-	case session.Handle:
-		d.handle()
-	case session.Linger:
-		d.transport.Sleep(session.LingerStep, nil)
-		d.session.Lingered()
-	case session.Probe:
+	case sequencer.Start:
+		d.start()
+	case sequencer.Postpone:
+		d.executor.postpone(d.w)
+	case sequencer.Reserve:
+		d.sequencer.Reserved(d.executor.reserve(d.w))
+	case sequencer.Encode:
+		d.encode()
+	case sequencer.Handle:
+		d.responder.answerControl(d.w)
+		d.sequencer.Handled(d.progress())
+	case sequencer.Probe:
 		d.probe()
+	case sequencer.Inspect:
+		d.inspect()
+	case sequencer.Linger:
+		d.link.transport.Sleep(sequencer.LingerStep, nil)
+		d.sequencer.Lingered()
 	default:
-		d.meet(effect)
+		d.obligations.meet(effect, d.w)
 	}
 }
 
-// beginTurn tells the session of new input.
+// beginTurn tells the sequencer of new input.
 func (d *driver) beginTurn() {
 	d.hasNewInput = false
-	d.session.Received(session.Arrival{
-		At: d.recordInput(), Drained: d.session.RefusesWrites() && !d.transport.HasInput(), Dismissed: d.dismissed(),
-	})
+	arrival := sequencer.Arrival{At: d.stats.recordInput(), Dismissed: d.link.dismissed()}
+	if d.sequencer.RefusesWrites() { // otherwise the system call is not needed
+		arrival.Drained = !d.link.transport.HasInput()
+	}
+	d.sequencer.Received(arrival)
 }
 
-// endTurn releases what only a busy connection holds.
+// endTurn releases the workspace and the memory for replies, so that an idle connection holds neither.
 func (d *driver) endTurn() {
-	w := d.w
-	if w == nil {
+	if d.w == nil { // the completion of a batch has ended this turn already
 		return
 	}
-	if w.arenaLent && !d.readAtOnce {
-		w.arena = nil // operations may still point into it
-	}
-	d.w, w.arenaLent = nil, false
-	w.release()
-	d.releaseReplies()
-	d.answering.Store(false)
-	if d.dismissed() {
-		d.extendGrace(d.server.config.StopGrace)
+	d.w.release(d.readAtOnce)
+	d.w = nil
+	d.output.release()
+	d.gate.endTurn()
+	if d.link.dismissed() {
+		d.link.extendGrace(d.server.config.StopGrace)
 	}
 }
 
-func (d *driver) releaseReplies() {
-	if d.outbox.InUse() || d.outbox.Len() > 0 {
-		d.outbox.Release()
-	}
-	d.replies.release()
-}
-
-// collect performs [session.Collect].
+// collect performs [sequencer.Collect].
 func (d *driver) collect() {
 	if d.w == nil {
-		d.w = d.takeWorkspace()
+		d.w = takeWorkspace(d.output)
 	} else {
 		d.w.clear()
-		d.releaseReplies()
+		d.output.release()
 	}
+	w := d.w
 	// After a turn of reads the next is likely to be like it, so its arguments go into reusable memory.
 	if d.readAtOnce {
-		if d.w.arena == nil {
-			d.w.arena = new(resp.Arena)
-		}
-		d.parser.Lend(d.w.arena)
+		d.readAtOnce = false
+		d.parser.Lend(w.lendArena())
 		defer d.parser.Lend(nil)
-		d.w.arenaLent, d.readAtOnce = true, false
 	}
-	collector{d.conn}.collectBatch()
+	d.sequencer.Collected(d.collector.collect(w))
+	onlyReads := !w.writes && d.sequencer.StartsWholeTurn()
+	d.gate.candidate = candidate{calls: w.calls, writes: w.writes, passesSuspension: onlyReads, reportsClose: true}
 }
 
-// start performs [session.Start]. It returns false if the runner must stop: either it has started nothing because that
-// may block, or it has handed the connection over.
-func (d *driver) start(r runner) bool {
-	w := d.w
-	isRerun := w.counted // after the replies were postponed or dropped
-	usualTurn := !isRerun && d.isUsualTurn()
-	if !usualTurn && r != onOwnGoroutine {
-		return false
+// start performs [sequencer.Start], and waits for the replies.
+func (d *driver) start() {
+	prepared := d.prepareHandover()
+	if !prepared {
+		d.readAtOnce = false
+		d.executor.run(d.w)
+		d.executor.complete(d.w)
+		return
 	}
-	batch, refusal := &w.running, d.nextBatch(!usualTurn)
-	handsOver := usualTurn && len(batch.Calls) == len(w.calls) && !runsApart(&batch.Calls[0])
-	if refusal == nil && !handsOver && r != onOwnGoroutine {
-		return false // the own goroutine chooses the same calls again
+	handedOver := d.handOver(onOwnGoroutine)
+	if handedOver {
+		d.reclaim()
 	}
-	d.readAtOnce = false
-	d.session.Started()
-	switch {
-	case refusal != nil:
-		batch.Refuse(refusal)
-	case d.overtakesFailedWrite(batch):
-		batch.Refuse(pipeline.ErrSkipped)
-		batch.Order = router.Unordered // so that it counts as no new failure
-	case handsOver:
-		return d.handOver(batch, r)
-	default:
-		d.shareSyncBetween(batch.Calls, w.calls[w.started+len(batch.Calls):w.until], w.topology)
-		d.joinSharedSync(batch)
-		w.publishes = w.publishes || d.shared != nil // the encoder then publishes the messages of scripts
-		d.caller.Run(d.server.ctx, *batch)
-	}
-	d.complete()
-	return true
 }
 
-// nextBatch sets [batchState.running] to the calls that start next, and returns the error if they must be refused. They
-// have the same routing mode (forward or redirect) and envelope, and end before one whose permission was revoked. A
-// KATA TRANSACTION over several slots is a batch of its own. With mayWait it first waits for capacity for the replies.
-func (d *driver) nextBatch(mayWait bool) *katakv.Error {
+// encode performs [sequencer.Encode]. If commands run next, it makes them the gate's candidate.
+func (d *driver) encode() {
 	w := d.w
-	calls, envelopes, topology := w.calls[w.started:w.until], w.envelopes[w.started:w.until], w.topology
-	order := router.OrderStrict // writes with other commands between them are no bulk write
-	if !w.defers {
-		order = d.order(topology)
-	}
-	if w.resumed {
-		w.resumed = false
-		d.replies.release() // connections that waited for capacity while holding some could deadlock
-	}
-	if mayWait && !d.replies.awaitCapacity(calls) {
-		d.caller.SetBatch(&w.running, calls, &dispatch.Options{Order: order})
-		return errUnread
-	}
-	userChanged := d.identity.changed || !d.identity.current(d.server.config.Backend.Topology())
-	if userChanged {
-		denial := d.recheck(&calls[0].Operation)
-		if denial != nil {
-			d.caller.SetBatch(&w.running, calls[:1], &dispatch.Options{Order: order})
-			return denial
+	stop := d.encoder.encode(w)
+	var p sequencer.Progress
+	switch stop {
+	case sequencer.AtDueOutput:
+	case sequencer.AtPostponedCall:
+		p.Postponed, p.MayHaveGone = w.nextPostponed(), d.mayHaveGone()
+		rest := w.unanswered()
+		d.gate.candidate = candidate{calls: rest, writes: router.AnyWrites(rest), reportsClose: true}
+	case sequencer.AtEnd:
+		if w.malformed != nil {
+			d.responder.rejectMalformed(w)
+		}
+		p = d.progress()
+		if w.control != nil {
+			d.prepareControl(&p)
 		}
 	}
-	e, n := envelopes[0], 1
-	mode, alone := d.mode(&calls[0].Operation, e.options, topology), runsApart(&calls[0])
-	for !alone && n < len(calls) && envelopes[n] == e &&
-		d.mode(&calls[n].Operation, e.options, topology) == mode && !runsApart(&calls[n]) &&
-		d.identity.stillPermits(&calls[n].Operation) {
-		n++
-	}
-	o := d.options(mode, order, e, topology)
-	o.Receiver, o.Probes = d.receiver(), true
-	d.caller.SetBatch(&w.running, calls[:n], &o)
-	return nil
+	d.sequencer.Encoded(stop, p)
 }
 
-func runsApart(call *router.Call) bool {
-	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
-}
-
-// complete tells the session that the running calls have their replies. It does not block.
-func (d *driver) complete() {
-	w := d.w
-	if w.writes {
-		d.recordFailure(w.running.Calls, w.running.Order)
+// prepareControl makes the batch's control command the gate's candidate, and adds to p what must precede it.
+func (d *driver) prepareControl(p *sequencer.Progress) {
+	spec, shared := d.w.control, d.output.shared
+	p.ControlNeedsSync = shared != nil && needsConfirmation(d.w, d.transaction, shared)
+	p.OutputDue = p.OutputDue || d.push.MustPrecede(spec)
+	d.gate.candidate = candidate{
+		// EXEC and data commands ask for admission again, once it is known whether they write.
+		writes:      handlers[spec] != nil && d.transaction.hasEffectNow(spec),
+		passesPause: spec.Flags.Has(command.SpecWhilePaused), reportsClose: true,
 	}
-	w.started += len(w.running.Calls)
-	// A postponed call starts again when the encoder reaches it. The calls after it must not overtake it.
-	if w.started < w.until && anyPostponed(w.running.Calls) {
-		for ; w.started < w.until; w.started++ {
-			w.calls[w.started].Postpone()
-		}
-	}
-	callsLeft := w.started < w.until
-	d.session.Completed(session.Completion{
-		CallsLeft: callsLeft, NeedsSync: d.shared != nil && !callsLeft && d.cannotWithhold(w.calls[w.encoded:]),
-	})
-}
-
-// reserve performs [session.Reserve]. It returns false if that may block, and the runner must not.
-//
-// If the budget is exhausted, reads drop their replies while they wait for a share. They then run again, and come here
-// a second time with that share.
-func (d *driver) reserve(mayBlock bool) bool {
-	w := d.w
-	calls := w.calls[w.encoded:]
-	small := replyMemory(calls) <= d.replies.small
-	if !mayBlock && (!small || w.asksFrequency) {
-		return false
-	}
-	if w.asksFrequency {
-		d.estimateFrequencies(calls)
-	}
-	if w.counted {
-		d.meter.Restart()
-	} else {
-		d.countBatch()
-	}
-	dropped := false
-	if w.rerunsWithShare {
-		d.keepReplies(calls)
-	} else if !small {
-		dropped = d.holdReplies(calls)
-	}
-	if dropped {
-		w.started, w.until = w.encoded, len(w.calls)
-	}
-	w.rerunsWithShare = dropped
-	d.session.Reserved(dropped)
-	return true
-}
-
-// countBatch does the bookkeeping once the calls have their replies: KATA LAST, command statistics, CLIENT LIST, the
-// slow log and activity samples.
-func (d *driver) countBatch() {
-	w := d.w
-	if d.server.clustered() {
-		d.redirected.record(w.calls, w.envelopes, w.topology) // to recognize a client that reads from followers
-	}
-	// Replies may redirect to nodes that only a newer topology knows.
-	w.counted, w.topology = true, d.server.config.Backend.Topology()
-	last := &w.calls[len(w.calls)-1]
-	d.reads.recordServed(last)
-	d.status.lastCommand.Store(monitoring.ClientSpec(last))
-	d.meter.Finish(&w.tally, w.calls)
-}
-
-// inspect performs [session.Inspect]. It returns false if that needs the parser, and another goroutine has it.
-func (d *driver) inspect(r runner) bool {
-	if !d.session.MayLinger() && !d.dismissed() {
-		d.session.Inspected(session.Input{})
-		return true
-	}
-	if r == inCompletion && d.handover.readsMeanwhile {
-		return false
-	}
-	d.session.Inspected(session.Input{
-		Now: d.server.config.Now(), More: d.parser.Pending() || d.transport.HasInput(), Partial: d.parser.Pending(),
-		Unsent:        d.w.writer.Len()+len(d.withheld) > 0,
-		InTransaction: d.transaction.open || d.transaction.watched != nil,
-		Dismissed:     d.dismissed(), Overdue: d.overdue(),
-	})
-	return true
 }
 
 // progress describes the connection after commands were answered.
-func (c *conn) progress() session.Progress {
-	if c.dismissed() && c.outOfTime(c.server.config.StopGrace) {
-		c.session.End()
+func (d *driver) progress() sequencer.Progress {
+	if d.link.dismissed() && d.link.outOfTime(d.server.config.StopGrace) {
+		d.sequencer.End()
 	}
-	p := session.Progress{OutputDue: c.outbox.Len() > 0 || c.outputFull(c.w.writer.Len()) || c.push.MessagesDue()}
-	collectsNext := !c.session.InLastBatch() && c.w.control == nil
+	p := sequencer.Progress{OutputDue: d.output.isDue(d.w.writer), MayHaveGone: d.mayHaveGone()}
+	// The completion of a usual turn must not touch the parser. Its batch is the last one.
+	collectsNext := !d.sequencer.InLastBatch() && d.w.control == nil
 	if collectsNext {
-		p.InputLeft = c.parser.Pending()
+		p.InputLeft = d.parser.Pending()
 	}
-	p.MayHaveGone = c.mayHaveGone()
 	return p
+}
+
+func (d *driver) mayHaveGone() bool {
+	return d.link.mayHaveGone(d.stats.meter.Started()) // the end of the last command, which saves reading the clock
+}
+
+// probe performs [sequencer.Probe].
+func (d *driver) probe() {
+	d.link.transport.Sleep(resetWait, nil)
+	d.stats.recordInput() // the commands are fresh again if the client still reads
+	d.sequencer.Probed(d.link.repliesLost || d.link.transport.WasReset())
+}
+
+// inspectWithoutInput performs [sequencer.Inspect] in the usual case, in which the end of the turn does not depend on
+// further input. Otherwise it does nothing, and returns false.
+func (d *driver) inspectWithoutInput() (done bool) {
+	if d.sequencer.MayLinger() || d.link.dismissed() {
+		return false
+	}
+	d.sequencer.Inspected(sequencer.Input{})
+	return true
+}
+
+// inspect performs [sequencer.Inspect].
+func (d *driver) inspect() {
+	done := d.inspectWithoutInput()
+	if done {
+		return
+	}
+	partial := d.parser.Pending()
+	d.sequencer.Inspected(sequencer.Input{
+		Now: d.server.config.Now(), More: partial || d.link.transport.HasInput(), Partial: partial,
+		Unsent:        d.w.writer.Len()+len(d.output.withheld) > 0,
+		InTransaction: d.transaction.open || d.transaction.watched != nil,
+		Dismissed:     d.link.dismissed(), Overdue: d.link.overdue(),
+	})
 }

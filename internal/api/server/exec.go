@@ -44,18 +44,18 @@ func (r *request) exec() {
 
 // abortExec rejects an EXEC. That ends the transaction, as the client expects of any reply to EXEC.
 func (r *request) abortExec(reason *katakv.Error) {
-	r.endTransaction()
+	r.transaction.end()
 	r.W.Error("EXECABORT Transaction discarded because of: " + reason.Message)
 }
 
 // abortIfExec returns the error for a command that is rejected before its handler runs. As in Redis, a rejected EXEC
 // discards the transaction and the watched keys, even without MULTI.
-func (c *conn) abortIfExec(spec *command.Spec, args [][]byte, reason *katakv.Error) *katakv.Error {
+func (t *transaction) abortIfExec(spec *command.Spec, args [][]byte, reason *katakv.Error) *katakv.Error {
 	if _, ok := parseExec(spec, args); !ok {
 		return reason
 	}
-	c.endTransaction()
-	c.status.showTransaction(&c.transaction)
+	t.end()
+	t.status.showTransaction(t)
 	// With this code, the prefix is the first word of the message.
 	return katakv.Errorf(katakv.CodeScript, "EXECABORT Transaction discarded because of: %s",
 		strings.TrimPrefix(reason.Error(), "ERR "))
@@ -91,10 +91,10 @@ func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool)
 	return options, spec == execSpec && len(args) == 1
 }
 
-// endsTransaction reports whether a command is the EXEC of an open transaction.
-func (c *conn) endsTransaction(spec *command.Spec, args [][]byte) bool {
+// isEndedBy reports whether a command is the EXEC of an open transaction.
+func (t *transaction) isEndedBy(spec *command.Spec, args [][]byte) bool {
 	_, ok := parseExec(spec, args)
-	return ok && c.transaction.open
+	return ok && t.open
 }
 
 // executeTransaction answers EXEC: it checks the permissions for the queued commands again, executes them, and writes
@@ -113,13 +113,13 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	commands, broken := r.transaction.commands, r.transaction.broken
 	if broken {
-		r.endTransaction()
+		r.transaction.end()
 		r.W.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
 	for _, q := range commands {
-		if err := r.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
-			r.endTransaction()
+		if err := r.identity.checkAccess(q.spec, q.args); err != nil { // permissions may have changed
+			r.transaction.end()
 			r.W.Error("EXECABORT Transaction discarded because of: " + err.Error())
 			return
 		}
@@ -130,7 +130,7 @@ func (r *request) executeTransaction(options execOptions) {
 	if failedWith(call, katakv.CodeTooLarge) && options.trace == nil {
 		call = r.retryLargeReads(call)
 	}
-	r.endTransaction()
+	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
 	if call.Reply.Kind == command.ReplyError {
 		control.WriteError(r.W, topology, call.Reply.Err)
@@ -138,8 +138,8 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	if call.Reply.Kind == command.ReplyArray { // for hot keys and MONITOR
 		var t dispatch.Tally
-		r.pickQueued(&t, 0, commands...)
-		r.meter.Report(&t, *call)
+		r.stats.pickQueued(&t, r.db, 0, commands...)
+		r.stats.meter.Report(&t, *call)
 	}
 	options.wrap(r.W, topology, call, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 }
@@ -148,14 +148,14 @@ func (r *request) executeTransaction(options execOptions) {
 // within one slot is a single operation of its shard. Any other may need the cross-shard coordinator, and is an error
 // if the connection may not use that.
 func (r *request) runTransaction(options execOptions) *router.Call {
-	if r.session.RefusesExec() {
+	if r.sequencer.RefusesExec() {
 		return new(router.Call) // its nil reply says that a watched key may have changed
 	}
 	all := r.collectTransaction()
-	if all.publishes && r.session.RefusesWrites() {
+	if all.publishes && r.sequencer.RefusesWrites() {
 		return failedCall(pipeline.ErrSkipped)
 	}
-	if all.publishes && !r.awaitAdmission(candidate{writes: true}) {
+	if all.publishes && !r.obligations.awaitAdmission(r.w, candidate{writes: true}) {
 		return failedCall(errStopping)
 	}
 	if len(all.commands)+len(all.watched) == 0 {
@@ -164,21 +164,22 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 	}
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
+	crossSlot := r.routing.allowsCrossSlot(r.Topology)
 	switch flushes := all.flushesOtherShards(oneDatabase); {
 	case flushes && r.Topology.Map.FeatureLevel < feature.CrossShardFlush:
 		return failedCall(command.FeatureLevelError("a transaction that flushes several shards",
 			feature.CrossShardFlush, r.Topology.Map.FeatureLevel))
 	case oneDatabase && oneSlot && !flushes:
-	case oneDatabase && options.idempotent == nil && r.allowsCrossSlot(r.Topology) && pipeline.Packable(t.Commands):
+	case oneDatabase && options.idempotent == nil && crossSlot && pipeline.Packable(t.Commands):
 		call := all.call(op)
 		call.Multi = router.MultiInSeveralSlots // package pipeline chooses how to execute it
 		return r.runAtomically([]router.Call{call}, nil, options.envelope)
-	case oneDatabase && oneSlot, r.allowsCrossSlot(r.Topology):
+	case oneDatabase && oneSlot, crossSlot:
 		return r.runCrossSlot(all, options.idempotent, options.envelope)
 	case !oneDatabase:
 		return failedCall(errDatabases)
 	default:
-		return failedCall(r.crossSlot())
+		return failedCall(crossSlotError(r.server.clustered()))
 	}
 	if op.Writes() {
 		op.Idempotent = options.idempotent
@@ -189,7 +190,7 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 // retryLargeReads runs the open transaction in the executor, if it only reads and the shards have refused its size.
 // Some clients send every pipeline as a transaction, such as one that lists all jobs of a queue.
 func (r *request) retryLargeReads(refused *router.Call) *router.Call {
-	all, receiver := r.collectTransaction(), r.receiver()
+	all, receiver := r.collectTransaction(), r.output.receiver()
 	unfit := func(op command.Operation) bool {
 		return op.Writes() || op.MayHaveScripts() || op.Spec.Group == command.GroupKata
 	}
@@ -248,12 +249,12 @@ func (r *request) writeExecuted(
 	for _, q := range commands {
 		if q.runsOnShards() {
 			// A script's messages were kept in its reply, to stay in order with the transaction's PUBLISH commands.
-			r.publishMessages(&answers[0])
+			r.output.publishMessages(&answers[0])
 			if isFlush(q.spec) && answers[0].Err == nil { // as in Redis, a flush also drops search indexes
 				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
 			r.server.recorder.CountQueuedReply(q.spec, &answers[0])
-			r.writeReply(r.W, topology, &answers[0])
+			r.output.writeReply(r.W, topology, &answers[0])
 			answers = answers[1:]
 			// A queued CLIENT TRACKING took effect only after this command had run, so its reads were not tracked.
 			if r.push.Tracking() != tracking {

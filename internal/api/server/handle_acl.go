@@ -24,7 +24,7 @@ func (r *request) changeUsers(plan auth.Plan) error {
 
 // changedBy names the client for the log entry of a change of users.
 func (r *request) changedBy() []any {
-	return []any{"by", r.status.profile().user, "client", r.net.RemoteAddr().String()}
+	return []any{"by", r.status.profile().user, "client", r.link.net.RemoteAddr().String()}
 }
 
 // latestUsers brings the node's cluster map up to date, and returns its users.

@@ -53,8 +53,8 @@ func (r *request) clientSetInfo() {
 	switch strings.ToLower(string(r.Args[2])) {
 	case "lib-name":
 		r.status.withInfo(func(s *connInfo) { s.libName = value })
-		r.resp2Modules = isGlide(value)
-		r.W.SetRESP2Modules(r.resp2Modules)
+		r.output.resp2Modules = isGlide(value)
+		r.W.SetRESP2Modules(r.output.resp2Modules)
 	case "lib-ver":
 		r.status.withInfo(func(s *connInfo) { s.libVersion = value })
 	default:
@@ -126,6 +126,6 @@ func (r *request) setNoEvict(on bool) { r.status.withInfo(func(s *connInfo) { s.
 func (r *request) clientNoTouch() { r.answerOnOff(r.setNoTouch) }
 
 func (r *request) setNoTouch(on bool) {
-	r.noTouch = on
+	r.routing.noTouch = on
 	r.status.withInfo(func(s *connInfo) { s.noTouch = on })
 }

@@ -14,7 +14,7 @@ import (
 // ping answers PING [message]. A RESP2 subscriber gets an array in the shape of a message, as in Redis.
 func (r *request) ping() {
 	switch {
-	case len(r.Args) <= 2 && r.protocol == resp.Protocol2 && r.push.Subscribed():
+	case len(r.Args) <= 2 && r.output.protocol == resp.Protocol2 && r.push.Subscribed():
 		r.W.ArrayHeader(2)
 		r.W.BulkString("pong")
 		r.W.Bulk(slices.Concat(r.Args[1:]...))
@@ -36,7 +36,7 @@ func (r *request) auth() {
 	case 2:
 		// Redis's error for a needless password. Remote clients in protected mode, and clients of a node without a
 		// cluster (epoch 0), are left to signIn, which has more specific errors for them.
-		if r.users().Default().AnyPassword() && !r.remote && r.identity.epoch != 0 {
+		if r.identity.users().Default().AnyPassword() && !r.identity.remote && r.identity.epoch != 0 {
 			r.Fail("AUTH <password> called without any password configured for the default user. " +
 				"Are you sure your configuration is correct?")
 			return
@@ -53,7 +53,7 @@ func (r *request) auth() {
 }
 
 func (r *request) quit() {
-	r.session.End()
+	r.sequencer.End()
 	r.OK()
 }
 
@@ -65,34 +65,34 @@ func (r *request) reset() {
 	r.setReadOnly(false)
 	r.setNoTouch(false)
 	r.setNoEvict(false)
-	r.crossSlotOn = false
+	r.routing.crossSlotOn = false
 	r.setDatabase(0)
-	r.endTransaction()
-	r.reads, r.caller.Session = readState{}, session.Session{}
+	r.transaction.end()
+	r.routing.reads, r.submitter.Session = readState{}, session.Session{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })
-	r.signOut()
-	if r.replyMode.off {
-		r.discardEncoded() // the replies so far are still suppressed
-		r.replyMode = replyMode{}
+	r.identity.signOut()
+	if r.output.replyMode.off {
+		r.w.discardEncoded() // the replies so far are still suppressed
+		r.output.replyMode = replyMode{}
 	}
 	r.W.SimpleString("RESET")
 }
 
-// markReadOnly is READONLY and READWRITE. A read-only connection may read the local replicas: see [conn.mode].
+// markReadOnly is READONLY and READWRITE. A read-only connection may read the local replicas: see [routing.mode].
 func (r *request) markReadOnly() {
 	r.setReadOnly(r.Spec.Name == "readonly")
 	r.OK()
 }
 
 func (r *request) setReadOnly(on bool) {
-	r.readOnly = on
+	r.routing.readOnly = on
 	r.status.withInfo(func(s *connInfo) { s.readOnly = on })
 }
 
 // hello answers HELLO [protover [AUTH user password] [SETNAME name]]. The protocol and the name change only if the
 // client is authenticated afterwards.
 func (r *request) hello() {
-	protocol := r.protocol
+	protocol := r.output.protocol
 	if len(r.Args) > 1 {
 		n, ok := syntax.ParseInt(r.Args[1])
 		if !ok {
@@ -114,7 +114,7 @@ func (r *request) hello() {
 		return
 	}
 	if r.identity.signedOut() {
-		if err := r.notSignedInError(); err.Code != katakv.CodeAuth {
+		if err := r.identity.notSignedInError(); err.Code != katakv.CodeAuth {
 			r.Error(err)
 			return
 		}
@@ -163,7 +163,7 @@ func (r *request) writeHello() {
 	r.W.MapHeader(7)
 	r.W.Strings("server", "redis")
 	r.W.Strings("version", RedisVersion)
-	r.W.IntField("proto", int64(r.protocol))
+	r.W.IntField("proto", int64(r.output.protocol))
 	r.W.IntField("id", int64(r.status.id))
 	r.W.Strings("mode", r.server.modeName())
 	r.W.Strings("role", r.server.info.RoleName())
@@ -173,7 +173,7 @@ func (r *request) writeHello() {
 
 // setProtocol changes the protocol for this reply and all that follow.
 func (r *request) setProtocol(protocol int) {
-	r.protocol = protocol
+	r.output.protocol = protocol
 	r.W.SetProtocol(protocol)
 	r.push.Update(r.identity.user, protocol)
 	r.status.withInfo(func(s *connInfo) { s.protocol = protocol })

@@ -16,11 +16,11 @@ import (
 func (r *request) kataConsistency() {
 	args := r.Args[2:]
 	if len(args) == 0 {
-		r.W.BulkString(r.consistency(r.Topology).String())
+		r.W.BulkString(r.routing.consistency(r.Topology).String())
 		return
 	}
 	if len(args) == 1 && strings.EqualFold(string(args[0]), "default") {
-		r.reads.explicit = false
+		r.routing.reads.explicit = false
 		r.OK()
 		return
 	}
@@ -29,7 +29,7 @@ func (r *request) kataConsistency() {
 		r.Fail("KATA CONSISTENCY: " + err.Error())
 		return
 	}
-	r.reads.consistency, r.reads.explicit = chosen, true
+	r.routing.reads.consistency, r.routing.reads.explicit = chosen, true
 	r.OK()
 }
 
@@ -37,18 +37,18 @@ func (r *request) kataConsistency() {
 // what the client has written and read. With one it merges that session into the connection's, so that later reads are
 // at least as fresh.
 func (r *request) kataSession() {
-	r.reads.usesSessions = true
+	r.routing.reads.usesSessions = true
 	cluster := r.Topology.Map.Cluster
 	switch len(r.Args) {
 	case 2:
-		r.caller.Session.SeeEpoch(r.Topology.Map.Epoch)
-		r.W.BulkString(r.caller.Session.Token(cluster))
+		r.submitter.Session.SeeEpoch(r.Topology.Map.Epoch)
+		r.W.BulkString(r.submitter.Session.Token(cluster))
 	case 3:
 		other, err := session.Parse(r.Args[2], cluster)
 		if r.Failed(err) {
 			return
 		}
-		r.caller.Session.Merge(other)
+		r.submitter.Session.Merge(other)
 		r.OK()
 	default:
 		r.Fail("wrong number of arguments for 'kata|session' command")
@@ -56,7 +56,7 @@ func (r *request) kataSession() {
 }
 
 // kataLast is KATA LAST: a map for each shard that took part in the previous reply.
-func (r *request) kataLast() { writeServed(r.W, r.reads.lastServed) }
+func (r *request) kataLast() { writeServed(r.W, r.routing.reads.lastServed) }
 
 // writeServed writes how a command was served, for KATA LAST and KATA WITH. Each shard that took part has a map with
 // its log index, the answering node, the consistency level and the age of the data.

@@ -75,12 +75,12 @@ func (r *request) migrate() {
 // leads their shard.
 func (r *request) checkKeys() *katakv.Error {
 	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.db.current()}
-	err := r.checkOperation(&op, r.Topology)
+	err := r.limits.checkOperation(&op, r.Topology)
 	if err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
 	}
 	if !op.OneSlot() {
-		return r.crossSlot()
+		return crossSlotError(r.server.clustered())
 	}
 	if _, leader := r.Topology.ShardAt(op.Slot()); leader != r.Topology.Self {
 		return &katakv.Error{Code: katakv.CodeMoved, Slot: op.Slot(), Leader: leader}
@@ -148,7 +148,7 @@ func (m *migration) read(keys [][]byte) (found []dumpedKey, asked int, err error
 	}
 	calls := m.keyspace().Forward(reads...)
 	// If the reply budget was exhausted, reserve has dropped the replies and waited for capacity.
-	if m.replies.reserve(calls) {
+	if m.output.replies.reserve(calls) {
 		calls = m.keyspace().Forward(reads...)
 	}
 	for i := range calls {
@@ -181,7 +181,7 @@ func decodeDump(name []byte, reply *command.Reply) (key dumpedKey, exists bool, 
 // deletes the acknowledged keys from this cluster. It returns the keys that could not be deleted because they have
 // changed.
 func (m *migration) send(keys []dumpedKey) (changed []dumpedKey, err error) {
-	defer m.replies.release()
+	defer m.output.replies.release()
 	if len(keys) == 0 {
 		return nil, nil
 	}

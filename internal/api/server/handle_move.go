@@ -17,7 +17,7 @@ func (r *request) move() {
 	selected, err := r.db.parseSelect(r.Args[1:])
 	target := r.db.internal(selected)
 	switch {
-	case !r.allowsCrossSlot(r.Topology):
+	case !r.routing.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case err == nil && target == r.db.current():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
@@ -32,8 +32,8 @@ func (r *request) move() {
 }
 
 // copiesElsewhere reports whether an operation is a COPY to another database that the connection can reach.
-func (c collector) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
-	if op.Spec.Name != "copy" || !c.allowsCrossSlot(topology) {
+func (c *collector) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
+	if op.Spec.Name != "copy" || !c.routing.allowsCrossSlot(topology) {
 		return false
 	}
 	to, _ := keyspace.CopyOptions(op.Args)
@@ -90,7 +90,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
 	case min(a, b) < 0 || max(a, b) >= int64(r.db.count):
 		err = command.ErrNoDatabase
-	case !r.allowsCrossSlot(r.Topology):
+	case !r.routing.allowsCrossSlot(r.Topology):
 		err = errOneDatabase
 	case first != second && min(first, second) == 0:
 		err = errSwapSpread

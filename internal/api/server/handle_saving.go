@@ -18,7 +18,7 @@ func (r *request) warnRarely(message string) {
 	now := clock.Monotonic()
 	if last, found := r.server.warned.Load(message); !found || now-last.(time.Duration) >= warningInterval {
 		r.server.warned.Store(message, now)
-		r.server.config.Logger.Warn(message, "client", r.net.RemoteAddr().String())
+		r.server.config.Logger.Warn(message, "client", r.link.net.RemoteAddr().String())
 	}
 }
 
@@ -94,15 +94,15 @@ func (r *request) shutdown() {
 		}
 	}
 	r.server.config.Directives.Shutdown(how, r.takeSocket())
-	r.handedOver = true
+	r.link.givenAway = true
 }
 
 // takeSocket sends the replies so far, and ends the Redis protocol on the connection. The caller may then use its
 // socket.
 func (r *request) takeSocket() net.Conn {
 	r.sendWritten()
-	r.session.End()
+	r.sequencer.End()
 	r.push.Close(lingerTimeout)
-	_ = r.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write
-	return r.net.Conn.Conn
+	_ = r.link.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write
+	return r.link.net.Conn.Conn
 }

@@ -35,15 +35,16 @@ func (r *request) search() {
 // for unread replies. A denied permission is recorded in the ACL log.
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
 	// Search frameworks exit if a write fails, so the router retries this connection's writes from now on.
-	r.caller.RetryWrites = true
+	r.submitter.RetryWrites = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
 	}
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
-		User: r.identity.user, Client: r.net, Forward: r.Forward, OnIndex: r.confirmDocuments,
+		User: r.identity.user, Client: r.link.net, Forward: r.Forward, OnIndex: r.confirmDocuments,
 		AwaitCapacity: func() error {
-			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
+			// A transaction must not wait for its own share.
+			if r.output.replies.taken == 0 && !r.output.replies.awaitBudget() {
 				return errUnread
 			}
 			return nil
@@ -51,9 +52,9 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	}
 	reply := r.server.config.Search.Execute(r.server.ctx, &call)
 	if d := call.Denial; d.Reason != access.Allowed {
-		r.server.recorder.LogDenial(&r.status, d.Reason, d.Object, call.User.Name(), r.denialContext())
+		r.server.recorder.LogDenial(r.status, d.Reason, d.Object, call.User.Name(), r.identity.denialContext())
 	}
-	r.replies.hold(&reply)
+	r.output.replies.hold(&reply)
 	return &reply
 }
 
@@ -83,7 +84,7 @@ func (r *request) writeChunked(reply *command.Reply) {
 		return
 	}
 	for i := range reply.Array {
-		if r.W.Len() >= control.FlushBytes && (r.session.Ending() || !r.SendPartial()) {
+		if r.W.Len() >= control.FlushBytes && (r.sequencer.Ending() || !r.SendPartial()) {
 			return
 		}
 		r.writeChunked(&reply.Array[i])

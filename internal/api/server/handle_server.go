@@ -22,10 +22,10 @@ func (r *request) time() {
 func (r *request) publish() {
 	switch {
 	case !r.CheckLevel() || r.Failed(r.limits.CheckKey(r.Args[1])):
-	case r.shared == nil:
+	case r.output.shared == nil:
 		r.push.Publish(&r.Request)
 	default:
-		r.push.PublishLater(&r.Request, r.publishMessage)
+		r.push.PublishLater(&r.Request, r.output.publishMessage)
 	}
 }
 
@@ -107,7 +107,7 @@ func onClusterPort(answer func(*request)) func(*request) {
 // releases sends both KATA SESSION and CLUSTER INFO, and gives up if one is rejected.
 func (r *request) clusterInfo() {
 	answer := func(r *request) { r.server.cluster.Info(&r.Request) }
-	if !r.reads.usesSessions {
+	if !r.routing.reads.usesSessions {
 		answer = onClusterPort(answer)
 	}
 	answer(r)

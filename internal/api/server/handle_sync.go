@@ -85,7 +85,7 @@ func (r *request) sync() {
 		return
 	}
 	r.takeSocket()
-	out := timedWriter{r.net, r.server.config.WriteTimeout}
+	out := timedWriter{r.link.net, r.server.config.WriteTimeout}
 	file, err := r.awaitSnapshot(out)
 	if err != nil {
 		r.server.config.Logger.Error("the snapshot for SYNC failed", "error", err)
@@ -157,9 +157,9 @@ func (r *request) kataHTTP() {
 	} else if r.mayCopyAll() {
 		socket := r.takeSocket()
 		// The reply bypasses deliver, which could read the first request into the backlog.
-		if r.net.WriteWithin(r.server.config.WriteTimeout, []byte("+OK\r\n")) == nil {
+		if r.link.net.WriteWithin(r.server.config.WriteTimeout, []byte("+OK\r\n")) == nil {
 			serve(socket)
 		}
-		r.meter.Restart() // the life of the connection is not the latency of a command
+		r.stats.meter.Restart() // the life of the connection is not the latency of a command
 	}
 }

@@ -10,24 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/invariant"
-	"github.com/katakv/katakv/internal/node/pipeline"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
-
-// request is a control command together with its connection, for the handlers that read or change the connection's
-// state. The other handlers belong to components: see init.
-type request struct {
-	*conn
-	control.Request
-	flushed int // bytes that the handler has sent and removed from W
-	// sampled is set by a handler that has passed the command to the activity hub itself.
-	sampled bool
-	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
-	searched []*command.Reply
-	// pop is set if a blocking command has taken elements within a shared sync.
-	pop bool
-}
 
 // handlerNames has the handlers of control commands, by full name. init adds those of the components.
 var handlerNames = map[string]func(*request){
@@ -182,47 +166,5 @@ func register[C any](commands control.Handlers[C], of func(*request) C) {
 		handlerNames[name] = func(r *request) { handle(of(r), &r.Request) }
 	}
 }
-
-// handle performs [session.Handle]. It answers the command that has ended a batch: a control command, which the server
-// answers itself, any command inside MULTI, or a data command that must run alone, such as BLPOP.
-func (d *driver) handle() {
-	w := d.w
-	d.outbox.Release()
-	d.status.lastCommand.Store(w.control)
-	handler := handlers[w.control]
-	switch {
-	case d.transaction.open:
-		handler = (*request).inTransaction
-	case d.session.RefusesWrites() && d.hasEffectNow(w.control):
-		handler = (*request).skip
-	case handler == nil:
-		handler = w.unbatched.handle
-	}
-	d.newRequest(queuedCommand{w.control, w.controlArgs}, w.topology).answerWith(handler)
-	d.endCachingChoiceAfter(w.control)
-	d.status.showTransaction(&d.transaction)
-	d.replies.unwritten, w.control = 0, nil
-	d.session.Handled(d.progress())
-}
-
-func (c *conn) newRequest(q queuedCommand, topology *router.Topology) *request {
-	return &request{conn: c, Request: control.Request{Spec: q.spec, Args: q.args, W: c.w.writer, Topology: topology}}
-}
-
-// answerWith runs a handler unless the permission was revoked, and counts the request.
-func (r *request) answerWith(handler func(*request)) {
-	args, effects := r.Args, r.shared.effects()
-	r.w.replyStart = r.W.Len()
-	if !r.rejectedAfterWait() {
-		handler(r)
-	}
-	r.finish(args, r.W.Bytes()[min(r.w.replyStart, r.W.Len()):]) // a spooled reply has emptied the writer
-	if r.shared.effects() > effects {
-		r.withhold(r.W, r.w.replyStart, r.pop)
-	}
-}
-
-// skip refuses a command that would overtake a failed write of its pipeline.
-func (r *request) skip() { r.Error(pipeline.ErrSkipped) }
 
 func (r *request) help() { commandinfo.Help(&r.Request) }

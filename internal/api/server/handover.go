@@ -3,12 +3,12 @@ package server
 import (
 	"sync/atomic"
 
+	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/router"
 )
 
 // Three kinds of goroutines run the driver, one at a time. Each performs the effects that it can, and leaves the others
-// to the connection's own goroutine, which can perform all. The session does not know which one runs.
+// to the connection's own goroutine, which can perform all. The sequencer does not know which one runs.
 //
 //	runner           what it is                          may block   may use the parser
 //	inReceive        the socket's callback               no          yes
@@ -19,7 +19,7 @@ import (
 // socket. A reply loop of the node later answers the write inCompletion, with those of other connections from the same
 // log entry. So neither wakes a goroutine.
 //
-// The connection changes hands only when the batch of a [driver.isUsualTurn] starts:
+// The connection changes hands only when the batch of a usual turn starts, see [driver.prepareHandover]:
 //
 //	state      owner of the connection   next state
 //	returned   the own goroutine         starting, before it calls Backend.StartBatch
@@ -59,39 +59,106 @@ type handover struct {
 
 func (h *handover) isRunning() bool { return h.state.Load() != returned }
 
-// isUsualTurn reports whether the turn is one batch of data commands, whose completion can send the replies. Only such
-// a batch is handed over. That must hold on a stalled disk too: the own goroutine may then be stuck in a lone write,
-// and the completion sends the timeout.
-func (d *driver) isUsualTurn() bool {
-	onlyCalls := d.session.HasOneBatch() && !d.parser.Pending() && !encoder{d.conn}.mayBlock()
-	return onlyCalls && d.mayWriteNow() && !d.dismissed() && !d.replies.budget.exceeded.Load()
+// tryPerform is [driver.perform] for a runner that must not block. It covers the effects of a usual turn. It returns
+// false if the runner must stop: it has left the effect to the own goroutine, or has handed the connection over.
+func (d *driver) tryPerform(effect sequencer.Effect, r runner) (continues bool) {
+	switch {
+	case effect == sequencer.Collect && r == inReceive:
+		d.collect()
+	case effect == sequencer.CheckPushes:
+		d.obligations.meet(effect, d.w)
+	case effect == sequencer.Admit && !d.gate.hasPause():
+		d.sequencer.Admitted(d.gate.admit())
+	case effect == sequencer.Start && r == inReceive:
+		return d.tryStart()
+	case effect == sequencer.Reserve:
+		return d.tryReserve()
+	case effect == sequencer.Encode && !d.encoder.mayBlock(d.w):
+		d.encode()
+	case effect == sequencer.Inspect && d.mayUseParser(r):
+		d.inspect()
+	case effect == sequencer.Inspect:
+		return d.inspectWithoutInput()
+	case effect == sequencer.Write && !d.sequencer.Ending():
+		return d.tryWrite()
+	default:
+		return false
+	}
+	return true
 }
 
-// handOver starts the batch of a usual turn. It returns true if the batch has completed, and the runner may continue.
-func (d *driver) handOver(batch *router.Batch, r runner) bool {
+func (d *driver) mayUseParser(r runner) bool { return r == inReceive || !d.handover.readsMeanwhile }
+
+// tryStart returns true if the batch of a usual turn has completed at once.
+func (d *driver) tryStart() (continues bool) {
+	prepared := d.prepareHandover()
+	if !prepared {
+		return false
+	}
+	handedOver := d.handOver(inReceive)
+	return !handedOver
+}
+
+func (d *driver) tryReserve() (done bool) {
+	done = d.executor.tryReserve(d.w)
+	if done {
+		d.sequencer.Reserved(sequencer.Covered)
+	}
+	return done
+}
+
+// tryWrite returns false if the socket has not taken all replies. The own goroutine then sends the rest.
+func (d *driver) tryWrite() (done bool) {
+	d.replied = d.replied || d.w.writer.Len() > 0
+	done = d.output.writeNow(d.w.writer)
+	if done {
+		d.sequencer.Written(true)
+	}
+	return done
+}
+
+// prepareHandover prepares the calls for [driver.handOver], and returns true, if the turn is a usual one: a single
+// group of data commands, whose completion can send the replies. That must hold on a stalled disk too: the own
+// goroutine may then be stuck in a lone write, and the completion sends the timeout.
+func (d *driver) prepareHandover() bool {
+	onlyCalls := d.sequencer.StartsWholeTurn() && !d.parser.Pending() && !d.encoder.mayBlock(d.w)
+	repliesLeaveAtOnce := d.output.mayWriteNow() && !d.output.replies.budget.exceeded.Load()
+	if !onlyCalls || !repliesLeaveAtOnce || d.link.dismissed() {
+		return false
+	}
+	return d.executor.prepareAll(d.w)
+}
+
+// handOver starts the prepared calls. It returns true if the connection now belongs to their completion. Otherwise they
+// have completed already, and the caller keeps the connection.
+func (d *driver) handOver(r runner) (handedOver bool) {
 	h := &d.handover
+	d.readAtOnce = false
+	d.sequencer.Started()
 	h.state.Store(starting)
-	execute := d.server.config.Backend.StartBatch(d.server.ctx, batch, h.done)
+	execute := d.server.config.Backend.StartBatch(d.server.ctx, &d.w.running, h.done)
 	if h.isRunning() {
+		// These fields must be set before the state changes, because the completion may read them right after that.
 		h.execute = execute
-		h.readsMeanwhile = r == inReceive && execute == nil && !d.hasLargeBuffer()
-		handedOver := h.state.CompareAndSwap(starting, running)
-		if handedOver && r == onOwnGoroutine {
-			d.reclaim() // it has nothing else to do
+		h.readsMeanwhile = r == inReceive && execute == nil && !d.reader.hasLargeBuffer()
+		handedOver = h.state.CompareAndSwap(starting, running)
+		if handedOver {
 			return true
 		}
-		if handedOver {
-			return false
-		}
-		h.readsMeanwhile = false // it has completed just now
+		h.readsMeanwhile = false // another goroutine has completed them just now
 	} else {
 		d.readAtOnce = !d.w.writes
 	}
+	d.completeHandedOver()
+	return false
+}
+
+// completeHandedOver is [executor.complete] for calls that [driver.handOver] has started.
+func (d *driver) completeHandedOver() {
 	if !d.readAtOnce { // scripts are never answered at once
-		d.caller.ReportDenials(d.w.running.Calls)
+		d.executor.submitter.ReportDenials(d.w.running.Calls)
 	}
-	d.complete()
-	return true
+	d.executor.complete(d.w)
 }
 
 // completed is called once the running calls have their replies. It may run on a goroutine that serves many
@@ -104,21 +171,19 @@ func (d *driver) completed() {
 	}
 	finished := false
 	defer func() { d.handBack(finished) }() // last, and even after a panic
-	defer panics.Recover("Redis connection", d.session.Abort)
-	d.caller.ReportDenials(d.w.running.Calls)
-	d.complete()
+	defer panics.Recover("Redis connection", d.sequencer.Abort)
+	d.completeHandedOver()
 	finished = d.advance(inCompletion)
 }
 
 // handBack returns the connection to its own goroutine. Unless the turn is finished, that must stop reading.
 func (d *driver) handBack(finished bool) {
 	if !finished && d.handover.readsMeanwhile {
-		d.hasReadDeadline = true
-		d.net.wake()
+		d.link.interruptRead()
 	}
 	previous := d.handover.state.Swap(returned)
 	if previous == awaited {
-		d.transport.Unpark()
+		d.link.transport.Unpark()
 	}
 }
 
@@ -131,6 +196,6 @@ func (d *driver) reclaim() {
 	}
 	mustPark := h.state.CompareAndSwap(running, awaited)
 	if mustPark {
-		d.transport.Park()
+		d.link.transport.Park()
 	}
 }

@@ -1,21 +1,44 @@
 package server
 
 import (
+	"net"
 	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 )
 
-// identity is the user of a connection, and what the user may do.
+// identity authenticates the client of a connection, and checks its commands against the ACL rules.
 type identity struct {
+	server      *Server
+	sequencer   interface{ End() }
+	status      *clientStatus
+	push        *pubsub.Client
+	parser      *parser
+	transaction *transaction // for the context in the ACL log
+
+	// remote is set on a protected port for a client on another machine.
+	remote bool
+	permissions
+}
+
+// init restricts a client on another machine in protected mode, until there is a cluster map.
+func (i *identity) init(nc net.Conn) {
+	protected := i.server.config.Protected && !isUnix(nc)
+	i.remote = protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
+	i.restricted = i.remote
+	i.parser.setSignedOut(i.signedOut())
+}
+
+// permissions are the user of a connection, and what the user may do.
+type permissions struct {
 	// epoch is that of the cluster map from which the rest was read; zero: there was no map yet.
 	epoch katakv.Epoch
 	// user is nil while the client is not authenticated. Clients begin as the default user if that one needs no
@@ -39,66 +62,71 @@ var (
 )
 
 // signedOut reports whether the client must authenticate first.
-func (i *identity) signedOut() bool { return i.restricted && i.user == nil }
+func (i *permissions) signedOut() bool { return i.restricted && i.user == nil }
 
 // current reports whether the client's permissions were read from the present cluster map.
-func (i *identity) current(topology *router.Topology) bool {
+func (i *permissions) current(topology *router.Topology) bool {
 	return topology.Map == nil || topology.Map.Epoch == i.epoch
 }
 
 // permits is like checkAccess, but logs no denial.
-func (i *identity) permits(spec *command.Spec, args [][]byte) bool {
+func (i *permissions) permits(spec *command.Spec, args [][]byte) bool {
 	user := i.user
 	return !i.restricted || user != nil && user.Check(spec, args).Reason == access.Allowed
 }
 
 // users returns the users of the newest cluster map.
-func (c *conn) users() *auth.Users {
-	return c.server.auth.Users(c.server.config.Backend.Topology().Map)
+func (i *identity) users() *auth.Users {
+	return i.server.auth.Users(i.server.config.Backend.Topology().Map)
 }
 
-// refreshIdentity reloads the connection's ACL user from a new cluster map. An unauthenticated client becomes the
+// update is refresh unless the permissions are current.
+func (i *identity) update(topology *router.Topology) bool {
+	return i.current(topology) || i.refresh(topology.Map)
+}
+
+// refresh reloads the connection's ACL user from a new cluster map. An unauthenticated client becomes the
 // default user if that needs no password. It returns false if the user was removed: then the connection must end.
-func (c *conn) refreshIdentity(m *placement.Map) bool {
-	users, user := c.server.auth.Users(m), c.identity.user
+func (i *identity) refresh(m *placement.Map) bool {
+	users, user := i.server.auth.Users(m), i.user
 	if user != nil {
 		if user = users.Current(user); user == nil {
 			return false
 		}
 	}
 	if user == nil {
-		user = c.anonymousUser(users)
+		user = i.anonymousUser(users)
 	}
-	c.identity.epoch = m.Epoch
-	c.identity.changed = c.identity.changed || user != c.identity.user || user == nil
-	c.switchUser(user)
+	i.epoch = m.Epoch
+	i.changed = i.changed || user != i.user || user == nil
+	i.switchUser(user)
 	return true
 }
 
 // anonymousUser returns the default user if a client may use it without authenticating, or nil.
-func (c *conn) anonymousUser(users *auth.Users) *access.User {
-	if user := users.Default(); user.NeedsNoPassword() && !c.deniedRemote(user) {
+func (i *identity) anonymousUser(users *auth.Users) *access.User {
+	if user := users.Default(); user.NeedsNoPassword() && !i.deniedRemote(user) {
 		return user
 	}
 	return nil
 }
 
 // deniedRemote reports whether the port refuses this user to the client because it is on another machine.
-func (c *conn) deniedRemote(user *access.User) bool {
-	return c.remote && c.server.auth.DeniesRemote(user, c.net.RemoteAddr().String())
+func (i *identity) deniedRemote(user *access.User) bool {
+	return i.remote && i.server.auth.DeniesRemote(user, i.status.net.RemoteAddr().String())
 }
 
 // notSignedInError returns the error for commands of a client that has not authenticated.
-func (c *conn) notSignedInError() *katakv.Error {
-	if c.identity.epoch == 0 || c.users().Default().NeedsNoPassword() {
-		return c.remoteDeniedError()
+func (i *identity) notSignedInError() *katakv.Error {
+	if i.epoch == 0 || i.users().Default().NeedsNoPassword() {
+		return i.remoteDeniedError()
 	}
 	return errNoAuth
 }
 
 // remoteDeniedError returns the error for clients that deniedRemote refuses.
-func (c *conn) remoteDeniedError() *katakv.Error {
-	if c.identity.epoch == 0 {
+func (i *identity) remoteDeniedError() *katakv.Error {
+	if i.epoch == 0 {
 		return router.ErrNoCluster
 	}
 	return auth.ErrRemoteDenied
@@ -106,55 +134,40 @@ func (c *conn) remoteDeniedError() *katakv.Error {
 
 // switchUser makes user the connection's ACL user; nil: the client is not authenticated. Unauthenticated clients have
 // lower parser limits, so the limits are updated when that state changes.
-func (c *conn) switchUser(user *access.User) {
-	was := c.identity.signedOut()
-	c.identity.user, c.identity.restricted = user, user == nil || !user.HasFullAccess()
-	c.push.Update(user, c.protocol)
-	if is := c.identity.signedOut(); is != was {
-		c.parser.SetLimits(c.parserLimits())
-	}
+func (i *identity) switchUser(user *access.User) {
+	i.user, i.restricted = user, user == nil || !user.HasFullAccess()
+	i.push.Update(user, i.status.profile().protocol)
+	i.parser.setSignedOut(i.signedOut())
 	name := katakv.DefaultUser
 	if user != nil {
 		name = user.Name()
 	}
-	c.status.withInfo(func(s *connInfo) { s.user = name })
-}
-
-// parserLimits returns limits that every valid key and value fits in. Unauthenticated clients have lower ones, so that
-// they can use little memory.
-func (c *conn) parserLimits() resp.Limits {
-	l := resp.DefaultLimits()
-	l.MaxBulkBytes = max(c.limits.MaxKeyBytes, c.limits.MaxValueBytes+command.MaxValueOverhead)
-	l.MaxCommandBytes = c.server.config.MaxCommandBytes
-	if c.identity.signedOut() {
-		l.MaxArgs, l.MaxBulkBytes = maxSignedOutArgs, maxSignedOutBytes
-	}
-	return l
+	i.status.withInfo(func(s *connInfo) { s.user = name })
 }
 
 // checkAccess returns an error if the client's ACL user may not run a command, and records the denial in the ACL log.
 // Unauthenticated clients may run only commands such as AUTH and HELLO.
-func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
-	if !c.identity.restricted {
+func (i *identity) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
+	if !i.restricted {
 		return nil
 	}
-	user := c.identity.user
+	user := i.user
 	if user == nil {
 		if spec.Flags.Has(command.SpecNoAuth) {
 			return nil
 		}
-		return c.notSignedInError()
+		return i.notSignedInError()
 	}
 	v := user.Check(spec, args)
 	if v.Reason == access.Allowed {
 		return nil
 	}
-	c.server.recorder.LogDenial(&c.status, v.Reason, v.Object, user.Name(), c.denialContext())
+	i.server.recorder.LogDenial(i.status, v.Reason, v.Object, user.Name(), i.denialContext())
 	return v.Error(user)
 }
 
-func (c *conn) denialContext() monitoring.DenialContext {
-	if c.transaction.open {
+func (i *identity) denialContext() monitoring.DenialContext {
+	if i.transaction.open {
 		return monitoring.InMulti
 	}
 	return monitoring.AtTopLevel
@@ -167,33 +180,34 @@ func (r *request) signIn(name string, password []byte) bool {
 		r.Error(router.ErrNoCluster)
 		return false
 	}
-	user, err := r.server.auth.SignIn(r.server.ctx, r.users(), r.net.RemoteAddr().String(), name, password)
+	address := r.link.net.RemoteAddr().String()
+	user, err := r.server.auth.SignIn(r.server.ctx, r.identity.users(), address, name, password)
 	if err != nil {
 		spelling := string(r.Args[0]) // as in Redis
 		if !strings.EqualFold(spelling, r.Spec.Name) {
 			spelling = r.Spec.Name // the new name of a renamed command is a secret
 		}
-		r.server.recorder.LogDenial(&r.status, monitoring.DeniedAuth, spelling, name, r.denialContext())
+		r.server.recorder.LogDenial(r.status, monitoring.DeniedAuth, spelling, name, r.identity.denialContext())
 		r.W.Error("WRONGPASS " + err.Error())
 		return false
 	}
-	if r.deniedRemote(user) {
-		r.Error(r.remoteDeniedError())
+	if r.identity.deniedRemote(user) {
+		r.Error(r.identity.remoteDeniedError())
 		return false
 	}
-	r.switchUser(user)
+	r.identity.switchUser(user)
 	return true
 }
 
 // signOut returns the client to the user that new connections have.
-func (c *conn) signOut() {
-	if c.identity.epoch != 0 { // without a cluster, a connection has no user
-		c.switchUser(c.anonymousUser(c.users()))
+func (i *identity) signOut() {
+	if i.epoch != 0 { // without a cluster, a connection has no user
+		i.switchUser(i.anonymousUser(i.users()))
 	}
 }
 
 // logScriptDenial adds a call that was forbidden to a script to the ACL log.
-func (c *conn) logScriptDenial(d scripting.Denial) {
-	user := c.identity.user.Name()
-	c.server.recorder.LogDenial(&c.status, access.Reason(d.Reason), d.Object, user, monitoring.InScript)
+func (i *identity) logScriptDenial(d scripting.Denial) {
+	user := i.user.Name()
+	i.server.recorder.LogDenial(i.status, access.Reason(d.Reason), d.Object, user, monitoring.InScript)
 }

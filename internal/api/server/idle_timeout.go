@@ -61,7 +61,7 @@ func (s *Server) closeIdle(before map[*conn]idleness, timeout time.Duration) map
 	now, after := clock.Monotonic(), make(map[*conn]idleness, len(before))
 	for _, c := range s.connections() {
 		// As in Redis, clients that wait for the server are never idle.
-		if c.answering.Load() || c.push.Subscribed() || c.push.Monitoring() {
+		if c.gate.answering.Load() || c.push.Subscribed() || c.push.Monitoring() {
 			continue
 		}
 		seen, known := before[c]
@@ -69,7 +69,7 @@ func (s *Server) closeIdle(before map[*conn]idleness, timeout time.Duration) map
 			seen = idleness{lastActive: active, since: now}
 		}
 		if after[c] = seen; now-seen.since >= timeout {
-			c.dismiss()
+			c.link.dismiss()
 		}
 	}
 	return after

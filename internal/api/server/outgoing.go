@@ -21,16 +21,16 @@ func (r *request) clientReply() {
 		return
 	}
 	// Replies written so far still follow the old mode.
-	r.withheld = append(r.withheld, r.outgoing(r.W.Bytes())...)
-	r.discardEncoded()
+	r.output.withheld = append(r.output.withheld, r.output.outgoing(r.W.Bytes())...)
+	r.w.discardEncoded()
 	switch choice {
 	case "on":
-		r.replyMode = replyMode{}
+		r.output.replyMode = replyMode{}
 		r.OK()
 	case "off":
-		r.replyMode = replyMode{off: true}
+		r.output.replyMode = replyMode{off: true}
 	case "skip":
-		r.replyMode.skip = !r.replyMode.off
+		r.output.replyMode.skip = !r.output.replyMode.off
 	}
 }
 
@@ -64,7 +64,7 @@ func headerNumber(line []byte) int {
 // SendPartial sends the part of a long reply that the handler has written so far, to bound its memory. It returns false
 // if the connection must end.
 func (r *request) SendPartial() bool {
-	if r.replyMode.skip || r.shared != nil || r.push.Active() {
+	if r.output.replyMode.skip || r.output.shared != nil || r.push.Active() {
 		return true // only a whole reply can be skipped or withheld, and a pushed message must not land inside one
 	}
 	return r.sendWritten()
@@ -73,7 +73,7 @@ func (r *request) SendPartial() bool {
 // sendWritten sends all replies so far. It returns false if the connection must end.
 func (r *request) sendWritten() bool {
 	r.flushed += r.W.Len()
-	return r.flush()
+	return r.obligations.flush(r.w)
 }
 
 func (r *request) subscribe() {
@@ -91,10 +91,10 @@ func (r *request) unsubscribe() {
 // sendConfirmations sends what was written since position from: CLIENT REPLY does not suppress confirmations of
 // subscriptions. They do use up a SKIP.
 func (r *request) sendConfirmations(from int) {
-	if r.replyMode != (replyMode{}) {
-		r.withheld = append(r.withheld, r.outgoing(r.W.Bytes()[:from])...)
-		r.withheld = append(r.withheld, r.W.Bytes()[from:]...)
-		r.replyMode.skip = false
-		r.discardEncoded()
+	if r.output.replyMode != (replyMode{}) {
+		r.output.withheld = append(r.output.withheld, r.output.outgoing(r.W.Bytes()[:from])...)
+		r.output.withheld = append(r.output.withheld, r.W.Bytes()[from:]...)
+		r.output.replyMode.skip = false
+		r.w.discardEncoded()
 	}
 }

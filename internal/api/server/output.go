@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
 )
@@ -9,7 +10,19 @@ import (
 // output has the replies of a connection between the encoder and the socket. They leave in this order: withheld,
 // outbox, and then those in the workspace's writer.
 type output struct {
-	conn *conn
+	server    *Server
+	sequencer interface {
+		BeginSharedSync()
+		HasRunCalls() bool
+	}
+	link  *link
+	gate  *gate // sending replies ends the writes for which CLIENT PAUSE waits
+	push  *pubsub.Client
+	stats *statistics
+
+	protocol int
+	// resp2Modules is set for a client that needs JSON and search replies in their RESP2 shape: see [isGlide].
+	resp2Modules bool
 	// withheld has replies that CLIENT REPLY has let through already. They may wait for the shared sync.
 	withheld []byte
 	outbox   spool.Outbox
@@ -17,31 +30,64 @@ type output struct {
 	// shared is nil unless the connection accepts provisional replies.
 	shared    *sharedSync
 	replyMode replyMode
-	// repliesLost is set once a write has shown that the client has closed the connection.
-	repliesLost bool
 }
 
-// write performs [session.Write]. Meanwhile large replies are charged to the port's budget for unread replies, and
-// shown in CLIENT LIST. It returns false if the connection must end: see [conn.fatal].
+func (o *output) init() {
+	s := o.server
+	o.protocol, o.outbox.Spool = resp.Protocol2, s.config.Spool
+	o.replies = replyShare{
+		ctx: s.ctx, outbox: &o.outbox, budget: s.unread, status: o.link.status, small: smallReplyBytes(s.unread),
+	}
+	if o.replies.small < control.FlushBytes { // socket buffers count toward the memory of a container
+		o.link.net.limitUnsent(queuedFlushes * o.replies.small)
+	}
+}
+
+// release frees what the replies of the last batch hold of the spool and of the port's budget.
+func (o *output) release() {
+	if o.outbox.InUse() || o.outbox.Len() > 0 {
+		o.outbox.Release()
+	}
+	o.replies.release()
+}
+
+// isDue returns [sequencer.Progress.OutputDue], for the replies in w.
+func (o *output) isDue(w *resp.Writer) bool {
+	return o.outbox.Len() > 0 || o.outputFull(w.Len()) || o.push.MessagesDue()
+}
+
+// makeRoom precedes further replies in w. It returns false if those in w must be sent first: the client's own messages
+// wait for them, or they are large. Large ones that exceed the port's budget move to the spool instead.
+func (o *output) makeRoom(w *resp.Writer) bool {
+	switch {
+	case o.push.MessagesDue():
+		return false
+	case !o.outputFull(w.Len()):
+		return true
+	}
+	return o.shared == nil && o.spill(w)
+}
+
+// write sends all replies so far. Meanwhile large replies are charged to the port's budget for unread replies, and
+// shown in CLIENT LIST. It returns false if the connection must end: see [link.fatal].
 func (o *output) write(w *resp.Writer) (connected bool) {
-	c := o.conn
 	o.spill(w)
 	o.outbox.Expect(0) // what is left waits for the client
-	size := min(w.Len(), largestShare(c.server.unread))
+	size := min(w.Len(), largestShare(o.server.unread))
 	if more := size - o.replies.taken; more > control.FlushBytes { // not reserved, such as the reply to KEYS
-		c.server.unread.take(more)
-		defer c.server.unread.tryResize(more, 0)
+		o.server.unread.take(more)
+		defer o.server.unread.tryResize(more, 0)
 	}
 	if unsent := size + o.outbox.Len(); unsent >= shownReplyBytes {
-		c.status.held.unsent.Store(int64(unsent))
-		defer c.status.held.unsent.Store(0)
+		o.link.status.held.unsent.Store(int64(unsent))
+		defer o.link.status.held.unsent.Store(0)
 	}
 	err := o.sendSpooled()
 	if err == nil {
-		err = c.fatal(o.deliver(o.outgoing(w.Bytes())))
+		err = o.link.fatal(o.deliver(o.outgoing(w.Bytes())))
 	}
 	if isTimeout(err) {
-		c.recordRefusal(nil, errStalledReader)
+		o.stats.recordRefusal(nil, errStalledReader)
 	}
 	o.replies.releaseSent()
 	return err == nil
@@ -50,7 +96,7 @@ func (o *output) write(w *resp.Writer) (connected bool) {
 // mayWriteNow reports whether replies go straight from the writer to the socket.
 func (o *output) mayWriteNow() bool {
 	onlyInWriter := o.withheld == nil && o.outbox.Len() == 0
-	return onlyInWriter && o.replyMode == replyMode{} && !o.conn.push.Active()
+	return onlyInWriter && o.replyMode == replyMode{} && !o.push.Active()
 }
 
 // writeNow is write without blocking. It returns false if replies are left.
@@ -58,40 +104,39 @@ func (o *output) writeNow(w *resp.Writer) (complete bool) {
 	if !o.mayWriteNow() {
 		return false
 	}
-	o.conn.setWriting(false)
-	sent := o.conn.transport.WriteNow(w.Bytes())
-	o.conn.server.recorder.CountSent(sent)
+	o.gate.setWriting(false)
+	sent := o.link.transport.WriteNow(w.Bytes())
+	o.server.recorder.CountSent(sent)
 	w.Discard(sent)
 	return w.Len() == 0
 }
 
 // deliver sends the withheld replies and then further ones. No shared sync may be open.
 func (o *output) deliver(replies []byte) error {
-	c := o.conn
-	c.setWriting(false)
+	o.gate.setWriting(false)
 	if o.withheld != nil {
 		replies, o.withheld = append(o.withheld, replies...), nil
 	}
 	if len(replies) > 0 { // with CLIENT REPLY OFF, a publisher does not wait
-		c.push.AwaitDelivery()
+		o.push.AwaitDelivery()
 	}
 	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
-	if c.push.Active() {
-		if c.push.IsFull() {
-			c.hasReadDeadline = true
-			c.socket.readAheadDuring(func() int64 {
-				_, bytes := c.push.Queued()
+	if o.push.Active() {
+		if o.push.IsFull() {
+			o.link.hasReadDeadline = true
+			o.link.socket.readAheadDuring(func() int64 {
+				_, bytes := o.push.Queued()
 				return bytes
-			}, c.push.AwaitCapacity)
+			}, o.push.AwaitCapacity)
 		}
-		return c.push.Reply(replies)
+		return o.push.Reply(replies)
 	}
-	replies = replies[c.transport.WriteNow(replies):]
+	replies = replies[o.link.transport.WriteNow(replies):]
 	if len(replies) == 0 {
 		return nil
 	}
-	c.hasReadDeadline = true
-	return c.transport.WriteAll(replies)
+	o.link.hasReadDeadline = true
+	return o.link.transport.WriteAll(replies)
 }
 
 // outgoing returns the part of written, which holds whole replies, that CLIENT REPLY OFF or SKIP lets through. It
@@ -103,7 +148,7 @@ func (o *output) outgoing(written []byte) []byte {
 	if o.replyMode.off {
 		written = nil
 	}
-	o.conn.server.recorder.CountSent(len(written))
+	o.server.recorder.CountSent(len(written))
 	return written
 }
 

@@ -45,8 +45,8 @@ func (r *request) clientPause() {
 	if !r.server.pauses.begin(&r.Request) {
 		return
 	}
-	r.setWriting(false)
-	r.server.awaitConnections(maxPauseWait, r.transport.Sleep, func(c *conn) bool { return c.writing.Load() })
+	r.obligations.endWrites()
+	r.server.awaitConnections(maxPauseWait, r.link.transport.Sleep, func(c *conn) bool { return c.gate.writing.Load() })
 	r.OK()
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -16,10 +15,11 @@ var multiSpec, _ = command.Lookup([]byte("multi"))
 // addMulti looks ahead from a MULTI to its EXEC, and adds the whole transaction to the batch as one call, so that
 // pipelined transactions do not take a consensus round each. It returns false, and has consumed nothing, if the
 // transaction is incomplete or unusual. The handlers of MULTI and EXEC then execute it.
-func (c collector) addMulti(topology *router.Topology) (added bool) {
-	w := c.w
-	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.session.RefusesExec() ||
-		c.push.Monitoring() || c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
+func (c *collector) addMulti(w *workspace) (added bool) {
+	topology := w.topology
+	watches := c.transaction.watched != nil || c.sequencer.RefusesExec()
+	unusual := topology.Map == nil || c.push.Monitoring() || c.db.override != (databaseOverride{})
+	if watches || unusual || !c.routing.order(topology).AcrossShards() {
 		return false
 	}
 	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
@@ -32,7 +32,7 @@ func (c collector) addMulti(topology *router.Topology) (added bool) {
 	if len(w.calls) > 0 || c.parser.Pending() {
 		call, added = pipeline.MultiCall(commands)
 	}
-	if !added && len(queued) == len(commands) && c.betweenWrites() {
+	if !added && len(queued) == len(commands) && c.betweenWrites(w) {
 		call, added = pipeline.LookupCall(commands)
 	}
 	if !added {
@@ -47,21 +47,23 @@ func (c collector) addMulti(topology *router.Topology) (added bool) {
 		w.tally.Queued = append(w.tally.Queued, q.spec)
 	}
 	// Hot keys and MONITOR sample the commands as the client sent them.
-	c.pickQueued(&w.tally, len(w.calls), queuedCommand{multiSpec, multiArgs})
-	c.pickQueued(&w.tally, len(w.calls), queued...)
-	c.pickQueued(&w.tally, len(w.calls), queuedCommand{execSpec, execArgs})
+	c.stats.pickQueued(&w.tally, c.db, len(w.calls), queuedCommand{multiSpec, multiArgs})
+	c.stats.pickQueued(&w.tally, c.db, len(w.calls), queued...)
+	c.stats.pickQueued(&w.tally, c.db, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.publishes = w.publishes || len(queued) > len(commands)
 	packed := w.add(&call.Operation, envelope{})
 	packed.Multi, packed.Tracked = call.Multi, c.push.TracksReads()
 	w.multis = append(w.multis, queued)
-	c.endCachingChoice()
+	endCachingChoice(c.push, c.transaction)
 	return true
 }
 
 // lookaheadToExec parses ahead from a MULTI to its EXEC, so that the transaction can join a batch. It returns the
 // queued commands, and those of them that run on shards. It returns none if a command is rejected, cannot be deferred
 // or has not arrived, or if they exceed maxBatchBytes.
-func (c collector) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
+func (c *collector) lookaheadToExec(
+	topology *router.Topology,
+) (queued []queuedCommand, commands []command.Operation) {
 	for size := 0; size < maxBatchBytes; {
 		args := c.parser.Lookahead()
 		if args == nil {
@@ -75,7 +77,7 @@ func (c collector) lookaheadToExec(topology *router.Topology) (queued []queuedCo
 		switch {
 		case spec == execSpec:
 			return queued, commands
-		case spec.AllowedInTransaction() && c.checkOperation(&op, topology) == nil:
+		case spec.AllowedInTransaction() && c.parser.limits.checkOperation(&op, topology) == nil:
 			commands = append(commands, op)
 		case !spec.StaysInBatch() || spec.Flags&(command.SpecRunsWhenParsed|command.SpecNoMulti) != 0:
 			return nil, nil
@@ -85,20 +87,21 @@ func (c collector) lookaheadToExec(topology *router.Topology) (queued []queuedCo
 	return nil, nil
 }
 
-// writeMulti writes the replies for the next transaction that addMulti has packed into one call, as if its commands had
-// arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC. It returns where that begins.
-func (e encoder) writeMulti(reply *command.Reply, topology *router.Topology) (result int) {
-	queued := e.w.multis[0]
-	e.w.multis = e.w.multis[1:]
-	r := e.newRequest(queuedCommand{execSpec, execArgs}, topology)
-	r.OK()
+// answerMulti writes the replies for the next transaction that addMulti has packed into one call, as if its commands
+// had arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC. It returns where that begins.
+func (r *responder) answerMulti(w *workspace, reply *command.Reply) (result int) {
+	queued := w.multis[0]
+	w.multis = w.multis[1:]
+	exec := r.newRequest(w, queuedCommand{execSpec, execArgs})
+	exec.OK()
 	for range queued {
-		r.W.SimpleString("QUEUED")
+		exec.W.SimpleString("QUEUED")
 	}
-	if result = r.W.Len(); reply.Kind == command.ReplyError {
-		control.WriteError(r.W, topology, reply.Err)
+	result = exec.W.Len()
+	if reply.Kind == command.ReplyError {
+		exec.Error(reply.Err)
 	} else {
-		r.writeExecuted(queued, reply, topology, nil)
+		exec.writeExecuted(queued, reply, w.topology, nil)
 	}
 	return result
 }

@@ -35,7 +35,7 @@ func connectTransport(t *testing.T, budgetBytes int) (*socketTransport, net.Conn
 		config:   Config{InputWait: time.Millisecond, WriteTimeout: time.Minute},
 		backlogs: newInputBudget(budgetBytes, 0),
 	}
-	transport := newSocketTransport(&conn{server: s, net: clientSocket{socket.Wrap(accepted)}})
+	transport := newSocketTransport(s, clientSocket{socket.Wrap(accepted)}, nil)
 	return &transport, client
 }
 
@@ -83,7 +83,7 @@ func TestLargestBacklogIsDroppedFirst(t *testing.T) {
 		var waiting sync.WaitGroup
 		for _, transport := range []*socketTransport{small, large} {
 			waiting.Go(func() { transport.awaitReader(func() int64 { return 0 }, nil) })
-			time.Sleep(small.conn.server.config.InputWait / 2)
+			time.Sleep(small.server.config.InputWait / 2)
 		}
 		waiting.Wait()
 		if small.backlog.lost || !large.backlog.lost {

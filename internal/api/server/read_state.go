@@ -29,17 +29,17 @@ func (r *readState) recordServed(call *router.Call) {
 // consistency returns the level for the connection's reads. READONLY allows replicas to answer, but with data as fresh
 // as the leader's: a client must choose stale reads explicitly. While keys are watched or tracked with BCAST, reads are
 // strong.
-func (c *conn) consistency(topology *router.Topology) katakv.Consistency {
+func (r *routing) consistency(topology *router.Topology) katakv.Consistency {
 	read := katakv.Consistency{}
 	switch {
-	case c.transaction.watched != nil: // a transaction may depend on what the client reads now
-	case c.push.Tracking().Broadcast(): // a stale value could arrive after its invalidation
-	case c.reads.explicit:
-		return c.reads.consistency
+	case r.transaction.watched != nil: // a transaction may depend on what the client reads now
+	case r.push.Tracking().Broadcast(): // a stale value could arrive after its invalidation
+	case r.reads.explicit:
+		return r.reads.consistency
 	case topology.Map != nil:
 		read = topology.Map.Settings.Consistency
 	}
-	if c.readOnly {
+	if r.readOnly {
 		read = asReadOnly(read)
 	}
 	return read

@@ -22,7 +22,7 @@ var (
 )
 
 // recordRefusal records err under a command, if it is a refusal at a limit. A nil spec means the whole connection.
-func (c *conn) recordRefusal(spec *command.Spec, err *katakv.Error) {
+func (s *statistics) recordRefusal(spec *command.Spec, err *katakv.Error) {
 	if !refusals.Is(err) {
 		return
 	}
@@ -30,7 +30,7 @@ func (c *conn) recordRefusal(spec *command.Spec, err *katakv.Error) {
 	if spec != nil {
 		name = spec.FullName()
 	}
-	c.server.config.Refusals.Record(name, c.net.RemoteAddr().String(), err)
+	s.server.config.Refusals.Record(name, s.status.net.RemoteAddr().String(), err)
 }
 
 // RecordTooManyClients records that a client was refused at [Server.ConnectionLimit].

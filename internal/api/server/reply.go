@@ -16,10 +16,10 @@ var (
 			"or SELECT 1, a database with all keys in one slot")
 )
 
-// crossSlot returns the error for keys in different slots. Cluster clients know Redis's sentence, so it stands alone
-// there.
-func (c *conn) crossSlot() *katakv.Error {
-	if c.server.clustered() {
+// crossSlotError returns the error for keys in different slots. Cluster clients know Redis's sentence, so it stands
+// alone there.
+func crossSlotError(clustered bool) *katakv.Error {
+	if clustered {
 		return errCrossSlot
 	}
 	return errCrossSlotPlain

@@ -13,12 +13,12 @@ import (
 func (s *Server) EnforceUsers() {
 	var revoked []*blockingCall
 	for _, c := range s.connections() {
-		if w := c.blockingCall.Load(); w != nil && s.hasRevoked(w) {
+		if w := c.status.blockingCall.Load(); w != nil && s.hasRevoked(w) {
 			w.revoke()
 			revoked = append(revoked, w)
 		}
 		if c.push.Revoked() {
-			c.dismiss()
+			c.link.dismiss()
 		}
 	}
 	for _, w := range revoked {
@@ -29,34 +29,39 @@ func (s *Server) EnforceUsers() {
 // hasRevoked reports whether the current cluster map forbids a blocked command.
 func (s *Server) hasRevoked(w *blockingCall) bool {
 	user := s.auth.Users(s.config.Backend.Topology().Map).Current(w.user)
-	now := identity{user: user, restricted: true, changed: user != w.user}
+	now := permissions{user: user, restricted: true, changed: user != w.user}
 	return !now.stillPermits(&w.op)
 }
 
 // stillPermits reports whether an operation that was permitted when it was parsed is permitted now.
-func (i *identity) stillPermits(op *command.Operation) bool {
+func (i *permissions) stillPermits(op *command.Operation) bool {
 	return !i.changed || i.permits(op.Spec, op.Args)
+}
+
+// mayHaveChanged reports whether commands that were permitted when they were parsed need a recheck.
+func (i *identity) mayHaveChanged() bool {
+	return i.changed || !i.current(i.server.config.Backend.Topology())
 }
 
 // recheck must precede the execution of a command that may have waited. It brings the connection's user up to date, and
 // returns an error if that forbids the command. The connection of a deleted user closes after its replies.
-func (c *conn) recheck(op *command.Operation) *katakv.Error {
-	topology := c.server.config.Backend.Topology()
-	if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {
-		c.session.End()
+func (i *identity) recheck(op *command.Operation) *katakv.Error {
+	exists := i.update(i.server.config.Backend.Topology())
+	if !exists {
+		i.sequencer.End()
 		return errGone
 	}
-	if c.identity.stillPermits(op) {
+	if i.stillPermits(op) {
 		return nil
 	}
-	return c.checkAccess(op.Spec, op.Args)
+	return i.checkAccess(op.Spec, op.Args)
 }
 
 // recheckRequest is recheck for the request, and for the commands that MULTI has queued.
 func (r *request) recheckRequest() *katakv.Error {
-	err := r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
+	err := r.identity.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
 	for queued := r.transaction.commands; len(queued) > 0 && err == nil && r.identity.changed; queued = queued[1:] {
-		err = r.recheck(&command.Operation{Spec: queued[0].spec, Args: queued[0].args})
+		err = r.identity.recheck(&command.Operation{Spec: queued[0].spec, Args: queued[0].args})
 	}
 	return err
 }
@@ -64,12 +69,12 @@ func (r *request) recheckRequest() *katakv.Error {
 // rejectedAfterWait writes an error if the permission for a control command was revoked since it was parsed, and
 // reports whether it did. Like any rejected command, it makes an open transaction fail; a rejected EXEC ends it.
 func (r *request) rejectedAfterWait() bool {
-	err := r.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
+	err := r.identity.recheck(&command.Operation{Spec: r.Spec, Args: r.Args})
 	if err == nil {
 		return false
 	}
 	r.transaction.fail()
-	r.Error(r.abortIfExec(r.Spec, r.Args, err))
+	r.Error(r.transaction.abortIfExec(r.Spec, r.Args, err))
 	return true
 }
 

@@ -157,7 +157,7 @@ func (s *Server) Stop() {
 		settled := context.AfterFunc(grace, func() {
 			s.cancel()
 			for _, c := range s.connections() {
-				go c.net.abort() // in a goroutine of its own: abort waits for a read that hangs in the engine
+				go c.link.net.abort() // in a goroutine of its own: abort waits for a read that hangs in the engine
 			}
 		})
 		s.await()
@@ -213,13 +213,13 @@ func (s *Server) accept(nc net.Conn) {
 		s.group.Go(func() { Refuse(nc, DeniedText) })
 		return
 	}
-	c := newConn(s, nc, nil)
+	c, d := newConn(s, nc, nil)
 	if s.add(c) {
 		if s.stopping.Load() {
-			c.dismiss() // Stop may have missed it
+			c.link.dismiss() // Stop may have missed it
 		}
 		s.recorder.CountAccepted()
-		s.group.Go(newDriver(c).serve)
+		s.group.Go(func() { s.serve(c, d) })
 		return
 	}
 	s.recorder.CountRefused()
@@ -233,10 +233,16 @@ func (s *Server) accept(nc net.Conn) {
 // Serve serves a connection that has a transport of its own, on the caller's goroutine and until it ends. nc provides
 // only its addresses, its read deadline and Close.
 func (s *Server) Serve(nc net.Conn, transport Transport) {
-	c := newConn(s, nc, transport)
+	c, d := newConn(s, nc, transport)
 	if s.add(c) {
-		newDriver(c).serve()
+		s.serve(c, d)
 	}
+}
+
+// serve runs a registered connection until it ends.
+func (s *Server) serve(c *conn, d *driver) {
+	defer s.remove(c)
+	d.serve(c.status.id)
 }
 
 // add registers a new connection and gives it an id. It returns false if the ports of the node, which share the

@@ -52,23 +52,28 @@ func (s *sharedSync) effects() int {
 	return s.Answers + len(s.messages)
 }
 
+// syncSharer begins shared syncs.
+type syncSharer interface {
+	mayBeginSharedSync(*router.Topology) bool
+	beginSharedSync([]router.Call)
+}
+
 // shareSyncAround begins a shared sync if the control command that has ended a batch separates two writes, or is one of
 // them.
-func (c collector) shareSyncAround() {
-	w := c.w
-	if !c.mayBeginSharedSync(w.topology) || c.needsConfirmation() {
+func (c *collector) shareSyncAround(w *workspace) {
+	if !c.syncs.mayBeginSharedSync(w.topology) || needsConfirmation(w, c.transaction, nil) {
 		return
 	}
 	before, itself := w.writes, mayWrite(w.control)
 	if c.transaction.open {
-		itself = c.endsTransaction(w.control, w.controlArgs) &&
+		itself = c.transaction.isEndedBy(w.control, w.controlArgs) &&
 			slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return mayWrite(q.spec) })
 	}
 	switch {
 	case before && (itself || c.writeMayFollow()):
-		c.beginSharedSync(w.calls)
+		c.syncs.beginSharedSync(w.calls)
 	case itself && c.writeMayFollow():
-		c.beginSharedSync([]router.Call{{Operation: c.withoutPrefixes(w.control, w.controlArgs)}})
+		c.syncs.beginSharedSync([]router.Call{{Operation: withoutPrefixes(w.control, w.controlArgs, c.db.current())}})
 	}
 }
 
@@ -80,7 +85,7 @@ func (o *output) shareSyncBetween(first, rest []router.Call, topology *router.To
 }
 
 func (o *output) mayBeginSharedSync(t *router.Topology) bool {
-	return o.shared == nil && o.conn.server.config.Confirm != nil && !o.outbox.InUse() &&
+	return o.shared == nil && o.server.config.Confirm != nil && !o.outbox.InUse() &&
 		t.Standalone() && !t.Map.Settings.Closed()
 }
 
@@ -88,7 +93,7 @@ func (o *output) mayBeginSharedSync(t *router.Topology) bool {
 func (o *output) beginSharedSync(calls []router.Call) {
 	first := max(0, slices.IndexFunc(calls, func(call router.Call) bool { return call.Operation.Writes() }))
 	o.shared = &sharedSync{first: router.Call{Operation: calls[first].Operation, Multi: calls[first].Multi}}
-	o.conn.session.BeginSharedSync()
+	o.sequencer.BeginSharedSync()
 }
 
 // joinSharedSync makes a batch a part of the shared sync, if one is open.
@@ -108,19 +113,20 @@ func mayWrite(spec *command.Spec) bool {
 }
 
 // writeMayFollow looks for a write in the input after the command that was parsed last.
-func (c collector) writeMayFollow() bool {
+func (c *collector) writeMayFollow() bool {
 	found, pending := c.findWrite(math.MaxInt)
 	return found || pending // an inline command may be one
 }
 
-// needsConfirmation reports whether the control command of the batch cannot be part of a shared sync.
-func (c *conn) needsConfirmation() bool {
-	switch spec := c.w.control; {
-	case c.endsTransaction(spec, c.w.controlArgs):
-		return slices.ContainsFunc(c.transaction.commands, func(q queuedCommand) bool { return !q.mayShareSync() })
+// needsConfirmation reports whether the control command of the batch cannot be part of a shared sync. open is nil if
+// that has not begun yet.
+func needsConfirmation(w *workspace, t *transaction, open *sharedSync) bool {
+	switch spec := w.control; {
+	case t.isEndedBy(spec, w.controlArgs):
+		return slices.ContainsFunc(t.commands, func(q queuedCommand) bool { return !q.mayShareSync() })
 	case spec.Flags.Has(command.SpecWhileSubscribed) && !spec.StaysInBatch():
 		// Earlier messages and keyspace events belong to the subscriptions before this command.
-		return c.shared != nil && len(c.shared.messages) > 0 || c.w.topology.Map.Settings.KeyspaceEvents != 0
+		return open != nil && len(open.messages) > 0 || w.topology.Map.Settings.KeyspaceEvents != 0
 	default:
 		return spec.NeedsDurableWrites()
 	}
@@ -138,8 +144,8 @@ func (q *queuedCommand) mayShareSync() bool {
 // confirmDocuments waits for the provisional writes that a search of an index must see.
 func (r *request) confirmDocuments(ix *schema.Index) error {
 	covers := func(database uint8, key []byte) bool { return int(database) == ix.Database && ix.Covers(key) }
-	if r.shared != nil && r.server.config.Confirm(r.server.ctx, &r.shared.Provisional, covers) != nil {
-		r.awaitSync() // the search continues, as after any write with an unknown outcome
+	if r.output.shared != nil && r.server.config.Confirm(r.server.ctx, &r.output.shared.Provisional, covers) != nil {
+		r.obligations.awaitSync(r.w) // the search continues, as after any write with an unknown outcome
 	}
 	return nil
 }
@@ -147,11 +153,11 @@ func (r *request) confirmDocuments(ix *schema.Index) error {
 // countKeys is a [monitoring.KeyCounter] that includes the connection's provisional writes.
 func (r *request) countKeys(named bool) activity.Count {
 	keys, ctx := r.server.keys, r.server.ctx
-	if s := r.shared; s != nil && s.Pending() {
+	if s := r.output.shared; s != nil && s.Pending() {
 		if count, ok := keys.Provisional(ctx, &s.Provisional); ok {
 			return count
 		}
-		r.awaitSync()
+		r.obligations.awaitSync(r.w)
 	}
 	if named {
 		return keys.Current(ctx)
@@ -172,35 +178,34 @@ func (o *output) cannotWithhold(calls []router.Call) bool {
 
 // limitSharedSync ends the shared sync if it cannot withhold the replies of a handler's calls.
 func (r *request) limitSharedSync(calls []router.Call) {
-	s := r.shared
-	if !r.cannotWithhold(calls) {
+	s := r.output.shared
+	if !r.output.cannotWithhold(calls) {
 		return
 	}
-	r.awaitSync()
+	r.obligations.awaitSync(r.w)
 	if s.failure != nil {
 		refuse(calls, s.failure)
 	}
 }
 
-// confirm performs [session.Confirm]. If the sync fails, the provisional replies become errors, also those of the calls
-// that are not encoded yet. Only the elements that a blocking command has taken make it wait further: see
+// confirm performs [sequencer.Confirm]. If the sync fails, the provisional replies become errors, also those of the
+// calls that are not encoded yet. Only the elements that a blocking command has taken make it wait further: see
 // [output.awaitPop].
 func (o *output) confirm(w *workspace) (durable bool) {
-	c, s := o.conn, o.shared
+	s := o.shared
 	o.shared = nil // from here on, publishMessage and deliver no longer hold anything back
-	s.failure = c.server.config.Confirm(c.server.ctx, &s.Provisional, nil)
-	c.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
+	s.failure = o.server.config.Confirm(o.server.ctx, &s.Provisional, nil)
+	o.stats.meter.Finish(&dispatch.Tally{Args: clientArgs(&s.first), OnlyTime: true}, []router.Call{s.first})
 	if s.failure == nil {
 		for _, m := range s.messages {
 			o.publishMessage(m.channel, m.data, m.sharded)
 		}
 		return true
 	}
-	if batchHasRun := w.started > 0; batchHasRun { // otherwise its writes are refused when they start
-		refuse(w.calls[w.encoded:], s.failure)
-		w.failed = true
+	if o.sequencer.HasRunCalls() { // otherwise the batch's writes are refused when they start
+		refuse(w.unanswered(), s.failure)
 	}
-	c.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), s.failure)
+	o.server.recorder.CountFailed(monitoring.ClientSpec(&s.first), s.failure)
 	o.replaceWithheld(s, s.failure)
 	return false
 }
@@ -221,18 +226,20 @@ func (o *output) publishMessage(channel, data []byte, sharded bool) {
 		s.messageBytes += len(channel) + len(data)
 		return
 	}
-	o.conn.push.PublishMessage(channels.ChannelKind(sharded), channel, data)
+	o.push.PublishMessage(channels.ChannelKind(sharded), channel, data)
 }
 
 // replaceWithheld puts err in place of the provisional replies, except for pops that [output.awaitPop] confirms.
 func (o *output) replaceWithheld(s *sharedSync, err *katakv.Error) {
-	w, withheld, kept := resp.NewWriter(nil, o.conn.protocol), o.withheld, 0
+	w, withheld, kept := resp.NewWriter(nil, o.protocol), o.withheld, 0
 	o.withheld = nil
 	for _, reply := range s.replies {
 		w.Raw(withheld[kept:reply.start])
-		if kept = reply.end; reply.pop {
+		kept = reply.end
+		if reply.pop {
 			confirmed := o.awaitPop(s, w.Bytes())
-			if w.Reset(); confirmed {
+			w.Reset()
+			if confirmed {
 				w.Raw(withheld[reply.start:reply.end])
 				continue
 			}
@@ -251,11 +258,13 @@ func (o *output) awaitPop(s *sharedSync, earlier []byte) (confirmed bool) {
 	if o.deliver(earlier) != nil {
 		return false
 	}
-	for !o.conn.dismissed() && !o.conn.transport.Gone() {
-		if s.Err = nil; o.conn.server.config.Confirm(o.conn.server.ctx, &s.Provisional, nil) == nil {
+	for !o.link.dismissed() && !o.link.transport.Gone() {
+		s.Err = nil
+		failure := o.server.config.Confirm(o.server.ctx, &s.Provisional, nil)
+		if failure == nil {
 			return true
 		}
-		if !o.conn.transport.Sleep(confirmInterval, nil) {
+		if !o.link.transport.Sleep(confirmInterval, nil) {
 			break
 		}
 	}

@@ -15,9 +15,9 @@ func (o *output) receiver() router.Receiver {
 	switch {
 	case !o.maySpool():
 		return nil
-	case o.conn.protocol == resp.Protocol2:
+	case o.protocol == resp.Protocol2:
 		o.outbox.Wanted = command.RESP2
-	case o.conn.resp2Modules:
+	case o.resp2Modules:
 		o.outbox.Wanted = command.RESP3WithRESP2Modules
 	default:
 		o.outbox.Wanted = command.RESP3
@@ -32,7 +32,8 @@ func (o *output) writeReply(w *resp.Writer, topology *router.Topology, reply *co
 		return
 	}
 	spooled := reply.Spooled()
-	if w.Raw(spooled.Head); spooled.Bytes > 0 {
+	w.Raw(spooled.Head)
+	if spooled.Bytes > 0 {
 		o.outbox.Queue(w.Bytes(), spooled.ID)
 		w.Reset()
 	}
@@ -66,10 +67,10 @@ func (o *output) sendSpooled() error {
 	if o.outbox.Len() == 0 {
 		return nil
 	}
-	if o.conn.push.Active() { // a pushed message must not land inside a reply
-		defer o.conn.push.Pin(o.conn.push.Pin(true))
+	if o.push.Active() { // a pushed message must not land inside a reply
+		defer o.push.Pin(o.push.Pin(true))
 	}
-	send := func(piece []byte) error { return o.conn.fatal(o.deliver(o.outgoing(piece))) }
+	send := func(piece []byte) error { return o.link.fatal(o.deliver(o.outgoing(piece))) }
 	return o.outbox.Send(o.replies.small, send)
 }
 

@@ -11,58 +11,68 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-// meteredConn is a connection as a [dispatch.Port].
-type meteredConn struct{ *conn }
+// statistics counts and samples the commands of a connection. It is the [dispatch.Port] of its meter.
+type statistics struct {
+	server *Server
+	status *clientStatus
+	meter  dispatch.Meter
+	// address caches the client's.
+	address string
+}
+
+func newStatistics(s *Server, status *clientStatus) *statistics {
+	stats := &statistics{server: s, status: status}
+	stats.meter = dispatch.NewMeter(s.config.Activity, stats, s.config.Now)
+	return stats
+}
 
 // Client returns the connection's address, name, user and node.
-func (c meteredConn) Client() activity.Client {
-	if c.address == "" {
-		c.address = c.net.RemoteAddr().String()
+func (s *statistics) Client() activity.Client {
+	if s.address == "" {
+		s.address = s.status.net.RemoteAddr().String()
 	}
-	client := activity.Client{Address: c.address, Node: c.server.config.Backend.Topology().Self}
-	c.status.withInfo(func(s *connInfo) { client.Name, client.User = activity.ShortName(s.name), s.user })
+	client := activity.Client{Address: s.address, Node: s.server.config.Backend.Topology().Self}
+	s.status.withInfo(func(i *connInfo) { client.Name, client.User = activity.ShortName(i.name), i.user })
 	return client
 }
 
-func (meteredConn) Redact(args [][]byte) [][]byte { return monitoring.RedactArgs(args) }
+func (*statistics) Redact(args [][]byte) [][]byte { return monitoring.RedactArgs(args) }
 
 // Count updates INFO and the slow log.
-func (c meteredConn) Count(t *dispatch.Tally, calls []router.Call, now time.Time, took time.Duration) []string {
+func (s *statistics) Count(t *dispatch.Tally, calls []router.Call, now time.Time, took time.Duration) []string {
 	if t.OnlyTime {
-		c.server.recorder.AddTime(monitoring.ClientSpec(&calls[0]), took)
+		s.server.recorder.AddTime(monitoring.ClientSpec(&calls[0]), took)
 	} else {
-		c.server.recorder.Count(calls, t.Queued, now, took)
+		s.server.recorder.Count(calls, t.Queued, now, took)
 	}
-	return c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), t.Args, len(calls)-1)
+	return s.server.recorder.Log(monitoring.SlowLog, s.status, took.Microseconds(), t.Args, len(calls)-1)
 }
 
 // pickQueued offers commands to the activity hub's sampling whose options may be invalid, such as those of a
 // transaction. call is the position of their call in the batch. Only commands that run on shards have an element in
 // that call's reply. A queued SELECT changes the database of the commands after it.
-func (c *conn) pickQueued(t *dispatch.Tally, call int, queued ...queuedCommand) {
-	db, element := c.db.current(), 0
+func (s *statistics) pickQueued(t *dispatch.Tally, choice *databaseChoice, call int, queued ...queuedCommand) {
+	db, element := choice.current(), 0
 	for _, q := range queued {
 		at := dispatch.ReplyAt{Call: call, Element: dispatch.NoReply}
 		if q.runsOnShards() {
 			at.Element = element
 			element++
 		} else if q.spec.Name == "select" {
-			if chosen, err := c.db.parseSelect(q.args); err == nil {
-				db = c.db.internal(chosen)
+			if chosen, err := choice.parseSelect(q.args); err == nil {
+				db = choice.internal(chosen)
 			}
 		}
-		op := c.withoutPrefixes(q.spec, q.args)
-		op.DB = db
-		c.meter.Pick(t, &op, q.args, at)
+		op := withoutPrefixes(q.spec, q.args, db)
+		s.meter.Pick(t, &op, q.args, at)
 	}
 }
 
 // withoutPrefixes returns the command after prefixes such as KATA JOURNEY, to find its keys. If it is invalid,
 // the result is a bare KATA, which has none.
-func (c *conn) withoutPrefixes(spec *command.Spec, args [][]byte) command.Operation {
+func withoutPrefixes(spec *command.Spec, args [][]byte, db uint8) command.Operation {
 	for spec.CommandAt > 0 {
 		inner, err := command.Resolve(args[spec.CommandAt:])
 		if err != nil {
@@ -71,7 +81,7 @@ func (c *conn) withoutPrefixes(spec *command.Spec, args [][]byte) command.Operat
 		}
 		spec, args = inner, args[spec.CommandAt:]
 	}
-	return command.Operation{Spec: spec, DB: c.db.current(), Args: args}
+	return command.Operation{Spec: spec, DB: db, Args: args}
 }
 
 // scope returns whose clients MONITOR and HOTKEYS cover. Redis Cluster clients ask each node themselves.
@@ -82,21 +92,10 @@ func (s *Server) scope() activity.Scope {
 	return activity.Cluster
 }
 
-var frequencySpec, _ = command.Resolve([][]byte{[]byte("object"), []byte("freq"), nil})
-
-// estimateFrequencies answers OBJECT FREQ from the hub's samples where the shard keeps no LFU counters.
-func (d *driver) estimateFrequencies(calls []router.Call) {
-	for i := range calls {
-		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksAccessStats(&calls[i].Reply) {
-			calls[i].Reply = command.IntReply(d.server.config.Activity.Frequency(d.server.ctx, op.DB, op.Key(0)))
-		}
-	}
-}
-
 // recordInput records that bytes came from the client.
-func (c *conn) recordInput() (now time.Time) {
-	now = c.meter.Restart()
-	c.status.lastActive.Store(now.UnixNano())
+func (s *statistics) recordInput() (now time.Time) {
+	now = s.meter.Restart()
+	s.status.lastActive.Store(now.UnixNano())
 	return now
 }
 
@@ -106,20 +105,20 @@ type meteredRequest struct {
 	calls [1]router.Call
 }
 
-// finish is [driver.countBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
+// finish is [executor.countBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
 // already. A command that MULTI has queued is sampled only at EXEC.
 func (r *request) finish(args [][]byte, reply []byte) {
 	t, call := &r.w.metered.tally, &r.w.metered.calls[0]
-	call.Operation, call.Reply = r.withoutPrefixes(r.Spec, args), outcomeOf(reply)
+	call.Operation, call.Reply = withoutPrefixes(r.Spec, args, r.db.current()), outcomeOf(reply)
 	t.Args, t.EncodedBytes = args, r.flushed+len(reply)
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.sampled {
 		if r.push.Monitoring() {
 			r.push.Hold() // the reply precedes the command's own line
 		}
-		r.meter.Pick(t, &call.Operation, args, dispatch.ReplyAt{Element: dispatch.WholeReply})
+		r.stats.meter.Pick(t, &call.Operation, args, dispatch.ReplyAt{Element: dispatch.WholeReply})
 	}
-	r.meter.Finish(t, r.w.metered.calls[:])
-	r.recordEncoded(r.W, call, args, t.EncodedBytes)
+	r.stats.meter.Finish(t, r.w.metered.calls[:])
+	r.stats.recordEncoded(r.W, call, args, t.EncodedBytes)
 	t.Clear()
 	*call = router.Call{}
 }
@@ -138,9 +137,9 @@ func outcomeOf(encoded []byte) command.Reply {
 }
 
 // recordEncoded records what is known only once w has encoded a call's reply: its size, and a refusal at any depth.
-func (c *conn) recordEncoded(w *resp.Writer, call *router.Call, args [][]byte, replyBytes int) {
+func (s *statistics) recordEncoded(w *resp.Writer, call *router.Call, args [][]byte, replyBytes int) {
 	if err := w.TakeRefusal(); err != nil {
-		c.recordRefusal(monitoring.ClientSpec(call), err)
+		s.recordRefusal(monitoring.ClientSpec(call), err)
 	}
-	c.server.recorder.LogSizes(&c.status, args, replyBytes)
+	s.server.recorder.LogSizes(s.status, args, replyBytes)
 }

@@ -20,10 +20,12 @@ func BenchmarkExecuted(b *testing.B) {
 	s := New(Config{Listener: l, Backend: noBackend{}, Logger: slog.New(slog.DiscardHandler)})
 	s.recorder.Logs[monitoring.SlowLog].Threshold.Store(-1)
 	calls := []router.Call{{Operation: command.New("get", []byte("k")), Reply: command.BulkReply([]byte("v"))}}
-	d := newDriver(&conn{server: s, w: &workspace{calls: calls}})
+	client, _ := net.Pipe()
+	_, d := newConn(s, client, nil)
+	w := &workspace{calls: calls}
 	b.ReportAllocs()
 	for b.Loop() {
-		d.countBatch()
+		d.executor.countBatch(w)
 	}
 }
 

@@ -14,6 +14,9 @@ import (
 
 // transaction holds what a connection has collected with WATCH and MULTI for EXEC.
 type transaction struct {
+	sequencer interface{ TransactionEnded() }
+	status    *clientStatus
+
 	// open is set by MULTI. broken is set when a command is refused after that: EXEC then executes nothing.
 	open, broken bool
 	commands     []queuedCommand
@@ -68,13 +71,13 @@ var (
 // heldBytes is the memory that the transaction holds.
 func (t *transaction) heldBytes() int { return t.bytes + t.watchedBytes }
 
-// endTransaction discards the queued commands and the watched keys.
-func (c *conn) endTransaction() {
-	if c.transaction.absent != nil {
-		c.transaction.absent.stop()
+// end discards the queued commands and the watched keys.
+func (t *transaction) end() {
+	if t.absent != nil {
+		t.absent.stop()
 	}
-	c.transaction = transaction{}
-	c.session.TransactionEnded()
+	*t = transaction{sequencer: t.sequencer, status: t.status}
+	t.sequencer.TransactionEnded()
 }
 
 // isFlush reports whether the command is FLUSHDB or FLUSHALL.
@@ -120,7 +123,7 @@ func (t *transaction) fail() {
 // enqueue queues a command between MULTI and EXEC, or returns why it is rejected. Once the transaction has failed,
 // commands are still checked but no longer stored, because EXEC will abort.
 func (r *request) enqueue() *katakv.Error {
-	t := &r.transaction
+	t := r.transaction
 	if err := r.checkQueued(); err != nil || t.broken {
 		return err
 	}
@@ -157,17 +160,17 @@ func (r *request) checkQueued() *katakv.Error {
 		return nil
 	}
 	op := command.Operation{Spec: r.Spec, Args: r.Args}
-	if err := r.checkOperation(&op, r.Topology); err != nil || !r.server.clustered() || op.NumKeys() == 0 {
+	if err := r.limits.checkOperation(&op, r.Topology); err != nil || !r.server.clustered() || op.NumKeys() == 0 {
 		return err
 	}
-	if r.crossSlotOn {
+	if r.routing.crossSlotOn {
 		return nil
 	}
 	if !op.OneSlot() {
 		return errCrossSlot
 	}
 	_, leader := r.Topology.ShardAt(op.Slot())
-	if leader != r.Topology.Self && r.mode(&op, nil, r.Topology) == router.Redirect {
+	if leader != r.Topology.Self && r.routing.mode(&op, nil, r.Topology) == router.Redirect {
 		return &katakv.Error{Code: katakv.CodeMoved, Slot: op.Slot(), Leader: leader}
 	}
 	return nil
@@ -189,13 +192,13 @@ func (r *request) discard() {
 		r.Fail("DISCARD without MULTI")
 		return
 	}
-	r.endTransaction()
+	r.transaction.end()
 	r.OK()
 }
 
 // unwatch is UNWATCH. Within a transaction it comes too late to change anything, as in Redis.
 func (r *request) unwatch() {
-	r.endTransaction()
+	r.transaction.end()
 	r.OK()
 }
 
@@ -208,31 +211,32 @@ func (r *request) watch() {
 	}
 	op := txn.BeginWatch(r.Args[1:], r.Topology.Map.FeatureLevel)
 	op.DB = r.db.current()
-	err := r.checkOperation(&op, r.Topology)
+	err := r.limits.checkOperation(&op, r.Topology)
 	if err == nil && len(op.Args) > katakv.MaxCommandArgs {
 		err = errManyWatched
 	}
 	calls := []router.Call{{Operation: op}}
 	if err == nil && !op.OneSlot() {
-		if calls = revisionsBySlot(&op); !r.allowsCrossSlot(r.Topology) {
-			err = r.crossSlot()
+		if calls = revisionsBySlot(&op); !r.routing.allowsCrossSlot(r.Topology) {
+			err = crossSlotError(r.server.clustered())
 		}
 	}
 	if r.Failed(err) {
 		return
 	}
-	t := &r.transaction
+	t := r.transaction
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]watchedState) // set before the read, which makes it a strong one
 	}
 	// The reads need no order, because EXEC validates the revisions.
-	o := r.options(r.mode(&calls[0].Operation, nil, r.Topology), router.Unordered, envelope{}, r.Topology)
-	r.runBatch(r.server.ctx, r.caller.Batch(calls, &o))
+	mode := r.routing.mode(&calls[0].Operation, nil, r.Topology)
+	o := r.routing.options(mode, router.Unordered, envelope{}, r.Topology)
+	r.submitter.runBatch(r.server.ctx, r.submitter.Batch(calls, &o))
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
 			if reply.Err != nil && pipeline.Interrupts(reply.Err) {
-				r.session.WatchFailed()
+				r.sequencer.WatchFailed()
 			}
 			if len(t.watched) == 0 {
 				t.watched = nil
@@ -280,7 +284,7 @@ func (r *request) kataWatch() {
 // watchKey adds a key and its revision to the watched keys that EXEC validates. If the key is watched already, the
 // first revision counts, so that a change between two WATCH commands still aborts EXEC.
 func (r *request) watchKey(w txn.Watched) {
-	t := &r.transaction
+	t := r.transaction
 	if t.watched == nil {
 		t.watched = make(map[watchedKey]watchedState)
 	}
@@ -302,7 +306,7 @@ func (r *request) watchKey(w txn.Watched) {
 // checkWatched finds out whether a watched key has changed, by an empty transaction. Only the shards know that, and
 // they do not know who watches. No transaction may be open.
 func (r *request) checkWatched() {
-	t := &r.transaction
+	t := r.transaction
 	if len(t.watched) == 0 || t.dirty {
 		return
 	}
@@ -313,9 +317,14 @@ func (r *request) checkWatched() {
 // answerWatch answers WATCH. If the watched keys exceed maxWatchedBytes, it gives all of them up and returns an error.
 func (r *request) answerWatch() {
 	if r.transaction.watchedBytes > maxWatchedBytes {
-		r.endTransaction()
+		r.transaction.end()
 		r.Error(errManyWatched)
 		return
 	}
 	r.OK()
+}
+
+// hasEffectNow reports whether a command outside a batch writes or publishes, and is not only queued.
+func (t *transaction) hasEffectNow(spec *command.Spec) bool {
+	return !t.open && spec.Flags&(command.SpecWrite|command.SpecPublishes) != 0
 }

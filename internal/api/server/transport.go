@@ -32,15 +32,16 @@ type Transport interface {
 // socketTransport is the [Transport] of a real socket.
 type socketTransport struct {
 	clientSocket
-	conn     *conn
+	server   *Server
+	stats    *statistics
 	backlog  backlog
 	unparked chan struct{}
 }
 
 var errBacklogLost = errors.New("the backlog was dropped")
 
-func newSocketTransport(c *conn) socketTransport {
-	return socketTransport{c.net, c, backlog{budget: c.server.backlogs}, make(chan struct{}, 1)}
+func newSocketTransport(s *Server, client clientSocket, stats *statistics) socketTransport {
+	return socketTransport{client, s, stats, backlog{budget: s.backlogs}, make(chan struct{}, 1)}
 }
 
 // Receive implements [Transport]. Input that was read ahead into the backlog comes before the socket.
@@ -65,5 +66,5 @@ func (t *socketTransport) Park()          { <-t.unparked }
 func (t *socketTransport) Unpark()        { t.unparked <- struct{}{} }
 
 func (t *socketTransport) Sleep(d time.Duration, until <-chan struct{}) bool {
-	return t.conn.server.sleep(d, until)
+	return t.server.sleep(d, until)
 }

@@ -27,5 +27,5 @@ func (u *unbatched) handle(r *request) {
 
 // respond answers the request with the reply of a call.
 func (r *request) respond(call *router.Call, e envelope) {
-	r.writeAnswer(r.W, r.server.config.Backend.Topology(), call, e)
+	r.output.writeAnswer(r.W, r.server.config.Backend.Topology(), call, e)
 }

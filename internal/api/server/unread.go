@@ -111,7 +111,8 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 // then returns true: the caller must execute the calls again. If the wait times out, the replies become errors.
 func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
-	if s.unwritten = size; size <= s.small {
+	s.unwritten = size
+	if size <= s.small {
 		return false
 	}
 	size = min(size, largestShare(s.budget))
@@ -159,6 +160,9 @@ func (s *replyShare) releaseSent() {
 	}
 }
 
+// areSmall reports whether the replies of calls need no share.
+func (s *replyShare) areSmall(calls []router.Call) bool { return replyMemory(calls) <= s.small }
+
 // replyMemory returns about how much memory the replies take.
 func replyMemory(calls []router.Call) (bytes int) {
 	for i := range calls {
@@ -173,7 +177,8 @@ func (s *replyShare) hold(reply *command.Reply) { s.force(reply.Bytes()) }
 
 // force charges replies of a size, even if that exceeds the budget.
 func (s *replyShare) force(size int) {
-	if s.unwritten = size; size > s.small {
+	s.unwritten = size
+	if size > s.small {
 		share := min(size, largestShare(s.budget))
 		s.budget.take(share)
 		s.taken += share

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/server/session"
+	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
@@ -33,7 +33,7 @@ const (
 	// maxPieces is how many pieces of a pipeline arrive one after the other. The pauses between them stay within what
 	// the server tolerates after a failure.
 	maxPieces     = 4
-	maxPiecePause = session.MaxLinger/maxPieces - session.LingerStep
+	maxPiecePause = sequencer.MaxLinger/maxPieces - sequencer.LingerStep
 	// pipelinesPerKey is after how many pipelines a client changes its keys, so that their values stay short.
 	pipelinesPerKey, sessionKeys = 6, 3
 )

@@ -239,9 +239,9 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
-	"internal/api/server/ft":      {Goroutines: true},
-	"internal/api/server/pubsub":  {Goroutines: true},
-	"internal/api/server/session": {Pure: true},
+	"internal/api/server/ft":        {Goroutines: true},
+	"internal/api/server/pubsub":    {Goroutines: true},
+	"internal/api/server/sequencer": {Pure: true},
 
 	"internal/lab/bench": {Goroutines: true},
 	"internal/lab/chaos": {Goroutines: true},

@@ -151,21 +151,21 @@ func (b *Budget) enforce() {
 	}
 }
 
-// backlog is how many bytes of pushes wait for a connection.
-type backlog struct {
+// waitingPushes is how many bytes of pushes wait for a connection.
+type waitingPushes struct {
 	subscriber *subscriber
 	bytes      int64
 }
 
 // backlogs returns the connections for which pushes wait, from the largest backlog down.
-func (b *Budget) backlogs() (all []backlog) {
+func (b *Budget) backlogs() (all []waitingPushes) {
 	b.mu.Lock()
 	for s := range b.subscribers {
 		if waiting := s.pushBytes.Load(); waiting > 0 {
-			all = append(all, backlog{s, waiting})
+			all = append(all, waitingPushes{s, waiting})
 		}
 	}
 	b.mu.Unlock()
-	slices.SortFunc(all, func(x, y backlog) int { return cmp.Compare(y.bytes, x.bytes) })
+	slices.SortFunc(all, func(x, y waitingPushes) int { return cmp.Compare(y.bytes, x.bytes) })
 	return all
 }

@@ -1,4 +1,4 @@
-package session_test
+package sequencer_test
 
 import (
 	"fmt"
@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/api/server/session"
+	"github.com/katakv/katakv/internal/api/server/sequencer"
 )
 
 // TestScripts runs the files in testdata. Each line is an event with its facts, an arrow, and the effect that must be
-// due afterwards, perhaps followed by what the session refuses. "new" begins another session, "after 1s" lets time
-// pass, and "repeat N: a; b" repeats events.
+// due afterwards, perhaps followed by what the sequencer refuses, and after a semicolon by the state of its batch.
+// "new" begins another sequencer, "after 1s" lets time pass, and "repeat N: a; b" repeats events.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -30,7 +30,7 @@ func TestScripts(t *testing.T) {
 			line, _, _ = strings.Cut(line, "#")
 			event, want, checked := strings.Cut(line, "->")
 			p.play(event)
-			if got := p.describe(); checked && got != strings.TrimSpace(want) {
+			if got := p.describe(strings.Contains(want, ";")); checked && got != strings.TrimSpace(want) {
 				t.Fatalf("%s:%d: %s: got %s", file, i+1, strings.TrimSpace(line), got)
 			}
 		}
@@ -38,17 +38,37 @@ func TestScripts(t *testing.T) {
 }
 
 type player struct {
-	session.Session
+	sequencer.Sequencer
 	elapsed time.Duration
 }
 
-func (p *player) describe() string {
+func (p *player) describe(withBatch bool) string {
 	text := p.Next().String()
 	if p.RefusesWrites() {
 		text += ", refuses writes"
 	}
 	if p.RefusesExec() {
 		text += ", refuses EXEC"
+	}
+	if withBatch {
+		text += "; " + p.describeBatch()
+	}
+	return text
+}
+
+func (p *player) describeBatch() string {
+	attempts := map[sequencer.Attempt]string{
+		sequencer.First: "first", sequencer.AfterPostponement: "after postponement", sequencer.AfterDrop: "after drop",
+	}
+	text := fmt.Sprintf("due %d-%d, %s", p.Due().From, p.Due().To, attempts[p.Attempt()])
+	if p.NeedsStrictOrder() {
+		text += ", strict"
+	}
+	if p.RefusesDeferred() {
+		text += ", refuses deferred"
+	}
+	if p.KeepsLastReply() {
+		text += ", keeps last reply"
 	}
 	return text
 }
@@ -91,32 +111,50 @@ func (p *player) repeat(line string) {
 // events returns all events by name. has reports whether the line has a fact.
 func (p *player) events(has func(string) bool) map[string]func() {
 	now := time.Unix(0, 0).Add(p.elapsed)
-	batch := session.Batch{
-		Commands: 1, HasCalls: has("calls"), HasControl: has("control"), Last: has("last"), TrackedCalls: has("tracked"),
-		TrackedControl: has("tracked-exec"),
+	batch := sequencer.Batch{
+		Commands: 1, HasControl: has("control"), HasDeferred: has("deferred"), Last: has("last"),
+		TrackedCalls: has("tracked"), TrackedControl: has("tracked-exec"), ReceivesPushes: has("subscribed"),
 	}
 	if has("several") {
-		batch.Commands = 2
+		batch.Commands = 3
 	}
-	progress := session.Progress{
+	if has("calls") {
+		batch.Calls = batch.Commands
+	}
+	progress := sequencer.Progress{
 		OutputDue: has("output-due"), ControlNeedsSync: has("needs-sync"), InputLeft: has("input-left"),
-		MayHaveGone: has("may-have-gone"),
+		MayHaveGone: has("may-have-gone"), Postponed: sequencer.Range{To: 1},
 	}
-	input := session.Input{
+	if has("at-second") {
+		progress.Postponed = sequencer.Range{From: 1, To: 2}
+	}
+	input := sequencer.Input{
 		Now: now, More: has("more") || has("partial"), Partial: has("partial"), Unsent: !has("all-sent"),
 		InTransaction: has("in-transaction"), Dismissed: has("dismissed"), Overdue: has("overdue"),
 	}
-	arrival := session.Arrival{At: now, Drained: has("drained"), Dismissed: has("dismissed")}
-	completion := session.Completion{CallsLeft: has("calls-left"), NeedsSync: has("needs-sync")}
+	arrival := sequencer.Arrival{At: now, Drained: has("drained"), Dismissed: has("dismissed")}
+	completion := sequencer.Completion{Calls: p.Due().To - p.Due().From, AnyPostponed: has("postponed")}
+	if has("calls-left") {
+		completion.Calls = 1
+	}
+	reservation := sequencer.Covered
+	if has("again") {
+		reservation = sequencer.Dropped
+	} else if has("needs-sync") {
+		reservation = sequencer.NeedsSync
+	}
 	return map[string]func(){
 		"Received":           func() { p.Received(arrival) },
 		"Collected":          func() { p.Collected(batch) },
 		"Started":            p.Started,
 		"Completed":          func() { p.Completed(completion) },
-		"Reserved":           func() { p.Reserved(has("again")) },
-		"Encoded":            func() { p.Encoded(session.AtEnd, progress) },
-		"EncodedSome":        func() { p.Encoded(session.AtDueOutput, progress) },
-		"EncodedToPostponed": func() { p.Encoded(session.AtPostponedCall, progress) },
+		"Reserved":           func() { p.Reserved(reservation) },
+		"Postponed":          p.Postponed,
+		"PushesChecked":      func() { p.PushesChecked(has("messages-due")) },
+		"EncodedFailedWrite": p.EncodedFailedWrite,
+		"Encoded":            func() { p.Encoded(sequencer.AtEnd, progress) },
+		"EncodedSome":        func() { p.Encoded(sequencer.AtDueOutput, progress) },
+		"EncodedToPostponed": func() { p.Encoded(sequencer.AtPostponedCall, progress) },
 		"Handled":            func() { p.Handled(progress) },
 		"Probed":             func() { p.Probed(has("reset")) },
 		"Inspected":          func() { p.Inspected(input) },

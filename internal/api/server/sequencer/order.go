@@ -1,13 +1,13 @@
-package session
+package sequencer
 
 import "time"
 
 // A client sends a pipeline without waiting for replies, and relies on its order. So if a write fails, the later ones
 // must fail too, while the client's retry must succeed. The two look the same. But a retry can only arrive after the
-// error was sent, so the session refuses writes until it sends its last replies with no input waiting.
+// error was sent, so the sequencer refuses writes until it sends its last replies with no input waiting.
 //
-// The rest of a pipeline may be delayed by the network or the client. So the session lingers before those last replies:
-// what arrives meanwhile is no retry either.
+// The rest of a pipeline may be delayed by the network or the client. So the sequencer lingers before those last
+// replies: what arrives meanwhile is no retry either.
 
 const (
 	// LingerStep is how often a lingering connection looks for input.
@@ -27,7 +27,8 @@ const (
 type interruption struct {
 	refusesWrites bool
 	lingered      time.Duration
-	turns         int
+	// turns counts those that have ended with more input waiting.
+	turns int
 	// until is from when new input may write again. It is zero while the node is behind the input.
 	until time.Time
 }
@@ -50,27 +51,37 @@ func (g *watchGuard) continued() {
 }
 
 // WriteFailed reports a write that the client will retry, or that may still take effect.
-func (s *Session) WriteFailed() { s.interruption = interruption{refusesWrites: true} }
+func (s *Sequencer) WriteFailed() { s.interruption = interruption{refusesWrites: true} }
 
 // RefusesWrites reports whether writes and messages would overtake a failed write.
-func (s *Session) RefusesWrites() bool { return s.interruption.refusesWrites }
+func (s *Sequencer) RefusesWrites() bool { return s.interruption.refusesWrites }
+
+// EncodedFailedWrite reports that the encoder has reached the reply to such a write.
+func (s *Sequencer) EncodedFailedWrite() { s.batch.afterFailedWrite = true }
+
+// RefusesDeferred reports whether a deferred write or message would overtake a failed write. Deferred commands run
+// when the encoder reaches them, so only the writes before its position count.
+func (s *Sequencer) RefusesDeferred() bool { return s.batch.afterFailedWrite }
 
 // WatchFailed reports a WATCH that has failed for a reason that Redis does not have.
-func (s *Session) WatchFailed() { s.watch = max(s.watch, failedUnsent) }
+func (s *Sequencer) WatchFailed() { s.watch = max(s.watch, failedUnsent) }
 
 // RefusesExec reports whether EXEC must abort, because the client relies on a WATCH that has failed.
-func (s *Session) RefusesExec() bool { return s.watch != guarded }
+func (s *Sequencer) RefusesExec() bool { return s.watch != guarded }
 
 // TransactionEnded reports that no key is watched any more.
-func (s *Session) TransactionEnded() { s.watch = guarded }
+func (s *Sequencer) TransactionEnded() { s.watch = guarded }
 
-// MayLinger reports whether there is a failure of which the client may not know yet. The last reply of the turn must
-// then wait for Inspect, however large it is: a client that has all replies may retry.
-func (s *Session) MayLinger() bool { return s.RefusesWrites() || s.watch == failedUnsent }
+// MayLinger reports whether there is a failure of which the client may not know yet.
+func (s *Sequencer) MayLinger() bool { return s.RefusesWrites() || s.watch == failedUnsent }
+
+// KeepsLastReply reports whether the last reply of a batch must stay in the writer, however large it is. A client that
+// has all replies may retry, so after a failure that reply waits for Inspect.
+func (s *Sequencer) KeepsLastReply() bool { return s.MayLinger() }
 
 // lingers reports whether the last replies of a turn wait for the possible rest of a pipeline, and counts that time. A
 // client that sends one command at a time gets its error at once.
-func (s *Session) lingers(in Input) bool {
+func (s *Sequencer) lingers(in Input) bool {
 	if !s.MayLinger() || in.More || !in.Unsent {
 		return false
 	}
@@ -84,7 +95,7 @@ func (s *Session) lingers(in Input) bool {
 }
 
 // settleFailures precedes the last replies of a turn. If no input is waiting, whatever comes next may be a retry.
-func (s *Session) settleFailures(in Input) {
+func (s *Sequencer) settleFailures(in Input) {
 	if !s.MayLinger() {
 		return
 	}
@@ -100,12 +111,15 @@ func (s *Session) settleFailures(in Input) {
 	}
 }
 
-// endBusyTurn follows a turn after which more input is waiting, and ends the interruption at its limits.
+// endBusyTurn follows a turn after which more input is waiting, as it always may on a connection that many threads
+// share. While the node is behind the input, that input may still be the rest of the failed pipeline, and writes stay
+// refused. Once the node has kept up for maxInterruption, they are accepted again. began is the start of the turn.
 func (i *interruption) endBusyTurn(began, now time.Time, keptUp bool) {
 	i.turns++
 	isBehind := !keptUp && i.turns < maxCatchUpTurns
 	hasJustCaughtUp := i.until.IsZero()
-	// The waiting input is only known to have arrived after the turn began, and a read may have made the turn long.
+	// The start of the turn counts, not its end: a slow read may have made it long, and the waiting input may have
+	// arrived right after it began.
 	hasExpired := !began.Before(i.until)
 	switch {
 	case isBehind:

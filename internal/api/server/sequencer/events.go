@@ -1,11 +1,11 @@
-package session
+package sequencer
 
 import "time"
 
 // Arrival describes the input that begins a turn.
 type Arrival struct {
 	At time.Time
-	// Drained is set if no further input is waiting. It matters only while [Session.RefusesWrites].
+	// Drained is set if no further input is waiting. It matters only while [Sequencer.RefusesWrites].
 	Drained bool
 	// Dismissed is set if the server wants the connection to close between commands.
 	Dismissed bool
@@ -13,24 +13,38 @@ type Arrival struct {
 
 // Batch describes the commands that the driver has parsed.
 type Batch struct {
-	// Commands counts all of them, also rejected ones.
-	Commands int
-	// HasCalls is set if there are data commands to execute, and HasControl if a control command follows them.
-	HasCalls, HasControl bool
+	// Commands counts all of them, also rejected ones, and Calls the data commands to execute.
+	Commands, Calls int
+	// HasDeferred is set if control commands stand between the calls, and HasControl if one ends the batch.
+	HasDeferred, HasControl bool
 	// Last is set if the parser has no further complete command.
 	Last bool
 	// TrackedCalls is set if CLIENT TRACKING covers the data commands, and TrackedControl if the control command is an
 	// EXEC that it covers.
 	TrackedCalls, TrackedControl bool
+	// ReceivesPushes is set if the client subscribes to messages or invalidations, or is a monitor.
+	ReceivesPushes bool
 }
 
 // Completion describes calls that have their replies.
 type Completion struct {
-	// CallsLeft is set if further calls of the batch must be started.
-	CallsLeft bool
-	// NeedsSync is set if the replies cannot be withheld for a shared sync.
-	NeedsSync bool
+	// Calls is their number. They are the first of the due calls.
+	Calls int
+	// AnyPostponed is set if the node has postponed one of them.
+	AnyPostponed bool
 }
+
+// Reservation is the result of Reserve.
+type Reservation uint8
+
+const (
+	// Covered means that the budget covers the replies.
+	Covered Reservation = iota
+	// Dropped means that the replies were dropped during a wait for the budget, which now has room for them.
+	Dropped
+	// NeedsSync means that nothing is reserved yet, because the replies cannot be withheld for the open shared sync.
+	NeedsSync
+)
 
 // Stop is where the encoder has stopped.
 type Stop uint8
@@ -56,10 +70,12 @@ type Progress struct {
 	// MayHaveGone is set if the commands have waited long, and the client has closed at least its sending
 	// side. It may have sent them to another node.
 	MayHaveGone bool
+	// Postponed has the consecutive postponed calls at which the encoder has stopped.
+	Postponed Range
 }
 
 // Input describes the connection at the end of a turn. It may be zero unless the connection is dismissed, or
-// [Session.MayLinger].
+// [Sequencer.MayLinger].
 type Input struct {
 	Now time.Time
 	// More is set if input has arrived after the last command, and Partial if that begins with an incomplete command.

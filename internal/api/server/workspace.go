@@ -1,16 +1,13 @@
 package server
 
 import (
-	"strings"
 	"sync"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // workspace holds the batch and the replies that a connection works on (it is unrelated to package kv/workspace). Idle
@@ -55,37 +52,44 @@ type batchState struct {
 	unbatched *unbatched
 	// malformed is set if the batch has ended at input that is not RESP.
 	malformed error
-	// candidate is what must pass CLIENT PAUSE next.
-	candidate candidate
 
-	// The calls before position encoded are answered, and those from started up to until are to be started. answered
-	// counts the deferred commands that are answered.
-	encoded, started, until, answered int
+	// encoded counts the calls whose replies are encoded, and answered the deferred commands.
+	encoded, answered int
 	// running is the batch of the calls that were started last.
 	running router.Batch
-	// counted is set once the statistics have the batch. rerunsWithShare is set while calls run again with a share of
-	// the budget for their replies, and resumed when postponed calls are about to start.
-	counted, rerunsWithShare, resumed bool
-	// failed is set once a write among the answered calls has failed, so that later messages must not be published.
-	failed bool
 }
 
 // workspaces is shared by all servers of the process. It holds about as many as there are busy connections.
 var workspaces = sync.Pool{New: func() any { return &workspace{writer: resp.NewWriter(nil, resp.Protocol2)} }}
 
-func (c *conn) takeWorkspace() *workspace {
+// takeWorkspace returns an empty workspace that encodes replies for an output.
+func takeWorkspace(o *output) *workspace {
 	w := workspaces.Get().(*workspace)
-	w.writer.SetProtocol(c.protocol)
-	w.writer.SetRESP2Modules(c.resp2Modules)
+	w.writer.SetProtocol(o.protocol)
+	w.writer.SetRESP2Modules(o.resp2Modules)
 	return w
 }
 
 // release gives the workspace back to the pool, without the references of the last batch. Its slices are bounded by
-// maxBatchCommands; the writer bounds itself.
-func (w *workspace) release() {
+// maxBatchCommands; the writer bounds itself. readAtOnce says that the turn's commands were reads which never left the
+// connection. After any other turn, operations on other goroutines may still point into the arena.
+func (w *workspace) release(readAtOnce bool) {
+	if w.arenaLent && !readAtOnce {
+		w.arena = nil
+	}
+	w.arenaLent = false
 	w.clear()
 	w.writer.Reset()
 	workspaces.Put(w)
+}
+
+// lendArena returns reusable memory for the arguments of this turn.
+func (w *workspace) lendArena() *resp.Arena {
+	if w.arena == nil {
+		w.arena = new(resp.Arena)
+	}
+	w.arenaLent = true
+	return w.arena
 }
 
 // clear empties the batch and drops its references, so that the pool keeps no values alive.
@@ -113,63 +117,25 @@ func (w *workspace) full() bool {
 	return len(w.calls)+len(w.deferred) >= maxBatchCommands || w.bytes >= maxBatchBytes
 }
 
-// checkOperation returns an error if the operation exceeds a limit or needs a higher feature level than the cluster
-// has.
-func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) *katakv.Error {
-	if t := txn.Of(op); t != nil {
-		return c.checkTransaction(t, topology)
-	}
-	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
-		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
-	}
-	if have := topology.Map.FeatureLevel; have < feature.CrossShardTransactions && op.KeylessIdempotent() {
-		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, have)
-	}
-	return c.limits.Check(op)
-}
-
-// checkTransaction checks the commands and watched keys of KATA TRANSACTION against the size limits and the cluster's
-// feature level.
-func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
-	for i := range t.Commands {
-		if err := c.checkOperation(&t.Commands[i], topology); err != nil {
-			return err
-		}
-	}
-	for _, w := range t.Watched {
-		if err := c.limits.CheckKey(w.Key); err != nil {
-			return err
-		}
-	}
-	if !t.OneSlot() && topology.Map.FeatureLevel < feature.CrossShardTransactions {
-		return c.crossSlot()
-	}
-	return nil
-}
-
-// endCachingChoice must be called after each command but CLIENT. CLIENT CACHING applies to the next command, even a
-// rejected one, or to the whole transaction that it begins.
-func (c *conn) endCachingChoice() {
-	if !c.transaction.open {
-		c.push.EndCachingChoice()
-	}
-}
-
-// endCachingChoiceAfter is endCachingChoice for a control command.
-func (c *conn) endCachingChoiceAfter(spec *command.Spec) {
-	if c.push.Tracking().On() && !keepsCachingChoice(spec) {
-		c.endCachingChoice()
-	}
-}
-
-// keepsCachingChoice reports whether CLIENT CACHING stays in effect after a command, as it does in Redis.
-func keepsCachingChoice(spec *command.Spec) bool {
-	name := spec.FullName()
-	return strings.HasPrefix(name, "client|") && name != "client|setinfo"
-}
+// unanswered returns the calls whose replies are not encoded yet.
+func (w *workspace) unanswered() []router.Call { return w.calls[w.encoded:] }
 
 // discardEncoded empties the writer.
-func (c *conn) discardEncoded() {
-	c.w.writer.Reset()
-	c.w.replyStart = 0
+func (w *workspace) discardEncoded() {
+	w.writer.Reset()
+	w.replyStart = 0
+}
+
+// allAnswered reports whether all replies are encoded, except for that of the control command.
+func (w *workspace) allAnswered() bool {
+	return w.encoded == len(w.calls) && w.answered == len(w.deferred)
+}
+
+// nextPostponed returns the postponed calls with which the unanswered ones begin.
+func (w *workspace) nextPostponed() sequencer.Range {
+	end := w.encoded
+	for end < len(w.calls) && w.calls[end].Postponed() {
+		end++
+	}
+	return sequencer.Range{From: w.encoded, To: end}
 }

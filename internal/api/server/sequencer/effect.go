@@ -1,4 +1,4 @@
-package session
+package sequencer
 
 // Effect is what the driver must do. The package comment names the event that reports its result.
 type Effect uint8
@@ -9,6 +9,7 @@ const (
 	Collect
 	Start
 	Await
+	Postpone
 	Reserve
 	Encode
 	Handle
@@ -21,15 +22,16 @@ const (
 	ReleasePushes
 	Confirm
 	Write
+	CheckPushes
 	Admit
 	Wait
-	// None is the result of [Session.Obligation] if there is none.
+	// None is the result of [Sequencer.Obligation] if there is none.
 	None
 )
 
 var effectNames = [...]string{
-	"Read", "Collect", "Start", "Await", "Reserve", "Encode", "Handle", "Probe", "Inspect", "Linger", "Close",
-	"HoldPushes", "ReleasePushes", "Confirm", "Write", "Admit", "Wait", "None",
+	"Read", "Collect", "Start", "Await", "Postpone", "Reserve", "Encode", "Handle", "Probe", "Inspect", "Linger",
+	"Close", "HoldPushes", "ReleasePushes", "Confirm", "Write", "CheckPushes", "Admit", "Wait", "None",
 }
 
 func (e Effect) String() string { return effectNames[e] }

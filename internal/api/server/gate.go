@@ -2,9 +2,11 @@ package server
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -30,20 +32,49 @@ type candidate struct {
 var errClosedWhileWaiting = katakv.Errorf(katakv.CodeClusterDown,
 	"the connection was closed while this command waited: it and the following ones were not executed")
 
-// gate checks the candidate of a connection.
-type gate struct{ *conn }
+// gate holds the commands of a connection back while its port is paused or suspended. Other goroutines may read its
+// flags.
+type gate struct {
+	server    *Server
+	sequencer interface{ SharesSync() bool }
+	link      *link
+	stats     *statistics
 
-// admit performs [session.Admit].
-func (g gate) admit() { g.session.Admitted(g.beginAnswering() && g.beginWriting()) }
+	// candidate is what must pass next.
+	candidate candidate
+	// answering is set from the first admission of a turn until its end.
+	answering atomic.Bool
+	// writing is set from the admission of a write until the next admission, or until replies are sent.
+	writing atomic.Bool
+}
+
+// hasPause reports whether the port has a pause, which may have expired. [gate.exemptScripts] may then block.
+func (g *gate) hasPause() bool { return g.server.pauses.current.Load() != nil }
+
+// admit reports whether the candidate may run now. It does not block.
+func (g *gate) admit() bool { return g.beginAnswering() && g.beginWriting() }
+
+// endTurn lets Suspend continue.
+func (g *gate) endTurn() {
+	g.candidate = candidate{}
+	g.answering.Store(false)
+}
+
+// setWriting sets the flag for which CLIENT PAUSE waits.
+func (g *gate) setWriting(writing bool) {
+	if g.writing.Load() != writing {
+		g.writing.Store(writing)
+	}
+}
 
 // beginAnswering sets the flag for which Suspend waits. It returns false, and leaves the flag unset, if the port is
 // suspended already and the turn does not only read. A turn that has begun before is finished.
-func (g gate) beginAnswering() bool {
+func (g *gate) beginAnswering() bool {
 	if g.answering.Load() {
 		return true
 	}
 	g.answering.Store(true)
-	if g.server.suspended.Load() == nil || g.w.candidate.passesSuspension {
+	if g.server.suspended.Load() == nil || g.candidate.passesSuspension {
 		return true
 	}
 	g.answering.Store(false)
@@ -52,12 +83,12 @@ func (g gate) beginAnswering() bool {
 
 // beginWriting sets the flag for which CLIENT PAUSE waits, if the candidate writes. It returns false if a pause holds
 // the candidate back. A pause of the kind WRITE lets reads pass.
-func (g gate) beginWriting() bool {
-	next, pauses := &g.w.candidate, &g.server.pauses
+func (g *gate) beginWriting() bool {
+	next, pauses := &g.candidate, &g.server.pauses
 	if next.passesPause {
 		return true
 	}
-	g.setWriting(next.writes || g.shared != nil)
+	g.setWriting(next.writes || g.sequencer.SharesSync())
 	p := pauses.current.Load()
 	switch {
 	case p == nil:
@@ -71,22 +102,23 @@ func (g gate) beginWriting() bool {
 
 // exemptScripts lets calls count as reads if their only writes are scripts that declare no-writes, as in Redis. It may
 // have to fetch their source.
-func (g gate) exemptScripts() {
-	next := &g.w.candidate
+func (g *gate) exemptScripts() {
+	next := &g.candidate
 	if next.writes && next.calls != nil && g.server.pauses.active() {
 		next.writes = slices.ContainsFunc(next.calls, func(call router.Call) bool { return g.mayWrite(call.Operation) })
 	}
 }
 
-func (g gate) mayWrite(op command.Operation) bool {
+func (g *gate) mayWrite(op command.Operation) bool {
 	if t := txn.Of(&op); t != nil {
 		return slices.ContainsFunc(t.Commands, g.mayWrite)
 	}
 	return op.Writes() && !g.server.config.Backend.IsReadOnlyScript(g.server.ctx, op)
 }
 
-// wait performs [session.Wait]. It returns at once if the suspension or pause has ended since the check.
-func (g gate) wait() {
+// wait waits until the suspension or pause may have ended, and reports whether the connection continues. If not, it may
+// write a last error to w.
+func (g *gate) wait(w *resp.Writer) (connected bool) {
 	heldBySuspension := !g.answering.Load() // only a pause holds back a turn that has begun
 	began, running := g.server.config.Monotonic(), true
 	if heldBySuspension {
@@ -94,38 +126,31 @@ func (g gate) wait() {
 	} else {
 		running = g.awaitUnpause()
 	}
-	g.meter.Restart() // the wait does not count toward the command's duration
-	g.w.candidate.waited += g.server.config.Monotonic() - began
+	g.stats.meter.Restart() // the wait does not count toward the command's duration
+	g.candidate.waited += g.server.config.Monotonic() - began
 	// A suspension makes Sentinel clients close their connections, and send their writes again, however short it is.
-	mayHaveRetried := heldBySuspension || g.w.candidate.waited >= router.StaleTime
-	gaveUp := mayHaveRetried && g.transport.Gone()
-	connected := running && g.server.ctx.Err() == nil && !gaveUp
-	if !connected && g.w.candidate.reportsClose {
-		g.w.writer.Error(errClosedWhileWaiting.Error())
+	mayHaveRetried := heldBySuspension || g.candidate.waited >= router.StaleTime
+	gaveUp := mayHaveRetried && g.link.transport.Gone()
+	connected = running && g.server.ctx.Err() == nil && !gaveUp
+	if !connected && g.candidate.reportsClose {
+		w.Error(errClosedWhileWaiting.Error())
 	}
-	g.session.Waited(connected)
+	return connected
 }
 
-func (g gate) awaitResume() {
+func (g *gate) awaitResume() {
 	if resumed := g.server.suspended.Load(); resumed != nil {
 		<-*resumed
 	}
 }
 
 // awaitUnpause returns false if the server is stopping.
-func (g gate) awaitUnpause() (running bool) {
+func (g *gate) awaitUnpause() (running bool) {
 	p := g.server.pauses.current.Load()
 	if p == nil {
 		return true
 	}
-	g.status.block(true)
-	defer g.status.block(false)
-	return g.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
-}
-
-// setWriting sets the flag for which CLIENT PAUSE waits.
-func (c *conn) setWriting(writing bool) {
-	if c.writing.Load() != writing {
-		c.writing.Store(writing)
-	}
+	g.link.status.block(true)
+	defer g.link.status.block(false)
+	return g.link.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
 }

@@ -1,10 +1,10 @@
-package session
+package sequencer
 
-// Session is the state of one connection. The zero value waits for input.
-type Session struct {
+// Sequencer is the state of one connection. The zero value waits for input.
+type Sequencer struct {
 	step  Effect
 	turn  turn
-	batch Batch
+	batch batch
 	// afterProbe is the step that follows Probe if the client is still there.
 	afterProbe Effect
 
@@ -22,7 +22,7 @@ type Session struct {
 	ending, gone bool
 }
 
-// turn is what the session knows of the input that it is answering.
+// turn is what the sequencer knows of the input that it is answering.
 type turn struct {
 	Arrival
 	batches int
@@ -35,13 +35,14 @@ type admission uint8
 
 const (
 	admitted admission = iota
+	pushesUnchecked
 	unchecked
 	held
 )
 
 // Next returns the effect that is due. It changes nothing, so a driver that cannot perform the effect without blocking
 // leaves it to one that can.
-func (s *Session) Next() Effect {
+func (s *Sequencer) Next() Effect {
 	obligation := s.Obligation()
 	if obligation != None {
 		return obligation
@@ -51,7 +52,7 @@ func (s *Session) Next() Effect {
 
 // Obligation returns the effect that must precede the step, or None. A handler that has asked for something performs
 // obligations until none is left.
-func (s *Session) Obligation() Effect {
+func (s *Sequencer) Obligation() Effect {
 	switch {
 	case s.holdsPushes && !s.pushesHeld:
 		return HoldPushes
@@ -61,6 +62,8 @@ func (s *Session) Obligation() Effect {
 		return Confirm
 	case s.writeDue:
 		return Write
+	case s.admission == pushesUnchecked:
+		return CheckPushes
 	case s.admission == unchecked:
 		return Admit
 	case s.admission == held:
@@ -70,62 +73,41 @@ func (s *Session) Obligation() Effect {
 }
 
 // Received begins a turn.
-func (s *Session) Received(a Arrival) {
+func (s *Sequencer) Received(a Arrival) {
 	s.turn = turn{Arrival: a, commandsBefore: s.turn.commands}
 	s.step = Collect
 }
 
 // Collected begins a batch.
-func (s *Session) Collected(b Batch) {
-	s.batch, s.holdsPushes = b, b.TrackedCalls
+func (s *Sequencer) Collected(b Batch) {
+	s.batch = batch{Batch: b, due: Range{To: b.Calls}}
+	s.holdsPushes = b.TrackedCalls
 	s.turn.batches++
 	s.turn.commands += b.Commands
 	if b.Commands > 0 {
 		s.watch.continued()
 	}
 	s.step = Encode
-	if b.HasCalls {
+	if b.Calls > 0 {
 		s.admitFor(Start)
 	}
 }
 
 // admitFor continues with a step that executes commands, once those have passed CLIENT PAUSE.
-func (s *Session) admitFor(step Effect) { s.step, s.admission = step, unchecked }
-
-// Started reports that calls are running.
-func (s *Session) Started() { s.step = Await }
-
-// Completed reports that the started calls have their replies. [Session.WriteFailed] must precede it if that applies.
-func (s *Session) Completed(c Completion) {
-	s.step = Reserve
-	if c.CallsLeft {
-		s.step = Start
-	}
-	if c.NeedsSync {
-		s.WantSync()
-	}
+func (s *Sequencer) admitFor(step Effect) {
+	s.step = step
+	s.WantAdmission()
 }
 
-// Reserved reports that the budget covers the replies. again says that they were dropped during the wait for it.
-func (s *Session) Reserved(again bool) {
-	s.step = Encode
-	if again {
-		s.step = Start
-	}
-}
-
-// Encoded reports where the encoder has stopped. Before the end, only p.MayHaveGone matters.
-func (s *Session) Encoded(stop Stop, p Progress) {
+// Encoded reports where the encoder has stopped. Before the end, only p.MayHaveGone and p.Postponed matter.
+func (s *Sequencer) Encoded(stop Stop, p Progress) {
 	switch {
 	case stop == AtDueOutput: // the step stays Encode, even if the client has gone: see Written
 		s.writeDue = true
 	case s.gone:
 		s.close()
-	case stop == AtPostponedCall && p.MayHaveGone:
-		s.probe(Start)
 	case stop == AtPostponedCall:
-		s.writeDue = true // the earlier replies must free their memory, and a pause may begin while they are sent
-		s.admitFor(Start)
+		s.resume(p)
 	case s.batch.HasControl:
 		s.writeDue = p.OutputDue
 		s.admitFor(Handle)
@@ -139,9 +121,9 @@ func (s *Session) Encoded(stop Stop, p Progress) {
 }
 
 // Handled reports that the control command has its reply.
-func (s *Session) Handled(p Progress) { s.endBatch(p) }
+func (s *Sequencer) Handled(p Progress) { s.endBatch(p) }
 
-func (s *Session) endBatch(p Progress) {
+func (s *Sequencer) endBatch(p Progress) {
 	s.holdsPushes = false
 	switch {
 	case s.ending:
@@ -160,10 +142,10 @@ func (s *Session) endBatch(p Progress) {
 
 // probe distinguishes a client that has gone from one that has closed only its sending side: the first one answers
 // replies with a reset.
-func (s *Session) probe(next Effect) { s.step, s.afterProbe, s.writeDue = Probe, next, true }
+func (s *Sequencer) probe(next Effect) { s.step, s.afterProbe, s.writeDue = Probe, next, true }
 
 // Probed reports whether the client has reset the connection.
-func (s *Session) Probed(reset bool) {
+func (s *Sequencer) Probed(reset bool) {
 	switch {
 	case reset:
 		s.close()
@@ -175,7 +157,7 @@ func (s *Session) Probed(reset bool) {
 }
 
 // Inspected ends the turn with the rest of its replies, unless it lingers first.
-func (s *Session) Inspected(in Input) {
+func (s *Sequencer) Inspected(in Input) {
 	if s.lingers(in) {
 		s.step = Linger
 		return
@@ -189,35 +171,40 @@ func (s *Session) Inspected(in Input) {
 
 // closesWithReply reports whether a dismissed connection closes now, when its client is waiting and sends nothing. A
 // long pipeline during which it was dismissed may have more on its way, and so gets one more turn.
-func (s *Session) closesWithReply(in Input) bool {
+func (s *Sequencer) closesWithReply(in Input) bool {
 	unfinished := in.Partial || in.InTransaction
 	if s.turn.Dismissed {
 		return in.Overdue || !unfinished
 	}
-	return in.Dismissed && s.HasOneBatch() && !unfinished && !in.More
+	return in.Dismissed && s.hasOneBatch() && !unfinished && !in.More
 }
 
 // Lingered reports that [LingerStep] has passed.
-func (s *Session) Lingered() { s.step = Inspect }
+func (s *Sequencer) Lingered() { s.step = Inspect }
 
-func (s *Session) close() {
+func (s *Sequencer) close() {
 	s.step, s.writeDue, s.admission = Close, true, admitted
 	s.ending, s.holdsPushes = true, false
 }
 
 // PushesSwitched reports that HoldPushes or ReleasePushes is done.
-func (s *Session) PushesSwitched() { s.pushesHeld = s.holdsPushes }
+func (s *Sequencer) PushesSwitched() { s.pushesHeld = s.holdsPushes }
+
+// PushesChecked reports whether the client's own messages wait for its replies. The end of a shared sync or of tracked
+// commands may have caused that. They must leave before the next command runs, which may be UNSUBSCRIBE.
+func (s *Sequencer) PushesChecked(messagesDue bool) { s.writeDue, s.admission = messagesDue, unchecked }
 
 // Confirmed ends the shared sync. If it has failed, so have its writes.
-func (s *Session) Confirmed(durable bool) {
+func (s *Sequencer) Confirmed(durable bool) {
 	s.sharing, s.confirmDue = false, false
 	if !durable {
 		s.WriteFailed()
+		s.batch.afterFailedWrite = s.batch.afterFailedWrite || s.HasRunCalls()
 	}
 }
 
 // Written reports whether the connection continues after the replies.
-func (s *Session) Written(connected bool) {
+func (s *Sequencer) Written(connected bool) {
 	s.writeDue = false
 	if connected {
 		return
@@ -230,7 +217,7 @@ func (s *Session) Written(connected bool) {
 }
 
 // Admitted reports whether the next commands may run now.
-func (s *Session) Admitted(now bool) {
+func (s *Sequencer) Admitted(now bool) {
 	s.admission = admitted
 	if !now {
 		s.admission, s.writeDue = held, true
@@ -238,7 +225,7 @@ func (s *Session) Admitted(now bool) {
 }
 
 // Waited reports that a pause may have ended. If the client has gone meanwhile, its commands must not run.
-func (s *Session) Waited(connected bool) {
+func (s *Sequencer) Waited(connected bool) {
 	s.admission = unchecked
 	if !connected {
 		s.close()
@@ -246,34 +233,42 @@ func (s *Session) Waited(connected bool) {
 }
 
 // BeginSharedSync reports that the replies from now on may be provisional.
-func (s *Session) BeginSharedSync() { s.sharing = true }
+func (s *Sequencer) BeginSharedSync() { s.sharing = true }
 
 // WantSync asks to end the shared sync, if one is open.
-func (s *Session) WantSync() { s.confirmDue = s.sharing }
+func (s *Sequencer) WantSync() { s.confirmDue = s.sharing }
 
 // WantWrite asks to send the replies so far.
-func (s *Session) WantWrite() { s.writeDue = true }
+func (s *Sequencer) WantWrite() { s.writeDue = true }
 
-// WantAdmission asks to wait for the end of a pause. The commands may run afterwards unless the session is Closed.
-func (s *Session) WantAdmission() { s.admission = unchecked }
+// WantAdmission asks to wait for the end of a pause. The commands may run afterwards unless the sequencer is Closed.
+func (s *Sequencer) WantAdmission() {
+	s.admission = unchecked
+	if s.batch.ReceivesPushes {
+		s.admission = pushesUnchecked
+	}
+}
 
 // End makes the connection close after the replies of the present batch.
-func (s *Session) End() { s.ending = true }
+func (s *Sequencer) End() { s.ending = true }
 
 // Abort makes the connection close without further replies.
-func (s *Session) Abort() { *s = Session{step: Close, ending: true, gone: true} }
+func (s *Sequencer) Abort() { *s = Sequencer{step: Close, ending: true, gone: true} }
 
 // Ending reports whether the connection closes after the present batch.
-func (s *Session) Ending() bool { return s.ending }
+func (s *Sequencer) Ending() bool { return s.ending }
 
 // Closed reports whether no further command may run.
-func (s *Session) Closed() bool { return s.step == Close }
+func (s *Sequencer) Closed() bool { return s.step == Close }
 
 // Gone reports whether replies can no longer reach the client.
-func (s *Session) Gone() bool { return s.gone }
+func (s *Sequencer) Gone() bool { return s.gone }
+
+// SharesSync reports whether a shared sync is open.
+func (s *Sequencer) SharesSync() bool { return s.sharing }
 
 // InLastBatch reports whether the parser has no complete command after the present batch.
-func (s *Session) InLastBatch() bool { return s.batch.Last }
+func (s *Sequencer) InLastBatch() bool { return s.batch.Last }
 
-// HasOneBatch reports whether the present batch is the whole turn.
-func (s *Session) HasOneBatch() bool { return s.turn.batches == 1 && s.batch.Last }
+// hasOneBatch reports whether the present batch is the whole turn.
+func (s *Sequencer) hasOneBatch() bool { return s.turn.batches == 1 && s.batch.Last }

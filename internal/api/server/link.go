@@ -1,0 +1,42 @@
+package server
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+)
+
+// link is the socket of a connection, and what is known of its other end. Other goroutines may use net, the dismissal
+// and the atomic fields.
+type link struct {
+	net clientSocket
+	// transport is socket, except in the simulator.
+	transport Transport
+	socket    socketTransport
+	status    *clientStatus
+	now       func() time.Time
+
+	dismissal
+	// hasReadDeadline is set while the socket may have a read deadline.
+	hasReadDeadline bool
+	// repliesLost is set once a write has shown that the client has closed the connection.
+	repliesLost bool
+	// givenAway is set once SHUTDOWN has taken the socket, which must then stay open.
+	givenAway bool
+	// wokenForRedirect is set if the next timeout of a read comes from [conn.wakeForRedirect].
+	wokenForRedirect atomic.Bool
+	// progressedAt is when the pipeline last made progress, in Unix nanoseconds; see [link.isStale].
+	progressedAt atomic.Int64
+}
+
+func (l *link) init(s *Server, client clientSocket, transport Transport, stats *statistics) {
+	l.net, l.status, l.now = client, stats.status, s.config.Now
+	l.socket = newSocketTransport(s, client, stats)
+	l.transport = cmp.Or[Transport](transport, &l.socket)
+}
+
+// interruptRead ends the read of the socket with a timeout. It does so by a deadline, which the next read must clear.
+func (l *link) interruptRead() {
+	l.hasReadDeadline = true
+	l.net.wake()
+}

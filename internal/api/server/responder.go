@@ -1,0 +1,126 @@
+package server
+
+import (
+	"errors"
+
+	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// responder answers the commands that the server executes itself. Its fields are all that their handlers can reach: the
+// state of the client, and ways to run calls and to send replies. They cannot parse input or advance the sequencer.
+type responder struct {
+	server    *Server
+	sequencer handlerSequencer
+	link      *link
+	status    *clientStatus
+	stats     *statistics
+	input     interface{ Pending() bool }
+	limits    *commandLimits
+
+	identity    *identity
+	db          *databaseChoice
+	routing     *routing
+	transaction *transaction
+	push        *pubsub.Client
+
+	submitter   *submitter
+	output      *output
+	obligations handlerObligations
+
+	// replica is set once the client has shown that it is one, and wantsEndMark by REPLCONF capa eof.
+	replica, wantsEndMark bool
+}
+
+// handlerSequencer is the [sequencer.Sequencer] as handlers use it.
+type handlerSequencer interface {
+	End()
+	Ending() bool
+	RefusesWrites() bool
+	RefusesDeferred() bool
+	RefusesExec() bool
+	WatchFailed()
+}
+
+// handlerObligations is [obligations] as handlers use it.
+type handlerObligations interface {
+	flush(*workspace) bool
+	awaitSync(*workspace)
+	awaitAdmission(*workspace, candidate) bool
+	endWrites()
+}
+
+// request is a command while its handler runs. Handlers that need less belong to components: see handlers.go.
+type request struct {
+	*responder
+	control.Request
+	w       *workspace
+	flushed int // bytes that the handler has sent and removed from W
+	// sampled is set by a handler that has passed the command to the activity hub itself.
+	sampled bool
+	// searched has the replies that EXEC has not written yet; see runQueuedSearches.
+	searched []*command.Reply
+	// pop is set if a blocking command has taken elements within a shared sync.
+	pop bool
+}
+
+func (r *responder) newRequest(w *workspace, q queuedCommand) *request {
+	return &request{
+		responder: r, w: w, Request: control.Request{Spec: q.spec, Args: q.args, W: w.writer, Topology: w.topology},
+	}
+}
+
+// answerControl answers the command that has ended a batch: a control command, any command inside MULTI, or a data
+// command that must run alone, such as BLPOP.
+func (r *responder) answerControl(w *workspace) {
+	r.output.outbox.Release()
+	r.status.lastCommand.Store(w.control)
+	handler := handlers[w.control]
+	switch {
+	case r.transaction.open:
+		handler = (*request).inTransaction
+	case r.sequencer.RefusesWrites() && r.transaction.hasEffectNow(w.control):
+		handler = (*request).skip
+	case handler == nil:
+		handler = w.unbatched.handle
+	}
+	r.newRequest(w, queuedCommand{w.control, w.controlArgs}).answerWith(handler)
+	endCachingChoiceAfter(w.control, r.push, r.transaction)
+	r.status.showTransaction(r.transaction)
+	r.output.replies.unwritten, w.control = 0, nil
+}
+
+// answerWith runs a handler unless the permission was revoked, and counts the request.
+func (r *request) answerWith(handler func(*request)) {
+	args, effects := r.Args, r.output.shared.effects()
+	r.w.replyStart = r.W.Len()
+	if !r.rejectedAfterWait() {
+		handler(r)
+	}
+	r.finish(args, r.W.Bytes()[min(r.w.replyStart, r.W.Len()):]) // a spooled reply has emptied the writer
+	if r.output.shared.effects() > effects {
+		r.output.withhold(r.W, r.w.replyStart, r.pop)
+	}
+}
+
+// skip refuses a command that would overtake a failed write of its pipeline.
+func (r *request) skip() { r.Error(pipeline.ErrSkipped) }
+
+// rejectMalformed answers the input at which the batch has ended because it is not RESP, and ends the connection.
+func (r *responder) rejectMalformed(w *workspace) {
+	r.sequencer.End()
+	r.server.config.Logger.Debug("closing connection", "client", r.link.net.RemoteAddr().String(), "error", w.malformed)
+	foreign, isForeign := errors.AsType[*resp.ForeignError](w.malformed)
+	if isForeign && foreign.Protocol == "HTTP" {
+		w.writer.Raw(r.server.httpAnswer(w.topology))
+		return
+	}
+	invalid, isInvalid := errors.AsType[*resp.ProtocolError](w.malformed)
+	if isInvalid && invalid.TooLarge && !r.identity.signedOut() { // before authentication, the limits are far lower
+		r.stats.recordRefusal(nil, errHugeCommand)
+	}
+	w.writer.Error("ERR " + w.malformed.Error())
+}

@@ -1,0 +1,97 @@
+package server
+
+import (
+	"github.com/katakv/katakv/internal/api/dispatch"
+	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// routing decides how the commands of a connection reach the shards: by forwarding or by a redirect, in which order,
+// and at which consistency level.
+type routing struct {
+	clustered   bool // set on the cluster port
+	identity    *identity
+	transaction *transaction
+	push        *pubsub.Client
+
+	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and crossSlotOn by KATA CROSSSLOT.
+	readOnly, noTouch, crossSlotOn bool
+	reads                          readState
+	redirected                     redirectedReads
+}
+
+// options returns how the connection's settings and the command's prefixes apply to calls.
+func (r *routing) options(
+	mode router.Mode, order router.Order, e envelope, topology *router.Topology,
+) dispatch.Options {
+	o := dispatch.Options{
+		Mode: mode, Read: r.consistency(topology), Order: order, Journey: e.trace, User: r.identity.user,
+		NoTouch: r.noTouch && topology.Map.FeatureLevel >= feature.NoTouch,
+	}
+	switch {
+	case e.options != nil:
+		o.Session = &e.options.session
+		if !e.options.Default {
+			o.Read = e.options.Read
+		}
+	// The mode may choose this node's replica for a client that reads from followers without READONLY. Let that
+	// replica answer strong reads, as READONLY would.
+	case mode == router.Forward && r.clustered && !r.reads.explicit && !r.crossSlotOn:
+		o.Read = asReadOnly(o.Read)
+	}
+	return o
+}
+
+// order returns the ordering guarantee for the connection's pipelined commands. Order across shards needs cross-shard
+// transactions, and applies only on the plain port, by the setting pipeline-order.
+func (r *routing) order(topology *router.Topology) router.Order {
+	switch setting := topology.Map.Settings.PipelineOrder; {
+	case !r.allowsCrossSlot(topology):
+		return router.Unordered
+	case r.clustered, setting == placement.PipelinePerShard:
+		return router.OrderPerShard
+	case setting == placement.PipelineStrict:
+		return router.OrderStrict
+	}
+	return router.OrderExceptBulk
+}
+
+// mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards
+// everything. The cluster port redirects, except for reads of slots of which this node has a replica: it answers them
+// itself if the connection is READONLY, if readsFollower recognizes a client that reads from followers, or if KATA WITH
+// allows any replica. After KATA CROSSSLOT ON it forwards transactions, and commands on several slots.
+func (r *routing) mode(op *command.Operation, options *withOptions, topology *router.Topology) router.Mode {
+	if !r.clustered {
+		return router.Forward
+	}
+	return r.modeAtClusterPort(op, options, topology)
+}
+
+func (r *routing) modeAtClusterPort(
+	op *command.Operation, options *withOptions, topology *router.Topology,
+) router.Mode {
+	if op.NumKeys() == 0 && op.Spec.Flags.Has(command.SpecScript) {
+		return router.Forward // a script without keys may run on any node
+	}
+	if r.crossSlotOn && (r.transaction.open || r.transaction.watched != nil || !op.OneSlot()) {
+		return router.Forward
+	}
+	anywhere := r.readOnly || options != nil && !options.Default && options.Read.Anywhere()
+	// The usual case needs no lookup of the shard.
+	if !anywhere && r.redirected.shards == nil || op.Writes() {
+		return router.Redirect
+	}
+	shard, _ := topology.ShardAt(op.Slot())
+	if !anywhere && (options != nil || !r.redirected.readsFollower(shard.ID, topology)) {
+		return router.Redirect
+	}
+	for _, replica := range shard.Replicas {
+		if replica.Node == topology.Self && replica.Votes() {
+			return router.Forward
+		}
+	}
+	return router.Redirect
+}
