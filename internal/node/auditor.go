@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/base/ratelimit"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -94,7 +94,7 @@ func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	defer func() { err = errors.Join(err, audit.View.Close()) }()
 	reader := &pacedReader{
-		Reader: audit.View, stop: a.group.Stopped(), limiter: pace.Limiter{BytesPerSecond: auditBytesPerSecond},
+		Reader: audit.View, stop: a.group.Stopped(), limiter: ratelimit.Limiter{BytesPerSecond: auditBytesPerSecond},
 	}
 	sum, at, err := snapshot.Checksum(reader, audit.Shard)
 	if err == nil && at != audit.Index {
@@ -125,7 +125,7 @@ func (a *auditor) reportVerdict(v *replica.Verdict) {
 type pacedReader struct {
 	engine.Reader
 	stop    <-chan struct{}
-	limiter pace.Limiter
+	limiter ratelimit.Limiter
 }
 
 // Scan implements [engine.Reader]. It sleeps after every auditChunkBytes, so that an audit's scan keeps to its rate

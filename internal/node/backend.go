@@ -12,11 +12,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/feeds"
 	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/loader"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/node/streamsink"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
@@ -281,7 +281,7 @@ func (n *Node) startBackend(m *backend) {
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
 	n.group.Start(func() { n.Archive.Run(n.ctx, n.Doze) })
-	n.group.Start(func() { feeds.Run(n.ctx, n, n.Doze, n.cfg.Logger, n.Refusals) })
+	n.group.Start(func() { streamsink.Run(n.ctx, n, n.Doze, n.cfg.Logger, n.Refusals) })
 	n.group.Start(func() { n.Standby.Replicator().Run(n.ctx, n.Doze) })
 	n.group.Start(func() { n.Invalidations.Maintain(n.ctx, n.Doze) })
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/scripts"
+	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/node/spool"
 	"github.com/katakv/katakv/internal/node/standby"
@@ -58,7 +58,7 @@ type components struct {
 	accessStats *accessStats
 	accesses    *accessReports
 	receiver    *snapshots.Receiver
-	scripts     *scripts.Cache
+	scripts     *scriptsource.Cache
 	sender      *snapshots.Sender
 	transport   *transport.Transport
 }
@@ -88,7 +88,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
-	n.scripts = scripts.New(n, n.Search, n.cfg.ScriptCacheBytes)
+	n.scripts = scriptsource.New(n, n.Search, n.cfg.ScriptCacheBytes)
 	n.scripts.Connect(n.Activity, h)
 	n.Supervisor = supervisor.New(supervisor.Config{
 		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Spool: n.Spool, Peers: n.Activity, Logger: n.cfg.Logger,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/scripts"
+	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
@@ -117,7 +117,7 @@ func (cfg *Config) setDefaults() {
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, katakv.DefaultRequestTimeout)
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
 	cfg.ScriptMemory.HeldBytes = cmp.Or(cfg.ScriptMemory.HeldBytes, defaultScriptBytes)
-	cfg.ScriptCacheBytes = cmp.Or(cfg.ScriptCacheBytes, scripts.DefaultMaxBytes)
+	cfg.ScriptCacheBytes = cmp.Or(cfg.ScriptCacheBytes, scriptsource.DefaultMaxBytes)
 	cfg.ReadBytes = cmp.Or(cfg.ReadBytes, defaultReadBytes)
 	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/feeds"
+	"github.com/katakv/katakv/internal/node/streamsink"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -21,7 +21,7 @@ func (n *Node) admitChange(ctx context.Context, c *placement.Change) (err error)
 		case step.SetArchive != nil:
 			err = n.Archive.Check(ctx, step.SetArchive.Archive)
 		case step.SetFeedStreams != nil:
-			err = feeds.Check(ctx, n, step.SetFeedStreams.FeedStreams)
+			err = streamsink.Check(ctx, n, step.SetFeedStreams.FeedStreams)
 		}
 		if err != nil {
 			return err

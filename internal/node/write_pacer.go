@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/pacing"
+	"github.com/katakv/katakv/internal/node/backpressure"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// writePacer delays the writes of clients as package pacing decides. That happens before their timeouts begin.
+// writePacer delays the writes of clients as package backpressure decides. That happens before their timeouts begin.
 type writePacer struct {
 	pressure func() engine.Pressure
 	ofPeers  atomic.Uint32 // the pressure on other nodes, as of the last tick
 	delayed  atomic.Int64  // the sum of all delays, as a time.Duration
 
 	mu    sync.Mutex
-	pacer pacing.Pacer
+	pacer backpressure.Pacer
 }
 
 // enginePressure returns the pressure of this node's state engine.
@@ -70,7 +70,7 @@ func (p *writePacer) wait(ctx context.Context, calls []router.Call) {
 	p.delayed.Add(int64(clock.Monotonic() - began))
 }
 
-func (p *writePacer) remaining(ctx context.Context, ticket pacing.Ticket) time.Duration {
+func (p *writePacer) remaining(ctx context.Context, ticket backpressure.Ticket) time.Duration {
 	pressure := p.pressure()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/rdb"
-	"github.com/katakv/katakv/internal/store/script"
 )
 
 var integers = []string{"0", "1", "2", "-1", "10", "9223372036854775807", "-9223372036854775807", "-9223372036854775808"}
@@ -72,7 +72,7 @@ var argumentWords = map[string][]string{
 		executedScript, executedScript, executedScript, "return redis.call('get', KEYS[1])", "return redis.call('append', KEYS[1], ARGV[1] or '')", "return redis.call('type', KEYS[1])",
 		"return redis.pcall('incr', KEYS[1])", "return redis.call('mget', unpack(KEYS))", "return (", "error('x')", "return redis.call('strlen', KEYS[1]) + 0.5",
 	},
-	"sha1":     {"", "x", "ffffffffffffffffffffffffffffffffffffffff", script.Hash([]byte(executedScript)), script.Hash([]byte(executedScript))},
+	"sha1":     {"", "x", "ffffffffffffffffffffffffffffffffffffffff", lualib.Hash([]byte(executedScript)), lualib.Hash([]byte(executedScript))},
 	"function": {"f", "f", "F", "g", "x"}, "library-name": {"app", "other", "x"}, "library-name-pattern": {"*", "A*", "x"},
 	"function-code": {
 		"#!lua name=app\nredis.register_function('f', function(keys, args) return {keys, args} end)",

@@ -11,7 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 // prefixCase is a command with keys of its own.
@@ -162,7 +162,7 @@ func specialPrefixCases() (cases []*prefixCase) {
 	add("COPY", "{copied}a", "{copied}b", "DB", "2").plainOnly = true
 	add("COPY", "copied a", "copied b", "DB", "2")
 	add("EVAL", "return 1", "0")
-	for i, name := range [][]string{{"EVAL", incrementScript}, {"EVALSHA", script.Hash([]byte(incrementScript))}, {"FCALL", "increment"}} {
+	for i, name := range [][]string{{"EVAL", incrementScript}, {"EVALSHA", lualib.Hash([]byte(incrementScript))}, {"FCALL", "increment"}} {
 		add(name[0], name[1], "1", fmt.Sprint("declared", i))
 		for _, tag := range []string{"{a}", "{b}"} { // in the last shard, and in the first, which runs scripts without keys
 			key := fmt.Sprint(tag, "undeclared", i)

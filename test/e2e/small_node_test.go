@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/lab/localcluster"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -52,7 +52,7 @@ func TestValuesInScripts(t *testing.T) {
 	values := []string{"'" + strings.Repeat("x", 4000) + "'", "{" + strings.Repeat("'a value',", 400) + "}"}
 	for i := range scripts {
 		if i%1000 == 0 {
-			harness.Do(t, other, "EVALSHA", script.Hash([]byte(inUse)), 1, "calls")
+			harness.Do(t, other, "EVALSHA", lualib.Hash([]byte(inUse)), 1, "calls")
 		}
 		harness.Do(t, conn, "EVAL", fmt.Sprintf("local v = %s return #v + %d", values[i%2], i), 1, "k")
 	}

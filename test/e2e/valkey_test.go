@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/localcluster"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -24,8 +24,8 @@ func TestSameAsValkey(t *testing.T) {
 	text := `SET a 1; DELIFEQ a 2; DELIFEQ a 1; DELIFEQ a 1; ZADD z 1 a 2 b; DELIFEQ z 1; ZSCAN z 0 NOSCORES MATCH b;
 		HSETEX h XX FIELDS 1 f 1; HSETEX h NX FIELDS 1 f 2; HSETEX h NX FIELDS 1 f 3; HSETEX h XX FNX FIELDS 1 g 4; HMGET h f g;
 		HSETEX h NX XX FIELDS 1 f 5; CLIENT CAPA redirect other; SCRIPT SHOW x; SCRIPT LOAD return(1); EVAL return(2) 0;
-		SCRIPT SHOW ` + strings.ToUpper(script.Hash([]byte("return(1)"))) + `; SCRIPT SHOW ` + script.Hash([]byte("return(2)")) + `;
-		SCRIPT EXISTS ` + strings.ToUpper(script.Hash([]byte("return(1)"))) + `;
+		SCRIPT SHOW ` + strings.ToUpper(lualib.Hash([]byte("return(1)"))) + `; SCRIPT SHOW ` + lualib.Hash([]byte("return(2)")) + `;
+		SCRIPT EXISTS ` + strings.ToUpper(lualib.Hash([]byte("return(1)"))) + `;
 		GEOSEARCH z BYPOLYGON 2 0 0 0 5; GEOSEARCH z BYPOLYGON x 0 0 0 5; GEOSEARCH z BYPOLYGON 3 0 0 0 5 200 0;
 		GEOSEARCH z FROMMEMBER a BYPOLYGON 3 0 0 0 5 4 0; GEOSEARCH z BYPOLYGON 3 0 0 0 5 4 0 BYRADIUS 1 M;
 		COMMANDLOG LEN x; COMMANDLOG GET -2 slow; CONFIG GET commandlog-reply-larger-than;

@@ -9,10 +9,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/bytesize"
-	"github.com/katakv/katakv/internal/node/scripts"
+	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 // containerNumerator and containerDenominator are the fraction of a container's limit that a node uses by default. The
@@ -229,8 +229,8 @@ func (c *Config) Memory() Memory {
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
 	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
-	m.ScriptSourceBytes = int(min(c.MemoryBytes/scriptSourceShare, scripts.DefaultMaxBytes))
-	m.CompiledScriptBytes = int(min(c.MemoryBytes/compiledScriptShare, script.DefaultCacheBytes))
+	m.ScriptSourceBytes = int(min(c.MemoryBytes/scriptSourceShare, scriptsource.DefaultMaxBytes))
+	m.CompiledScriptBytes = int(min(c.MemoryBytes/compiledScriptShare, lualib.DefaultCacheBytes))
 	m.PushBytes = (c.MemoryBytes + c.SpareBytes) / pushShare
 	// A script must be able to pass the largest argument on to a command.
 	m.Script.HeldBytes = 2 * m.CommandBytes

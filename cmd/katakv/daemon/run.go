@@ -25,7 +25,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/store/disk"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 // Config describes the node to run.
@@ -61,7 +61,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	// appearing after the caller's final error message.
 	defer func() { out.level.Set(max(out.level.Level(), slog.LevelWarn)) }()
 	limitHeap(cfg.Memory())
-	script.LimitCaches(cfg.Memory().CompiledScriptBytes)
+	lualib.LimitCaches(cfg.Memory().CompiledScriptBytes)
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
 	defer stopped()
 	cfg.reportReady = extendStart(running, extendInterval, out.Logger)

@@ -22,7 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
@@ -256,7 +256,7 @@ func (b *backups) loadScripts(ctx context.Context, sources [][]byte) error {
 			if err := scripting.CheckSource(source); err != nil {
 				return err
 			}
-			writes = append(writes, scripting.StoredScripts("set", []byte(script.Hash(source)), source))
+			writes = append(writes, scripting.StoredScripts("set", []byte(lualib.Hash(source)), source))
 		}
 		if _, err := b.run(ctx, writes...); err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 // scripted is a cluster with loaded scripts.
@@ -59,7 +59,7 @@ func as(t *testing.T, name string) context.Context {
 // change them is told so.
 func TestExtras(t *testing.T) {
 	source := "return 1"
-	old := scripted{&fakeBackend{clusterMap: guarded(t)}, map[string][]byte{script.Hash([]byte(source)): []byte(source)}}
+	old := scripted{&fakeBackend{clusterMap: guarded(t)}, map[string][]byte{lualib.Hash([]byte(source)): []byte(source)}}
 	from := adminapi.BackupClient{Address: serve(t, old), Timeout: time.Minute}
 	extras, err := from.Extras(as(t, "keeper"))
 	if err != nil || len(extras.Users) != 0 || len(extras.Scripts) != 1 || len(extras.LeftOut) != 1 || !strings.Contains(extras.LeftOut[0], "acl|list") {

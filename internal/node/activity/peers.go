@@ -53,7 +53,7 @@ const (
 	QueryClients
 	// QueryRedirects carries invalidations, from [feature.ClusterClients] on. Package pubsub defines its bodies.
 	QueryRedirects
-	// QueryScriptCache reads or empties a cache, from [feature.ScriptCacheQueries] on. See package scripts.
+	// QueryScriptCache reads or empties a cache, from [feature.ScriptCacheQueries] on. See package scriptsource.
 	QueryScriptCache
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/base/ratelimit"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/store/command"
@@ -127,7 +127,7 @@ func (s *Service) sendRelayed(ctx context.Context, request backup.SnapshotReques
 		withoutFunctions: request.WithoutFunctions,
 	}
 	defer in.Close()
-	limiter := pace.Limiter{BytesPerSecond: max(request.BytesPerSecond, minRelayRate)}
+	limiter := ratelimit.Limiter{BytesPerSecond: max(request.BytesPerSecond, minRelayRate)}
 	for buffer := make([]byte, pageBytes); ; {
 		n, err := in.Read(buffer)
 		if errors.Is(err, io.EOF) {

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/base/ratelimit"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
@@ -153,7 +153,7 @@ func (s *Service) abandonable(ctx context.Context, do func()) error {
 // lower of the request's and the node's, and then sends the frame to chunks. Both waits end with an error when the
 // request is cancelled or the node stops.
 func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan<- []byte) func([]byte) error {
-	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
+	limiter := ratelimit.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
 	if bytesPerSecond == unlimited {
 		limiter.BytesPerSecond = math.MaxInt32
 	}

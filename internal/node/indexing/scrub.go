@@ -8,8 +8,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/pace"
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/base/ratelimit"
 )
 
 const (
@@ -31,7 +31,7 @@ func (s *Service) scrub(ctx context.Context) {
 func (s *Service) VerifyAtRate(stop <-chan struct{}, shard katakv.ShardID, bytesPerSecond int) (damaged int) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a mapped file can be truncated or unreadable
 	defer panics.Recover("search index verification", nil)
-	limiter := pace.Limiter{BytesPerSecond: bytesPerSecond}
+	limiter := ratelimit.Limiter{BytesPerSecond: bytesPerSecond}
 	return s.Verify(shard, func(bytes int) bool {
 		return clock.SleepUnless(stop, limiter.Delay(clock.Monotonic(), bytes))
 	})

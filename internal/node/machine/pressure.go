@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/pacing"
+	"github.com/katakv/katakv/internal/node/backpressure"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -20,7 +20,7 @@ func (m *Machine) PeerPressure() (highest engine.Pressure) {
 		s := &t.Map.Shards[i]
 		if s.Slots != nil {
 			_, leader := t.ShardAt(s.Slots.First)
-			highest = max(highest, pacing.OfShard(s, leader, live))
+			highest = max(highest, backpressure.OfShard(s, leader, live))
 		}
 	}
 	return highest

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/base/ratelimit"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -50,7 +50,7 @@ type Sender struct {
 		sync.Mutex
 		next    uint64
 		streams map[uint64]*outgoing
-		limiter pace.Limiter // of all streams together
+		limiter ratelimit.Limiter // of all streams together
 		bytes   uint64
 		rate    copyRate
 	}

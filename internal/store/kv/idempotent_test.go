@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 const (
@@ -83,9 +83,9 @@ func TestIdempotentWithFunctions(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	call := do("fcall", "add", "1", "n")
-	sources := [][]byte{script.UnknownFunction("add")}
+	sources := [][]byte{lualib.UnknownFunction("add")}
 	for _, step := range []string{"1", "10"} {
-		l, err := script.Load("#!lua name=l\nredis.register_function('add', " +
+		l, err := lualib.Load("#!lua name=l\nredis.register_function('add', " +
 			"function(keys) return redis.call('incrby', keys[1], " + step + ") end)")
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/supervisor"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 )
 
 // Loaded scripts are stored in a database of their own. Nodes look there for scripts that they do not know.
@@ -42,7 +42,7 @@ func (d Database) scriptLoad(r *control.Request) {
 	if r.Failed(scripting.CheckSource(source)) {
 		return
 	}
-	hash := script.Hash(source)
+	hash := lualib.Hash(source)
 	if _, ok := d.forwardInternal(r, scripting.StoredScripts("set", []byte(hash), source)); ok {
 		r.W.BulkString(hash)
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -133,7 +133,7 @@ func noScript(command.Tx, [][]byte) command.Reply { return command.ErrorReply(er
 
 // checkNamedScript is checkScript for a command with a hash in place of the source.
 func checkNamedScript(args [][]byte) *katakv.Error {
-	if len(args[scriptSource]) != script.HashLength {
+	if len(args[scriptSource]) != lualib.HashLength {
 		return errNoScript
 	}
 	return checkScript(args)
@@ -200,7 +200,7 @@ func StoredScripts(name string, args ...[]byte) command.Operation {
 
 // CheckSource returns an error if the source does not compile.
 func CheckSource(source []byte) *katakv.Error {
-	if _, err := script.Compile(source); err != nil {
+	if _, err := lualib.Compile(source); err != nil {
 		return syntax.Invalidf("%v", err)
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/rdb"
-	"github.com/katakv/katakv/internal/store/script"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -53,16 +53,16 @@ func StoredFunctions(name string, args ...[]byte) command.Operation {
 
 // Libraries decodes and compiles the function libraries in a FUNCTION DUMP payload, which is also the format in which
 // they are stored. Two libraries or functions with the same name are an error.
-func Libraries(dump []byte) (script.Libraries, *katakv.Error) {
-	sources, err := rdb.ParseFunctions(dump, script.MaxSourceBytes)
+func Libraries(dump []byte) (lualib.Libraries, *katakv.Error) {
+	sources, err := rdb.ParseFunctions(dump, lualib.MaxSourceBytes)
 	if err != nil {
 		return nil, err
 	}
-	var all script.Libraries
+	var all lualib.Libraries
 	for _, source := range sources {
-		l, err := script.Load(source)
+		l, err := lualib.Load(source)
 		if err == nil {
-			all, err = all.Join(script.Libraries{l}, false)
+			all, err = all.Join(lualib.Libraries{l}, false)
 		}
 		if err != nil {
 			return nil, syntax.Invalidf("%v", err)

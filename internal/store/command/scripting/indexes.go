@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -71,7 +71,7 @@ type IndexCatalog interface {
 // names. If reading them has failed with err, it attaches the error, which FT.INFO then returns. op must have the
 // script's source, not its hash.
 func WithIndexes(op *command.Operation, c IndexCatalog, err *katakv.Error) command.Operation {
-	source, _ := script.DetachIndexes(op.Args[scriptSource])
+	source, _ := lualib.DetachIndexes(op.Args[scriptSource])
 	var attachment []byte
 	switch {
 	case err != nil:
@@ -87,7 +87,7 @@ func WithIndexes(op *command.Operation, c IndexCatalog, err *katakv.Error) comma
 	}
 	next := *op
 	next.Args = slices.Clone(op.Args)
-	next.Args[scriptSource] = script.AttachIndexes(source, attachment)
+	next.Args[scriptSource] = lualib.AttachIndexes(source, attachment)
 	return next
 }
 
@@ -104,7 +104,7 @@ func scriptWords(source []byte, args [][]byte) iter.Seq[[]byte] {
 // indexInfo executes FT.INFO in a script, from the index definitions that the client's node has attached to the source;
 // see [WithIndexes]. The reply lacks the statistics that only the shards know.
 func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
-	source, attachment := script.DetachIndexes(r.args[scriptSource])
+	source, attachment := lualib.DetachIndexes(r.args[scriptSource])
 	if len(attachment) == 0 {
 		return command.ErrorReply(errIndexesNotAttached)
 	}

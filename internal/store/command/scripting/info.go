@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -40,7 +40,7 @@ func (r *scriptRun) info(args [][]byte) command.Reply {
 	}
 	var sections []string
 	if server {
-		sections = append(sections, "# Server\r\nredis_version:"+script.RedisVersion+"\r\n")
+		sections = append(sections, "# Server\r\nredis_version:"+lualib.RedisVersion+"\r\n")
 	}
 	if replication && !legacy {
 		sections = append(sections, "# Replication\r\nrole:"+r.role()+"\r\n")

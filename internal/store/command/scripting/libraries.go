@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/rdb"
-	"github.com/katakv/katakv/internal/store/script"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -38,7 +38,7 @@ var (
 // on the second node.
 func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summary string,
 	check func([][]byte) *katakv.Error,
-	exec func(tx command.Tx, args [][]byte, all script.Libraries) command.Reply,
+	exec func(tx command.Tx, args [][]byte, all lualib.Libraries) command.Reply,
 ) *command.Spec {
 	return &command.Spec{
 		Name: "function|" + name, Syntax: syntax, Arity: arity, Flags: flags, Since: "7.0.0",
@@ -78,7 +78,7 @@ var _ = Commands.Add(
 		}),
 )
 
-func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {
+func readLibraries(tx command.Tx) (lualib.Libraries, *katakv.Error) {
 	v := tx.Find(LibrariesKey)
 	if !v.Found() {
 		return nil, nil
@@ -88,8 +88,8 @@ func readLibraries(tx command.Tx) (script.Libraries, *katakv.Error) {
 
 // writeLibraries stores all function libraries as one FUNCTION DUMP payload under LibrariesKey, for the subcommands of
 // FUNCTION that change them. It returns the reply ok, or an error if the payload is too large.
-func writeLibraries(tx command.Tx, all script.Libraries, ok command.Reply) command.Reply {
-	usesServer := slices.ContainsFunc(all, func(l *script.Library) bool { return l.UsesServer })
+func writeLibraries(tx command.Tx, all lualib.Libraries, ok command.Reply) command.Reply {
+	usesServer := slices.ContainsFunc(all, func(l *lualib.Library) bool { return l.UsesServer })
 	if usesServer && tx.FeatureLevel() < feature.ValkeyScripts {
 		return command.ErrorReply(command.FeatureLevelError(serverVariable, feature.ValkeyScripts, tx.FeatureLevel()))
 	}
@@ -101,7 +101,7 @@ func writeLibraries(tx command.Tx, all script.Libraries, ok command.Reply) comma
 	return ok
 }
 
-func dumpLibraries(all script.Libraries) []byte {
+func dumpLibraries(all lualib.Libraries) []byte {
 	sources := make([]string, len(all))
 	for i, l := range all {
 		sources[i] = l.Source
@@ -131,26 +131,26 @@ func checkFunctionLoad(args [][]byte) *katakv.Error {
 // functionLoad executes FUNCTION LOAD [REPLACE]: it compiles a library, stores it with the others, and returns its
 // name. A name that is in use is reported before the source is compiled. Any option is REPLACE: checkFunctionLoad
 // accepts no other.
-func functionLoad(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+func functionLoad(tx command.Tx, args [][]byte, all lualib.Libraries) command.Reply {
 	source, replace := string(args[len(args)-1]), len(args) > 3
-	name, err := script.LibraryName(source)
+	name, err := lualib.LibraryName(source)
 	if err == nil && !replace && all.Named(name) != nil {
 		err = fmt.Errorf("Library '%s' already exists", name) //nolint:staticcheck // Redis's words
 	}
 	if err != nil {
 		return invalid(err)
 	}
-	l, err := script.Load(source)
+	l, err := lualib.Load(source)
 	if err != nil {
 		return invalid(err)
 	}
-	if all, err = all.Join(script.Libraries{l}, replace); err != nil {
+	if all, err = all.Join(lualib.Libraries{l}, replace); err != nil {
 		return invalid(err)
 	}
 	return writeLibraries(tx, all, command.BulkReply([]byte(l.Name)))
 }
 
-func functionDelete(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+func functionDelete(tx command.Tx, args [][]byte, all lualib.Libraries) command.Reply {
 	if all.Named(string(args[2])) == nil {
 		return command.ErrorReply(errNoLibrary)
 	}
@@ -168,7 +168,7 @@ func checkFunctionFlush(args [][]byte) *katakv.Error {
 	return nil
 }
 
-func functionFlush(tx command.Tx, _ [][]byte, _ script.Libraries) command.Reply {
+func functionFlush(tx command.Tx, _ [][]byte, _ lualib.Libraries) command.Reply {
 	return writeLibraries(tx, nil, command.OKReply())
 }
 
@@ -186,7 +186,7 @@ func checkFunctionRestore(args [][]byte) *katakv.Error {
 
 // functionRestore executes FUNCTION RESTORE: it adds the libraries of a FUNCTION DUMP payload. FLUSH first drops all
 // stored libraries, and REPLACE overwrites those with the same names. By default (APPEND) such a name is an error.
-func functionRestore(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
+func functionRestore(tx command.Tx, args [][]byte, all lualib.Libraries) command.Reply {
 	added, problem := Libraries(args[2])
 	if problem != nil {
 		return command.ErrorReply(problem)
@@ -201,7 +201,7 @@ func functionRestore(tx command.Tx, args [][]byte, all script.Libraries) command
 	return writeLibraries(tx, all, command.OKReply())
 }
 
-func functionDump(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
+func functionDump(_ command.Tx, _ [][]byte, all lualib.Libraries) command.Reply {
 	return command.BulkReply(dumpLibraries(all))
 }
 
@@ -232,7 +232,7 @@ func parseFunctionList(args [][]byte) (o listOptions, err *katakv.Error) {
 
 // functionList executes FUNCTION LIST: it describes the libraries and their functions in Redis's format. The pattern
 // for library names ignores case.
-func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Reply {
+func functionList(_ command.Tx, args [][]byte, all lualib.Libraries) command.Reply {
 	o, _ := parseFunctionList(args)
 	reply := command.Reply{Kind: command.ReplyArray}
 	for _, l := range all {
@@ -255,7 +255,7 @@ func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Rep
 }
 
 // describeFunction returns the entry of one function in FUNCTION LIST. A missing description is nil.
-func describeFunction(f *script.Function) command.Reply {
+func describeFunction(f *lualib.Function) command.Reply {
 	description, flags := command.Reply{}, command.Reply{Kind: command.ReplySet}
 	if f.Description != nil {
 		description = text(*f.Description)
@@ -270,7 +270,7 @@ func describeFunction(f *script.Function) command.Reply {
 
 // functionStats executes FUNCTION STATS: it returns the numbers of libraries and functions. running_script is always
 // nil: the shard that stores the libraries does not know what other shards run.
-func functionStats(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
+func functionStats(_ command.Tx, _ [][]byte, all lualib.Libraries) command.Reply {
 	return command.Reply{Kind: command.ReplyMap, Array: []command.Reply{
 		text("running_script"),
 		{},

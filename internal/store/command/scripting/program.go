@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -20,8 +20,8 @@ type program struct {
 	// source and chunk are those of a script. For a function they are nil, and library and function are set.
 	source   []byte
 	chunk    *lua.Chunk
-	library  *script.Library
-	function *script.Function
+	library  *lualib.Library
+	function *lualib.Function
 }
 
 var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write flag using *_ro command.")
@@ -30,11 +30,11 @@ var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write fla
 // search index definitions are ignored here, and an FCALL arrives as the function's name with the source of its
 // library.
 func newProgram(source []byte) (program, error) {
-	source, _ = script.DetachIndexes(source)
-	if name, library, ok := script.SplitCall(source); ok {
+	source, _ = lualib.DetachIndexes(source)
+	if name, library, ok := lualib.SplitCall(source); ok {
 		return functionProgram(name, library)
 	}
-	compiled, err := script.Compile(source)
+	compiled, err := lualib.Compile(source)
 	if err != nil {
 		return program{}, err
 	}
@@ -49,7 +49,7 @@ func functionProgram(name, source string) (program, error) {
 	if source == "" {
 		return program{}, errNoFunction
 	}
-	library, err := script.Load(source)
+	library, err := lualib.Load(source)
 	if err != nil {
 		return program{}, err
 	}
@@ -62,8 +62,8 @@ func functionProgram(name, source string) (program, error) {
 	}}, nil
 }
 
-func findFunction(functions []script.Function, name string) *script.Function {
-	at := slices.IndexFunc(functions, func(f script.Function) bool { return strings.EqualFold(f.Name, name) })
+func findFunction(functions []lualib.Function, name string) *lualib.Function {
+	at := slices.IndexFunc(functions, func(f lualib.Function) bool { return strings.EqualFold(f.Name, name) })
 	if at < 0 {
 		return nil
 	}
@@ -90,9 +90,9 @@ func (p *program) run(r *scriptRun) ([]lua.Value, error) {
 // names returns what error messages call the program and its chunk.
 func (p *program) names() (name, chunk string) {
 	if p.function == nil {
-		return script.Hash(p.source), script.ChunkName
+		return lualib.Hash(p.source), lualib.ChunkName
 	}
-	return p.function.Name, script.LibraryChunkName
+	return p.function.Name, lualib.LibraryChunkName
 }
 
 // Name implements [command.ScriptProgram].

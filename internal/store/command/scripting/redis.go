@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -24,7 +24,7 @@ func init() { scriptGlobals, scriptStates.StringMethods = newScriptGlobals() }
 // behaves like Redis's. methods are those of strings. Both tables are frozen, because all scripts share them.
 func newScriptGlobals() (globals, methods *lua.Table) {
 	globals, methods = lua.Libraries()
-	script.AddLibraries(globals)
+	lualib.AddLibraries(globals)
 	// redis.call raises a table with the field err. The replacement for pcall returns the text in that field instead.
 	pcall := globals.Field("pcall")
 	globals.SetField("pcall", lua.NewFunction("pcall", func(s *lua.State, arguments []lua.Value) []lua.Value {
@@ -42,7 +42,7 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 	}))
 	lua.Library(globals, "os", map[string]lua.Native{"clock": osClock})
 	redis := lua.Library(globals, "redis", redisFunctions)
-	script.AddConstants(redis)
+	lualib.AddConstants(redis)
 	for name, n := range map[string]int{
 		"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3,
 	} {
@@ -51,7 +51,7 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 	for _, name := range []string{"KEYS", "ARGV", "_G"} {
 		globals.SetField(name, lua.Bool(false)) // placeholders for those of each script
 	}
-	globals.SetMeta(script.ValkeyNames(redis, checkValkeyScripts))
+	globals.SetMeta(lualib.ValkeyNames(redis, checkValkeyScripts))
 	globals.Freeze()
 	methods.Freeze()
 	return globals, methods
@@ -91,7 +91,7 @@ var redisFunctions = map[string]lua.Native{
 		}
 		text, _ := arguments[0].ToText()
 		s.Spend(len(text) / 8)
-		return s.Return(s.String(script.Hash([]byte(text))))
+		return s.Return(s.String(lualib.Hash([]byte(text))))
 	},
 	"log": func(s *lua.State, arguments []lua.Value) []lua.Value {
 		if len(arguments) < 2 {
@@ -138,7 +138,7 @@ var redisFunctions = map[string]lua.Native{
 	"debug":              func(*lua.State, []lua.Value) []lua.Value { return nil },
 }
 
-func raise(s *lua.State, text string) { script.Raise(s, text) }
+func raise(s *lua.State, text string) { lualib.Raise(s, text) }
 
 // redisReply implements redis.error_reply and redis.status_reply: it returns a table whose field "err" or "ok" holds
 // the text. An error loses a leading "-". Its first word is the error code, so a single word gets the code ERR, as in
@@ -149,7 +149,7 @@ func redisReply(s *lua.State, arguments []lua.Value, field string) []lua.Value {
 		text, ok = arguments[0].AsString()
 	}
 	if !ok {
-		return s.Return(script.ErrorTable(s, "ERR wrong number or type of arguments"))
+		return s.Return(lualib.ErrorTable(s, "ERR wrong number or type of arguments"))
 	}
 	if field == "err" {
 		if text = strings.TrimPrefix(text, "-"); !strings.Contains(text, " ") {

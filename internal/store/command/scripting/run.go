@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -17,7 +17,7 @@ import (
 // may have to execute the script again, and has the same limits. They end a script within 0.4 s.
 var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
 
-var scriptStates = script.States[scriptRun]{Limits: scriptLimits}
+var scriptStates = lualib.States[scriptRun]{Limits: scriptLimits}
 
 // scriptCallSteps is the least number of steps that a call of a command costs. So a governor is polled every few calls.
 const scriptCallSteps = 500

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
-	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -200,8 +200,8 @@ func IdentityArgs(op *command.Operation) [][]byte {
 	if op.MayHaveScripts() {
 		args = slices.Clone(args)
 		for i := range args {
-			source, _ := script.DetachIndexes(args[i])
-			args[i] = script.WithoutLibrary(source)
+			source, _ := lualib.DetachIndexes(args[i])
+			args[i] = lualib.WithoutLibrary(source)
 		}
 	}
 	return args

@@ -1,6 +1,0 @@
-// Package pace limits the byte rate of background work. It reads no clock.
-//
-// # Concurrency
-//
-// A [Limiter] is not safe for concurrent use.
-package pace
