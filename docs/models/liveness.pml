@@ -16,7 +16,7 @@
  * Defining NO_... leaves out one rule of the protocol, which gives this counterexample (node 0 leads term 1):
  *
  *   NO_APPEND_CONDITION       leader 0 counts the grant of node 2, which never heard of it and votes for node 1
- *   NO_SESSION_MATCH          node 1's grant ends and it votes; then leader 0 counts its next answer
+ *   NO_SERIES_MATCH          node 1's grant ends and it votes; then leader 0 counts its next answer
  *   NO_EARLY_STAMP            node 1 votes while its acknowledgement waits for the disk
  *   NO_SEND_TIME              counted from a late answer, the lease outlives the grant
  *   NO_DRIFT_ALLOWANCE        the lease is as long as the grant, and the leader's clock stands still for a tick
@@ -33,7 +33,7 @@
 
 #define N 3
 
-/* Bounds: the terms, the crashes, and the sessions of a pair of nodes to which something refers at the same time.
+/* Bounds: the terms, the crashes, and the series of a pair of nodes to which something refers at the same time.
  * With SAME_RATE the clocks do not drift; with MORTAL_NODE only that node crashes. */
 #ifndef TERMS
 #define TERMS 2
@@ -41,8 +41,8 @@
 #ifndef CRASHES
 #define CRASHES 1
 #endif
-#ifndef SESSIONS
-#define SESSIONS (CRASHES + 1)
+#ifndef SERIES
+#define SERIES (CRASHES + 1)
 #endif
 
 /*
@@ -79,13 +79,13 @@ bit  gaveUp[N];          /* the leader has given up its lease for the rest of th
 byte followed[N];        /* the term of the last leader whose append the replica took, as the core remembers it */
 byte waits[N];           /* ticks until a restarted node votes */
 
-/* The granting side: what is left of the grant to a node, in which session, whether to a process that ended. */
+/* The granting side: what is left of the grant to a node, in which series, whether to a process that ended. */
 byte grant[N * N];
-byte session[N * N];
+byte series[N * N];
 bit  outlived[N * N];
 
-/* The side that leads: the age of the newest probe that a peer answered and the session of the answer; the set of
- * sessions in which the peer acknowledged an append of the leader's term. */
+/* The side that leads: the age of the newest probe that a peer answered and the series of the answer; the set of
+ * series in which the peer acknowledged an append of the leader's term. */
 byte age[N * N];
 byte answered[N * N];
 byte acked[N * N];
@@ -93,7 +93,7 @@ byte acked[N * N];
 /* In flight: age + 1 of a probe (of its sender, to) and of an answer (of who answers, to), 0: none. */
 byte probe[N * N];
 byte answer[N * N];
-byte answerSession[N * N];
+byte answerSeries[N * N];
 
 /* The world's memory: who was elected (node + 1), who has the entry on disk, what was committed, of which terms the
  * leader has begun a transfer, or revoked. */
@@ -151,7 +151,7 @@ bit changed[N];
 /* COUNTS(x, p): the leader on x may count the grant of p. */
 #if defined(NO_APPEND_CONDITION)
 #define COUNTS(x, p) (age[PAIR(x, p)] < LEASE)
-#elif defined(NO_SESSION_MATCH)
+#elif defined(NO_SERIES_MATCH)
 #define COUNTS(x, p) (age[PAIR(x, p)] < LEASE && acked[PAIR(x, p)] != 0)
 #else
 #define COUNTS(x, p) (age[PAIR(x, p)] < LEASE && ((acked[PAIR(x, p)] >> answered[PAIR(x, p)]) & 1) == 1)
@@ -185,7 +185,7 @@ inline advancePair(a, b) {
 #ifndef NO_SEND_TIME
 	/* An answer to a probe that is as old as a lease says nothing any more. */
 	if
-	:: answer[PAIR(b, a)] > LEASE -> answer[PAIR(b, a)] = 0; answerSession[PAIR(b, a)] = 0
+	:: answer[PAIR(b, a)] > LEASE -> answer[PAIR(b, a)] = 0; answerSeries[PAIR(b, a)] = 0
 	:: else
 	fi
 #endif
@@ -201,12 +201,12 @@ inline advance(a, still) {
 	fi
 }
 
-/* A session to which nothing refers any more may give its number to another. */
+/* A series to which nothing refers any more may give its number to another. */
 inline reuse(x, p) {
-#ifndef NO_SESSION_MATCH
+#ifndef NO_SERIES_MATCH
 	if
 	:: grant[PAIR(p, x)] == 0 && age[PAIR(x, p)] == LEASE && answer[PAIR(p, x)] == 0 ->
-		session[PAIR(p, x)] = 0;
+		series[PAIR(p, x)] = 0;
 		acked[PAIR(x, p)] = 0
 	:: else
 	fi
@@ -245,21 +245,21 @@ inline send(x, p) {
 inline recordAnswer(x, p) {
 #ifdef NO_SEND_TIME
 	age[PAIR(x, p)] = 0;
-	answered[PAIR(x, p)] = answerSession[PAIR(p, x)];
+	answered[PAIR(x, p)] = answerSeries[PAIR(p, x)];
 #else
 	if
-	:: answer[PAIR(p, x)] - 1 < age[PAIR(x, p)] || answerSession[PAIR(p, x)] != answered[PAIR(x, p)] ->
+	:: answer[PAIR(p, x)] - 1 < age[PAIR(x, p)] || answerSeries[PAIR(p, x)] != answered[PAIR(x, p)] ->
 		age[PAIR(x, p)] = answer[PAIR(p, x)] - 1;
-		answered[PAIR(x, p)] = answerSession[PAIR(p, x)]
+		answered[PAIR(x, p)] = answerSeries[PAIR(p, x)]
 	:: else
 	fi;
 #endif
 	answer[PAIR(p, x)] = 0;
-	answerSession[PAIR(p, x)] = 0
+	answerSeries[PAIR(p, x)] = 0
 }
 
 /*
- * Node p takes a probe of x: the grant begins anew, in a new session unless one runs for the process that asks. That
+ * Node p takes a probe of x: the grant begins anew, in a new series unless one runs for the process that asks. That
  * a probe comes late only makes the grant end later: unless LATE_PROBES is defined, one is taken as it is sent.
  */
 #ifdef LATE_PROBES
@@ -268,17 +268,17 @@ inline recordAnswer(x, p) {
 #define TAKEN(x, p) (MATTERS(x) -> 1 : 0)
 #endif
 #define MAY_GRANT(x, p) (TAKEN(x, p) > 0 && \
-	((grant[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]) || session[PAIR(p, x)] < SESSIONS))
+	((grant[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]) || series[PAIR(p, x)] < SERIES))
 inline give(x, p) {
 	d_step {
 		if
 		:: grant[PAIR(p, x)] > 0 && !outlived[PAIR(p, x)]
-		:: else -> session[PAIR(p, x)]++
+		:: else -> series[PAIR(p, x)]++
 		fi;
 		grant[PAIR(p, x)] = GRANT;
 		outlived[PAIR(p, x)] = 0;
 		answer[PAIR(p, x)] = TAKEN(x, p);
-		answerSession[PAIR(p, x)] = session[PAIR(p, x)];
+		answerSeries[PAIR(p, x)] = series[PAIR(p, x)];
 		probe[PAIR(x, p)] = 0;
 #ifndef LATE_ANSWERS
 		recordAnswer(x, p)
@@ -315,7 +315,7 @@ inline follow(a, t) {
 /* What node a's leases would need is not kept where it cannot matter. */
 inline clean(a, b) {
 	age[PAIR(a, b)] = LEASE; answered[PAIR(a, b)] = 0;
-	probe[PAIR(a, b)] = 0; answer[PAIR(b, a)] = 0; answerSession[PAIR(b, a)] = 0
+	probe[PAIR(a, b)] = 0; answer[PAIR(b, a)] = 0; answerSeries[PAIR(b, a)] = 0
 }
 inline tidy(a) {
 	if
@@ -381,11 +381,11 @@ inline hear(a, c) {
 
 /* ---- the log ---- */
 
-/* Acknowledgements carry the session in which they were given, if a grant runs then. */
+/* Acknowledgements carry the series in which they were given, if a grant runs then. */
 inline acknowledge(a, t) {
 	if
 	:: leads[LEADER(t)] && term[LEADER(t)] == t && grant[PAIR(a, LEADER(t))] > 0 && !outlived[PAIR(a, LEADER(t))] ->
-		acked[PAIR(LEADER(t), a)] = acked[PAIR(LEADER(t), a)] | (1 << session[PAIR(a, LEADER(t))])
+		acked[PAIR(LEADER(t), a)] = acked[PAIR(LEADER(t), a)] | (1 << series[PAIR(a, LEADER(t))])
 	:: else
 	fi
 }
@@ -403,7 +403,7 @@ inline store(a, t) {
 	}
 }
 
-/* An acknowledgement that waited for the disk gets the session of the moment at which it is sent. */
+/* An acknowledgement that waited for the disk gets the series of the moment at which it is sent. */
 #define MAY_STAMP_LATE(a, t) (elected[t] != 0 && LEADER(t) != a && (stored[t] & NODE(a)) != 0 && term[a] > t)
 
 #define MAY_COMMIT(x) (leads[x] && term[x] < TERMS && applied[x] < term[x] && QUORUM(x, stored[term[x]]))

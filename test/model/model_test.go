@@ -85,7 +85,7 @@ var livenessBounds = []bound{
 // livenessRules have the smallest bounds in which leaving out a rule goes wrong.
 var livenessRules = []rule{
 	{"NO_APPEND_CONDITION", []string{"TERMS=2", "CRASHES=0"}},
-	{"NO_SESSION_MATCH", []string{"TERMS=2", "CRASHES=0", "SESSIONS=2", "SAME_RATE"}},
+	{"NO_SERIES_MATCH", []string{"TERMS=2", "CRASHES=0", "SERIES=2", "SAME_RATE"}},
 	{"NO_EARLY_STAMP", []string{"TERMS=2", "CRASHES=0"}},
 	{"NO_SEND_TIME", []string{"TERMS=2", "CRASHES=0", "LATE_ANSWERS", "SAME_RATE"}},
 	{"NO_DRIFT_ALLOWANCE", []string{"TERMS=2", "CRASHES=0"}},

@@ -137,7 +137,7 @@ func TestOlderNodesHearOfAShutdownEarly(t *testing.T) {
 	} {
 		m, h := start(t, 3)
 		h.topology.Map.FeatureLevel, h.own.Clients = c.level, c.clients
-		m.Receive(2, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		m.Receive(2, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 1, Sent: time.Second})
 		m.Gossip()
 		if h.gossip == nil || h.gossip.Stopping != c.want {
 			t.Errorf("level %d, %+v: got %+v, want Stopping to be %v", c.level, c.clients, h.gossip, c.want)
@@ -166,7 +166,7 @@ func TestBrokenConnection(t *testing.T) {
 	partners := h.topology.Map.Partners(1)
 	var far katakv.NodeID
 	for _, id := range h.topology.Map.Others(1) {
-		m.Receive(id, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		m.Receive(id, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 1, Sent: time.Second})
 		if !slices.Contains(partners, id) {
 			far = id
 		}
@@ -206,7 +206,7 @@ func TestAllHearWhoKnowsOfAClosedCluster(t *testing.T) {
 	const nodes, self = 60, 30 // has no replica of the map
 	m, h := startAs(t, self, nodes)
 	for _, id := range h.topology.Map.Others(self) {
-		m.Receive(id, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		m.Receive(id, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 1, Sent: time.Second})
 	}
 	tells := func(change func(*placement.Settings)) int {
 		next := *h.topology.Map
@@ -240,7 +240,7 @@ func TestGossipRetractsABriefState(t *testing.T) {
 		"certificate":   {wire.Gossip{CertificateExpiry: 1}, true},
 	} {
 		m, h := start(t, 3)
-		m.Receive(2, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 1, Sent: time.Second})
+		m.Receive(2, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 1, Sent: time.Second})
 		h.own = c.brief
 		m.GossipSoon()
 		m.CheckDeadlines()

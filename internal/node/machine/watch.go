@@ -133,13 +133,13 @@ func (m *Machine) coresResponsive(limit time.Duration) bool {
 }
 
 // applyGrantChange notifies the cores that a lease grant to another node has begun or ended. During a grant, this
-// node's replicas do not vote against that node's leaders. An empty session marks the end.
+// node's replicas do not vote against that node's leaders. An empty series marks the end.
 func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 	m.onEveryCore(func(c *core.Core) {
-		if h.Session == (wire.Session{}) {
+		if h.Series == (wire.GrantSeries{}) {
 			c.EndGrant(h.Node, h.Suspect)
 		} else {
-			c.BeginGrant(h.Node, h.Session)
+			c.BeginGrant(h.Node, h.Series)
 		}
 	})
 }

@@ -253,7 +253,7 @@ func New(cfg Config) *Core {
 	}
 	c.windowBudget = cfg.WindowBytes
 	c.writer.Observe(cfg.Indexes) // the writer records changed keys for the search indexes
-	c.grants = grants{core: c, given: make(map[katakv.NodeID]wire.Session)}
+	c.grants = grants{core: c, given: make(map[katakv.NodeID]wire.GrantSeries)}
 	return c
 }
 
@@ -414,7 +414,7 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 			c.markDirty(m)
 			continue
 		}
-		if m.Step(item.Message, item.Session) {
+		if m.Step(item.Message, item.Series) {
 			m.heard(item.Message.GetType()) // an append or heartbeat shows that the leader is alive
 			c.markDirty(m)
 		}

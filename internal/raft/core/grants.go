@@ -10,14 +10,16 @@ import (
 // other one. A grant covers all shards of a pair of nodes, so all replicas share this struct.
 type grants struct {
 	core *Core
-	// given holds, by node, the session of the grant that this node has given and that still lasts.
-	given map[katakv.NodeID]wire.Session
+	// given holds, by node, the series of the grant that this node has given and that still lasts.
+	given map[katakv.NodeID]wire.GrantSeries
 	// received holds the grants of other nodes. The map is never changed, only replaced.
 	received map[katakv.NodeID]replica.Grant
 }
 
-// Given returns the session of the grant that this node has given to the node of a member; zero: there is none.
-func (p *grants) Given(member katakv.ReplicaID) wire.Session { return p.given[p.core.nodeOf[member]] }
+// Given returns the series of the grant that this node has given to the node of a member; zero: there is none.
+func (p *grants) Given(member katakv.ReplicaID) wire.GrantSeries {
+	return p.given[p.core.nodeOf[member]]
+}
 
 // Received returns the newest grants of other nodes.
 func (p *grants) Received() map[katakv.NodeID]replica.Grant { return p.received }
@@ -42,13 +44,13 @@ func (p *grants) OldGrantsMayHold() bool { return p.core.now.Monotonic < p.core.
 // SetGrants sets the lease grants that other nodes have given to this one. Call it before SetTime. The core keeps the
 // map, which must not change any more.
 //
-// A grant in a new session means that the other node was unreachable or has restarted. Quiesced leaders with a follower
+// A grant in a new series means that the other node was unreachable or has restarted. Quiesced leaders with a follower
 // on that node are woken, so that they check that follower again.
 func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
 	before := c.grants.received
 	c.grants.received = received
 	for node, p := range received {
-		if p.Session == before[node].Session {
+		if p.Series == before[node].Series {
 			continue
 		}
 		for _, r := range c.replicasOn[node] {
@@ -57,13 +59,13 @@ func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
 	}
 }
 
-// BeginGrant records that this node has begun a session, an unbroken series of lease grants, to another node. Replicas
+// BeginGrant records that this node has begun a series, an unbroken series of lease grants, to another node. Replicas
 // that follow a leader on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
-func (c *Core) BeginGrant(node katakv.NodeID, session wire.Session) {
-	c.grants.given[node] = session
+func (c *Core) BeginGrant(node katakv.NodeID, series wire.GrantSeries) {
+	c.grants.given[node] = series
 }
 
-// EndGrant reports that this node's lease grant to another node has ended, together with its session. Replicas that
+// EndGrant reports that this node's lease grant to another node has ended, together with its series. Replicas that
 // follow a leader on that node may vote and campaign again. If suspect is set, the node may be dead, and elections for
 // the shards that it led begin at once.
 func (c *Core) EndGrant(node katakv.NodeID, suspect bool) {

@@ -16,8 +16,8 @@ type grantHarness struct {
 	lead, peer, other int // cores: of the leader, and of its followers
 }
 
-// aSession is a session in which a follower's node gives lease grants.
-var aSession = wire.Session{Boot: 1, Count: 1}
+// aSeries is a series in which a follower's node gives lease grants.
+var aSeries = wire.GrantSeries{Boot: 1, Count: 1}
 
 func newGrantHarness(t *testing.T) *grantHarness {
 	t.Helper()
@@ -33,8 +33,8 @@ func (h *grantHarness) leads(i int) bool { return h.cores[i].Status()[1].Leads }
 
 func (h *grantHarness) node(i int) katakv.NodeID { return h.m.Nodes[i].ID }
 
-// hold lets a follower give a lease grant to the leader's node, and acknowledge a write in that session.
-func (h *grantHarness) hold(follower int, s wire.Session) {
+// hold lets a follower give a lease grant to the leader's node, and acknowledge a write in that series.
+func (h *grantHarness) hold(follower int, s wire.GrantSeries) {
 	h.t.Helper()
 	h.cores[follower].BeginGrant(h.node(h.lead), s)
 	h.write()
@@ -50,8 +50,8 @@ func (h *grantHarness) write() {
 }
 
 // granted passes the lease grant of a follower's node to the leader's core.
-func (h *grantHarness) granted(follower int, s wire.Session, until time.Duration) {
-	h.cores[h.lead].SetGrants(map[katakv.NodeID]replica.Grant{h.node(follower): {Session: s, Until: until}})
+func (h *grantHarness) granted(follower int, s wire.GrantSeries, until time.Duration) {
+	h.cores[h.lead].SetGrants(map[katakv.NodeID]replica.Grant{h.node(follower): {Series: s, Until: until}})
 }
 
 // readsAlone reports whether the leader answers a strong read without hearing anybody.
@@ -69,33 +69,33 @@ func (h *grantHarness) readsAlone(now time.Duration) bool {
 
 func TestLeaderWithALeaseReadsAlone(t *testing.T) {
 	h := newGrantHarness(t)
-	h.granted(h.peer, aSession, 10)
+	h.granted(h.peer, aSeries, 10)
 	if h.readsAlone(1) {
-		t.Error("the grant counts although the peer has acknowledged nothing in its session")
+		t.Error("the grant counts although the peer has acknowledged nothing in its series")
 	}
-	h.hold(h.peer, aSession)
+	h.hold(h.peer, aSeries)
 	if !h.readsAlone(9) {
 		t.Error("no read under the lease")
 	}
 	if h.readsAlone(10) {
 		t.Error("a read when the lease is over")
 	}
-	h.granted(h.peer, wire.Session{Boot: 1, Count: 2}, 30)
+	h.granted(h.peer, wire.GrantSeries{Boot: 1, Count: 2}, 30)
 	if h.readsAlone(11) {
-		t.Error("a grant of another session than that of the acknowledgement counts")
+		t.Error("a grant of another series than that of the acknowledgement counts")
 	}
-	// The question of that read made the peer acknowledge anew, in the session that runs.
-	h.cores[h.peer].BeginGrant(h.node(h.lead), wire.Session{Boot: 1, Count: 2})
+	// The question of that read made the peer acknowledge anew, in the series that runs.
+	h.cores[h.peer].BeginGrant(h.node(h.lead), wire.GrantSeries{Boot: 1, Count: 2})
 	h.readsAlone(12)
 	if !h.readsAlone(13) {
-		t.Error("no lease after an acknowledgement in the new session")
+		t.Error("no lease after an acknowledgement in the new series")
 	}
 }
 
 func TestLeaseIsGivenUpForTheRestOfTheTerm(t *testing.T) {
 	h := newGrantHarness(t)
-	h.hold(h.peer, aSession)
-	h.granted(h.peer, aSession, 100)
+	h.hold(h.peer, aSeries)
+	h.granted(h.peer, aSeries, 100)
 	if !h.readsAlone(1) {
 		t.Fatal("no lease")
 	}
@@ -121,7 +121,7 @@ func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 		if swapped {
 			h.peer, h.other = h.other, h.peer
 		}
-		h.hold(h.peer, aSession)
+		h.hold(h.peer, aSeries)
 		followers := []int{h.peer, h.other}
 		for range 60 { // neither hears the leader
 			for _, i := range followers {
@@ -150,13 +150,13 @@ func TestWithheldVotesEndWithTheLeadersWord(t *testing.T) {
 			h.peer, h.other = h.other, h.peer
 		}
 		followers := []int{h.peer, h.other}
-		h.hold(h.peer, aSession)
+		h.hold(h.peer, aSeries)
 		h.cores[h.other].EndGrant(h.node(h.lead), true)
 		for range 30 {
 			h.cores[h.other].Tick()
 			h.among(followers)
 		}
-		h.hold(h.other, aSession)
+		h.hold(h.other, aSeries)
 
 		h.cores[h.lead].Submit(h.request(1, "incr"))
 		h.among([]int{h.lead, h.other}) // whose log goes further from now on
@@ -173,7 +173,7 @@ func TestWithheldVotesEndWithTheLeadersWord(t *testing.T) {
 func TestLeaderThatStepsDownSaysSo(t *testing.T) {
 	h := newGrantHarness(t)
 	for _, i := range []int{h.peer, h.other} {
-		h.hold(i, aSession)
+		h.hold(i, aSeries)
 	}
 	for range 25 { // it hears nobody
 		h.cores[h.lead].Tick()
@@ -209,8 +209,8 @@ func TestRestartedNodeIsQuiet(t *testing.T) {
 
 func TestLeaseTellsFollowersTheCommitIndex(t *testing.T) {
 	h := newGrantHarness(t)
-	h.hold(h.peer, aSession)
-	h.granted(h.peer, aSession, 100)
+	h.hold(h.peer, aSeries)
+	h.granted(h.peer, aSeries, 100)
 	for _, level := range []katakv.Consistency{session, anyStrong} {
 		h.cores[h.lead].Submit(h.request(1, "incr"))
 		h.settle()

@@ -224,8 +224,8 @@ func TestJourneyOfARefusal(t *testing.T) {
 // TestJourneyUnderALease: the leader asks nobody.
 func TestJourneyUnderALease(t *testing.T) {
 	h := newGrantHarness(t)
-	h.hold(h.peer, aSession)
-	h.granted(h.peer, aSession, 10)
+	h.hold(h.peer, aSeries)
+	h.granted(h.peer, aSeries, 10)
 	h.cores[h.lead].SetTime(replica.Time{Monotonic: 9})
 	r := traced(h.request(1, "get"))
 	h.cores[h.lead].Submit(r)

@@ -51,21 +51,21 @@ func newReadLeaseHarness(t *testing.T) (h *grantHarness, lease func(core int) *r
 func TestReadLeaseExpiresWithTheLeaderLease(t *testing.T) {
 	h, lease := newReadLeaseHarness(t)
 	grants := func(count uint64, until time.Duration) map[katakv.NodeID]replica.Grant {
-		return map[katakv.NodeID]replica.Grant{h.node(h.peer): {Session: wire.Session{Boot: 1, Count: count}, Until: until}}
+		return map[katakv.NodeID]replica.Grant{h.node(h.peer): {Series: wire.GrantSeries{Boot: 1, Count: count}, Until: until}}
 	}
 	if until := lease(h.lead).LeaseUntil(grants(1, 10)); until != 0 {
-		t.Errorf("until %d, although the peer has acknowledged nothing in its session", until)
+		t.Errorf("until %d, although the peer has acknowledged nothing in its series", until)
 	}
-	h.hold(h.peer, aSession)
+	h.hold(h.peer, aSeries)
 	if until := lease(h.lead).LeaseUntil(grants(1, 10)); until != 10 {
 		t.Errorf("until %d, want 10", until)
 	}
 	if until := lease(h.lead).LeaseUntil(grants(2, 30)); until != 0 {
-		t.Errorf("until %d by a grant of another session than that of the acknowledgement", until)
+		t.Errorf("until %d by a grant of another series than that of the acknowledgement", until)
 	}
-	h.hold(h.peer, wire.Session{Boot: 1, Count: 2})
+	h.hold(h.peer, wire.GrantSeries{Boot: 1, Count: 2})
 	if until := lease(h.lead).LeaseUntil(grants(2, 30)); until != 30 {
-		t.Errorf("until %d in the new session, want 30", until)
+		t.Errorf("until %d in the new series, want 30", until)
 	}
 	if lease(h.peer) != nil || lease(h.other) != nil {
 		t.Error("followers have read leases")

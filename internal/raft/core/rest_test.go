@@ -19,7 +19,7 @@ func newRestHarness(t *testing.T) *grantHarness {
 	for i, c := range h.cores {
 		for j := range h.cores {
 			if i != j {
-				c.BeginGrant(h.node(j), wire.Session{Boot: katakv.BootID(i + 1), Count: 1})
+				c.BeginGrant(h.node(j), wire.GrantSeries{Boot: katakv.BootID(i + 1), Count: 1})
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestIdleShardsExchangeNothing(t *testing.T) {
 
 func TestSleepingLeaderAnswersReadsUnderItsLease(t *testing.T) {
 	h := newRestHarness(t)
-	h.granted(h.peer, wire.Session{Boot: katakv.BootID(h.peer + 1), Count: 1}, 1000)
+	h.granted(h.peer, wire.GrantSeries{Boot: katakv.BootID(h.peer + 1), Count: 1}, 1000)
 	h.write()
 	h.sleep()
 	if !h.readsAlone(1) {
@@ -100,7 +100,7 @@ func TestSleepingLeaderAnswersReadsUnderItsLease(t *testing.T) {
 
 func TestLeaderOfFollowersWithoutGrantsStaysAwake(t *testing.T) {
 	h := newGrantHarness(t)
-	h.cores[h.peer].BeginGrant(h.node(h.lead), aSession)
+	h.cores[h.peer].BeginGrant(h.node(h.lead), aSeries)
 	if h.tick(2 * enoughToSleep); h.asleep() {
 		t.Error("asleep, although a follower's timers run")
 	}
@@ -129,9 +129,9 @@ func TestLeaderSleepsOnlyWhenTheCommitIndexIsKnown(t *testing.T) {
 
 func TestWhatWakesALeader(t *testing.T) {
 	for name, disturb := range map[string]func(*grantHarness){
-		"a node is suspected":      func(h *grantHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
-		"a connection breaks":      func(h *grantHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
-		"a grant in a new session": func(h *grantHarness) { h.granted(h.peer, wire.Session{Boot: 9, Count: 9}, 1000) },
+		"a node is suspected":     func(h *grantHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
+		"a connection breaks":     func(h *grantHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
+		"a grant in a new series": func(h *grantHarness) { h.granted(h.peer, wire.GrantSeries{Boot: 9, Count: 9}, 1000) },
 		"somebody campaigns": func(h *grantHarness) {
 			m, s := h.m.Shard(1), h.cores[h.lead].Status()[1]
 			from, _ := m.ReplicaOn(h.node(h.peer))

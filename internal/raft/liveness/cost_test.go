@@ -21,7 +21,7 @@ func TestGrantsCostNoMoreInLargeClusters(t *testing.T) {
 		return testing.AllocsPerRun(100, func() {
 			now += time.Millisecond
 			w.Answer(now, nodes[0], &wire.ProbeAnswer{
-				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Grant: liveness.FirmGrant,
+				Boot: 1, Series: wire.GrantSeries{Boot: 1}, Sent: now, Grant: liveness.FirmGrant,
 			})
 			if w.Grants()[nodes[0]].Until <= now {
 				t.Fatal("the grant was not accepted")

@@ -54,7 +54,7 @@ func (c *crowd) carry() {
 		probe, ok := f.Message.(*wire.Probe)
 		if c.probes[f.To]++; ok && !c.silent[f.To] {
 			c.watch.Answer(c.now, f.To, &wire.ProbeAnswer{
-				Session: wire.Session{Boot: c.boot}, Boot: 7, Sent: probe.Sent, GossipVersion: c.has,
+				Series: wire.GrantSeries{Boot: c.boot}, Boot: 7, Sent: probe.Sent, GossipVersion: c.has,
 			})
 		}
 	}
@@ -175,7 +175,7 @@ func TestGrantsAreForPartners(t *testing.T) {
 		c.watch.Probe(c.now, id, &wire.Probe{Boot: 3, Sent: 1})
 		fx := c.watch.Effects()
 		answer := fx.Frames[0].Message.(*wire.ProbeAnswer)
-		if granted := id == 2; (answer.Grant > 0) != granted || (len(fx.GrantChanges) > 0) != granted || answer.Session.Boot != 7 {
+		if granted := id == 2; (answer.Grant > 0) != granted || (len(fx.GrantChanges) > 0) != granted || answer.Series.Boot != 7 {
 			t.Errorf("%v gets the answer %+v and changes %v", id, answer, fx.GrantChanges)
 		}
 	}

@@ -28,15 +28,15 @@ const (
 // GrantChange says that this node's lease grant to another node has begun or ended.
 type GrantChange struct {
 	Node katakv.NodeID
-	// Session identifies the new grant; zero: the grant has ended.
-	Session wire.Session
+	// Series identifies the new grant; zero: the grant has ended.
+	Series wire.GrantSeries
 	// Suspect says that the grant ended because the node may be dead.
 	Suspect bool
 }
 
 // grantGiven is this node's lease grant to a peer: while it lasts, replicas here do not vote against leaders there.
 type grantGiven struct {
-	session wire.Session // zero: there is no grant
+	series wire.GrantSeries // zero: there is no grant
 	// firm is when the firm period ends, and until when the whole grant ends.
 	firm, until time.Duration
 	// suspectAt is set when a grant ended while this process was delayed. If there is no new probe until then, the peer
@@ -45,18 +45,18 @@ type grantGiven struct {
 }
 
 // renewGrant extends this node's lease grant to a peer, during which replicas here do not vote against leaders on that
-// peer. It is called for each probe of a partner. If no grant is in force, it begins a new session (an unbroken series
+// peer. It is called for each probe of a partner. If no grant is in force, it begins a new series (an unbroken series
 // of grants) and notifies the cores.
 func (w *Watch) renewGrant(now time.Duration, p *peer) {
-	// Invariant: a session has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
-	// takes the same session as proof that this node was never free to vote since its acknowledgement.
-	if p.given.session != (wire.Session{}) && now >= p.given.until {
+	// Invariant: a series has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
+	// takes the same series as proof that this node was never free to vote since its acknowledgement.
+	if p.given.series != (wire.GrantSeries{}) && now >= p.given.until {
 		w.endGrant(p, false)
 	}
-	if p.given.session == (wire.Session{}) {
-		w.sessions++
-		p.given = grantGiven{session: wire.Session{Boot: w.cfg.Boot, Count: w.sessions}}
-		w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Session: p.given.session})
+	if p.given.series == (wire.GrantSeries{}) {
+		w.seriesCount++
+		p.given = grantGiven{series: wire.GrantSeries{Boot: w.cfg.Boot, Count: w.seriesCount}}
+		w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Series: p.given.series})
 	}
 	p.given.firm, p.given.until = now+LongestFirm(w.cfg.Firm), now+w.timeout()
 }
@@ -71,9 +71,9 @@ func (w *Watch) endGrantEarly(now time.Duration, p *peer) {
 	p.given.until = min(p.given.until, p.given.firm)
 }
 
-// endGrant ends the grant to a peer. Its session is never used again.
+// endGrant ends the grant to a peer. Its series is never used again.
 func (w *Watch) endGrant(p *peer, suspect bool) {
-	if p.given.session == (wire.Session{}) {
+	if p.given.series == (wire.GrantSeries{}) {
 		return
 	}
 	p.given = grantGiven{}
@@ -85,7 +85,7 @@ func (w *Watch) endGrant(p *peer, suspect bool) {
 // probes may be waiting unread: the grant still ends, and the peer is suspected only if no probe has been handled by
 // w.recovered.
 func (w *Watch) checkGrantExpiry(now time.Duration, p *peer) {
-	if p.given.session != (wire.Session{}) && now >= p.given.until {
+	if p.given.series != (wire.GrantSeries{}) && now >= p.given.until {
 		delayed := now < w.recovered
 		w.endGrant(p, !delayed)
 		if delayed {
@@ -117,10 +117,10 @@ func (w *Watch) acceptGrant(p *peer, m *wire.ProbeAnswer) {
 	// arrival, which is later. So the lease ends first however long either message took, and the clocks need not show
 	// the same time. They must only run at the same rate, within clockDriftAllowance, and keep running while a machine
 	// is suspended. Counting from the answer's arrival would let a delayed answer outlast the grant.
-	next := replica.Grant{Session: m.Session, Until: m.Sent + leaseLength(min(m.Grant, FirmGrant))}
+	next := replica.Grant{Series: m.Series, Until: m.Sent + leaseLength(min(m.Grant, FirmGrant))}
 	last := w.grants[p.node]
-	// Answers may arrive out of order. An older one must neither shorten the lease nor bring back an ended session.
-	if next.Session.Before(last.Session) || (next.Session == last.Session && next.Until <= last.Until) {
+	// Answers may arrive out of order. An older one must neither shorten the lease nor bring back an ended series.
+	if next.Series.Before(last.Series) || (next.Series == last.Series && next.Until <= last.Until) {
 		return
 	}
 	table := maps.Clone(w.grants)

@@ -55,12 +55,12 @@ func (p *grantor) idle(from, to time.Duration) {
 	}
 }
 
-func session(count uint64) wire.Session { return wire.Session{Boot: 7, Count: count} }
+func series(count uint64) wire.GrantSeries { return wire.GrantSeries{Boot: 7, Count: count} }
 
 func TestEachProbeRenewsTheGrant(t *testing.T) {
 	p := newGrantor(t, true)
-	want := wire.ProbeAnswer{Session: session(1), Boot: 3, Sent: 42, Grant: liveness.FirmGrant}
-	p.holds(func() { p.watch.Probe(10, 2, &wire.Probe{Boot: 3, Sent: 42}) }, liveness.GrantChange{Node: 2, Session: session(1)})
+	want := wire.ProbeAnswer{Series: series(1), Boot: 3, Sent: 42, Grant: liveness.FirmGrant}
+	p.holds(func() { p.watch.Probe(10, 2, &wire.Probe{Boot: 3, Sent: 42}) }, liveness.GrantChange{Node: 2, Series: series(1)})
 	late := 10 + liveness.DefaultTimeout - 1
 	if got := p.probe(late, 3); *got != want {
 		t.Errorf("got %+v, want %+v", *got, want)
@@ -70,16 +70,16 @@ func TestEachProbeRenewsTheGrant(t *testing.T) {
 	end := late + liveness.DefaultTimeout
 	p.idle(late, end)
 	p.holds(func() { p.watch.Tick(end) }, liveness.GrantChange{Node: 2, Suspect: true})
-	if got := p.probe(end, 3); got.Session != session(2) {
-		t.Errorf("after the end of a grant: session %v, want a new one", got.Session)
+	if got := p.probe(end, 3); got.Series != series(2) {
+		t.Errorf("after the end of a grant: series %v, want a new one", got.Series)
 	}
 }
 
-func TestSessionEndsBeforeALateProbeIsAnswered(t *testing.T) {
+func TestSeriesEndsBeforeALateProbeIsAnswered(t *testing.T) {
 	p := newGrantor(t, true)
 	p.probe(0, 3)
 	p.holds(func() { p.watch.Probe(liveness.DefaultTimeout, 2, &wire.Probe{Boot: 3}) },
-		liveness.GrantChange{Node: 2}, liveness.GrantChange{Node: 2, Session: session(2)})
+		liveness.GrantChange{Node: 2}, liveness.GrantChange{Node: 2, Series: series(2)})
 }
 
 func TestRefusalEndsAGrantAfterItsFirmPeriod(t *testing.T) {
@@ -155,7 +155,7 @@ func TestOnlyANewBootEndsAFirmGrant(t *testing.T) {
 	p.probe(0, 3)
 	p.holds(func() { p.watch.Refused(1, 2) })
 	p.holds(func() { p.watch.Probe(2, 2, &wire.Probe{Boot: 4}) },
-		liveness.GrantChange{Node: 2, Suspect: true}, liveness.GrantChange{Node: 2, Session: session(2)})
+		liveness.GrantChange{Node: 2, Suspect: true}, liveness.GrantChange{Node: 2, Series: series(2)})
 	if got := p.probe(3, 3); got != nil {
 		t.Errorf("the probe of a process that has ended is answered: %v", got)
 	}
@@ -194,17 +194,17 @@ func TestPausedProcessSuspectsLater(t *testing.T) {
 
 func TestLeasesCountFromTheProbe(t *testing.T) {
 	p := newGrantor(t, true)
-	answer := func(now, sent time.Duration, s wire.Session, grant time.Duration) {
-		p.watch.Answer(now, 2, &wire.ProbeAnswer{Session: s, Boot: 7, Sent: sent, Grant: grant})
+	answer := func(now, sent time.Duration, s wire.GrantSeries, grant time.Duration) {
+		p.watch.Answer(now, 2, &wire.ProbeAnswer{Series: s, Boot: 7, Sent: sent, Grant: grant})
 	}
-	want := func(s wire.Session, until time.Duration) {
+	want := func(s wire.GrantSeries, until time.Duration) {
 		t.Helper()
-		if got := p.watch.Grants()[2]; got != (replica.Grant{Session: s, Until: until}) {
+		if got := p.watch.Grants()[2]; got != (replica.Grant{Series: s, Until: until}) {
 			t.Errorf("got %v, want %v until %v", got, s, until)
 		}
 	}
 	const length = 138 * time.Millisecond // by a clock that differs by 1/100 from one that counts 140
-	first, second := wire.Session{Boot: 5, Count: 1}, wire.Session{Boot: 5, Count: 2}
+	first, second := wire.GrantSeries{Boot: 5, Count: 1}, wire.GrantSeries{Boot: 5, Count: 2}
 	answer(time.Second, 100, first, liveness.FirmGrant)
 	want(first, 100+length)
 	answer(time.Second, 90, first, liveness.FirmGrant) // late
@@ -213,7 +213,7 @@ func TestLeasesCountFromTheProbe(t *testing.T) {
 	want(first, 300+length)
 	answer(time.Second, 200, second, liveness.FirmGrant)
 	want(second, 200+length)
-	answer(time.Second, 400, first, liveness.FirmGrant) // of a session that is over
+	answer(time.Second, 400, first, liveness.FirmGrant) // of a series that is over
 	want(second, 200+length)
 	answer(time.Second, 500, second, 0) // not firm
 	want(second, 200+length)

@@ -15,7 +15,7 @@ func (p *pair) untold(versions map[katakv.NodeID]uint64) []katakv.NodeID {
 	p.watch.Tick(p.now)
 	for _, from := range []katakv.NodeID{2, 3} {
 		p.watch.Answer(p.now, from, &wire.ProbeAnswer{
-			Session: wire.Session{Boot: 1, Count: 1}, Boot: 7, Sent: p.now, GossipVersion: versions[from],
+			Series: wire.GrantSeries{Boot: 1, Count: 1}, Boot: 7, Sent: p.now, GossipVersion: versions[from],
 		})
 	}
 	return p.watch.Effects().SendGossipTo

@@ -80,7 +80,7 @@ type Watch struct {
 	// is.
 	farCursor     int
 	nextFar       time.Duration
-	sessions      uint64 // opened so far
+	seriesCount   uint64 // grant series begun so far
 	gossipVersion uint64 // the latest version of this node's gossip; zero: none
 	grants        map[katakv.NodeID]replica.Grant
 	outages       Outages
@@ -134,7 +134,7 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	// A removed node stays while this node's lease grant to it is in force, so that the grant expires normally and the
 	// cores learn of that. The first call after the expiry drops it.
 	for _, p := range w.peers {
-		if p.given.session != (wire.Session{}) && !slices.Contains(nodes, p.node) {
+		if p.given.series != (wire.GrantSeries{}) && !slices.Contains(nodes, p.node) {
 			peers = append(peers, p)
 		}
 	}
@@ -275,7 +275,7 @@ func (w *Watch) detectOwnPause(now time.Duration) {
 func (w *Watch) Next() time.Duration {
 	next := w.nextProbes
 	for _, p := range w.peers {
-		if p.given.session != (wire.Session{}) {
+		if p.given.series != (wire.GrantSeries{}) {
 			next = min(next, p.given.until)
 		}
 		if p.given.suspectAt != 0 {
@@ -298,11 +298,11 @@ func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 	}
 	w.recordBoot(p, m.Boot)
 	answer := &wire.ProbeAnswer{
-		Session: wire.Session{Boot: w.cfg.Boot}, Boot: m.Boot, Sent: m.Sent, GossipVersion: p.gossip.received,
+		Series: wire.GrantSeries{Boot: w.cfg.Boot}, Boot: m.Boot, Sent: m.Sent, GossipVersion: p.gossip.received,
 	}
 	if p.partner { // the others lead nothing on which this node votes
 		w.renewGrant(now, p)
-		answer.Session, answer.Grant = p.given.session, LongestFirm(w.cfg.Firm)
+		answer.Series, answer.Grant = p.given.series, LongestFirm(w.cfg.Firm)
 	}
 	w.out.Frames = append(w.out.Frames, Frame{To: from, Message: answer})
 }
@@ -313,10 +313,10 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	p := w.peer(from)
 	// Stale answers prove nothing: those to or from an earlier process, and those to a probe that was sent before the
 	// peer was last suspected or refused a connection.
-	if p == nil || m.Boot != w.cfg.Boot || m.Sent < p.lostAt || m.Sent > now || m.Session.Boot < p.boot {
+	if p == nil || m.Boot != w.cfg.Boot || m.Sent < p.lostAt || m.Sent > now || m.Series.Boot < p.boot {
 		return
 	}
-	w.recordBoot(p, m.Session.Boot)
+	w.recordBoot(p, m.Series.Boot)
 	p.lastHeard = now
 	if p.partner && p.lastAnswered != 0 && m.Sent > p.lastAnswered {
 		p.gaps.add(now - p.lastAnswered)

@@ -42,7 +42,7 @@ func (p *pair) tick(boot katakv.BootID, answering ...katakv.NodeID) []liveness.V
 
 // answer lets a peer answer, in its boot, the probe that was sent at some time.
 func (p *pair) answer(now time.Duration, from katakv.NodeID, boot katakv.BootID, sent time.Duration) {
-	p.watch.Answer(now, from, &wire.ProbeAnswer{Session: wire.Session{Boot: boot, Count: 1}, Boot: 7, Sent: sent})
+	p.watch.Answer(now, from, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: boot, Count: 1}, Boot: 7, Sent: sent})
 }
 
 func (p *pair) want(got []liveness.Verdict, want ...liveness.Verdict) {
@@ -138,7 +138,7 @@ func TestAnswersThatCannotBe(t *testing.T) {
 		p.answer(p.now, 2, 1, sent)
 	}
 	p.answer(p.now, 9, 1, p.now)
-	p.watch.Answer(p.now, 2, &wire.ProbeAnswer{Session: wire.Session{Boot: 1}, Boot: 6, Sent: p.now}) // to an earlier run
+	p.watch.Answer(p.now, 2, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 6, Sent: p.now}) // to an earlier run
 	p.want(p.watch.Effects().Verdicts)
 }
 

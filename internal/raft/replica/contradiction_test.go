@@ -65,7 +65,7 @@ func TestLeaderContradictsTheLog(t *testing.T) {
 					panic(cause)
 				}
 			}()
-			r.Step(test.m, wire.Session{})
+			r.Step(test.m, wire.GrantSeries{})
 		}()
 		if got != test.want {
 			t.Errorf("%s: got %s, want %s", test.name, got, test.want)
@@ -80,7 +80,7 @@ func TestMemberAcknowledgesMoreThanTheLeaderHas(t *testing.T) {
 	respond := func(kind raftpb.MessageType, index uint64) {
 		a.Step(&raftpb.Message{
 			Type: kind.Enum(), From: new(uint64(12)), To: new(uint64(11)), Term: new(term), Index: new(index),
-		}, wire.Session{})
+		}, wire.GrantSeries{})
 	}
 	for range 2 {
 		respond(raftpb.MsgAppResp, ownTerm+1)

@@ -43,20 +43,20 @@ type followedLeader struct {
 // campaignTransfer is the context by which Raft marks requests for votes from the target of a transfer.
 const campaignTransfer = "CampaignTransfer"
 
-// ackStamp says for which leader and term an acknowledgement counts, and in which session of this node's lease grant.
+// ackStamp says for which leader and term an acknowledgement counts, and in which series of this node's lease grant.
 type ackStamp struct {
-	leader  katakv.ReplicaID
-	term    katakv.Term
-	session wire.Session
+	leader katakv.ReplicaID
+	term   katakv.Term
+	series wire.GrantSeries
 }
 
-// sessionOf returns the session to send with a message; zero: none. Only acknowledgements of appends have one.
-func (s *ackStamp) sessionOf(m *raftpb.Message) wire.Session {
+// seriesOf returns the series to send with a message; zero: none. Only acknowledgements of appends have one.
+func (s *ackStamp) seriesOf(m *raftpb.Message) wire.GrantSeries {
 	if m.GetType() != raftpb.MsgAppResp || m.GetReject() ||
 		m.GetTo() != uint64(s.leader) || m.GetTerm() != uint64(s.term) {
-		return wire.Session{}
+		return wire.GrantSeries{}
 	}
-	return s.session
+	return s.series
 }
 
 // recordLeader records the sender of an append or heartbeat as the followed leader, if Raft has just accepted it as
@@ -92,7 +92,7 @@ func (e *Election) WithholdsVote() bool { return e.cfg.Grants.OldGrantsMayHold()
 
 // boundByGrant reports whether this node's lease grant to the followed leader's node is in force.
 func (e *Election) boundByGrant() bool {
-	return e.followed.leader != 0 && e.cfg.Grants.Given(e.followed.leader) != (wire.Session{})
+	return e.followed.leader != 0 && e.cfg.Grants.Given(e.followed.leader) != (wire.GrantSeries{})
 }
 
 // fromGrantedLeader reports whether a message is from the followed leader, in its term, while the grant to its node
@@ -102,23 +102,23 @@ func (e *Election) fromGrantedLeader(m *raftpb.Message) bool {
 	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.boundByGrant()
 }
 
-// currentStamp returns the leader, term and lease grant session under which this replica acknowledges appends now; zero
+// currentStamp returns the leader, term and lease grant series under which this replica acknowledges appends now; zero
 // if it follows no leader under a grant. The leader counts the grant toward its lease only after an acknowledgement
-// with that session. An acknowledgement waits for the log sync, and may be sent after this replica has voted in a later
+// with that series. An acknowledgement waits for the log sync, and may be sent after this replica has voted in a later
 // term. So it must get its stamp before it waits.
 func (e *Election) currentStamp() ackStamp {
 	if e.followed.leader == 0 {
 		return ackStamp{}
 	}
-	session := e.cfg.Grants.Given(e.followed.leader)
-	if session == (wire.Session{}) {
+	series := e.cfg.Grants.Given(e.followed.leader)
+	if series == (wire.GrantSeries{}) {
 		return ackStamp{}
 	}
 	s := e.raft.BasicStatus()
 	if s.Lead != uint64(e.followed.leader) || s.GetTerm() != uint64(e.followed.term) {
 		return ackStamp{}
 	}
-	return ackStamp{leader: e.followed.leader, term: e.followed.term, session: session}
+	return ackStamp{leader: e.followed.leader, term: e.followed.term, series: series}
 }
 
 // stepVote handles a vote or pre-vote request. While a lease grant forbids this replica to vote, the request is kept

@@ -9,7 +9,7 @@ import (
 type noGrants struct{}
 
 // Given returns none.
-func (noGrants) Given(katakv.ReplicaID) wire.Session { return wire.Session{} }
+func (noGrants) Given(katakv.ReplicaID) wire.GrantSeries { return wire.GrantSeries{} }
 
 // Received returns none.
 func (noGrants) Received() map[katakv.NodeID]Grant { return nil }

@@ -11,16 +11,16 @@ import (
 )
 
 // Grant is a lease grant from another node: until a time by this node's clock, it does not vote against leaders on this
-// node. It covers only leaders whose appends that node has acknowledged in the same session.
+// node. It covers only leaders whose appends that node has acknowledged in the same series.
 type Grant struct {
-	Session wire.Session
-	Until   time.Duration
+	Series wire.GrantSeries
+	Until  time.Duration
 }
 
 // Grants gives access to the lease grants between this node and the nodes of other members. The core keeps them.
 type Grants interface {
-	// Given returns the session in which this node's grant to the node of a member holds; zero: there is none.
-	Given(member katakv.ReplicaID) wire.Session
+	// Given returns the series in which this node's grant to the node of a member holds; zero: there is none.
+	Given(member katakv.ReplicaID) wire.GrantSeries
 	// Received returns the newest grant of each other node. The map never changes.
 	Received() map[katakv.NodeID]Grant
 	// Node returns the node of a member; zero: unknown.
@@ -34,7 +34,7 @@ type Grants interface {
 }
 
 // Lease is a leader's right to answer strong reads without asking a quorum. The leader has it while a majority of
-// voters has acknowledged an append of its term, each in a session whose lease grant has not expired. Lease also
+// voters has acknowledged an append of its term, each in a series whose lease grant has not expired. Lease also
 // publishes the [ReadLease], which extends this right to other goroutines.
 type Lease struct {
 	cfg        *Config
@@ -44,19 +44,19 @@ type Lease struct {
 	// givenUp is the last term in which this replica began to transfer its leadership. Voters vote for the target of a
 	// transfer in spite of their grants.
 	givenUp katakv.Term
-	// acknowledged holds, for each member, the term and session of its latest acknowledgement.
+	// acknowledged holds, for each member, the term and series of its latest acknowledgement.
 	acknowledged map[katakv.ReplicaID]acknowledgement
-	// requested holds, for each member, the session in which it was last asked for an acknowledgement.
-	requested map[katakv.ReplicaID]wire.Session
+	// requested holds, for each member, the series in which it was last asked for an acknowledgement.
+	requested map[katakv.ReplicaID]wire.GrantSeries
 
 	quorum    *leaseQuorum // for the next read leases; nil: it must be built anew
 	published bool         // a read lease is published, and valid
 }
 
-// acknowledgement is the term of an acknowledged append, and the session in which it was acknowledged.
+// acknowledgement is the term of an acknowledged append, and the series in which it was acknowledged.
 type acknowledgement struct {
-	term    katakv.Term
-	session wire.Session
+	term   katakv.Term
+	series wire.GrantSeries
 }
 
 // beginTerm must be called when a leadership begins.
@@ -66,21 +66,21 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// recordAcknowledgement records that a follower has acknowledged an append during a session, an unbroken series of
-// lease grants from its node. From then on the grants of that session count toward this leader's lease, so the read
+// recordAcknowledgement records that a follower has acknowledged an append during a series, an unbroken series of
+// lease grants from its node. From then on the grants of that series count toward this leader's lease, so the read
 // lease is rebuilt.
-func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
+func (l *Lease) recordAcknowledgement(m *raftpb.Message, series wire.GrantSeries) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
 	// A grant is between nodes, and names no shard or term. An accepted append ties it to this leadership: the member
-	// followed this leader during that session, and withholds its vote until the session ends. Without one, it may have
+	// followed this leader during that series, and withholds its vote until the series ends. Without one, it may have
 	// voted for another candidate before the grant began.
-	if session == (wire.Session{}) || m.GetReject() {
+	if series == (wire.GrantSeries{}) || m.GetReject() {
 		return
 	}
 	// Acknowledgements may arrive in any order.
-	if last := l.acknowledged[member]; term > last.term || term == last.term && last.session.Before(session) {
-		l.acknowledged[member] = acknowledgement{term: term, session: session}
+	if last := l.acknowledged[member]; term > last.term || term == last.term && last.series.Before(series) {
+		l.acknowledged[member] = acknowledgement{term: term, series: series}
 		l.ResetReadLease()
 	}
 }
@@ -108,23 +108,23 @@ func (l *Lease) possible() bool {
 // holds reports whether the lease is valid at the time of this pass, so that strong reads need no quorum.
 func (l *Lease) holds() bool { return l.cfg.now().Monotonic < l.Until() }
 
-// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new session of lease grants,
-// as after a restart. A grant counts only once the voter has acknowledged an append in its session, and an idle shard
-// sends none. So Raft is made to send an empty append, once for each session, unless an append is on its way.
+// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new series of lease grants,
+// as after a restart. A grant counts only once the voter has acknowledged an append in its series, and an idle shard
+// sends none. So Raft is made to send an empty append, once for each series, unless an append is on its way.
 func (l *Lease) wantAcknowledgements() {
 	if !l.cfg.Leases || l.givenUp == l.raft.term {
 		return
 	}
 	for _, id := range l.raft.voters() {
 		member := katakv.ReplicaID(id)
-		session := l.cfg.Grants.Received()[l.cfg.Grants.Node(member)].Session
-		current := acknowledgement{term: l.raft.term, session: session}
-		if session == (wire.Session{}) || l.acknowledged[member] == current ||
-			l.requested[member] == session {
+		series := l.cfg.Grants.Received()[l.cfg.Grants.Node(member)].Series
+		current := acknowledgement{term: l.raft.term, series: series}
+		if series == (wire.GrantSeries{}) || l.acknowledged[member] == current ||
+			l.requested[member] == series {
 			continue
 		}
 		if l.raft.caughtUp(member) {
-			l.requested[member] = session
+			l.requested[member] = series
 			l.quiescence.wake()
 			// Raft has no call for an empty append. But it probes a member that is reported unreachable, with an empty
 			// append after the next heartbeat.

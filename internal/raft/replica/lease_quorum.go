@@ -11,18 +11,18 @@ import (
 )
 
 // leaseQuorum lists the voters whose lease grants can make up a leader's lease. It is immutable: the leader and all its
-// read leases share one, until the voters change or the sessions in which they acknowledge.
+// read leases share one, until the voters change or the series in which they acknowledge.
 type leaseQuorum struct {
 	state  *kv.ShardState // for reads under a read lease; only its shard and slots are up to date
 	term   katakv.Term
 	halves [2][]voter // of the configuration; the second is empty unless it is joint
 }
 
-// voter is a voter's node, and the session in which it last acknowledged an append of the term; zero: none.
+// voter is a voter's node, and the series in which it last acknowledged an append of the term; zero: none.
 type voter struct {
-	self    bool // the leader, whose own vote always counts
-	node    katakv.NodeID
-	session wire.Session
+	self   bool // the leader, whose own vote always counts
+	node   katakv.NodeID
+	series wire.GrantSeries
 }
 
 // forever is the expiry of the leader's grant to itself.
@@ -59,15 +59,15 @@ func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.D
 }
 
 // grantedUntil returns when the lease grant from the voter's node expires. It returns zero if that grant belongs to
-// another session (unbroken series of grants) than the voter's last acknowledgement of an append.
+// another series (unbroken series of grants) than the voter's last acknowledgement of an append.
 func (v *voter) grantedUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	if v.self {
 		return forever
 	}
 	p := grants[v.node]
-	// Between two sessions the voter was free to vote for another leader. Its new grant says nothing about this one
+	// Between two series the voter was free to vote for another leader. Its new grant says nothing about this one
 	// until it acknowledges an append again.
-	if v.session != p.Session {
+	if v.series != p.Series {
 		return 0
 	}
 	return p.Until
@@ -86,8 +86,8 @@ func (l *Lease) currentQuorum() *leaseQuorum {
 	return l.quorum
 }
 
-// votersOf returns the nodes of the voters with these ids, each with the lease grant session in which it last
-// acknowledged an append. An acknowledgement of another term does not count, and leaves the session zero. In a joint
+// votersOf returns the nodes of the voters with these ids, each with the lease grant series in which it last
+// acknowledged an append. An acknowledgement of another term does not count, and leaves the series zero. In a joint
 // configuration, it is called for the incoming and the outgoing voters separately.
 func (l *Lease) votersOf(ids []uint64) []voter {
 	voters := make([]voter, 0, len(ids))
@@ -95,7 +95,7 @@ func (l *Lease) votersOf(ids []uint64) []voter {
 		member := katakv.ReplicaID(id)
 		v := voter{self: member == l.raft.id, node: l.cfg.Grants.Node(member)}
 		if a := l.acknowledged[member]; a.term == l.raft.term {
-			v.session = a.session
+			v.series = a.series
 		}
 		voters = append(voters, v)
 	}

@@ -41,7 +41,7 @@ func TestWhoHasLeftVotes(t *testing.T) {
 		r.Step(&raftpb.Message{
 			Type: raftpb.MsgPreVote.Enum(), From: new(uint64(12)), To: new(uint64(11)), Term: new(uint64(3)),
 			Index: new(c.index), LogTerm: new(uint64(2)),
-		}, wire.Session{})
+		}, wire.GrantSeries{})
 		if got := grantsVote(t, r, e); got != c.granted {
 			t.Errorf("%s: granted %v, want %v", c.name, got, c.granted)
 		}

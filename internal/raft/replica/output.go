@@ -98,8 +98,8 @@ type Awaiting struct {
 type Outgoing struct {
 	Shard   katakv.ShardID
 	Message *raftpb.Message
-	// Session is the session of the lease grant that covers the append which Message acknowledges; zero: none.
-	Session wire.Session
+	// Series is the series of the lease grant that covers the append which Message acknowledges; zero: none.
+	Series wire.GrantSeries
 }
 
 // SnapshotSend asks for a shard's state to be streamed to a follower. Report the end with [Snapshots.Sent]. The

@@ -195,7 +195,7 @@ func (r *Replica) connect() {
 	r.Election = Election{cfg: cfg, raft: n, target: target}
 	r.Lease = Lease{
 		cfg: cfg, raft: n, quiescence: &r.quiescence,
-		acknowledged: map[katakv.ReplicaID]acknowledgement{}, requested: map[katakv.ReplicaID]wire.Session{},
+		acknowledged: map[katakv.ReplicaID]acknowledgement{}, requested: map[katakv.ReplicaID]wire.GrantSeries{},
 	}
 	r.Handover = Handover{cfg: cfg, raft: n, lease: &r.Lease, quiescence: &r.quiescence}
 	r.members = membership{raft: n, lease: &r.Lease, target: target}

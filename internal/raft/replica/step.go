@@ -7,12 +7,12 @@ import (
 )
 
 // Step handles a Raft message from another member: the replica's own protocols (read index, audits, leases, quiescence)
-// see it first, and most messages then go to Raft. For an acknowledgement of an append, session identifies the sender's
+// see it first, and most messages then go to Raft. For an acknowledgement of an append, series identifies the sender's
 // lease grant; zero: none.
 //
 // It returns false if the message is not for this replica or not of a type that members send. It panics with a
 // [*ContradictionError] if the message proves that durable entries were lost.
-func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
+func (r *Replica) Step(m *raftpb.Message, series wire.GrantSeries) bool {
 	if m.GetTo() != uint64(r.raft.id) {
 		return false
 	}
@@ -43,7 +43,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 			r.raft.showLastEntry(m.GetFrom())
 			break
 		}
-		r.Lease.recordAcknowledgement(m, session)
+		r.Lease.recordAcknowledgement(m, series)
 		r.trace.durable(m)
 		r.resends.stepResponse(m)
 	case raftpb.MsgHeartbeatResp:

@@ -81,7 +81,7 @@ func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *
 }
 
 // Durable delivers the Raft responses that waited for a log update, which is now synced. Acknowledgements of appends
-// are sent with the lease grant session from the time when they were created.
+// are sent with the lease grant series from the time when they were created.
 func (r *Replica) Durable(a *Awaiting, out *Output) {
 	for _, m := range a.Responses {
 		// A leader acknowledges its own entries with a message too. So its copy counts towards the quorum only from
@@ -91,6 +91,6 @@ func (r *Replica) Durable(a *Awaiting, out *Output) {
 			r.raft.step(m)
 			continue
 		}
-		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m, Session: a.stamp.sessionOf(m)})
+		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m, Series: a.stamp.seriesOf(m)})
 	}
 }

@@ -343,9 +343,9 @@ func decodeSnapshotAck(d *decoder) Message {
 //
 // and a ProbeAnswer
 //
-//	kind session boot sent grant gossip-version wall [held-step recent-step] (uvarints)
+//	kind series boot sent grant gossip-version wall [held-step recent-step] (uvarints)
 //
-// with a session of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
+// with a series of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
 func (m *Probe) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindProbe)), uint64(m.Boot))
 	return binary.AppendUvarint(dst, uint64(m.Sent))
@@ -356,7 +356,7 @@ func decodeProbe(d *decoder) Message {
 }
 
 func (m *ProbeAnswer) appendTo(dst []byte) []byte {
-	dst = appendSession(append(dst, byte(kindProbeAnswer)), m.Session)
+	dst = appendSeries(append(dst, byte(kindProbeAnswer)), m.Series)
 	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Grant))
 	return appendUvarints(dst, m.GossipVersion, uint64(m.Wall), uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
 }
@@ -365,7 +365,7 @@ func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 // steps.
 func decodeProbeAnswer(d *decoder) Message {
 	m := &ProbeAnswer{
-		Session: d.session(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),
+		Series: d.series(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),
 		Grant:         time.Duration(d.uvarint()),
 		GossipVersion: d.uvarint(), Wall: int64(d.uvarint()),
 	}
@@ -375,10 +375,10 @@ func decodeProbeAnswer(d *decoder) Message {
 	return m
 }
 
-func appendSession(dst []byte, s Session) []byte {
+func appendSeries(dst []byte, s GrantSeries) []byte {
 	return appendUvarints(dst, uint64(s.Boot), s.Count)
 }
 
-func (d *decoder) session() Session {
-	return Session{Boot: katakv.BootID(d.uvarint()), Count: d.uvarint()}
+func (d *decoder) series() GrantSeries {
+	return GrantSeries{Boot: katakv.BootID(d.uvarint()), Count: d.uvarint()}
 }

@@ -13,9 +13,9 @@ import (
 
 // appendBatchHeader encodes the start of a RaftBatch, which is
 //
-//	kind control(1 B) item*      item: shard(uvarint) form(1 B) [session] message
+//	kind control(1 B) item*      item: shard(uvarint) form(1 B) [series] message
 //	form 0: length(u32 LE) protobuf raftpb.Message       form 1: see codec_compact.go
-//	2 is added to the form when a session (boot and count, uvarints) precedes the message
+//	2 is added to the form when a series (boot and count, uvarints) precedes the message
 //
 // It has no count, so that it can be divided between any two items. The length has a fixed width because it is known
 // only when the message after it is written.
@@ -32,7 +32,7 @@ func (b *RaftBatch) appendTo(dst []byte) []byte {
 }
 
 // appendItem encodes one Raft message of a RaftBatch: its shard, a form byte, and the message, in the compact form if
-// possible and otherwise as protobuf. If the message acknowledges an append under a lease grant, the grant's session
+// possible and otherwise as protobuf. If the message acknowledges an append under a lease grant, the grant's series
 // precedes it, and a bit in the form byte says so.
 func appendItem(dst []byte, item *RaftItem) []byte {
 	dst = binary.AppendUvarint(dst, uint64(item.Shard))
@@ -41,10 +41,10 @@ func appendItem(dst []byte, item *RaftItem) []byte {
 	if fitsCompact(item.Message) {
 		form = formCompact
 	}
-	if item.Session == (Session{}) {
+	if item.Series == (GrantSeries{}) {
 		dst = append(dst, form)
 	} else {
-		dst = appendSession(append(dst, form|formStamped), item.Session)
+		dst = appendSeries(append(dst, form|formStamped), item.Series)
 	}
 	if form == formCompact {
 		return appendCompact(dst, item.Message)
@@ -56,7 +56,7 @@ func appendItem(dst []byte, item *RaftItem) []byte {
 const (
 	formProtobuf = 0
 	formCompact  = 1
-	formStamped  = 2 // added: a session precedes the message
+	formStamped  = 2 // added: a series precedes the message
 )
 
 // appendRaft encodes a Raft message as protobuf after a four-byte length. The length is filled in afterwards, so that
@@ -86,14 +86,14 @@ func decodeBatch(d *decoder) Message {
 }
 
 // item decodes one Raft message of a RaftBatch. Its form byte says whether the message is protobuf or compact, and
-// whether the session of a lease grant precedes it.
+// whether the series of a lease grant precedes it.
 func (d *decoder) item() RaftItem {
 	item := RaftItem{Shard: katakv.ShardID(d.uvarint())}
 	form := d.byte()
 	if form&formStamped != 0 {
-		item.Session = d.session()
-		if item.Session == (Session{}) {
-			d.fail("an empty session before a raft message")
+		item.Series = d.series()
+		if item.Series == (GrantSeries{}) {
+			d.fail("an empty series before a raft message")
 		}
 	}
 	switch form &^ formStamped {

@@ -57,20 +57,20 @@ type RaftBatch struct {
 type RaftItem struct {
 	Shard   katakv.ShardID
 	Message *raftpb.Message
-	// Session is set in the acknowledgement of an append: it identifies the lease grant to the leader's node that was
+	// Series is set in the acknowledgement of an append: it identifies the lease grant to the leader's node that was
 	// valid then; zero: none was.
-	Session Session
+	Series GrantSeries
 }
 
-// Session identifies one node's uninterrupted series of lease grants to another (see package liveness). The zero value
+// GrantSeries identifies one node's uninterrupted series of lease grants to another (see package liveness). The zero value
 // means none.
-type Session struct {
+type GrantSeries struct {
 	Boot  katakv.BootID // of the granting node
-	Count uint64        // number of the session since that boot
+	Count uint64        // number of the series since that boot
 }
 
 // Before reports whether the node opened s before other.
-func (s Session) Before(other Session) bool {
+func (s GrantSeries) Before(other GrantSeries) bool {
 	return s.Boot < other.Boot || (s.Boot == other.Boot && s.Count < other.Count)
 }
 
@@ -265,9 +265,9 @@ func (*Probe) Class() Class { return ClassControl }
 
 // ProbeAnswer answers a Probe and carries the lease grant.
 type ProbeAnswer struct {
-	Session Session       // of the grant; its boot is that of the sender of the answer
-	Boot    katakv.BootID // copied from the probe
-	Sent    time.Duration // the probe's
+	Series GrantSeries   // of the grant; its boot is that of the sender of the answer
+	Boot   katakv.BootID // copied from the probe
+	Sent   time.Duration // the probe's
 	// Grant is how long a lease may rely on the grant, counted from the arrival of the probe; 0: not at all.
 	Grant time.Duration
 	// GossipVersion is the version of the receiver's gossip that the sender of the answer has; 0: none.

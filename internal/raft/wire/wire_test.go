@@ -104,7 +104,7 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.RaftBatch{Control: true, Items: []wire.RaftItem{
 			{Shard: katakv.ShardID(number()), Message: drawRaft(rng)},
 			{Shard: 1, Message: drawRaft(rng)},
-			{Shard: 2, Message: drawRaft(rng), Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}},
+			{Shard: 2, Message: drawRaft(rng), Series: wire.GrantSeries{Boot: katakv.BootID(number()), Count: number()}},
 		}},
 		&wire.Forward{ID: number(), Shard: katakv.ShardID(number()), UseScriptTable: true, Epoch: katakv.Epoch(number()), Read: drawRead(rng), Index: katakv.Index(number()), Operations: []command.Operation{
 			command.New("set", drawBytes(rng), drawBytes(rng), []byte("nx")),
@@ -120,7 +120,7 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.ForwardReply{ID: number(), Index: 1, Err: failure},
 		&wire.Probe{Boot: katakv.BootID(number()), Sent: time.Duration(number() >> 1)},
 		&wire.ProbeAnswer{
-			Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
+			Series: wire.GrantSeries{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
 			Sent: time.Duration(number() >> 1), Grant: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
 			ClockSteps: wire.ClockSteps{Held: time.Hour, Recent: -time.Duration(number() >> 1)},
 		},
@@ -191,7 +191,7 @@ func cutRaft(m wire.Message) (wire.Message, []*raftpb.Message) {
 		var found []*raftpb.Message
 		for _, item := range m.Items {
 			found = append(found, item.Message)
-			c.Items = append(c.Items, wire.RaftItem{Shard: item.Shard, Session: item.Session})
+			c.Items = append(c.Items, wire.RaftItem{Shard: item.Shard, Series: item.Series})
 		}
 		return c, found
 	case *wire.SnapshotChunk:

@@ -40,8 +40,8 @@ func (h host) Send(to katakv.NodeID, message wire.Message) bool {
 	switch msg := message.(type) {
 	case *wire.ProbeAnswer:
 		if w.leases.probeAnswered(h.Node, msg) {
-			// Runs in the next pass, in which the core learns of the session as well.
-			h.tellCore(func(*core.Core) { w.leases.sessionBegan(h.Node, msg.Session) })
+			// Runs in the next pass, in which the core learns of the series as well.
+			h.tellCore(func(*core.Core) { w.leases.seriesBegan(h.Node, msg.Series) })
 		}
 	case *wire.Gossip:
 		w.leadershipClaimed(h.Node, msg.Leading)

@@ -23,8 +23,8 @@ type leases struct {
 	closelyWatched map[katakv.NodeID]int
 	// newest is the highest term of each shard in which a leader was elected.
 	newest map[katakv.ShardID]katakv.Term
-	// sessionTerms are the terms of a node's replicas at the start of each session of lease grants.
-	sessionTerms map[sessionOf]map[katakv.ReplicaID]katakv.Term
+	// seriesTerms are the terms of a node's replicas at the start of each series of lease grants.
+	seriesTerms map[seriesOf]map[katakv.ReplicaID]katakv.Term
 	// grants has each node's latest firm lease grant.
 	grants map[katakv.NodeID]firmGrant
 }
@@ -36,18 +36,18 @@ type firmGrant struct {
 	until time.Duration
 }
 
-// sessionOf is one session of a node's lease grants.
-type sessionOf struct {
-	node    katakv.NodeID
-	session wire.Session
+// seriesOf is one series of a node's lease grants.
+type seriesOf struct {
+	node   katakv.NodeID
+	series wire.GrantSeries
 }
 
 func newLeases(c *Cluster) *leases {
 	return &leases{
 		cluster: c, written: make(map[katakv.ShardID]katakv.Index), closelyWatched: make(map[katakv.NodeID]int),
-		newest:       make(map[katakv.ShardID]katakv.Term),
-		sessionTerms: make(map[sessionOf]map[katakv.ReplicaID]katakv.Term),
-		grants:       make(map[katakv.NodeID]firmGrant),
+		newest:      make(map[katakv.ShardID]katakv.Term),
+		seriesTerms: make(map[seriesOf]map[katakv.ReplicaID]katakv.Term),
+		grants:      make(map[katakv.NodeID]firmGrant),
 	}
 }
 
@@ -128,24 +128,24 @@ func (l *leases) writeAcknowledged(shard katakv.ShardID, index katakv.Index) {
 	l.written[shard] = max(l.written[shard], index)
 }
 
-// sessionBegan is called when the core of a node starts a new session of lease grants.
-func (l *leases) sessionBegan(n *Node, session wire.Session) {
+// seriesBegan is called when the core of a node starts a new series of lease grants.
+func (l *leases) seriesBegan(n *Node, series wire.GrantSeries) {
 	terms := make(map[katakv.ReplicaID]katakv.Term)
 	for _, s := range n.core.Status() {
 		terms[s.Replica] = s.Term
 	}
-	l.sessionTerms[sessionOf{n.id, session}] = terms
+	l.seriesTerms[seriesOf{n.id, series}] = terms
 }
 
-// probeAnswered is called when a node answers a probe, and reports whether that starts a new session of lease grants.
+// probeAnswered is called when a node answers a probe, and reports whether that starts a new series of lease grants.
 func (l *leases) probeAnswered(n *Node, answer *wire.ProbeAnswer) (begins bool) {
 	if answer.Grant > 0 {
 		l.grants[n.id] = firmGrant{n.life, n.now() + answer.Grant}
 	}
-	of := sessionOf{n.id, answer.Session}
-	_, known := l.sessionTerms[of]
+	of := seriesOf{n.id, answer.Series}
+	_, known := l.seriesTerms[of]
 	if !known {
-		l.sessionTerms[of] = nil // until sessionBegan
+		l.seriesTerms[of] = nil // until seriesBegan
 	}
 	return !known
 }
@@ -165,22 +165,22 @@ func (l *leases) messageSent(n *Node, item *wire.RaftItem) error {
 	return l.appendAcknowledged(n, item)
 }
 
-// appendAcknowledged checks an acknowledgement: it must not carry a session of lease grants if the replica had left the
-// leader's term before that session began. The leader would count the grants toward its lease, although the replica may
+// appendAcknowledged checks an acknowledgement: it must not carry a series of lease grants if the replica had left the
+// leader's term before that series began. The leader would count the grants toward its lease, although the replica may
 // have voted for a successor.
 func (l *leases) appendAcknowledged(n *Node, item *wire.RaftItem) error {
 	m := item.Message
-	if item.Session == (wire.Session{}) {
+	if item.Series == (wire.GrantSeries{}) {
 		return nil
 	}
 	if t := m.GetType(); t != raftpb.MsgAppResp {
 		return fmt.Errorf("%v stamps a %v of %v", n.id, t, item.Shard)
 	}
-	terms, known := l.sessionTerms[sessionOf{n.id, item.Session}]
+	terms, known := l.seriesTerms[seriesOf{n.id, item.Series}]
 	if had := terms[katakv.ReplicaID(m.GetFrom())]; !known || had > katakv.Term(m.GetTerm()) {
-		return fmt.Errorf("%v acknowledges an append of term %d of %v in session %v, "+
+		return fmt.Errorf("%v acknowledges an append of term %d of %v in series %v, "+
 			"which began when it was in term %d",
-			n.id, m.GetTerm(), item.Shard, item.Session, had)
+			n.id, m.GetTerm(), item.Shard, item.Series, had)
 	}
 	return nil
 }
