@@ -33,7 +33,7 @@ func TestActivity(t *testing.T) {
 			return containsAll(first, "hottest")
 		})
 	})
-	t.Run("HOTKEYS", func(t *testing.T) { testHotKeysSession(t, c) })
+	t.Run("HOTKEYS", func(t *testing.T) { testHotKeysProfile(t, c) })
 	t.Run("MONITOR", func(t *testing.T) { testMonitor(t, c) })
 	t.Run("counts", func(t *testing.T) { testKeyCounts(t, c) })
 }
@@ -101,7 +101,7 @@ func testActivityPermissions(t *testing.T, c *localcluster.Cluster) {
 	})
 }
 
-func testHotKeysSession(t *testing.T, c *localcluster.Cluster) {
+func testHotKeysProfile(t *testing.T, c *localcluster.Cluster) {
 	first, last := harness.Dial(t, c.Nodes[0].Plain), harness.Dial(t, c.Nodes[2].Plain)
 	harness.Do(t, first, "HOTKEYS", "START", "METRICS", 1, "NET")
 	harness.Eventually(t, func() error {

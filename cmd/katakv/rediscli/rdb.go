@@ -15,7 +15,7 @@ import (
 
 // fetchRDB implements --rdb: it asks for a snapshot with SYNC, and writes it to a file or, for "-", to standard output.
 // It does not offer "capa eof", so every server announces the length.
-func (s *session) fetchRDB() error {
+func (s *runner) fetchRDB() error {
 	if _, err := s.send("REPLCONF", "rdb-only", "1"); err != nil { // a server may refuse the option
 		return s.report(err)
 	}

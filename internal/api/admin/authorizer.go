@@ -25,7 +25,7 @@ const peerTokenLife = time.Minute
 // publicPaths need no user. They serve only what is in every copy of the program, or a single word of status.
 var publicPaths = func() map[string]bool {
 	paths := map[string]bool{
-		"/": true, "/healthz": true, "/readyz": true, "/openapi.json": true, sessionPath: true, consolePath: true,
+		"/": true, "/healthz": true, "/readyz": true, "/openapi.json": true, loginPath: true, consolePath: true,
 	}
 	for _, file := range console.Files() {
 		paths[consolePath+file.Name] = true
@@ -139,7 +139,7 @@ var errNoUser = errors.New("authentication required: send a user and a password,
 	"or a password of 32 characters or more as a bearer token")
 
 // authenticate returns the user of an HTTP request. An Authorization header decides alone: it has Basic credentials, or
-// as a bearer token either a signed token or a long password. Without the header, a valid session cookie applies, and
+// as a bearer token either a signed token or a long password. Without the header, a valid login cookie applies, and
 // otherwise the default user if that one needs no password.
 func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 	users := a.users()
@@ -160,7 +160,7 @@ func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 		}
 		return a.signIn(r, name, password)
 	}
-	if cookie, err := r.Cookie(sessionCookie(r)); err == nil {
+	if cookie, err := r.Cookie(loginCookie(r)); err == nil {
 		if user := users.FromToken(cookie.Value, clock.Wall()); user != nil {
 			return user, nil
 		}

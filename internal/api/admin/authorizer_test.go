@@ -147,8 +147,8 @@ type encryptedConn struct{ net.Conn }
 
 func (encryptedConn) ConnectionState() tls.ConnectionState { return tls.ConnectionState{} }
 
-// TestSessionsStaySecret has browsers keep a session of a port with TLS to such ports.
-func TestSessionsStaySecret(t *testing.T) {
+// TestLoginsStaySecret has browsers keep a login of a port with TLS to such ports.
+func TestLoginsStaySecret(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

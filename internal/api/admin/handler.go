@@ -36,7 +36,7 @@ func (h *handler) mux(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	for path, serve := range postRoutes(g) {
 		mux.HandleFunc(path, allowPost(serve))
 	}
-	mux.HandleFunc(sessionPath, g.session)
+	mux.HandleFunc(loginPath, g.login)
 	handleConsole(mux)
 	handleProfiles(mux)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -60,7 +60,7 @@ func (h *handler) mux(kv http.Handler, stopping <-chan struct{}) http.Handler {
 // with openapi.json. HEAD works wherever GET does.
 func Routes() []string {
 	routes := []string{
-		http.MethodGet + " " + sessionPath, http.MethodPost + " " + sessionPath, http.MethodDelete + " " + sessionPath,
+		http.MethodGet + " " + loginPath, http.MethodPost + " " + loginPath, http.MethodDelete + " " + loginPath,
 	}
 	for path := range newHandler(&authorizer{}).getRoutes(nil) {
 		routes = append(routes, http.MethodGet+" "+path)

@@ -13,7 +13,7 @@ const codeForeign = "foreign-page"
 
 // rejectForeignPages refuses requests that web pages of other sites make through a browser. Without users, everybody
 // who reaches the port may do anything, and each page that an operator opens can reach the loopback address through the
-// browser, with its session. There are two ways to do that:
+// browser, with its login. There are two ways to do that:
 //
 //   - The page sends a request to another origin. Browsers allow simple requests, like those of a form, and mark them
 //     with Sec-Fetch-Site or Origin. Reads may pass: the browser does not show the answer to the page.

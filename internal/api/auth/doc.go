@@ -8,7 +8,7 @@
 //
 // The package also changes the cluster's users, and refuses a change after which nobody could change them again.
 //
-// It leaves to others: what users may do (access), and remembering which connection or session has signed in (server,
+// It leaves to others: what users may do (access), and remembering which connection or browser has signed in (server,
 // admin).
 //
 // # Concurrency

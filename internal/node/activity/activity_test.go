@@ -74,12 +74,12 @@ func TestFeedIsBoundedAndExpires(t *testing.T) {
 	}
 }
 
-func TestSessionEndsAfterItsDuration(t *testing.T) {
+func TestProfileEndsAfterItsDuration(t *testing.T) {
 	h, dice, op := New(Config{}), Dice(1), command.New("get", []byte("k"))
-	h.sessions.handle(noon, query{Kind: queryStartSession, ID: 1, Options: SessionOptions{Net: true, Duration: time.Second}})
+	h.profiler.handle(noon, query{Kind: queryStartProfile, ID: 1, Options: ProfileOptions{Net: true, Duration: time.Second}})
 	offer(h, noon, &dice, "c", &op)
 	offer(h, noon.Add(time.Minute), &dice, "c", &op)
-	got := h.sessions.handle(noon.Add(time.Hour), query{Kind: querySession}).Totals
+	got := h.profiler.handle(noon.Add(time.Hour), query{Kind: queryProfile}).Totals
 	if got.Active || got.Elapsed != time.Second || got.All.Bytes != int64(RequestBytes(op.Args)) || h.listeners.Load() != 0 {
 		t.Errorf("got %+v, want one command in one second", got)
 	}

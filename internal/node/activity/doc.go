@@ -1,5 +1,5 @@
 // Package activity shows what clients do, in the whole cluster: hot keys, big keys, the busiest clients, slow commands,
-// cross-shard scripts, HOTKEYS sessions and MONITOR.
+// cross-shard scripts, HOTKEYS profiles and MONITOR.
 //
 // Each node has a [Hub]. The client ports ask [Hub.Pick] about every command, and pass the chosen ones to [Hub.Record]
 // once they have replies. A command is recorded only at the node that received it. Nodes exchange nothing until

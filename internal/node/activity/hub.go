@@ -33,11 +33,11 @@ type Config struct {
 type Hub struct {
 	cfg     Config
 	sampler sampler
-	// listeners counts the monitors and running HOTKEYS sessions, which need every command.
+	// listeners counts the monitors and running HOTKEYS profiles, which need every command.
 	listeners atomic.Int32
 
 	recorder    recorder
-	sessions    sessions
+	profiler    profiler
 	monitors    monitors
 	queries     queries
 	frequencies frequencies
@@ -45,7 +45,7 @@ type Hub struct {
 	handlers    map[QueryKind]func(ctx context.Context, body []byte) []byte // see [Handle]
 }
 
-// New returns the hub for a node's hot key statistics, HOTKEYS sessions and MONITOR, with nothing recorded.
+// New returns the hub for a node's hot key statistics, HOTKEYS profiles and MONITOR, with nothing recorded.
 func New(cfg Config) *Hub {
 	if cfg.Go == nil {
 		cfg.Go = func(f func(context.Context)) bool {
@@ -58,8 +58,8 @@ func New(cfg Config) *Hub {
 	}
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
 	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)
-	// Sessions and monitors share one count. While it is above zero, every command is recorded, not only samples.
-	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
+	// Profiles and monitors share one count. While it is above zero, every command is recorded, not only samples.
+	h.profiler.listeners, h.monitors.listeners = &h.listeners, &h.listeners
 	// The search for big keys covers all databases on all shards.
 	h.bigKeys.hub, h.bigKeys.ranges = h, allShardRanges
 	return h
@@ -72,7 +72,7 @@ func (h *Hub) Pick(now time.Time, dice *Dice) (weight int64, wanted bool) {
 }
 
 // Record records executed commands of one client. Sampled commands, which have a weight, go into the statistics of hot
-// keys and clients. All commands go to a running HOTKEYS session and to the monitors. It keeps none of their memory.
+// keys and clients. All commands go to a running HOTKEYS profile and to the monitors. It keeps none of their memory.
 func (h *Hub) Record(now time.Time, client Client, commands ...Command) {
 	for i := range commands {
 		if commands[i].Weight > 0 {
@@ -80,7 +80,7 @@ func (h *Hub) Record(now time.Time, client Client, commands ...Command) {
 		}
 	}
 	if h.listeners.Load() > 0 {
-		h.sessions.add(now, commands)
+		h.profiler.add(now, commands)
 		h.monitors.publish(now, client, commands)
 	}
 }

@@ -33,10 +33,10 @@ type QueryKind uint8
 const (
 	queryReport QueryKind = iota + 1
 	queryKeyHistory
-	querySession
-	queryStartSession
-	queryStopSession
-	queryResetSession
+	queryProfile
+	queryStartProfile
+	queryStopProfile
+	queryResetProfile
 	queryEvents
 	queryEndFeed
 	// QueryCursor reads a search cursor, from [feature.Search] on. Package ft defines its bodies.
@@ -61,15 +61,15 @@ const (
 // fields may be added, but not renamed. An empty body is a response without fields.
 type query struct {
 	Kind QueryKind
-	// ID is that of a new HOTKEYS session or of a monitor's feed.
+	// ID is that of a new HOTKEYS profile or of a monitor's feed.
 	ID      uint64
-	Options SessionOptions
+	Options ProfileOptions
 }
 
 type response struct {
 	Report     *report
 	KeyHistory []row[key, bool]
-	Session    *sessionReport
+	Session    *profileReport // gob sends this name
 	Feed       *feedPage
 }
 
@@ -137,8 +137,8 @@ func (h *Hub) respond(ctx context.Context, from katakv.NodeID, q query) *respons
 		return &response{Report: h.recorder.report(now)}
 	case queryKeyHistory:
 		return &response{KeyHistory: h.recorder.keyHistory(now)}
-	case querySession, queryStartSession, queryStopSession, queryResetSession:
-		return &response{Session: h.sessions.handle(now, q)}
+	case queryProfile, queryStartProfile, queryStopProfile, queryResetProfile:
+		return &response{Session: h.profiler.handle(now, q)}
 	case queryEvents:
 		if page := h.monitors.poll(now, feedID{from, q.ID}); page.Overflowed || len(page.Events) > 0 {
 			return &response{Feed: &page}

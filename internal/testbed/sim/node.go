@@ -56,7 +56,7 @@ type Node struct {
 	router      *router.Router
 	machine     *machine.Machine
 	executor    *executor.Executor
-	port        *sessionPort    // nil until a session connects
+	port        *redisPort      // nil until a Redis client connects
 	search      *searchNode     // nil without Options.Search
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived

@@ -121,7 +121,7 @@ type run struct {
 	caching     *caching
 	documents   *documents
 	searching   *searching
-	sessions    *sessions
+	redis       *redisLoad
 }
 
 // execute runs the safety phase, ends the faults, and runs the liveness phase and the checkers of histories.
@@ -140,7 +140,7 @@ func (r *run) execute() error {
 	r.caching, r.watchers = newCaching(r.Cluster), newWatchers(r.Cluster)
 	r.evicts, r.bursts = newEvicting(r.Cluster), newBursts(r.Cluster)
 	r.documents, r.searching = newDocuments(r.Cluster), newSearching(r.Cluster, &r.plan)
-	r.sessions = newSessions(r.Cluster)
+	r.redis = newRedisLoad(r.Cluster)
 	var err error
 	if r.nemesis, err = newNemesis(r.Cluster, r.plan.Faults); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (r *run) checkLiveness() error {
 	loads := []*load{
 		&r.jobs.load, &r.board.load, &r.streams.load, r.carriers, r.workers, &r.ledger.load, &r.spread.load,
 		&r.caching.load, &r.evicts.load, r.watchers, &r.bursts.load, &r.documents.load,
-		&r.searching.load, &r.searching.admin, &r.sessions.load,
+		&r.searching.load, &r.searching.admin, &r.redis.load,
 	}
 	for _, l := range loads {
 		l.stop()
@@ -248,7 +248,7 @@ func (r *run) readFinalState() (final map[string]string, last check.History, err
 
 // checkHistory reads all keys once more and runs the checkers of histories.
 func (r *run) checkHistory() error {
-	err := r.sessions.check()
+	err := r.redis.check()
 	if err != nil {
 		return err
 	}

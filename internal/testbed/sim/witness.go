@@ -330,7 +330,7 @@ func (w *witness) completed(n *Node, done *replica.Completion) {
 	if done.Index == 0 {
 		w.report(fmt.Errorf("%v answers for %v from a replica without state", n.id, shard))
 	}
-	if done.Provisional { // no client gets it yet: see sessionSocket.WriteNow
+	if done.Provisional { // no client gets it yet: see redisSocket.WriteNow
 		w.report(w.checkSoleVoter(shard, done.Index))
 		return
 	}

@@ -36,7 +36,7 @@ function elsewhere() {
 
 const disconnected = () => notify('critical', 'Disconnected', 'The connection to this node is lost. The data shown is out of date.', ...elsewhere());
 
-// explain finds out why the stream failed, which EventSource does not reveal. If the session has ended, ask redirects.
+// explain finds out why the stream failed, which EventSource does not reveal. If the login has expired, ask redirects.
 async function explain() {
   const problem = await ask('v1/node').catch((failure) => failure);
   if (problem.code === 'no-permission') notify('', 'Limited access', `The cluster state is hidden. ${problem.message}.`);

@@ -1,4 +1,4 @@
-// Signing in and out. The session is in a cookie that scripts cannot read.
+// Signing in and out. The login is in a cookie that scripts cannot read.
 
 import { ask } from './api.js';
 import { byID, say } from './dom.js';

@@ -38,21 +38,21 @@ const (
 	maxHotKeysSeconds          = 1_000_000
 )
 
-// start answers HOTKEYS START METRICS ... [option ...]. It starts a session that samples commands, to find the keys
+// start answers HOTKEYS START METRICS ... [option ...]. It starts a profile that samples commands, to find the keys
 // that use the most CPU time or network traffic.
 func (h HotKeys) start(r *control.Request) {
 	p := hotKeysParser{topology: r.Topology, scope: h.Scope, rest: r.Args[2:]}
-	p.options = activity.SessionOptions{Count: defaultHotKeys, Sample: 1}
+	p.options = activity.ProfileOptions{Count: defaultHotKeys, Sample: 1}
 	for p.metrics(); p.err == nil && len(p.rest) > 0; {
 		p.option()
 	}
 	if !r.Failed(p.err) {
-		okUnless(r, h.Hub.StartSession(h.Context, h.Scope, p.options))
+		okUnless(r, h.Hub.StartProfile(h.Context, h.Scope, p.options))
 	}
 }
 
 func (h HotKeys) stop(r *control.Request) {
-	if h.Hub.StopSession(h.Context, h.Scope) {
+	if h.Hub.StopProfile(h.Context, h.Scope) {
 		r.OK()
 	} else {
 		r.W.Null()
@@ -60,7 +60,7 @@ func (h HotKeys) stop(r *control.Request) {
 }
 
 func (h HotKeys) reset(r *control.Request) {
-	okUnless(r, h.Hub.ResetSession(h.Context, h.Scope))
+	okUnless(r, h.Hub.ResetProfile(h.Context, h.Scope))
 }
 
 func okUnless(r *control.Request, err error) {
@@ -71,11 +71,11 @@ func okUnless(r *control.Request, err error) {
 	}
 }
 
-// get answers HOTKEYS GET with the totals and the hottest keys of the running or stopped sampling session, or with null
+// get answers HOTKEYS GET with the totals and the hottest keys of the running or stopped sampling profile, or with null
 // if there is none. The reply has Redis's format: an array with one map, in which some fields appear only if the
-// session was started with the corresponding option (SLOTS, SAMPLE, CPU or NET).
+// profile was started with the corresponding option (SLOTS, SAMPLE, CPU or NET).
 func (h HotKeys) get(r *control.Request) {
-	s := h.Hub.Session(h.Context, h.Scope, h.User)
+	s := h.Hub.Profile(h.Context, h.Scope, h.User)
 	if s == nil {
 		r.W.Null()
 		return
@@ -122,7 +122,7 @@ func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 }
 
 // selectedSlots returns the field selected-slots of HOTKEYS GET: the sorted slots, with consecutive ones joined into
-// ranges. A range is [first, last], and a single slot is [slot]. If the session has selected no slots, it lists all
+// ranges. A range is [first, last], and a single slot is [slot]. If the profile has selected no slots, it lists all
 // that are in scope: those that this node leads, or those of the whole cluster.
 func (h HotKeys) selectedSlots(r *control.Request, slots []katakv.Slot) command.Reply {
 	if len(slots) == 0 {
@@ -150,7 +150,7 @@ type hotKeysParser struct {
 	topology *router.Topology
 	scope    activity.Scope
 	rest     [][]byte
-	options  activity.SessionOptions
+	options  activity.ProfileOptions
 	err      *katakv.Error
 }
 

@@ -36,13 +36,13 @@ const (
 )
 
 // drawClosing returns a pipeline, behind which its client may close.
-func (c *sessionClient) drawClosing() *sessionPipeline {
+func (c *redisClient) drawClosing() *redisPipeline {
 	how := pick(c.rng, staysOpen, staysOpen, staysOpen, staysOpen, halfCloses, closes)
 	// Two large pipelines at once could exhaust the port's budget for replies, whose waits are not simulated.
 	heavy := c.all.heavy
 	mayBeHeavy := how != staysOpen && len(heavy) < maxHeavyPipelines && c.socket.capacity >= math.MaxInt32 &&
 		(len(heavy) == 0 || heavy[len(heavy)-1].closed)
-	var p *sessionPipeline
+	var p *redisPipeline
 	if mayBeHeavy && chance(c.rng, 0.3) {
 		p = c.drawHeavy()
 		c.all.heavy = append(heavy, c.socket)
@@ -54,8 +54,8 @@ func (c *sessionClient) drawClosing() *sessionPipeline {
 }
 
 // drawHeavy returns a pipeline on one shard that its leader cannot execute in one step.
-func (c *sessionClient) drawHeavy() *sessionPipeline {
-	p := &sessionPipeline{client: c.number, sent: c.cluster.Now()}
+func (c *redisClient) drawHeavy() *redisPipeline {
+	p := &redisPipeline{client: c.number, sent: c.cluster.Now()}
 	key := pick(c.rng, c.keys...)
 	other := "{" + key + "}heavy"
 	c.addAppend(p, key)
@@ -74,7 +74,7 @@ func (c *sessionClient) drawHeavy() *sessionPipeline {
 }
 
 // closeBehind follows the last piece of a pipeline.
-func (c *sessionClient) closeBehind(s *sessionSocket, p *sessionPipeline) {
+func (c *redisClient) closeBehind(s *redisSocket, p *redisPipeline) {
 	if p.closing == staysOpen || c.socket != s {
 		return
 	}
@@ -103,7 +103,7 @@ func (w stopwatch) allowsDrop() bool {
 }
 
 // inspectReplies checks that a batch has lost no write to its client's disconnect, unless that batch itself has waited.
-func (s *sessionSocket) inspectReplies(calls []router.Call, waited stopwatch) {
+func (s *redisSocket) inspectReplies(calls []router.Call, waited stopwatch) {
 	for i := range calls {
 		err := calls[i].Reply.Err
 		if err == nil || calls[i].Postponed() {
@@ -120,7 +120,7 @@ func (s *sessionSocket) inspectReplies(calls []router.Call, waited stopwatch) {
 
 // checkEnd follows the server's close of a connection whose client has closed behind its last pipeline. A client that
 // still reads must have all replies. For another one, it notes whether checkEffects must find all its writes.
-func (s *sessionSocket) checkEnd() error {
+func (s *redisSocket) checkEnd() error {
 	p := s.last
 	if p == nil || s.port.tasks.ended {
 		return nil

@@ -11,11 +11,11 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// sessionSocket is the server's end of a client's connection: a [server.Transport] whose waits suspend a coroutine. Of
+// redisSocket is the server's end of a client's connection: a [server.Transport] whose waits suspend a coroutine. Of
 // the embedded interface, which is nil, the server uses only the methods below.
-type sessionSocket struct {
+type redisSocket struct {
 	net.Conn
-	port   *sessionPort
+	port   *redisPort
 	client int
 	// accepted is when the node has accepted the connection, by its own clock.
 	accepted time.Duration
@@ -29,7 +29,7 @@ type sessionSocket struct {
 	clientGone, closed, deadlinePassed, unparked bool
 	// inputEnded is set once the client has closed at least its sending side, behind the pipeline last.
 	inputEnded bool
-	last       *sessionPipeline
+	last       *redisPipeline
 	// reset is set once the closed client has got replies. As with TCP, only the writes after that fail.
 	reset bool
 	// hadError is set once a batch has got an error, and waitedInPause once CLIENT PAUSE has held a command back.
@@ -46,13 +46,13 @@ type sessionSocket struct {
 const sleepStep = 10 * time.Millisecond
 
 // arrive adds input. As in a kernel, that also happens while the node is paused.
-func (s *sessionSocket) arrive(data []byte) {
+func (s *redisSocket) arrive(data []byte) {
 	s.input = append(s.input, data...)
 	s.signal()
 }
 
 // signal makes a waiting connection look at the socket again.
-func (s *sessionSocket) signal() {
+func (s *redisSocket) signal() {
 	if s.resume != nil && !s.port.tasks.ended {
 		s.port.node.after(0, kindTask, s.resume)
 		s.resume = nil
@@ -60,17 +60,17 @@ func (s *sessionSocket) signal() {
 }
 
 // wait returns after a signal, or false if the node has ended.
-func (s *sessionSocket) wait() bool {
+func (s *redisSocket) wait() bool {
 	return s.port.tasks.wait(func(resume func()) { s.resume = resume })
 }
 
-func (*sessionSocket) LocalAddr() net.Addr  { return loopback }
-func (*sessionSocket) RemoteAddr() net.Addr { return loopback }
-func (s *sessionSocket) Gone() bool         { return s.clientGone || s.inputEnded || s.closed }
-func (s *sessionSocket) WasReset() bool     { return s.reset || s.closed }
-func (s *sessionSocket) HasInput() bool     { return len(s.input) > 0 }
+func (*redisSocket) LocalAddr() net.Addr  { return loopback }
+func (*redisSocket) RemoteAddr() net.Addr { return loopback }
+func (s *redisSocket) Gone() bool         { return s.clientGone || s.inputEnded || s.closed }
+func (s *redisSocket) WasReset() bool     { return s.reset || s.closed }
+func (s *redisSocket) HasInput() bool     { return len(s.input) > 0 }
 
-func (s *sessionSocket) Close() error {
+func (s *redisSocket) Close() error {
 	if !s.closed {
 		s.closed = true
 		s.onClose()
@@ -79,13 +79,13 @@ func (s *sessionSocket) Close() error {
 }
 
 // SetReadDeadline ignores real times. Only the deadline in 1970, by which the server interrupts a read, has an effect.
-func (s *sessionSocket) SetReadDeadline(t time.Time) error {
+func (s *redisSocket) SetReadDeadline(t time.Time) error {
 	s.deadlinePassed = t.Year() == 1970
 	s.signal()
 	return nil
 }
 
-func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
+func (s *redisSocket) Receive(buffer []byte, use func(n int) []byte) error {
 	for buffer != nil {
 		switch {
 		case s.closed:
@@ -105,7 +105,7 @@ func (s *sessionSocket) Receive(buffer []byte, use func(n int) []byte) error {
 	return nil
 }
 
-func (s *sessionSocket) WriteNow(replies []byte) int {
+func (s *redisSocket) WriteNow(replies []byte) int {
 	if s.WasReset() || len(replies) == 0 {
 		return 0
 	}
@@ -122,7 +122,7 @@ func (s *sessionSocket) WriteNow(replies []byte) int {
 	return n
 }
 
-func (s *sessionSocket) WriteAll(replies []byte) error {
+func (s *redisSocket) WriteAll(replies []byte) error {
 	for !s.WasReset() {
 		replies = replies[s.WriteNow(replies):]
 		if len(replies) == 0 {
@@ -136,20 +136,20 @@ func (s *sessionSocket) WriteAll(replies []byte) error {
 	return syscall.EPIPE
 }
 
-func (s *sessionSocket) Sleep(d time.Duration, until <-chan struct{}) (running bool) {
+func (s *redisSocket) Sleep(d time.Duration, until <-chan struct{}) (running bool) {
 	if until != nil { // the caller checks again what it waits for
 		d, s.waitedInPause = min(d, sleepStep), true
 	}
 	return s.port.tasks.sleep(max(d, 0))
 }
 
-func (s *sessionSocket) Park() {
+func (s *redisSocket) Park() {
 	for !s.unparked && s.wait() {
 	}
 	s.unparked = false
 }
 
-func (s *sessionSocket) Unpark() {
+func (s *redisSocket) Unpark() {
 	s.unparked = true
 	s.signal()
 }

@@ -87,7 +87,7 @@ func TestAuthenticationAsInRedisCLI(t *testing.T) {
 
 func TestRepliesAsInRedisCLI(t *testing.T) {
 	address := require.Redis(t)
-	const session = `flushall
+	const typedCommands = `flushall
 		set "a key" "\x00\xff\"\\\n'"
 		get "a key"
 		get absent
@@ -113,7 +113,7 @@ func TestRepliesAsInRedisCLI(t *testing.T) {
 		quit
 		ping`
 	for _, args := range []string{"", "-e", "--no-raw", "-3", "-3 --no-raw"} {
-		compare(t, address, invocation{args: args, stdin: session})
+		compare(t, address, invocation{args: args, stdin: typedCommands})
 	}
 	compare(t, address, invocation{args: "-a unneeded ping"}, invocation{args: "-r 3 -i 0.001 ping"},
 		invocation{args: "-x echo", stdin: "two\nlines"}, invocation{args: "--scan --pattern l*"},

@@ -47,7 +47,7 @@ type Process struct {
 // Run is the main function of the redis-cli substitute. It runs the command in args, or else the commands on standard
 // input, and returns the exit code: 1 after a failure, or if ctx ends first.
 func Run(ctx context.Context, p Process, args []string) int {
-	s := &session{Process: p, options: options{raw: !p.StdoutIsTerminal}}
+	s := &runner{Process: p, options: options{raw: !p.StdoutIsTerminal}}
 	done := make(chan error, 1)
 	go func() { done <- s.run(args) }() // a read from standard input cannot be canceled
 	select {
@@ -63,8 +63,8 @@ func Run(ctx context.Context, p Process, args []string) int {
 	return 1
 }
 
-// session is the state of one run.
-type session struct {
+// runner is the state of one run.
+type runner struct {
 	Process
 	options
 	tlsConfig *tls.Config
@@ -73,7 +73,7 @@ type session struct {
 
 // run parses the command line of redis-cli, and runs the mode that it selects: help, version, --scan, --rdb, commands
 // from standard input, or the command in the arguments.
-func (s *session) run(args []string) (err error) {
+func (s *runner) run(args []string) (err error) {
 	flags := s.flags()
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -119,7 +119,7 @@ func (s *session) run(args []string) (err error) {
 // choosePassword takes the password from the environment if the command line has none. The variable that matches the
 // program's name, redis-cli or valkey-cli, takes precedence. For a password on the command line, it prints the
 // original's warning.
-func (s *session) choosePassword() {
+func (s *runner) choosePassword() {
 	if s.hasPassword && !s.noAuthWarning {
 		s.warnf("Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
@@ -142,7 +142,7 @@ func namesServer(flags *flag.FlagSet) (named bool) {
 
 // useNode takes the port and password of the node in the same container, unless they are empty. Credentials from the
 // command line or the environment take precedence.
-func (s *session) useNode(port, password string) {
+func (s *runner) useNode(port, password string) {
 	s.port = cmp.Or(port, s.port)
 	if password != "" && !s.hasPassword && s.user == "" {
 		s.password, s.hasPassword = password, true
@@ -151,7 +151,7 @@ func (s *session) useNode(port, password string) {
 
 // readCommands runs each line of standard input as a command, until quit, exit or the end of the input. As in
 // redis-cli, a leading number repeats the command. Failed commands do not affect the exit code, even with -e.
-func (s *session) readCommands() error {
+func (s *runner) readCommands() error {
 	s.failOnError = false
 	_ = s.connect() // each command tries again
 	in := bufio.NewReader(s.Stdin)
@@ -185,7 +185,7 @@ func (s *session) readCommands() error {
 }
 
 // prompt prints redis-cli's prompt, such as "127.0.0.1:6379[2]> ", if standard input is a terminal.
-func (s *session) prompt() {
+func (s *runner) prompt() {
 	if !s.StdinIsTerminal {
 		return
 	}
@@ -199,7 +199,7 @@ func (s *session) prompt() {
 }
 
 // repeatCommand runs a command and prints its reply, forever if times is negative.
-func (s *session) repeatCommand(command []string, times int) error {
+func (s *runner) repeatCommand(command []string, times int) error {
 	for i := 0; i != times; i++ {
 		if i > 0 {
 			time.Sleep(seconds(s.intervalSeconds))
@@ -214,7 +214,7 @@ func (s *session) repeatCommand(command []string, times int) error {
 // runCommand sends one command and prints its reply. An error reply is a failure only with -e. It remembers a
 // successful SELECT or AUTH for reconnects, and after a subscription or MONITOR it prints messages until the connection
 // ends.
-func (s *session) runCommand(command []string) error {
+func (s *runner) runCommand(command []string) error {
 	reply, err := s.send(command...)
 	switch {
 	// A successful SHUTDOWN has no reply: the server closes the connection.
@@ -245,7 +245,7 @@ func (s *session) runCommand(command []string) error {
 }
 
 // printMessages prints what the server sends, until the connection ends.
-func (s *session) printMessages(command []string) error {
+func (s *runner) printMessages(command []string) error {
 	for {
 		message, err := s.conn.receive()
 		if err != nil {
@@ -257,7 +257,7 @@ func (s *session) printMessages(command []string) error {
 }
 
 // listKeys implements --scan: it prints all keys that match the pattern, and repeats SCAN until the cursor is 0 again.
-func (s *session) listKeys() error {
+func (s *runner) listKeys() error {
 	for cursor := "0"; ; {
 		command := []string{"SCAN", cursor, "MATCH", s.pattern, "COUNT", strconv.Itoa(s.count)}
 		reply, err := s.send(command...)
@@ -277,7 +277,7 @@ func (s *session) listKeys() error {
 }
 
 // send returns the reply to a command. It connects if necessary, and follows redirections with -c.
-func (s *session) send(command ...string) (resp.Value, error) {
+func (s *runner) send(command ...string) (resp.Value, error) {
 	for redirects := 0; ; redirects++ {
 		if err := s.connect(); err != nil {
 			return resp.Value{}, err
@@ -295,7 +295,7 @@ func (s *session) send(command ...string) (resp.Value, error) {
 
 // redirect handles the cluster redirection "MOVED SLOT HOST:PORT": it disconnects, so that the next attempt connects to
 // that address. It returns false for any other reply.
-func (s *session) redirect(reply resp.Value) bool {
+func (s *runner) redirect(reply resp.Value) bool {
 	if reply.Kind != resp.KindError || !bytes.HasPrefix(reply.Bytes, []byte("MOVED ")) {
 		return false
 	}
@@ -310,7 +310,7 @@ func (s *session) redirect(reply resp.Value) bool {
 
 // connect opens a connection unless there is one. If the server rejects the password or the database, it warns and
 // keeps the connection, as the original does: the command then gets its own error reply.
-func (s *session) connect() (err error) {
+func (s *runner) connect() (err error) {
 	if s.conn != nil {
 		return nil
 	}
@@ -356,7 +356,7 @@ func (o *options) handshake() (steps []step) {
 	return steps
 }
 
-func (s *session) disconnect() {
+func (s *runner) disconnect() {
 	if s.conn != nil {
 		_ = s.conn.Close()
 		s.conn = nil
@@ -377,7 +377,7 @@ var reports = [][]string{
 
 // print writes a reply to standard output as redis-cli does: raw or formatted for a terminal. Text reports, such as
 // INFO, are always printed unchanged, because quoting would escape their line breaks.
-func (s *session) print(command []string, reply resp.Value) {
+func (s *runner) print(command []string, reply resp.Value) {
 	var text []byte
 	switch {
 	case slices.ContainsFunc(reports, func(name []string) bool { return is(command, name...) }):
@@ -391,14 +391,14 @@ func (s *session) print(command []string, reply resp.Value) {
 }
 
 // report prints a connection error, unless that has been done, and returns errReported.
-func (s *session) report(err error) error {
+func (s *runner) report(err error) error {
 	if !errors.Is(err, errReported) {
 		s.warnf("Error: %s", describe(err))
 	}
 	return errReported
 }
 
-func (s *session) warnf(format string, args ...any) {
+func (s *runner) warnf(format string, args ...any) {
 	_, _ = fmt.Fprintf(s.Stderr, format+"\n", args...)
 }
 

@@ -12,12 +12,12 @@ import (
 	stages "github.com/katakv/katakv/internal/node/pipeline"
 )
 
-// sessionPipeline is what a session's client sends without waiting. Each write appends a token that no other one uses,
+// redisPipeline is what a Redis client sends without waiting. Each write appends a token that no other one uses,
 // and each message is such a token. So the final values and the published messages show which of them took effect.
-type sessionPipeline struct {
+type redisPipeline struct {
 	client   int
 	sent     time.Duration
-	commands []sessionCommand
+	commands []redisCommand
 	// answered is how many commands have their replies. interrupted is set once one of those stands for a failed write.
 	answered    int
 	interrupted bool
@@ -30,8 +30,8 @@ type sessionPipeline struct {
 	mustRun bool
 }
 
-// sessionCommand is a command, the test of its reply unless that is an error, and the reply once it has one.
-type sessionCommand struct {
+// redisCommand is a command, the test of its reply unless that is an error, and the reply once it has one.
+type redisCommand struct {
 	args   []string
 	accept func(resp.Value) error
 	reply  *resp.Value
@@ -44,14 +44,14 @@ type sessionCommand struct {
 
 type appendedToken struct{ key, token string }
 
-func (c *sessionCommand) failed() bool { return c.reply != nil && c.reply.Kind == resp.KindError }
+func (c *redisCommand) failed() bool { return c.reply != nil && c.reply.Kind == resp.KindError }
 
-func (c *sessionCommand) succeeded() bool {
+func (c *redisCommand) succeeded() bool {
 	return c.reply != nil && !c.failed() && c.reply.Kind != resp.KindNull
 }
 
 // failedWith reports whether the reply is an error with one of the codes.
-func (c *sessionCommand) failedWith(codes ...string) bool {
+func (c *redisCommand) failedWith(codes ...string) bool {
 	if !c.failed() {
 		return false
 	}
@@ -60,12 +60,12 @@ func (c *sessionCommand) failedWith(codes ...string) bool {
 }
 
 // interrupts reports whether the reply is an error after which no later write of the pipeline may take effect.
-func (c *sessionCommand) interrupts() bool {
+func (c *redisCommand) interrupts() bool {
 	return c.failedWith("TRYAGAIN", "CLUSTERDOWN", "LOADING", "BUSY", "UNKNOWN", "INTERNAL")
 }
 
-func (p *sessionPipeline) add(accept func(resp.Value) error, args ...string) *sessionCommand {
-	p.commands = append(p.commands, sessionCommand{args: args, accept: accept})
+func (p *redisPipeline) add(accept func(resp.Value) error, args ...string) *redisCommand {
+	p.commands = append(p.commands, redisCommand{args: args, accept: accept})
 	return &p.commands[len(p.commands)-1]
 }
 
@@ -87,14 +87,14 @@ func isText(text string) func(resp.Value) error {
 	}
 }
 
-func (c *sessionClient) token() string {
+func (c *redisClient) token() string {
 	c.all.tokens++
 	return strconv.Itoa(c.all.tokens)
 }
 
 // drawPipeline returns a pipeline. Some are longer than one read of the server.
-func (c *sessionClient) drawPipeline() *sessionPipeline {
-	p := &sessionPipeline{client: c.number, sent: c.cluster.Now()}
+func (c *redisClient) drawPipeline() *redisPipeline {
+	p := &redisPipeline{client: c.number, sent: c.cluster.Now()}
 	length, padding := 1+c.rng.IntN(pick(c.rng, 1, 6, 20)), 0
 	if chance(c.rng, 0.15) {
 		length, padding = 60, 1200
@@ -123,15 +123,15 @@ func (c *sessionClient) drawPipeline() *sessionPipeline {
 	return p
 }
 
-func (c *sessionClient) addAppend(p *sessionPipeline, key string) {
+func (c *redisClient) addAppend(p *redisPipeline, key string) {
 	token := c.token()
 	p.add(isKind(resp.KindInt), "APPEND", key, token+" ").appends = []appendedToken{{key, token}}
 }
 
 // addTransaction adds MULTI ... EXEC with writes or a message. Only a key that exists is watched, because the server
 // watches an absent one with the real clock.
-func (c *sessionClient) addTransaction(p *sessionPipeline) {
-	exec := sessionCommand{args: []string{"EXEC"}, accept: isKind(resp.KindArray)}
+func (c *redisClient) addTransaction(p *redisPipeline) {
+	exec := redisCommand{args: []string{"EXEC"}, accept: isKind(resp.KindArray)}
 	watched := pick(c.rng, c.keys...)
 	if len(c.acknowledged[watched]) > 0 && chance(c.rng, 0.6) {
 		p.add(isText("OK"), "WATCH", watched)
@@ -152,7 +152,7 @@ func (c *sessionClient) addTransaction(p *sessionPipeline) {
 	p.commands = append(p.commands, exec)
 }
 
-func (c *sessionClient) addPause(p *sessionPipeline) {
+func (c *redisClient) addPause(p *redisPipeline) {
 	millis, port := 1+c.rng.IntN(200), c.socket.port
 	p.add(func(v resp.Value) error {
 		port.pausedUntil = max(port.pausedUntil, p.sent+time.Duration(millis)*time.Millisecond)
@@ -161,7 +161,7 @@ func (c *sessionClient) addPause(p *sessionPipeline) {
 }
 
 // acceptValue returns the test of a GET: it sees the acknowledged writes before it, and none of those after it.
-func (c *sessionClient) acceptValue(p *sessionPipeline, key string) func(resp.Value) error {
+func (c *redisClient) acceptValue(p *redisPipeline, key string) func(resp.Value) error {
 	position := len(p.commands)
 	return func(v resp.Value) error {
 		tokens := strings.Fields(string(v.Bytes))
@@ -183,7 +183,7 @@ func (c *sessionClient) acceptValue(p *sessionPipeline, key string) func(resp.Va
 }
 
 // checkReply checks the next reply of the pipeline under way.
-func (c *sessionClient) checkReply(reply resp.Value) error {
+func (c *redisClient) checkReply(reply resp.Value) error {
 	p := c.pipeline
 	command := &p.commands[p.answered]
 	p.answered++
@@ -211,13 +211,13 @@ func (c *sessionClient) checkReply(reply resp.Value) error {
 }
 
 // checkEffects compares the replies with the tokens that have taken effect in the end.
-func (p *sessionPipeline) checkEffects(applied map[string]bool) error {
+func (p *redisPipeline) checkEffects(applied map[string]bool) error {
 	for _, token := range p.seen {
 		if !applied[token] {
 			return fmt.Errorf("c%d has read %s at %v, which was lost", p.client, token, p.sent)
 		}
 	}
-	var failedWrite *sessionCommand
+	var failedWrite *redisCommand
 	for i := range p.commands {
 		c := &p.commands[i]
 		tookEffect, err := c.checkOutcome(applied)
@@ -246,7 +246,7 @@ func (p *sessionPipeline) checkEffects(applied map[string]bool) error {
 }
 
 // checkOutcome reports whether a command has written or published, and checks that against its reply.
-func (c *sessionCommand) checkOutcome(applied map[string]bool) (tookEffect bool, err error) {
+func (c *redisCommand) checkOutcome(applied map[string]bool) (tookEffect bool, err error) {
 	written, published := 0, len(c.messages) > 0 && applied[c.messages[0]]
 	for _, a := range c.appends {
 		if applied[a.token] {

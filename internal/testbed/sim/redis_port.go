@@ -18,16 +18,16 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// sessionPort is the plain port of one life of a node: the real server, whose connections run as coroutines. It is also
+// redisPort is the plain port of one life of a node: the real server, whose connections run as coroutines. It is also
 // that server's backend. The embedded interface is nil: the clients send no command that needs its other methods.
-type sessionPort struct {
+type redisPort struct {
 	server.Backend
 	node    *Node
 	server  *server.Server
 	tasks   tasks
 	rng     *rand.Rand
 	hub     channels.Hub
-	sockets []*sessionSocket
+	sockets []*redisSocket
 	// publish gets the data of each published message.
 	publish func(data string)
 	// pausedUntil is how long an acknowledged CLIENT PAUSE lasts at least.
@@ -37,9 +37,9 @@ type sessionPort struct {
 // unreadBytes makes replies of a kilobyte count as large. The budget itself is never exhausted.
 const unreadBytes = 256 << 10
 
-func newSessionPort(n *Node, publish func(data string)) *sessionPort {
+func newRedisPort(n *Node, publish func(data string)) *redisPort {
 	c := n.cluster
-	p := &sessionPort{
+	p := &redisPort{
 		node: n, tasks: tasks{node: n}, publish: publish,
 		rng: newRand(c.opts.Seed, fmt.Sprintf("port of %v in life %d", n.id, n.life)),
 	}
@@ -62,7 +62,7 @@ func (unusedListener) Addr() net.Addr { return loopback }
 var loopback = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 6379}
 
 // accept serves a new connection.
-func (p *sessionPort) accept(s *sessionSocket) {
+func (p *redisPort) accept(s *redisSocket) {
 	s.port, p.sockets = p, append(p.sockets, s)
 	p.tasks.start(0, func() {
 		s.accepted = p.node.now()
@@ -71,7 +71,7 @@ func (p *sessionPort) accept(s *sessionSocket) {
 }
 
 // end closes all connections, because the node has ended.
-func (p *sessionPort) end() {
+func (p *redisPort) end() {
 	p.tasks.ended = true
 	for _, s := range p.sockets {
 		_ = s.Close() // never fails
@@ -83,16 +83,16 @@ func (p *sessionPort) end() {
 }
 
 // Topology implements [server.Backend].
-func (p *sessionPort) Topology() *router.Topology { return p.node.router.Topology() }
+func (p *redisPort) Topology() *router.Topology { return p.node.router.Topology() }
 
 // Channels implements [server.Backend].
-func (p *sessionPort) Channels() *channels.Hub { return &p.hub }
+func (p *redisPort) Channels() *channels.Hub { return &p.hub }
 
 // IsReadOnlyScript implements [server.Backend]. No script of the clients declares no-writes.
-func (*sessionPort) IsReadOnlyScript(context.Context, command.Operation) bool { return false }
+func (*redisPort) IsReadOnlyScript(context.Context, command.Operation) bool { return false }
 
 // Publish implements [server.Backend].
-func (p *sessionPort) Publish(_ channels.Kind, _, data []byte) int {
+func (p *redisPort) Publish(_ channels.Kind, _, data []byte) int {
 	if !p.tasks.ended {
 		p.publish(string(data))
 	}
@@ -100,7 +100,7 @@ func (p *sessionPort) Publish(_ channels.Kind, _, data []byte) int {
 }
 
 // StartBatch implements [server.Backend]. It chooses at random among the ways in which a batch may complete.
-func (p *sessionPort) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
+func (p *redisPort) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	execute = func() {
 		p.Run(ctx, *batch)
 		done()
@@ -126,7 +126,7 @@ func (p *sessionPort) StartBatch(ctx context.Context, batch *router.Batch, done 
 }
 
 // Run implements [server.Backend].
-func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
+func (p *redisPort) Run(_ context.Context, batch router.Batch) {
 	defer p.inspect(&batch).inspectReplies(batch.Calls, startStopwatch(p.node))
 	// A node may have a map that is out of date, and so share a sync although its cluster has grown.
 	if batch.Provisional == nil && batch.Read == (katakv.Consistency{}) && chance(p.rng, 0.1) {
@@ -150,9 +150,9 @@ func (p *sessionPort) Run(_ context.Context, batch router.Batch) {
 }
 
 // inspect checks that a batch may start, and returns its connection.
-func (p *sessionPort) inspect(batch *router.Batch) *sessionSocket {
+func (p *redisPort) inspect(batch *router.Batch) *redisSocket {
 	c := p.node.cluster
-	s, _ := batch.Client.(*sessionSocket)
+	s, _ := batch.Client.(*redisSocket)
 	batch.Connected = s.accepted // the server has the true time, and the router the node's clock
 	if batch.Provisional != nil {
 		s.provisional = batch.Provisional
@@ -163,7 +163,7 @@ func (p *sessionPort) inspect(batch *router.Batch) *sessionSocket {
 	return s
 }
 
-func (p *sessionPort) confirm(_ context.Context, shared *router.Provisional, keys kv.KeyFilter) *katakv.Error {
+func (p *redisPort) confirm(_ context.Context, shared *router.Provisional, keys kv.KeyFilter) *katakv.Error {
 	err := shared.Confirm(keys, p.route)
 	for _, s := range p.sockets {
 		s.hadError = s.hadError || err != nil && s.provisional == shared
@@ -171,12 +171,12 @@ func (p *sessionPort) confirm(_ context.Context, shared *router.Provisional, key
 	return err
 }
 
-func (p *sessionPort) route(batch router.Batch) {
+func (p *redisPort) route(batch router.Batch) {
 	p.await(&batch, func(done func()) { p.node.Execute(&batch, done) })
 }
 
 // await starts a batch, and suspends the running connection until it has its replies.
-func (p *sessionPort) await(batch *router.Batch, start func(done func())) {
+func (p *redisPort) await(batch *router.Batch, start func(done func())) {
 	alive := p.tasks.wait(func(resume func()) {
 		start(func() { p.node.after(stepDelay, kindTask, resume) })
 	})

@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// sessionPath is the route with which a browser signs in and out.
-	sessionPath = "/v1/session"
+	// loginPath is the route with which a browser signs in and out.
+	loginPath = "/v1/session"
 
-	// sessionLife is how long a browser stays signed in: a day's work.
-	sessionLife = 12 * time.Hour
+	// loginLife is how long a browser stays signed in: a day's work.
+	loginLife = 12 * time.Hour
 )
 
-// credentials are the body of a POST to sessionPath.
+// credentials are the body of a POST to loginPath.
 type credentials struct {
 	User     string `json:"user"`
 	Password string `json:"password"`
 }
 
-// sessionView is the answer of sessionPath.
-type sessionView struct {
+// loginView is the answer of loginPath.
+type loginView struct {
 	User string `json:"user"`
 	// Everything says that the user may run all commands on all keys.
 	Everything bool `json:"everything"`
 }
 
-// session serves /v1/session, the login of the web console. GET returns the current user, POST logs in, and DELETE logs
-// out by deleting the session cookie.
-func (a *authorizer) session(w http.ResponseWriter, r *http.Request) {
+// login serves /v1/session, the login of the web console. GET returns the current user, POST logs in, and DELETE logs
+// out by deleting the login cookie.
+func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		user, err := a.authenticate(r)
@@ -42,11 +42,11 @@ func (a *authorizer) session(w http.ResponseWriter, r *http.Request) {
 			writeAuthError(w, r, err)
 			return
 		}
-		writeJSON(w, http.StatusOK, sessionView{user.Name(), user.HasFullKeyAccess()})
+		writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess()})
 	case http.MethodPost:
-		a.beginSession(w, r)
+		a.logIn(w, r)
 	case http.MethodDelete:
-		setSession(w, r, "", -1)
+		setLoginCookie(w, r, "", -1)
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		w.Header().Set("Allow", "GET, HEAD, POST, DELETE")
@@ -54,9 +54,9 @@ func (a *authorizer) session(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// beginSession logs a browser in: it checks the user name and password in the JSON body, and sets a session cookie with
+// logIn logs a browser in: it checks the user name and password in the JSON body, and sets a login cookie with
 // a signed token. A cluster without users has no signing key, and needs no cookie.
-func (a *authorizer) beginSession(w http.ResponseWriter, r *http.Request) {
+func (a *authorizer) logIn(w http.ResponseWriter, r *http.Request) {
 	var given credentials
 	if json.NewDecoder(r.Body).Decode(&given) != nil { // without the error, which might repeat the password
 		writeCode(w, katakv.CodeInvalid, `write {"user": "...", "password": "..."}`)
@@ -67,29 +67,29 @@ func (a *authorizer) beginSession(w http.ResponseWriter, r *http.Request) {
 		writeAuthError(w, r, err)
 		return
 	}
-	if token := a.users().Token(user, clock.Wall().Add(sessionLife)); token != "" {
-		setSession(w, r, token, int(sessionLife.Seconds()))
+	if token := a.users().Token(user, clock.Wall().Add(loginLife)); token != "" {
+		setLoginCookie(w, r, token, int(loginLife.Seconds()))
 	}
-	writeJSON(w, http.StatusOK, sessionView{user.Name(), user.HasFullKeyAccess()})
+	writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess()})
 }
 
-// setSession stores a token in a cookie that scripts and other sites cannot read. Negative seconds delete it.
-func setSession(w http.ResponseWriter, r *http.Request, token string, seconds int) {
+// setLoginCookie stores a token in a cookie that scripts and other sites cannot read. Negative seconds delete it.
+func setLoginCookie(w http.ResponseWriter, r *http.Request, token string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
-		Name: sessionCookie(r), Value: token, Path: "/", MaxAge: seconds,
+		Name: loginCookie(r), Value: token, Path: "/", MaxAge: seconds,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: encrypted(r),
 	})
 }
 
-// sessionCookie returns the cookie's name, which contains the port: browsers share cookies between ports of a host.
-func sessionCookie(r *http.Request) string {
+// loginCookie returns the cookie's name, which contains the port: browsers share cookies between ports of a host.
+func loginCookie(r *http.Request) string {
 	if _, port, err := net.SplitHostPort(r.Host); err == nil {
 		return "katakv-session-" + port
 	}
 	return "katakv-session"
 }
 
-// encrypted reports whether a request came over TLS, so that the session cookie can be marked Secure. r.TLS is not
+// encrypted reports whether a request came over TLS, so that the login cookie can be marked Secure. r.TLS is not
 // enough: net/http cannot see the TLS connection inside this port's connection wrappers.
 func encrypted(r *http.Request) bool {
 	conn, _ := r.Context().Value(connectionKey{}).(net.Conn)

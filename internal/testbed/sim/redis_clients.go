@@ -13,34 +13,34 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
-// sessions are clients that speak the Redis protocol to the real server. They send pipelines in pieces, read slowly,
-// and disconnect at any time. session_pipeline.go has their commands and the checks, and session_closing.go the
+// redisLoad is the load "sessions": clients that speak the Redis protocol to the real server. They send pipelines in pieces, read slowly,
+// and disconnect at any time. redis_pipeline.go has their commands and the checks, and redis_closing.go the
 // rules for those that close behind a pipeline.
-type sessions struct {
+type redisLoad struct {
 	load
-	pipelines []*sessionPipeline
+	pipelines []*redisPipeline
 	keys      []string
 	published map[string]bool
 	tokens    int
 	// heavy are the connections that have had a large or costly pipeline.
-	heavy []*sessionSocket
+	heavy []*redisSocket
 }
 
 const (
-	firstSessionClient, sessionClients = 1 << 28, 3
-	// sessionPatience is how long a client waits for the replies to a pipeline.
-	sessionPatience = 12 * time.Second
+	firstRedisClient, redisClients = 1 << 28, 3
+	// redisPatience is how long a client waits for the replies to a pipeline.
+	redisPatience = 12 * time.Second
 	// maxPieces is how many pieces of a pipeline arrive one after the other. The pauses between them stay within what
 	// the server tolerates after a failure.
 	maxPieces     = 4
 	maxPiecePause = session.MaxLinger/maxPieces - session.LingerStep
 	// pipelinesPerKey is after how many pipelines a client changes its keys, so that their values stay short.
-	pipelinesPerKey, sessionKeys = 6, 3
+	pipelinesPerKey, redisKeys = 6, 3
 )
 
-// newSessions draws whether the run has these clients.
-func newSessions(c *Cluster) *sessions {
-	s := &sessions{load: load{cluster: c, level: katakv.MaxFeatureLevel}, published: make(map[string]bool)}
+// newRedisLoad draws whether the run has these clients.
+func newRedisLoad(c *Cluster) *redisLoad {
+	s := &redisLoad{load: load{cluster: c, level: katakv.MaxFeatureLevel}, published: make(map[string]bool)}
 	share := 0.3
 	if c.opts.Nodes == 1 && c.opts.Shards == 1 { // only there do batches share a sync
 		share = 1
@@ -48,28 +48,28 @@ func newSessions(c *Cluster) *sessions {
 	if !c.runsLoad("sessions", newRand(c.opts.Seed, "sessions"), share) {
 		return s
 	}
-	for i := range sessionClients {
-		client := &sessionClient{loadClient: newLoadClient(&s.load, firstSessionClient+i, 0), all: s}
+	for i := range redisClients {
+		client := &redisClient{loadClient: newLoadClient(&s.load, firstRedisClient+i, 0), all: s}
 		client.repeat(client.act)
 	}
 	return s
 }
 
-// sessionClient sends one pipeline after the other, each once it has all replies to the previous one.
-type sessionClient struct {
+// redisClient sends one pipeline after the other, each once it has all replies to the previous one.
+type redisClient struct {
 	loadClient
-	all    *sessions
-	socket *sessionSocket // nil while it is not connected
+	all    *redisLoad
+	socket *redisSocket // nil while it is not connected
 	parser *resp.ReplyParser
 	// pipeline is the one under way, or nil.
-	pipeline *sessionPipeline
+	pipeline *redisPipeline
 	sent     int
 	keys     []string
 	// acknowledged has, by key, the tokens that the client knows to be in its value.
 	acknowledged map[string][]string
 }
 
-func (c *sessionClient) act() {
+func (c *redisClient) act() {
 	if c.socket != nil && c.socket.inputEnded {
 		c.socket = nil // the server closes it
 	}
@@ -85,7 +85,7 @@ func (c *sessionClient) act() {
 	p.waited = startStopwatch(c.socket.port.node)
 	c.pipeline, c.all.pipelines = p, append(c.all.pipelines, p)
 	c.sendInPieces(p)
-	patience := sessionPatience
+	patience := redisPatience
 	if chance(c.rng, 0.05) {
 		patience = between(c.rng, 0, pick(c.rng, 5*time.Millisecond, time.Second))
 	}
@@ -96,28 +96,28 @@ func (c *sessionClient) act() {
 	})
 }
 
-func (c *sessionClient) later(d time.Duration, run func()) {
+func (c *redisClient) later(d time.Duration, run func()) {
 	c.cluster.after(d, kindClient, uint64(c.number), run)
 }
 
-func (c *sessionClient) changeKeys() {
+func (c *redisClient) changeKeys() {
 	c.keys, c.acknowledged = nil, make(map[string][]string)
-	for range sessionKeys {
+	for range redisKeys {
 		key := fmt.Sprintf("session:%d", len(c.all.keys))
 		c.keys, c.all.keys = append(c.keys, key), append(c.all.keys, key)
 	}
 }
 
 // connect opens a connection to some node, and reports whether there is one.
-func (c *sessionClient) connect() bool {
+func (c *redisClient) connect() bool {
 	n := c.cluster.anyNode(c.rng)
 	if n == nil || n.router.Topology().Map.FeatureLevel < c.level {
 		return false
 	}
 	if n.port == nil {
-		n.port = newSessionPort(n, func(data string) { c.all.published[data] = true })
+		n.port = newRedisPort(n, func(data string) { c.all.published[data] = true })
 	}
-	s := &sessionSocket{client: c.number, capacity: pick(c.rng, math.MaxInt, math.MaxInt, 40, 600)}
+	s := &redisSocket{client: c.number, capacity: pick(c.rng, math.MaxInt, math.MaxInt, 40, 600)}
 	s.onReplies = func(replies []byte) { c.receive(s, replies) }
 	s.onClose = func() {
 		err := s.checkEnd()
@@ -134,7 +134,7 @@ func (c *sessionClient) connect() bool {
 }
 
 // disconnect closes the connection, and gives up the pipeline.
-func (c *sessionClient) disconnect() {
+func (c *redisClient) disconnect() {
 	c.socket.clientGone = true
 	c.socket.signal()
 	c.socket = nil
@@ -145,7 +145,7 @@ func (c *sessionClient) disconnect() {
 }
 
 // sendInPieces cuts a pipeline between or within commands. Each piece has several, or it would look like no pipeline.
-func (c *sessionClient) sendInPieces(p *sessionPipeline) {
+func (c *redisClient) sendInPieces(p *redisPipeline) {
 	const minCommands = 3
 	s, delay, pieces := c.socket, time.Duration(0), 1
 	send := func(piece []byte, isLast bool) {
@@ -182,7 +182,7 @@ func encodeCommand(args []string) []byte {
 }
 
 // receive takes bytes from the server. A slow reader accepts the next ones only after a while.
-func (c *sessionClient) receive(s *sessionSocket, replies []byte) {
+func (c *redisClient) receive(s *redisSocket, replies []byte) {
 	if len(replies) == 0 {
 		return
 	}
@@ -216,17 +216,17 @@ func (c *sessionClient) receive(s *sessionSocket, replies []byte) {
 }
 
 // check reads all keys, and compares them with what the clients were told.
-func (s *sessions) check() error {
+func (s *redisLoad) check() error {
 	final, rng := make(map[string][]string), newRand(s.cluster.opts.Seed, "final reads of sessions")
 	for _, key := range s.keys {
 		read := &request{
-			cluster: s.cluster, rng: rng, number: firstSessionClient, op: commandOn("get", key), patience: maxPatience,
+			cluster: s.cluster, rng: rng, number: firstRedisClient, op: commandOn("get", key), patience: maxPatience,
 		}
 		read.done = func(r requestResult) {
 			if r.outcome == katakv.OutcomeApplied {
 				final[key] = strings.Fields(string(r.reply.Bulk))
 			} else {
-				s.cluster.after(retryPause, kindClient, firstSessionClient, read.run)
+				s.cluster.after(retryPause, kindClient, firstRedisClient, read.run)
 			}
 		}
 		read.run()
