@@ -37,11 +37,11 @@ type Config struct {
 
 // Spool holds the large replies of a node.
 type Spool struct {
-	ctx     context.Context
-	cfg     Config
-	blocks  blocks
-	backlog backlog
-	mu      struct {
+	ctx      context.Context
+	cfg      Config
+	blocks   blocks
+	expected expectedSpills
+	mu       struct {
 		sync.Mutex
 		lastID  command.SpoolID
 		offers  map[command.SpoolID]offer

@@ -50,7 +50,7 @@ type Evaluator struct {
 	damageAudited bool
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
-	backlog      backlog
+	backpressure indexBackpressure
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
 }

@@ -131,7 +131,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	// be damaged, the entry may overflow, or a key may be locked, reserved or backlogged. Other commands on strings
 	// change little more than the largest value, which always fits into a small entry.
 	if e := t.eval; e != nil && (op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes ||
-		len(t.locks.held()) > 0 || e.HasReservations() || e.backlog.indexed != nil) {
+		len(t.locks.held()) > 0 || e.HasReservations() || e.backpressure.indexed != nil) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}

@@ -10,10 +10,10 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// backlog tracks the batches that were written without a sync. The log's writer shares it with the callers of Sync.
+// unsyncedBatches tracks the batches that were written without a sync. The log's writer shares it with the callers of Sync.
 //
 // Invariant: the unsynced batches are the last ones of the active segment.
-type backlog struct {
+type unsyncedBatches struct {
 	// allowed is set by DeferSyncs.
 	allowed atomic.Bool
 	// written counts the bytes of all such batches, and synced those that a sync has covered since.
@@ -35,7 +35,7 @@ type backlog struct {
 // regularly. Once DeferSyncs(false) has returned, everything that Append has acknowledged or will acknowledge is
 // durable. It may be called from any goroutine.
 func (l *Log) DeferSyncs(on bool) error {
-	if l.backlog.allowed.Store(on); on {
+	if l.unsynced.allowed.Store(on); on {
 		return nil
 	}
 	return l.Sync()
@@ -43,15 +43,15 @@ func (l *Log) DeferSyncs(on bool) error {
 
 // UnsyncedBytes returns the size of the batches that a power failure could lose. It may be called from any goroutine.
 func (l *Log) UnsyncedBytes() int64 {
-	synced := l.backlog.synced.Load()
-	return l.backlog.written.Load() - synced
+	synced := l.unsynced.synced.Load()
+	return l.unsynced.written.Load() - synced
 }
 
 // Sync returns when everything that was appended before the call is durable, and so at once unless syncs are deferred.
 // It may be called from any goroutine, also after Close. Appends continue meanwhile, and concurrent calls share a sync.
 // An error is final.
 func (l *Log) Sync() error {
-	b := &l.backlog
+	b := &l.unsynced
 	wanted := b.written.Load()
 	if b.synced.Load() >= wanted {
 		return nil
@@ -86,7 +86,7 @@ func (l *Log) writeDeferred(oldest uint64) error {
 	if err := l.writer.WriteUnsynced(l.buf, l.active().end); err != nil {
 		return err
 	}
-	b := &l.backlog
+	b := &l.unsynced
 	b.mu.Lock()
 	b.mu.file, b.mu.oldest = l.file, oldest
 	b.written.Add(int64(len(l.buf)))

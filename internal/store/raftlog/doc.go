@@ -48,7 +48,7 @@
 //
 // Appending, DeferSyncs, Sync and UnsyncedBytes may be called from any goroutine, and all other methods from one at a
 // time. A Log starts no goroutines. Append, Tidy and Sync block on the disk and cannot be cancelled. Sync holds
-// backlog.turn meanwhile, and takes only the leaf lock backlog.mu under it.
+// unsynced.turn meanwhile, and takes only the leaf lock unsynced.mu under it.
 //
 // # What it leaves to others
 //

@@ -135,7 +135,7 @@ type Log struct {
 	// durableOldest is the oldest segment needed according to the last durable batch. Invariant: no segment >=
 	// durableOldest is ever removed.
 	durableOldest atomic.Uint64
-	backlog       backlog
+	unsynced      unsyncedBatches
 
 	buf      []byte // the batch that is being encoded, with its header
 	bufFlags byte
@@ -291,7 +291,7 @@ func (l *Log) write() error {
 			len(l.buf), a.end, a.id, a.size)
 	}
 	// A direct write syncs only itself, so it must not follow unsynced batches.
-	if unsynced > 0 || l.backlog.allowed.Load() {
+	if unsynced > 0 || l.unsynced.allowed.Load() {
 		if err := l.writeDeferred(oldest); err != nil {
 			return err
 		}

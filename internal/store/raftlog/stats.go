@@ -26,7 +26,7 @@ type Stats struct {
 // Stats returns the current values. It iterates over all segments.
 func (l *Log) Stats() Stats {
 	s := l.counters
-	s.Syncs += l.backlog.syncs.Load()
+	s.Syncs += l.unsynced.syncs.Load()
 	s.Segments, s.SpareSegments = len(l.segments), len(l.spares)
 	s.Tombstones = len(l.tombstones)
 	s.DiskBytes = int64(len(l.spares))*l.opts.SegmentBytes + l.newSpare.bytes

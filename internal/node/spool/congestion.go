@@ -7,20 +7,20 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// maxCongestion is how long a backlog that does not change holds commands back. A connection may itself wait for a
+// maxCongestion is how long expected spills that do not change hold commands back. A connection may itself wait for a
 // command before it spills, as in a transaction with CONFIG SET.
 const maxCongestion = time.Second
 
-// backlog is the memory of the replies that connections are about to spill.
-type backlog struct {
+// expectedSpills is the memory of the replies that connections are about to spill.
+type expectedSpills struct {
 	bytes   atomic.Int64
 	changed atomic.Int64 // by [clock.Monotonic]
 }
 
 // Congested reports whether replies are built faster than they move to the spool. Commands should wait then.
 func (s *Spool) Congested() bool {
-	return s.backlog.bytes.Load() > int64(s.cfg.MemoryBytes) &&
-		clock.Monotonic()-time.Duration(s.backlog.changed.Load()) < maxCongestion
+	return s.expected.bytes.Load() > int64(s.cfg.MemoryBytes) &&
+		clock.Monotonic()-time.Duration(s.expected.changed.Load()) < maxCongestion
 }
 
 // Expect sets the memory of the replies that the connection is about to spill.
@@ -30,8 +30,8 @@ func (o *Outbox) Expect(bytes int) {
 		return
 	}
 	o.expected = bytes
-	s.backlog.changed.Store(int64(clock.Monotonic()))
-	if now, limit := s.backlog.bytes.Add(more), int64(s.cfg.MemoryBytes); now <= limit && now-more > limit {
+	s.expected.changed.Store(int64(clock.Monotonic()))
+	if now, limit := s.expected.bytes.Add(more), int64(s.cfg.MemoryBytes); now <= limit && now-more > limit {
 		s.cfg.Relieved()
 	}
 }

@@ -17,8 +17,8 @@ import (
 // deletions, and writes of other types. The indexer only has to look each of them up.
 const maxLightWrites = 1 << 16
 
-// backlog is the state of the backpressure from search indexes.
-type backlog struct {
+// indexBackpressure is the state of the backpressure from search indexes.
+type indexBackpressure struct {
 	indexed     *dirtykeys.Filter // nil: there is no backpressure
 	lightWrites int
 }
@@ -28,14 +28,14 @@ var backlogLock = new(locks.Lock)
 
 // SetBacklog makes writes to the indexed keys wait; nil: none wait.
 func (e *Evaluator) SetBacklog(indexed *dirtykeys.Filter) {
-	if e.backlog.indexed = indexed; indexed == nil {
-		e.backlog.lightWrites = 0
+	if e.backpressure.indexed = indexed; indexed == nil {
+		e.backpressure.lightWrites = 0
 	}
 }
 
 // backlogged reports whether backpressure applies to a key. Expiry and eviction, which have no operation, are exempt.
 func (t *tx) backlogged(key []byte) bool {
-	indexed := t.eval.backlog.indexed
+	indexed := t.eval.backpressure.indexed
 	return indexed != nil && t.op != nil && t.refusal == nil && t.eval.pending.trial == nil &&
 		indexed.Covers(t.database, key)
 }
@@ -45,7 +45,7 @@ func (t *tx) mayDirty(key []byte) bool {
 	if !t.backlogged(key) {
 		return true
 	}
-	if t.eval.backlog.lightWrites++; t.eval.backlog.lightWrites <= maxLightWrites {
+	if t.eval.backpressure.lightWrites++; t.eval.backpressure.lightWrites <= maxLightWrites {
 		return true
 	}
 	t.locks.block(t.database, key, backlogLock)
