@@ -16,7 +16,7 @@
  * Defining NO_... leaves out one rule of the protocol, which gives this counterexample (node 0 leads term 1):
  *
  *   NO_APPEND_CONDITION       leader 0 counts the grant of node 2, which never heard of it and votes for node 1
- *   NO_SERIES_MATCH          node 1's grant ends and it votes; then leader 0 counts its next answer
+ *   NO_SERIES_MATCH           node 1's grant ends and it votes; then leader 0 counts its next answer
  *   NO_EARLY_STAMP            node 1 votes while its acknowledgement waits for the disk
  *   NO_SEND_TIME              counted from a late answer, the lease outlives the grant
  *   NO_DRIFT_ALLOWANCE        the lease is as long as the grant, and the leader's clock stands still for a tick

@@ -25,8 +25,8 @@ func (n *Node) confirm(ctx context.Context, p *router.Provisional, keys kv.KeyFi
 	return p.Confirm(keys, func(barrier router.Batch) { n.readOrRoute(ctx, &barrier) })
 }
 
-// prepareScripts is [scriptsource.Cache.Prepare] for a batch. Its lookups read the applied state, so they first wait for any
-// provisional SCRIPT LOAD.
+// prepareScripts is [scriptsource.Cache.Prepare] for a batch. Its lookups read the applied state, so they first wait
+// for any provisional SCRIPT LOAD.
 func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, read bool, err *katakv.Error) {
 	if batch.Provisional.Pending() {
 		if found, cached := n.scripts.PrepareCached(batch.Calls); cached {

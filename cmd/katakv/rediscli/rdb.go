@@ -15,19 +15,19 @@ import (
 
 // fetchRDB implements --rdb: it asks for a snapshot with SYNC, and writes it to a file or, for "-", to standard output.
 // It does not offer "capa eof", so every server announces the length.
-func (s *runner) fetchRDB() error {
-	if _, err := s.send("REPLCONF", "rdb-only", "1"); err != nil { // a server may refuse the option
-		return s.report(err)
+func (r *runner) fetchRDB() error {
+	if _, err := r.send("REPLCONF", "rdb-only", "1"); err != nil { // a server may refuse the option
+		return r.report(err)
 	}
-	if _, err := s.conn.Write(resp.AppendCommandStrings(nil, "SYNC")); err != nil {
-		return s.report(err)
+	if _, err := r.conn.Write(resp.AppendCommandStrings(nil, "SYNC")); err != nil {
+		return r.report(err)
 	}
-	in := bufio.NewReader(s.conn)
+	in := bufio.NewReader(r.conn)
 	var header []byte
 	for len(header) == 0 { // the server sends empty lines while it writes the snapshot
 		line, err := in.ReadSlice('\n')
 		if err != nil {
-			return s.report(err)
+			return r.report(err)
 		}
 		header = bytes.TrimSpace(line)
 	}
@@ -35,18 +35,18 @@ func (s *runner) fetchRDB() error {
 	if err != nil {
 		return fmt.Errorf("SYNC with master failed: %s", header)
 	}
-	s.warnf("SYNC sent to master, writing %d bytes to '%s'", size, s.rdbFile)
-	if s.rdbFile == "-" {
-		_, err = io.CopyN(s.Stdout, in, size)
+	r.warnf("SYNC sent to master, writing %d bytes to '%s'", size, r.rdbFile)
+	if r.rdbFile == "-" {
+		_, err = io.CopyN(r.Stdout, in, size)
 	} else {
-		err = copyToFile(s.rdbFile, in, size)
+		err = copyToFile(r.rdbFile, in, size)
 	}
 	if errors.Is(err, io.EOF) {
 		return errors.New("I/O Error reading RDB payload from socket")
 	} else if err != nil {
 		return err
 	}
-	s.warnf("Transfer finished with success.")
+	r.warnf("Transfer finished with success.")
 	return nil
 }
 

@@ -47,16 +47,16 @@ type Process struct {
 // Run is the main function of the redis-cli substitute. It runs the command in args, or else the commands on standard
 // input, and returns the exit code: 1 after a failure, or if ctx ends first.
 func Run(ctx context.Context, p Process, args []string) int {
-	s := &runner{Process: p, options: options{raw: !p.StdoutIsTerminal}}
+	r := &runner{Process: p, options: options{raw: !p.StdoutIsTerminal}}
 	done := make(chan error, 1)
-	go func() { done <- s.run(args) }() // a read from standard input cannot be canceled
+	go func() { done <- r.run(args) }() // a read from standard input cannot be canceled
 	select {
 	case err := <-done:
 		if err == nil {
 			return 0
 		}
 		if !errors.Is(err, errReported) {
-			s.warnf("%v", err)
+			r.warnf("%v", err)
 		}
 	case <-ctx.Done():
 	}
@@ -73,63 +73,63 @@ type runner struct {
 
 // run parses the command line of redis-cli, and runs the mode that it selects: help, version, --scan, --rdb, commands
 // from standard input, or the command in the arguments.
-func (s *runner) run(args []string) (err error) {
-	flags := s.flags()
+func (r *runner) run(args []string) (err error) {
+	flags := r.flags()
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
-		_, _ = fmt.Fprintf(s.Stdout, "Usage: %s [OPTIONS] [COMMAND [ARG ...]]\n"+
-			"KataKV's substitute for %[1]s. Without a command, it reads commands from standard input.\n", s.Name)
-		flags.SetOutput(s.Stdout)
+		_, _ = fmt.Fprintf(r.Stdout, "Usage: %s [OPTIONS] [COMMAND [ARG ...]]\n"+
+			"KataKV's substitute for %[1]s. Without a command, it reads commands from standard input.\n", r.Name)
+		flags.SetOutput(r.Stdout)
 		flags.PrintDefaults()
 		return nil
 	case err != nil:
-		return fmt.Errorf("%w\nThis is KataKV's substitute for %s: --help lists its options", err, s.Name)
-	case s.urlErr != nil:
-		return fmt.Errorf("invalid value for -u: %w", s.urlErr)
-	case s.version:
-		_, err = fmt.Fprintln(s.Stdout, s.Name, s.Version)
+		return fmt.Errorf("%w\nThis is KataKV's substitute for %s: --help lists its options", err, r.Name)
+	case r.urlErr != nil:
+		return fmt.Errorf("invalid value for -u: %w", r.urlErr)
+	case r.version:
+		_, err = fmt.Fprintln(r.Stdout, r.Name, r.Version)
 		return err
 	}
-	s.choosePassword()
-	if s.FindNode != nil && !namesServer(flags) {
-		s.useNode(s.FindNode())
+	r.choosePassword()
+	if r.FindNode != nil && !namesServer(flags) {
+		r.useNode(r.FindNode())
 	}
-	if s.tlsConfig, err = s.readTLSConfig(s.NodeTLS); err != nil {
+	if r.tlsConfig, err = r.readTLSConfig(r.NodeTLS); err != nil {
 		return err
 	}
-	defer s.disconnect()
+	defer r.disconnect()
 	command := flags.Args()
 	switch {
-	case s.scan:
-		return s.listKeys()
-	case s.rdbFile != "":
-		return s.fetchRDB()
+	case r.scan:
+		return r.listKeys()
+	case r.rdbFile != "":
+		return r.fetchRDB()
 	case len(command) == 0:
-		return s.readCommands()
-	case s.lastArgFromStdin:
-		last, err := io.ReadAll(s.Stdin)
+		return r.readCommands()
+	case r.lastArgFromStdin:
+		last, err := io.ReadAll(r.Stdin)
 		if err != nil {
 			return fmt.Errorf("read standard input: %w", err)
 		}
 		command = append(command, string(last))
 	}
-	return s.repeatCommand(command, s.repeat)
+	return r.repeatCommand(command, r.repeat)
 }
 
 // choosePassword takes the password from the environment if the command line has none. The variable that matches the
 // program's name, redis-cli or valkey-cli, takes precedence. For a password on the command line, it prints the
 // original's warning.
-func (s *runner) choosePassword() {
-	if s.hasPassword && !s.noAuthWarning {
-		s.warnf("Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
+func (r *runner) choosePassword() {
+	if r.hasPassword && !r.noAuthWarning {
+		r.warnf("Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
 	variables := []string{"REDISCLI_AUTH", "VALKEYCLI_AUTH"}
-	if s.Name == "valkey-cli" {
+	if r.Name == "valkey-cli" {
 		slices.Reverse(variables)
 	}
 	for _, name := range variables {
-		if password := s.Getenv(name); password != "" && !s.hasPassword {
-			s.password, s.hasPassword = password, true
+		if password := r.Getenv(name); password != "" && !r.hasPassword {
+			r.password, r.hasPassword = password, true
 		}
 	}
 }
@@ -142,21 +142,21 @@ func namesServer(flags *flag.FlagSet) (named bool) {
 
 // useNode takes the port and password of the node in the same container, unless they are empty. Credentials from the
 // command line or the environment take precedence.
-func (s *runner) useNode(port, password string) {
-	s.port = cmp.Or(port, s.port)
-	if password != "" && !s.hasPassword && s.user == "" {
-		s.password, s.hasPassword = password, true
+func (r *runner) useNode(port, password string) {
+	r.port = cmp.Or(port, r.port)
+	if password != "" && !r.hasPassword && r.user == "" {
+		r.password, r.hasPassword = password, true
 	}
 }
 
 // readCommands runs each line of standard input as a command, until quit, exit or the end of the input. As in
 // redis-cli, a leading number repeats the command. Failed commands do not affect the exit code, even with -e.
-func (s *runner) readCommands() error {
-	s.failOnError = false
-	_ = s.connect() // each command tries again
-	in := bufio.NewReader(s.Stdin)
+func (r *runner) readCommands() error {
+	r.failOnError = false
+	_ = r.connect() // each command tries again
+	in := bufio.NewReader(r.Stdin)
 	for {
-		s.prompt()
+		r.prompt()
 		line, err := in.ReadBytes('\n')
 		words, ok := resp.SplitLine(line)
 		var command []string
@@ -165,7 +165,7 @@ func (s *runner) readCommands() error {
 		}
 		switch {
 		case !ok:
-			_, _ = fmt.Fprintln(s.Stdout, "Invalid argument(s)")
+			_, _ = fmt.Fprintln(r.Stdout, "Invalid argument(s)")
 		case is(command, "quit"), is(command, "exit"):
 			return nil
 		case len(command) > 0:
@@ -173,7 +173,7 @@ func (s *runner) readCommands() error {
 			if n, err := strconv.Atoi(command[0]); err == nil && n > 0 && len(command) > 1 {
 				times, command = n, command[1:]
 			}
-			_ = s.repeatCommand(command, times)
+			_ = r.repeatCommand(command, times)
 		}
 		// The read error is checked last, so that a final line without a newline still runs.
 		if errors.Is(err, io.EOF) {
@@ -185,26 +185,26 @@ func (s *runner) readCommands() error {
 }
 
 // prompt prints redis-cli's prompt, such as "127.0.0.1:6379[2]> ", if standard input is a terminal.
-func (s *runner) prompt() {
-	if !s.StdinIsTerminal {
+func (r *runner) prompt() {
+	if !r.StdinIsTerminal {
 		return
 	}
-	_, prompt := s.endpoint()
-	if s.conn == nil {
+	_, prompt := r.endpoint()
+	if r.conn == nil {
 		prompt = "not connected"
-	} else if s.database != 0 {
-		prompt += fmt.Sprintf("[%d]", s.database)
+	} else if r.database != 0 {
+		prompt += fmt.Sprintf("[%d]", r.database)
 	}
-	_, _ = fmt.Fprint(s.Stdout, prompt, "> ")
+	_, _ = fmt.Fprint(r.Stdout, prompt, "> ")
 }
 
 // repeatCommand runs a command and prints its reply, forever if times is negative.
-func (s *runner) repeatCommand(command []string, times int) error {
+func (r *runner) repeatCommand(command []string, times int) error {
 	for i := 0; i != times; i++ {
 		if i > 0 {
-			time.Sleep(seconds(s.intervalSeconds))
+			time.Sleep(seconds(r.intervalSeconds))
 		}
-		if err := s.runCommand(command); err != nil {
+		if err := r.runCommand(command); err != nil {
 			return err
 		}
 	}
@@ -214,61 +214,61 @@ func (s *runner) repeatCommand(command []string, times int) error {
 // runCommand sends one command and prints its reply. An error reply is a failure only with -e. It remembers a
 // successful SELECT or AUTH for reconnects, and after a subscription or MONITOR it prints messages until the connection
 // ends.
-func (s *runner) runCommand(command []string) error {
-	reply, err := s.send(command...)
+func (r *runner) runCommand(command []string) error {
+	reply, err := r.send(command...)
 	switch {
 	// A successful SHUTDOWN has no reply: the server closes the connection.
 	case errors.Is(err, io.EOF) && is(command, "shutdown"):
 		return nil
 	case err != nil:
-		return s.report(err)
-	case reply.Kind == resp.KindError && s.failOnError:
-		s.warnf("%s", reply.Bytes)
+		return r.report(err)
+	case reply.Kind == resp.KindError && r.failOnError:
+		r.warnf("%s", reply.Bytes)
 		return errReported
 	}
-	s.print(command, reply)
+	r.print(command, reply)
 	if reply.Kind == resp.KindError {
 		return nil
 	}
 	switch strings.ToLower(command[0]) {
 	case "select": // a new connection must have the same database and user
-		s.database, _ = strconv.Atoi(command[len(command)-1])
+		r.database, _ = strconv.Atoi(command[len(command)-1])
 	case "auth":
-		s.user, s.password, s.hasPassword = "", command[len(command)-1], true
+		r.user, r.password, r.hasPassword = "", command[len(command)-1], true
 		if len(command) > 2 {
-			s.user = command[1]
+			r.user = command[1]
 		}
 	case "subscribe", "psubscribe", "ssubscribe", "monitor":
-		return s.printMessages(command)
+		return r.printMessages(command)
 	}
 	return nil
 }
 
 // printMessages prints what the server sends, until the connection ends.
-func (s *runner) printMessages(command []string) error {
+func (r *runner) printMessages(command []string) error {
 	for {
-		message, err := s.conn.receive()
+		message, err := r.conn.receive()
 		if err != nil {
-			s.disconnect()
-			return s.report(err)
+			r.disconnect()
+			return r.report(err)
 		}
-		s.print(command, message)
+		r.print(command, message)
 	}
 }
 
 // listKeys implements --scan: it prints all keys that match the pattern, and repeats SCAN until the cursor is 0 again.
-func (s *runner) listKeys() error {
+func (r *runner) listKeys() error {
 	for cursor := "0"; ; {
-		command := []string{"SCAN", cursor, "MATCH", s.pattern, "COUNT", strconv.Itoa(s.count)}
-		reply, err := s.send(command...)
+		command := []string{"SCAN", cursor, "MATCH", r.pattern, "COUNT", strconv.Itoa(r.count)}
+		reply, err := r.send(command...)
 		if err != nil {
-			return s.report(err)
+			return r.report(err)
 		}
 		if len(reply.Elems) != 2 {
 			return fmt.Errorf("SCAN error: %s", reply.Bytes)
 		}
 		for _, key := range reply.Elems[1].Elems {
-			s.print(command, key)
+			r.print(command, key)
 		}
 		if cursor = string(reply.Elems[0].Bytes); cursor == "0" {
 			return nil
@@ -277,17 +277,17 @@ func (s *runner) listKeys() error {
 }
 
 // send returns the reply to a command. It connects if necessary, and follows redirections with -c.
-func (s *runner) send(command ...string) (resp.Value, error) {
+func (r *runner) send(command ...string) (resp.Value, error) {
 	for redirects := 0; ; redirects++ {
-		if err := s.connect(); err != nil {
+		if err := r.connect(); err != nil {
 			return resp.Value{}, err
 		}
-		reply, err := s.conn.do(command...)
+		reply, err := r.conn.do(command...)
 		if err != nil {
-			s.disconnect()
+			r.disconnect()
 			return reply, err
 		}
-		if !s.followRedirects || redirects == maxRedirects || !s.redirect(reply) {
+		if !r.followRedirects || redirects == maxRedirects || !r.redirect(reply) {
 			return reply, nil
 		}
 	}
@@ -295,7 +295,7 @@ func (s *runner) send(command ...string) (resp.Value, error) {
 
 // redirect handles the cluster redirection "MOVED SLOT HOST:PORT": it disconnects, so that the next attempt connects to
 // that address. It returns false for any other reply.
-func (s *runner) redirect(reply resp.Value) bool {
+func (r *runner) redirect(reply resp.Value) bool {
 	if reply.Kind != resp.KindError || !bytes.HasPrefix(reply.Bytes, []byte("MOVED ")) {
 		return false
 	}
@@ -303,30 +303,30 @@ func (s *runner) redirect(reply resp.Value) bool {
 	if err != nil {
 		return false
 	}
-	s.disconnect()
-	s.host, s.port, s.socket = host, port, ""
+	r.disconnect()
+	r.host, r.port, r.socket = host, port, ""
 	return true
 }
 
 // connect opens a connection unless there is one. If the server rejects the password or the database, it warns and
 // keeps the connection, as the original does: the command then gets its own error reply.
-func (s *runner) connect() (err error) {
-	if s.conn != nil {
+func (r *runner) connect() (err error) {
+	if r.conn != nil {
 		return nil
 	}
-	if s.conn, err = dial(&s.options, s.tlsConfig); err != nil {
-		_, address := s.endpoint()
-		s.warnf("Could not connect to Redis at %s: %s", address, describe(err))
+	if r.conn, err = dial(&r.options, r.tlsConfig); err != nil {
+		_, address := r.endpoint()
+		r.warnf("Could not connect to Redis at %s: %s", address, describe(err))
 		return errReported
 	}
-	for _, step := range s.handshake() {
-		reply, err := s.conn.do(step.command...)
+	for _, step := range r.handshake() {
+		reply, err := r.conn.do(step.command...)
 		if err != nil {
-			s.disconnect()
-			return s.report(err)
+			r.disconnect()
+			return r.report(err)
 		}
 		if reply.Kind == resp.KindError {
-			s.warnf("%s failed: %s", step.name, reply.Bytes)
+			r.warnf("%s failed: %s", step.name, reply.Bytes)
 			break
 		}
 	}
@@ -356,10 +356,10 @@ func (o *options) handshake() (steps []step) {
 	return steps
 }
 
-func (s *runner) disconnect() {
-	if s.conn != nil {
-		_ = s.conn.Close()
-		s.conn = nil
+func (r *runner) disconnect() {
+	if r.conn != nil {
+		_ = r.conn.Close()
+		r.conn = nil
 	}
 }
 
@@ -377,29 +377,29 @@ var reports = [][]string{
 
 // print writes a reply to standard output as redis-cli does: raw or formatted for a terminal. Text reports, such as
 // INFO, are always printed unchanged, because quoting would escape their line breaks.
-func (s *runner) print(command []string, reply resp.Value) {
+func (r *runner) print(command []string, reply resp.Value) {
 	var text []byte
 	switch {
 	case slices.ContainsFunc(reports, func(name []string) bool { return is(command, name...) }):
 		text = appendRaw(nil, reply)
-	case s.raw:
+	case r.raw:
 		text = append(appendRaw(nil, reply), '\n')
 	default:
 		text = append(appendFormatted(nil, reply, ""), '\n')
 	}
-	_, _ = s.Stdout.Write(text) // SIGPIPE ends the process if nobody reads
+	_, _ = r.Stdout.Write(text) // SIGPIPE ends the process if nobody reads
 }
 
 // report prints a connection error, unless that has been done, and returns errReported.
-func (s *runner) report(err error) error {
+func (r *runner) report(err error) error {
 	if !errors.Is(err, errReported) {
-		s.warnf("Error: %s", describe(err))
+		r.warnf("Error: %s", describe(err))
 	}
 	return errReported
 }
 
-func (s *runner) warnf(format string, args ...any) {
-	_, _ = fmt.Fprintf(s.Stderr, format+"\n", args...)
+func (r *runner) warnf(format string, args ...any) {
+	_, _ = fmt.Fprintf(r.Stderr, format+"\n", args...)
 }
 
 // is reports whether a command begins with these words, in any case.

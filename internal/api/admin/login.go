@@ -44,7 +44,7 @@ func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 		}
 		writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess()})
 	case http.MethodPost:
-		a.logIn(w, r)
+		a.beginLogin(w, r)
 	case http.MethodDelete:
 		setLoginCookie(w, r, "", -1)
 		w.WriteHeader(http.StatusNoContent)
@@ -54,9 +54,9 @@ func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// logIn logs a browser in: it checks the user name and password in the JSON body, and sets a login cookie with
+// beginLogin logs a browser in: it checks the user name and password in the JSON body, and sets a login cookie with
 // a signed token. A cluster without users has no signing key, and needs no cookie.
-func (a *authorizer) logIn(w http.ResponseWriter, r *http.Request) {
+func (a *authorizer) beginLogin(w http.ResponseWriter, r *http.Request) {
 	var given credentials
 	if json.NewDecoder(r.Body).Decode(&given) != nil { // without the error, which might repeat the password
 		writeCode(w, katakv.CodeInvalid, `write {"user": "...", "password": "..."}`)

@@ -133,7 +133,7 @@ func (m *Machine) coresResponsive(limit time.Duration) bool {
 }
 
 // applyGrantChange notifies the cores that a lease grant to another node has begun or ended. During a grant, this
-// node's replicas do not vote against that node's leaders. An empty series marks the end.
+// node's replicas do not vote against that node's leaders. An empty grant series marks the end.
 func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 	m.onEveryCore(func(c *core.Core) {
 		if h.Series == (wire.GrantSeries{}) {

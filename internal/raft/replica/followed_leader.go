@@ -43,7 +43,7 @@ type followedLeader struct {
 // campaignTransfer is the context by which Raft marks requests for votes from the target of a transfer.
 const campaignTransfer = "CampaignTransfer"
 
-// ackStamp says for which leader and term an acknowledgement counts, and in which series of this node's lease grant.
+// ackStamp says for which leader and term an acknowledgement counts, and in which series of this node's grants.
 type ackStamp struct {
 	leader katakv.ReplicaID
 	term   katakv.Term

@@ -66,7 +66,7 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// recordAcknowledgement records that a follower has acknowledged an append during a series, an unbroken series of
+// recordAcknowledgement records that a follower has acknowledged an append during an unbroken series of
 // lease grants from its node. From then on the grants of that series count toward this leader's lease, so the read
 // lease is rebuilt.
 func (l *Lease) recordAcknowledgement(m *raftpb.Message, series wire.GrantSeries) {

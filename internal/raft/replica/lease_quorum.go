@@ -59,7 +59,7 @@ func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.D
 }
 
 // grantedUntil returns when the lease grant from the voter's node expires. It returns zero if that grant belongs to
-// another series (unbroken series of grants) than the voter's last acknowledgement of an append.
+// another grant series than the voter's last acknowledgement of an append.
 func (v *voter) grantedUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	if v.self {
 		return forever

@@ -70,7 +70,7 @@ func (l *Lease) withdrawReadLease() {
 }
 
 // ResetReadLease withdraws the read lease and drops the cached quorum. The next read lease, which Finish publishes, is
-// built from the current voters, series and shard state.
+// built from the current voters, grant series and shard state.
 func (l *Lease) ResetReadLease() {
 	l.withdrawReadLease()
 	l.quorum = nil

@@ -345,7 +345,7 @@ func decodeSnapshotAck(d *decoder) Message {
 //
 //	kind series boot sent grant gossip-version wall [held-step recent-step] (uvarints)
 //
-// with a series of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
+// with a grant series as boot and count. wall is in milliseconds, the other times in nanoseconds.
 func (m *Probe) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindProbe)), uint64(m.Boot))
 	return binary.AppendUvarint(dst, uint64(m.Sent))

@@ -15,7 +15,7 @@ import (
 //
 //	kind control(1 B) item*      item: shard(uvarint) form(1 B) [series] message
 //	form 0: length(u32 LE) protobuf raftpb.Message       form 1: see codec_compact.go
-//	2 is added to the form when a series (boot and count, uvarints) precedes the message
+//	2 is added to the form when a grant series (boot and count, uvarints) precedes the message
 //
 // It has no count, so that it can be divided between any two items. The length has a fixed width because it is known
 // only when the message after it is written.
@@ -56,7 +56,7 @@ func appendItem(dst []byte, item *RaftItem) []byte {
 const (
 	formProtobuf = 0
 	formCompact  = 1
-	formStamped  = 2 // added: a series precedes the message
+	formStamped  = 2 // added: a grant series precedes the message
 )
 
 // appendRaft encodes a Raft message as protobuf after a four-byte length. The length is filled in afterwards, so that
@@ -93,7 +93,7 @@ func (d *decoder) item() RaftItem {
 	if form&formStamped != 0 {
 		item.Series = d.series()
 		if item.Series == (GrantSeries{}) {
-			d.fail("an empty series before a raft message")
+			d.fail("an empty grant series before a raft message")
 		}
 	}
 	switch form &^ formStamped {

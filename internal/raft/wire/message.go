@@ -62,8 +62,8 @@ type RaftItem struct {
 	Series GrantSeries
 }
 
-// GrantSeries identifies one node's uninterrupted series of lease grants to another (see package liveness). The zero value
-// means none.
+// GrantSeries identifies one node's uninterrupted series of lease grants to another (see package liveness). The zero
+// value means none.
 type GrantSeries struct {
 	Boot  katakv.BootID // of the granting node
 	Count uint64        // number of the series since that boot

@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// unsyncedBatches tracks the batches that were written without a sync. The log's writer shares it with the callers of Sync.
+// unsyncedBatches tracks the batches that were written without a sync. The log's writer shares it with the callers of
+// Sync.
 //
 // Invariant: the unsynced batches are the last ones of the active segment.
 type unsyncedBatches struct {

@@ -40,7 +40,7 @@ func (h host) Send(to katakv.NodeID, message wire.Message) bool {
 	switch msg := message.(type) {
 	case *wire.ProbeAnswer:
 		if w.leases.probeAnswered(h.Node, msg) {
-			// Runs in the next pass, in which the core learns of the series as well.
+			// Runs in the next pass, in which the core learns of the grant series as well.
 			h.tellCore(func(*core.Core) { w.leases.seriesBegan(h.Node, msg.Series) })
 		}
 	case *wire.Gossip:

@@ -178,7 +178,7 @@ func (l *leases) appendAcknowledged(n *Node, item *wire.RaftItem) error {
 	}
 	terms, known := l.seriesTerms[seriesOf{n.id, item.Series}]
 	if had := terms[katakv.ReplicaID(m.GetFrom())]; !known || had > katakv.Term(m.GetTerm()) {
-		return fmt.Errorf("%v acknowledges an append of term %d of %v in series %v, "+
+		return fmt.Errorf("%v acknowledges an append of term %d of %v in grant series %v, "+
 			"which began when it was in term %d",
 			n.id, m.GetTerm(), item.Shard, item.Series, had)
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
-// redisLoad is the load "sessions": clients that speak the Redis protocol to the real server. They send pipelines in pieces, read slowly,
-// and disconnect at any time. redis_pipeline.go has their commands and the checks, and redis_closing.go the
-// rules for those that close behind a pipeline.
+// redisLoad is the load "sessions": clients that speak the Redis protocol to the real server. They send pipelines in
+// pieces, read slowly, and disconnect at any time. redis_pipeline.go has their commands and the checks, and
+// redis_closing.go the rules for those that close behind a pipeline.
 type redisLoad struct {
 	load
 	pipelines []*redisPipeline
