@@ -56,7 +56,7 @@ func (c *Collector) Collect(ctx context.Context, o CollectOptions) error {
 	if c.yields(o) {
 		return nil
 	}
-	u := &c.engine.writer.pace.usage
+	u := &c.engine.writer.throttle.usage
 	counts := tombstoneCounts{deletions: u.deletions.Load(), wasted: u.wasted.Load()}
 	if c.tombstones.flushDue(counts, orDefault(o.FlushDeletions, DefaultFlushDeletions)) {
 		return c.engine.FlushThrottled()
@@ -97,7 +97,7 @@ func (c *Collector) Collect(ctx context.Context, o CollectOptions) error {
 // yields reports whether the collection must wait for a pause in the writes.
 func (c *Collector) yields(o CollectOptions) bool {
 	heavy := func(r rates) bool { return r.committed > busyBytes }
-	return c.writing.conclude(&c.engine.writer.pace.usage, measurePeriod, heavy) && !o.UnderLoad
+	return c.writing.conclude(&c.engine.writer.throttle.usage, measurePeriod, heavy) && !o.UnderLoad
 }
 
 // choose returns the candidates that reach garbage, or none if all tables together have too little of it.

@@ -100,7 +100,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) { return e.AppendValue([]byte{}
 // cache. The table map's filters rule out most absent keys first. Reads are counted, because their rate steers the
 // throttling of flushes and compactions.
 func (e *Engine) AppendValue(dst, key []byte) ([]byte, error) {
-	e.writer.pace.usage.countRead()
+	e.writer.throttle.usage.countRead()
 	if value, state := e.getInMemory(key); state != memtable.Unknown {
 		return result(append(dst, value...), state)
 	}
@@ -108,7 +108,7 @@ func (e *Engine) AppendValue(dst, key []byte) ([]byte, error) {
 	if e.WaitsForDisk() && engine.CollectionOf(key) != nil {
 		return e.getFromTables(key, clone)
 	}
-	usage := &e.writer.pace.usage
+	usage := &e.writer.throttle.usage
 	// A key that may exist is left to Pebble, whose cache of blocks also serves the neighboring elements.
 	if e.tables.Lacks(key) {
 		usage.mapReads.Add(1)
@@ -129,7 +129,7 @@ func (e *Engine) GetShared(key []byte) ([]byte, error) {
 
 // getCached is the first step of GetShared. If it returns no value, getUncached is the second one.
 func (e *Engine) getCached(key []byte) ([]byte, valuecache.Place) {
-	e.writer.pace.usage.countRead()
+	e.writer.throttle.usage.countRead()
 	return e.values.Get(key)
 }
 
@@ -150,10 +150,10 @@ func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error)
 // that bypasses the block cache. If the table map cannot answer, Pebble does.
 func (e *Engine) getFromTables(key []byte, add func([]byte) []byte) ([]byte, error) {
 	if value, state := e.tables.Get(key, add); state != memtable.Unknown {
-		e.writer.pace.usage.mapReads.Add(1)
+		e.writer.throttle.usage.mapReads.Add(1)
 		return result(value, state)
 	}
-	e.writer.pace.usage.fileReads.Add(1)
+	e.writer.throttle.usage.fileReads.Add(1)
 	return getCopy(e.db, key, add)
 }
 
@@ -182,7 +182,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	if err != nil {
 		return err
 	}
-	return e.confirm(span, visitMerged(&view, span, iter, dir, visit, skip, &e.writer.pace.usage))
+	return e.confirm(span, visitMerged(&view, span, iter, dir, visit, skip, &e.writer.throttle.usage))
 }
 
 // openScan returns the memtables and an iterator over Pebble's keys in a span. It opens both while commits are blocked,
@@ -191,12 +191,12 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 // While reads wait for the disk or level 0 is deep, the map of tables scans collections: it reads only the tables that
 // have the collection. Otherwise Pebble is faster, which has the blocks in its cache.
 func (e *Engine) openScan(span engine.Span) (memtable.View, iterator, error) {
-	prefersMap := e.WaitsForDisk() || e.writer.budget.layers.Load() >= mappedLayers
+	prefersMap := e.WaitsForDisk() || e.writer.throttle.layers.Load() >= mappedLayers
 	if prefersMap && span.Collection() != nil {
 		var mapped *tablemap.Iterator
 		view := e.memtables.ViewOf(span, func() { mapped = e.tables.NewIterator(span) })
 		if mapped != nil && mapped.Open() {
-			e.writer.pace.usage.mapReads.Add(1)
+			e.writer.throttle.usage.mapReads.Add(1)
 			return view, mapped, nil
 		}
 		if mapped != nil {
@@ -208,7 +208,7 @@ func (e *Engine) openScan(span engine.Span) (memtable.View, iterator, error) {
 
 // openInPebble is openScan without the map of tables.
 func (e *Engine) openInPebble(span engine.Span) (memtable.View, *pebble.Iterator, error) {
-	e.writer.pace.usage.fileReads.Add(1)
+	e.writer.throttle.usage.fileReads.Add(1)
 	var iter *pebble.Iterator
 	var err error
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
@@ -245,9 +245,9 @@ func (e *Engine) Commit(b engine.Batch) error {
 	if err := e.sealBeforeDeleting(own); err != nil {
 		return err
 	}
-	e.writer.pace.usage.countCommit(own.Bytes())
+	e.writer.throttle.usage.countCommit(own.Bytes())
 	if n := own.Deletions(); n > 0 {
-		e.writer.pace.usage.deletions.Add(int64(n))
+		e.writer.throttle.usage.deletions.Add(int64(n))
 	}
 	e.memtables.Commit(own)
 	own.Replay(e.values) // after the memtables, or a reader could put an old value back into the cache
@@ -271,21 +271,21 @@ func (e *Engine) sweepValues() {
 	}
 	e.writer.background.Go(func() {
 		for e.values.Sweep() {
-			e.writer.pace.pause()
+			e.writer.throttle.pause()
 		}
 	})
 }
 
 // NewSnapshot implements engine.Engine.
 func (e *Engine) NewSnapshot() engine.Snapshot {
-	s := &snapshot{usage: &e.writer.pace.usage}
+	s := &snapshot{usage: &e.writer.throttle.usage}
 	s.view = e.memtables.View(func() { s.db = e.db.NewSnapshot() })
 	return s
 }
 
 // Flush implements engine.Engine.
 func (e *Engine) Flush() error {
-	defer e.writer.pace.unthrottle()()
+	defer e.writer.throttle.skipPauses()()
 	return e.FlushThrottled()
 }
 
@@ -346,7 +346,7 @@ func (e *Engine) Metrics() engine.Metrics {
 		DirectReads:    e.reads.queue.Reads(),
 		DiskWaits:      e.reads.waits.Load(),
 		UrgentWaits:    e.reads.urgentWaits.Load(),
-		SkippedRecords: e.writer.pace.usage.skipped.Load(),
+		SkippedRecords: e.writer.throttle.usage.skipped.Load(),
 		Layers:         int64(m.Levels[0].Sublevels),
 		Flushes:        m.Flush.Count,
 		Compactions:    m.Compact.Count,
@@ -369,8 +369,8 @@ func compactionReadBytes(m *pebble.Metrics) int64 {
 // Close implements engine.Engine. It waits for running flushes and compactions.
 func (e *Engine) Close() error {
 	// Turn throttling off, so that the background work that Close waits for ends as soon as possible.
-	e.writer.budget.unlimited.Store(true)
-	defer e.writer.pace.unthrottle()()
+	e.writer.throttle.unlimited.Store(true)
+	defer e.writer.throttle.skipPauses()()
 	e.writer.background.Wait()
 	e.tables.Close()
 	e.writer.follow(nil)

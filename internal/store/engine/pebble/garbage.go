@@ -46,7 +46,7 @@ func (e *Engine) sampleGarbage(all *table) ([]sample, error) {
 		if samples[i].garbage = s.scan(&samples[i].table); s.err != nil {
 			return nil, fmt.Errorf("measure the garbage of the state engine: %w", s.err)
 		}
-		e.writer.pace.pause()
+		e.writer.throttle.pause()
 	}
 	return samples, nil
 }

@@ -25,7 +25,7 @@ type (
 
 // Get implements engine.Reader.
 func (c cachedReader) Get(key []byte) ([]byte, error) {
-	c.engine.writer.pace.usage.countRead()
+	c.engine.writer.throttle.usage.countRead()
 	value, err := c.engine.getWithoutDisk(key)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (c cachedReader) scan(
 	}
 	var spans *spancache.Spans
 	view := c.engine.memtables.ViewOf(span, func() { spans = c.engine.spans.Current() })
-	return visitMerged(&view, span, spans.NewIterator(span), dir, visit, skip, &c.engine.writer.pace.usage)
+	return visitMerged(&view, span, spans.NewIterator(span), dir, visit, skip, &c.engine.writer.throttle.usage)
 }
 
 // Derived implements engine.Keeper.
@@ -101,7 +101,7 @@ func (e *Engine) getWithoutDisk(key []byte) ([]byte, error) {
 		return result(value, state)
 	}
 	if e.tables.Lacks(key) {
-		e.writer.pace.usage.mapReads.Add(1)
+		e.writer.throttle.usage.mapReads.Add(1)
 		return nil, engine.ErrNotFound
 	}
 	return nil, engine.ErrNotCached
@@ -170,7 +170,7 @@ func (l loadingReader) scan(
 	if err != nil {
 		return err
 	}
-	err = visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip, &e.writer.pace.usage)
+	err = visitMerged(&view, span, spans.NewRecorder(iter, span), dir, visit, skip, &e.writer.throttle.usage)
 	return e.confirm(span, err)
 }
 

@@ -86,7 +86,7 @@ func TestCollectionsThroughTheMap(t *testing.T) {
 				}
 			}
 		}
-		usage := &e.writer.pace.usage
+		usage := &e.writer.throttle.usage
 		if mapped := usage.mapReads.Load(); mapped < usage.fileReads.Load() {
 			t.Errorf("seed %d: the map has answered %d reads, and Pebble %d", seed, mapped, usage.fileReads.Load())
 		}
@@ -117,9 +117,9 @@ func TestDeepLevel0IsScannedThroughTheMap(t *testing.T) {
 			recordsOf(t, e, 0, 0)
 		}
 		e.tables.Ingested(mappedLayers + 1) // the map opens its tables now, instead of soon
-		before := e.writer.pace.usage.mapReads.Load()
+		before := e.writer.throttle.usage.mapReads.Load()
 		got := recordsOf(t, e, 0, 0)
-		usesMap := e.writer.pace.usage.mapReads.Load() > before
+		usesMap := e.writer.throttle.usage.mapReads.Load() > before
 		isDeep := layer+1 >= mappedLayers
 		if usesMap != isDeep || got[1] != string([]byte{byte(layer)}) {
 			t.Errorf("%d layers: got %q, and the map has scanned: %t", layer+1, got, usesMap)

@@ -189,9 +189,9 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
 		p.Levels[i].IndexBlockSize = indexBlockBytes
-		p.Levels[i].FilterPolicy = budgetedPolicy{tablemap.NewFilterPolicy(), &w.budget}
+		p.Levels[i].FilterPolicy = throttledPolicy{tablemap.NewFilterPolicy(), &w.throttle, toLowerLevel}
 	}
-	p.Levels[0].FilterPolicy = throttledPolicy{tablemap.NewPreciseFilterPolicy(), &w.pace}
+	p.Levels[0].FilterPolicy = throttledPolicy{tablemap.NewPreciseFilterPolicy(), &w.throttle, toLevel0}
 	p.BlockPropertyCollectors = []func() pebble.BlockPropertyCollector{tablemap.NewFilterMark}
 	// All levels are compressed. A table that overlaps no other reaches the last level as it is, and may stay for good.
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })

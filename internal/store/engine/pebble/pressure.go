@@ -15,7 +15,7 @@ const pressedLayers, blockedLayers = 56, 120
 // Pressure returns how near commits are to a stall. It takes no lock.
 func (e *Engine) Pressure() engine.Pressure {
 	w := e.writer
-	pressure := layersPressure(int(w.budget.layers.Load()))
+	pressure := layersPressure(int(w.throttle.layers.Load()))
 	if len(w.sealTokens) < maxSealed {
 		return pressure
 	}

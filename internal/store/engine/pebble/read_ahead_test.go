@@ -38,14 +38,14 @@ func TestReadAhead(t *testing.T) {
 	e := openBeyondMemory(t, 8<<20)
 	e.reads.ahead.Store(1 << 20)
 	readAhead(e, append(beyondKeysFrom(first, count), []byte("absent")))
-	before := e.writer.pace.usage.fileReads.Load()
+	before := e.writer.throttle.usage.fileReads.Load()
 	for i := range count {
 		key, want := beyondRecord(first + i)
 		if got, err := e.GetShared(key); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %d bytes, %v; want those %d that were written", key, len(got), err, len(want))
 		}
 	}
-	if n := e.writer.pace.usage.fileReads.Load() - before; n != 0 {
+	if n := e.writer.throttle.usage.fileReads.Load() - before; n != 0 {
 		t.Errorf("%d of %d keys were read again", n, count)
 	}
 }

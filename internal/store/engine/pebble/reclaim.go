@@ -252,7 +252,8 @@ func (e *Engine) compact(ctx context.Context, c *compaction) (bool, error) {
 	// The scheduler starts no compaction while they are suspended, not even this one. So lift the suspension
 	// meanwhile.
 	suspended := w.suspended.Swap(false)
-	defer w.budget.unlimited.Store(w.budget.unlimited.Swap(true)) // no CPU limit: writes wait for the space
+	unlimited := w.throttle.unlimited.Swap(true) // no CPU limit: writes wait for the space
+	defer w.throttle.unlimited.Store(unlimited)
 	err := e.db.Compact(ctx, c.seed, engine.Successor(c.seed), false)
 	if errors.Is(err, errNoSpace) || errors.Is(context.Cause(ctx), errNoSpace) {
 		return false, nil

@@ -54,7 +54,7 @@ func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 // yet.
 func (e *Engine) writeAsBatch(m memtable.Sealed) error {
 	b := e.db.NewBatchWithSize(m.Bytes() + batchSlack) // growing the batch would copy all of it without a pause
-	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}}, m)
+	e.copyRecords(&batch{b: b, meter: newKeyMeter(&e.writer.throttle, toLevel0)}, m)
 	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
 	err := e.db.Apply(b, pebble.NoSync)
 	if err != nil {
@@ -69,7 +69,7 @@ func (e *Engine) writeAsBatch(m memtable.Sealed) error {
 // writeAsTables writes a sealed memtable directly to table files and ingests them, bypassing Pebble's memtable. That
 // replaces a flush, so it ends like one: it calls OnFlush, or Fatal after an error.
 func (e *Engine) writeAsTables(m memtable.Sealed) {
-	w := &stripes{tables: stagedTables{engine: e, paced: true}}
+	w := &stripes{tables: stagedTables{engine: e, throttled: true}}
 	e.copyRecords(w, m)
 	tables := len(w.tables.names)
 	// Earlier batches must reach the disk first, or a crash would not leave a prefix of the commits. Flush also waits
@@ -137,13 +137,13 @@ func (w *stripes) ensureTable(key []byte) bool {
 // batch is a memtable.Writer that fills one of Pebble's batches. It ignores the errors of Pebble's methods, which only
 // indexed batches return.
 type batch struct {
-	b        *pebble.Batch
-	throttle throttle
+	b     *pebble.Batch
+	meter keyMeter
 }
 
 // Set implements memtable.Writer.
 func (b *batch) Set(key, value []byte) {
-	b.throttle.countKey()
+	b.meter.countKey()
 	op := b.b.SetDeferred(len(key), len(value))
 	copy(op.Key, key)
 	copy(op.Value, value)
@@ -151,7 +151,7 @@ func (b *batch) Set(key, value []byte) {
 
 // Delete implements memtable.Writer.
 func (b *batch) Delete(key []byte) {
-	b.throttle.countKey()
+	b.meter.countKey()
 	op := b.b.DeleteDeferred(len(key))
 	copy(op.Key, key)
 }

@@ -55,7 +55,7 @@ func (e *Engine) shareScans(
 		part := bounds(span)
 		shared.SetBounds(part.LowerBound, part.UpperBound)
 		shared.ResetStats()
-		return visitMerged(&view, span, wrap(borrowed{shared}, span), ascending, visit, nil, &e.writer.pace.usage)
+		return visitMerged(&view, span, wrap(borrowed{shared}, span), ascending, visit, nil, &e.writer.throttle.usage)
 	})
 	return nil
 }

@@ -25,8 +25,8 @@ func (e *Engine) clearStaging() error {
 // stagedTables are sorted tables that are written one after the other, and then added to Pebble together. They must not
 // overlap.
 type stagedTables struct {
-	engine *Engine
-	paced  bool // writing pauses for other goroutines
+	engine    *Engine
+	throttled bool // writing pauses for other goroutines
 
 	names []string
 	open  *sstable.Writer // of the last name, or nil
@@ -46,7 +46,7 @@ func (s *stagedTables) create() error {
 	options := e.options.MakeWriterOptions(level, e.db.TableFormat())
 	// The filter of level 0 throttles the writer, and is twice as large. A snapshot is waited for, and usually goes to
 	// the last level.
-	if !s.paced {
+	if !s.throttled {
 		options.FilterPolicy = tablemap.NewFilterPolicy()
 	}
 	// Write back in steps, as Pebble does for its own tables, so that the final sync has little left to do.

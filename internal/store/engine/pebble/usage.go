@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// usage counts what an engine is asked to do. Flushes and compactions choose their pace by it.
+// usage counts what an engine is asked to do. The [throttle] follows it.
 type usage struct {
 	committed atomic.Int64 // bytes of all commits
 	commits   atomic.Int64
@@ -18,7 +18,8 @@ type usage struct {
 	// skipped counts the deleted and overwritten records that scans have stepped over, and wasted those of
 	// scans with at least longSkip. deletions counts the committed deletions of single records.
 	skipped, wasted, deletions atomic.Int64
-	// reads counts reads of keys, wherever they are found, since pace last took the count. It stops at idleReads.
+	// reads counts reads of keys, wherever they are found, since the throttle last took the count. It stops at
+	// idleReads.
 	reads atomic.Int64
 }
 
@@ -49,7 +50,7 @@ func (u *usage) countCommit(bytes int) {
 // rates has the counts of usage for one second.
 type rates struct {
 	committed, commits, fileReads float64
-	manyReads                     bool // at least idleReads in the period; only pace sets it
+	manyReads                     bool // at least idleReads in the period; only the throttle sets it
 }
 
 // periods caches a value that is computed from the engine's load, and recomputes it once per measuring period.

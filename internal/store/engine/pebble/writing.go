@@ -51,9 +51,8 @@ type tableWriter struct {
 	counting sync.Mutex
 	db       *pebble.DB
 
-	pace   pace
-	budget budget
-	fences fences
+	throttle throttle
+	fences   fences
 	// suspended is set while compactions must wait for disk space.
 	suspended atomic.Bool
 	// cancelManual ends the wait for the last compaction that Reclaim has asked for.
@@ -73,7 +72,6 @@ func newTableWriter(o *Options) *tableWriter {
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 	}
-	w.budget.pace = &w.pace
 	if w.barrier = o.Barrier; w.barrier == nil {
 		w.barrier = func() error { return nil }
 	}
@@ -82,15 +80,15 @@ func newTableWriter(o *Options) *tableWriter {
 	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
-		w.pace.unthrottle()
-		w.budget.unlimited.Store(true)
+		w.throttle.skipPauses()
+		w.throttle.unlimited.Store(true)
 	}
 	return w
 }
 
 // admitsCompaction reports whether a compaction may start while so many run.
 func (w *tableWriter) admitsCompaction(running int) bool {
-	return !w.suspended.Load() && w.budget.admits(running)
+	return !w.suspended.Load() && w.throttle.admitsCompaction(running)
 }
 
 // countLayers records the depth of level 0. It takes Pebble's lock.
@@ -104,7 +102,7 @@ func (w *tableWriter) measureLayers() *pebble.Metrics {
 		return new(pebble.Metrics)
 	}
 	m := w.db.Metrics()
-	w.budget.layers.Store(m.Levels[0].Sublevels)
+	w.throttle.layers.Store(m.Levels[0].Sublevels)
 	return m
 }
 
@@ -174,7 +172,7 @@ func (e *Engine) seal(minBytes int64) error {
 		return e.writeSealed(maxSealed)
 	}
 	w.background.Go(func() {
-		e.updatePacing()
+		e.updateThrottle()
 		if err := e.writeSealed(1); err != nil {
 			w.fatal(err)
 		}
@@ -182,15 +180,15 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// updatePacing records whether flushes have a backlog, before and after a memtable is written. A busy engine then stops
-// throttling them, so that commits do not stall. It also records the depth of level 0.
-func (e *Engine) updatePacing() {
+// updateThrottle records whether flushes have a backlog, before and after a memtable is written. A busy engine then
+// stops throttling them, so that commits do not stall. It also records the depth of level 0.
+func (e *Engine) updateThrottle() {
 	w := e.writer
 	m := w.measureLayers()
 	flushesLag := len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables
-	// Pebble also compacts a deep level 0 into itself, at the pace of flushes, and no other compaction can have those
+	// Pebble also compacts a deep level 0 into itself, throttled like a flush, and no other compaction can have those
 	// tables meanwhile.
-	w.pace.backlog.Store(flushesLag || m.Levels[0].Sublevels >= urgentLayers)
+	w.throttle.backlog.Store(flushesLag || m.Levels[0].Sublevels >= urgentLayers)
 }
 
 // writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing
@@ -217,7 +215,7 @@ func (e *Engine) writeSealed(limit int) error {
 		}
 		<-e.writer.sealTokens
 		if !e.writer.manual {
-			e.updatePacing()
+			e.updateThrottle()
 		}
 	}
 	return nil
