@@ -59,8 +59,8 @@ func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
 	}
 }
 
-// BeginGrant records that this node has begun a series of lease grants to another node. Replicas
-// that follow a leader on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
+// BeginGrant records that this node has begun a series of lease grants to another node. Replicas that follow a leader
+// on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
 func (c *Core) BeginGrant(node katakv.NodeID, series wire.GrantSeries) {
 	c.grants.given[node] = series
 }

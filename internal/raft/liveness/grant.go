@@ -45,8 +45,8 @@ type grantGiven struct {
 }
 
 // renewGrant extends this node's lease grant to a peer, during which replicas here do not vote against leaders on that
-// peer. It is called for each probe of a partner. If no grant is in force, it begins a new grant series and
-// notifies the cores.
+// peer. It is called for each probe of a partner. If no grant is in force, it begins a new grant series and notifies
+// the cores.
 func (w *Watch) renewGrant(now time.Duration, p *peer) {
 	// Invariant: a series has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
 	// takes the same series as proof that this node was never free to vote since its acknowledgement.

@@ -66,9 +66,8 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// recordAcknowledgement records that a follower has acknowledged an append during an unbroken series of
-// lease grants from its node. From then on the grants of that series count toward this leader's lease, so the read
-// lease is rebuilt.
+// recordAcknowledgement records that a follower has acknowledged an append during an unbroken series of lease grants
+// from its node. From then on the grants of that series count toward this leader's lease, so the read lease is rebuilt.
 func (l *Lease) recordAcknowledgement(m *raftpb.Message, series wire.GrantSeries) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)

@@ -71,9 +71,9 @@ func okUnless(r *control.Request, err error) {
 	}
 }
 
-// get answers HOTKEYS GET with the totals and the hottest keys of the running or stopped profile, or with null
-// if there is none. The reply has Redis's format: an array with one map, in which some fields appear only if the
-// profile was started with the corresponding option (SLOTS, SAMPLE, CPU or NET).
+// get answers HOTKEYS GET with the totals and the hottest keys of the running or stopped profile, or with null if there
+// is none. The reply has Redis's format: an array with one map, in which some fields appear only if the profile was
+// started with the corresponding option (SLOTS, SAMPLE, CPU or NET).
 func (h HotKeys) get(r *control.Request) {
 	s := h.Hub.Profile(h.Context, h.Scope, h.User)
 	if s == nil {
