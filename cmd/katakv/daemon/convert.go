@@ -52,6 +52,6 @@ func ConvertAOF(
 		return c, err
 	}
 	export := backup.ExportOptions{Uncompressed: true} // the file is read once, and then deleted
-	_, err = backup.ExportRDB(l.ctx, file, l.node.Backups.SnapshotSource(true), export)
+	_, err = backup.ExportRDB(l.ctx, backup.FileOutput(file), l.node.Backups.SnapshotSource(true), export)
 	return c, errors.Join(err, file.Close())
 }

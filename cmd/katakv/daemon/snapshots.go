@@ -48,7 +48,7 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 	}
 	options.Uncompressed = w.saver != nil && !w.saver.Compress.Load()
 	options.BeforeWrite = w.throttle(ctx, file)
-	return backup.ExportRDB(ctx, file, w.node.Backups.SnapshotSource(insist), options)
+	return backup.ExportRDB(ctx, backup.FileOutput(file), w.node.Backups.SnapshotSource(insist), options)
 }
 
 // throttle returns the function to call before each write to a file, or to one beside it. That yields to clients, and

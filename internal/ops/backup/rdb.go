@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
@@ -49,37 +47,13 @@ type ExportOptions struct {
 	Uncompressed bool
 }
 
-// ExportRDB replaces the content of file by a consistent snapshot of the cluster in Redis's RDB format. The file has
-// the databases that clients of the plain port see, the function libraries and the definitions of search indexes. A
-// large collection passes through a temporary file in the same directory, so it need not fit in memory.
-func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, options ExportOptions) (Exported, error) {
-	return exportRDB(ctx, filepath.Dir(file.Name()), source, options, func(e *export, nodes *streams) error {
-		if err := file.Truncate(0); err != nil { // an earlier attempt may have written to it
-			return final(err)
-		}
-		return e.write(&exportFile{export: e, file: file}, nodes)
-	})
-}
-
-// StreamRDB is [ExportRDB] for an output that cannot be rewound, such as a pipe. It cannot start over once it has
-// written to out, and after an error the output lacks the end mark of an RDB file. Temporary files go to dir.
-func StreamRDB(
-	ctx context.Context, out *Stream, dir string, source SnapshotSource, options ExportOptions,
-) (Exported, error) {
-	return exportRDB(ctx, dir, source, options, func(e *export, nodes *streams) error {
-		err := e.write(out, nodes)
-		if out.Size > 0 {
-			return final(err)
-		}
-		return err
-	})
-}
-
-// exportRDB opens the streams of a consistent snapshot and passes them to write. After a transient failure it starts
-// over.
-func exportRDB(
-	ctx context.Context, dir string, source SnapshotSource, options ExportOptions, write func(*export, *streams) error,
-) (Exported, error) {
+// ExportRDB writes a consistent snapshot of the cluster to out in Redis's RDB format. The file has the databases that
+// clients of the plain port see, the function libraries and the definitions of search indexes. A large collection
+// passes through a temporary file, so it need not fit in memory.
+//
+// After a transient failure the export starts over, unless it has written to a stream. After an error the output lacks
+// the end mark of an RDB file.
+func ExportRDB(ctx context.Context, out *Output, source SnapshotSource, options ExportOptions) (Exported, error) {
 	var exported Exported
 	err := retry(ctx, options.OnRetry, func() error {
 		cluster, err := source.Look(ctx)
@@ -96,11 +70,14 @@ func exportRDB(
 		}
 		defer nodes.close()
 		e := &export{
-			ExportOptions: options, ctx: ctx, dir: dir,
+			ExportOptions: options, ctx: ctx, dir: out.dir,
 			single: cluster.Settings.PlainDatabase0.OrDefault() == placement.DatabaseSingle,
 		}
-		err = write(e, nodes)
+		err = e.write(out, nodes)
 		exported = e.done
+		if out.Streamed() > 0 {
+			return final(err)
+		}
 		return err
 	})
 	return exported, err
@@ -122,8 +99,15 @@ type export struct {
 
 // write writes the RDB file from the nodes' streams of one consistent snapshot: the function libraries, and then the
 // keys of all nodes in parallel. Errors of the output are marked final, so that the export is not retried.
-func (e *export) write(out io.Writer, nodes *streams) error {
-	e.out = rdb.NewWriter(out)
+func (e *export) write(out *Output, nodes *streams) error {
+	w, err := out.Rewind()
+	if err != nil {
+		return final(err)
+	}
+	if out.file != nil {
+		w = &exportFile{export: e, file: out.file}
+	}
+	e.out = rdb.NewWriter(w)
 	e.out.Valkey, e.out.Compress = e.Valkey, !e.Uncompressed
 	for _, info := range e.Info {
 		e.out.AddInfo(info[0], []byte(info[1]))

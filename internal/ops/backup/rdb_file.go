@@ -3,21 +3,48 @@ package backup
 import (
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
-// Stream is the output of an RDB export that can only be appended to.
-type Stream struct {
-	Out io.Writer
-	// Size is the number of bytes that were written to Out.
-	Size int64
+// Output is where an RDB export goes: a regular file, or a stream that can only be appended to.
+type Output struct {
+	file   *os.File // nil for a stream
+	stream countingWriter
+	dir    string // for temporary files
+}
+
+// FileOutput returns an Output that replaces the content of file. Temporary files go to its directory.
+func FileOutput(file *os.File) *Output { return &Output{file: file, dir: filepath.Dir(file.Name())} }
+
+// StreamOutput returns an Output that appends to a stream, such as a pipe. Temporary files go to dir.
+func StreamOutput(stream io.Writer, dir string) *Output {
+	return &Output{stream: countingWriter{out: stream}, dir: dir}
+}
+
+// Streamed returns the number of bytes that were written to a stream.
+func (o *Output) Streamed() int64 { return o.stream.size }
+
+// Rewind discards what an earlier attempt has written, and returns the writer for the next one. A stream cannot be
+// rewound, so Streamed must be 0.
+func (o *Output) Rewind() (io.Writer, error) {
+	if o.file != nil {
+		return io.NewOffsetWriter(o.file, 0), o.file.Truncate(0)
+	}
+	return &o.stream, nil
+}
+
+// countingWriter counts the bytes that were written to out.
+type countingWriter struct {
+	out  io.Writer
+	size int64
 }
 
 // Write implements [io.Writer].
-func (s *Stream) Write(data []byte) (int, error) {
-	n, err := s.Out.Write(data)
-	s.Size += int64(n)
+func (w *countingWriter) Write(data []byte) (int, error) {
+	n, err := w.out.Write(data)
+	w.size += int64(n)
 	return n, err
 }
 

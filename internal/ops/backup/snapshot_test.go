@@ -118,7 +118,7 @@ func (s *snapshots) export(t *testing.T) (map[string]rdb.Record, backup.Exported
 		t.Fatal(err)
 	}
 	defer file.Close()
-	exported, err := backup.ExportRDB(t.Context(), file, s, backup.ExportOptions{})
+	exported, err := backup.ExportRDB(t.Context(), backup.FileOutput(file), s, backup.ExportOptions{})
 	data, readErr := os.ReadFile(name)
 	if err := errors.Join(err, readErr); err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestStreamedExportStartsOverOnlyWhileEmpty(t *testing.T) {
 		s.cutFirst = test.cut
 		var out bytes.Buffer
 		options := backup.ExportOptions{Uncompressed: true}
-		_, err := backup.StreamRDB(t.Context(), &backup.Stream{Out: &out}, t.TempDir(), s, options)
+		_, err := backup.ExportRDB(t.Context(), backup.StreamOutput(&out, t.TempDir()), s, options)
 		in, readErr := rdb.NewReader(&out, katakv.MaxValueBytes)
 		for readErr == nil {
 			_, readErr = in.Next()

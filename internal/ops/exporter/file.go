@@ -45,7 +45,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	if err != nil {
 		return File{}, err
 	}
-	f, err := write(ctx, fileOutput{out}, snapshots, config)
+	f, err := write(ctx, backup.FileOutput(out), snapshots, config)
 	if err == nil {
 		f.Name = name
 		f.Size, err = out.Seek(0, io.SeekEnd)
@@ -64,25 +64,37 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 func WriteStream(
 	ctx context.Context, out io.Writer, dir string, snapshots Snapshots, config keycopy.Config,
 ) (File, error) {
-	stream := &backup.Stream{Out: out}
-	f, err := write(ctx, streamOutput{stream, dir}, snapshots, config)
-	f.Size = stream.Size
+	stream := backup.StreamOutput(out, dir)
+	f, err := write(ctx, stream, snapshots, config)
+	f.Size = stream.Streamed()
 	return f, err
 }
 
 // write writes a consistent snapshot to out, or else the keys one by one.
-func write(ctx context.Context, out output, snapshots Snapshots, config keycopy.Config) (File, error) {
+func write(ctx context.Context, out *backup.Output, snapshots Snapshots, config keycopy.Config) (File, error) {
 	config.OnProgress = throttled(config.OnProgress)
 	f, err := writeSnapshot(ctx, out, snapshots, &config)
 	if errors.As(err, &f.NoSnapshot) {
 		s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
-		err = out.writeScan(ctx, &s)
+		err = writeScan(ctx, out, &s)
 		f.Progress = s.progress
 	}
 	if err == nil {
 		f.LeftOut = reportIndexes(ctx, &config)
 	}
 	return f, err
+}
+
+// writeScan replaces a snapshot that has failed by the keys that s reads one by one.
+func writeScan(ctx context.Context, out *backup.Output, s *scanner) error {
+	if out.Streamed() > 0 {
+		return errors.New("a node became unreachable during the snapshot")
+	}
+	w, err := out.Rewind()
+	if err != nil {
+		return err
+	}
+	return s.write(ctx, w)
 }
 
 // reportIndexes warns the user of each search index of the source, since Redis does not get them from the RDB file,
@@ -103,7 +115,7 @@ func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []strin
 // writeSnapshot writes a consistent snapshot of the cluster to out in RDB format, and reports progress and omissions
 // through config. If there is no source of snapshots, or a node's HTTP port cannot be reached, the error is a
 // [NoSnapshotError], on which the caller falls back to reading the keys one by one.
-func writeSnapshot(ctx context.Context, out output, snapshots Snapshots, config *keycopy.Config) (File, error) {
+func writeSnapshot(ctx context.Context, out *backup.Output, snapshots Snapshots, config *keycopy.Config) (File, error) {
 	source, err := snapshots()
 	if err != nil {
 		return File{}, err
@@ -111,7 +123,7 @@ func writeSnapshot(ctx context.Context, out output, snapshots Snapshots, config 
 	progress := func(e backup.Exported) keycopy.Progress {
 		return keycopy.Progress{Phase: keycopy.PhaseCopying, Done: e.Keys, Keys: e.Keys, Bytes: e.Bytes}
 	}
-	exported, err := out.writeSnapshot(ctx, source, backup.ExportOptions{
+	exported, err := backup.ExportRDB(ctx, out, source, backup.ExportOptions{
 		OnRetry:    func(err error) { config.OnNote(fmt.Sprintf("The export restarts: %v", err)) },
 		OnProgress: func(e backup.Exported) { config.OnProgress(progress(e)) },
 	})
