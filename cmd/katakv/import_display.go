@@ -22,6 +22,7 @@ type importDisplay struct {
 	last  time.Time
 	phase keycopy.Phase
 	since time.Time // when the phase began
+	from  float64   // the part of the phase that was done by then, as in a resumed import
 }
 
 func newImportDisplay(out io.Writer) *importDisplay {
@@ -53,20 +54,21 @@ func (d *importDisplay) show(p keycopy.Progress) {
 	if p.Phase == d.phase && time.Since(d.last) < every {
 		return
 	}
-	if p.Phase != d.phase {
-		d.since = time.Now()
+	done := min(float64(p.Done)/float64(max(p.Total, 1)), 1)
+	if p.Phase != d.phase || done < d.from {
+		d.since, d.from = time.Now(), done
 	}
 	d.phase, d.last = p.Phase, time.Now()
 	text := string(p.Phase)
 	if p.Phase != keycopy.PhaseFollowing && p.Total > 0 {
-		done := min(float64(p.Done)/float64(p.Total), 1)
 		text += fmt.Sprintf(" %3.0f %%", 100*done)
-		if done > 0 && done < 1 {
-			text += fmt.Sprintf(", %s left", secondsText(time.Since(d.since).Seconds()*(1-done)/done))
+		if done > d.from && done < 1 {
+			text += fmt.Sprintf(", %s left", secondsText(time.Since(d.since).Seconds()*(1-done)/(done-d.from)))
 		}
 	}
-	text += fmt.Sprintf("  %s read, %s, %.0f/s", english.Count(p.Keys, "key"), sizeText(p.Bytes),
-		float64(p.Keys)/max(time.Since(d.began).Seconds(), 1e-9))
+	rate := float64(p.Bytes) / max(time.Since(d.began).Seconds(), 1)
+	text += fmt.Sprintf("  %s read, %s transferred, %s/s",
+		english.Count(p.Keys, "key"), sizeText(p.Bytes), sizeText(int64(rate)))
 	if p.Phase == keycopy.PhaseFollowing {
 		text += fmt.Sprintf(", %.1f s behind", p.Lag.Seconds())
 	}

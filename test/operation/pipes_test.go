@@ -33,11 +33,11 @@ func TestFilesThroughPipes(t *testing.T) {
 		keys   int64 // in the target
 	}{
 		{`save - | load -`, 0, "Wrote standard output: 3 keys", 3},
-		{`save /dev/stdout | load /dev/stdin`, 0, "3 compared: 0 refused, 0 differed", 3},
+		{`save /dev/stdout | load /dev/stdin`, 0, "3 keys read, 3 compared: 0 refused, 0 differed", 3},
 		{`mkfifo fifo; save fifo & load fifo && wait $! && test -p fifo`, 0, "Wrote fifo: 3 keys", 3},
 		{`save - --json >json.rdb && load json.rdb`, 0, `"fileBytes"`, 3},
 		{`save /dev/stdout >dump.rdb && load - <dump.rdb`, 0, "consistent snapshot at", 3},
-		{`load /dev/stdin <dump.rdb`, 0, "3 compared", 3},
+		{`load /dev/stdin <dump.rdb`, 0, "3 keys read, 3 compared", 3},
 		{`head -c $(($(wc -c <dump.rdb) - 4)) dump.rdb | load -`, 1, "ends within its checksum", 3},
 		{`head -c 10 dump.rdb | load -`, 1, "the RDB file ends within", 0},
 		{`load - </dev/null`, 1, "the input is empty", 0},

@@ -75,13 +75,15 @@ type KeyProblem struct {
 type Progress struct {
 	// Phase is "copying", "comparing" or "following".
 	Phase Phase `json:"phase"`
-	// Total estimates the keys of the current phase, and Done counts those that are finished.
+	// Total estimates the keys that the current phase scans, at the source and at the target, and Done counts those
+	// that are finished. For a file, both are bytes.
 	Total int64 `json:"total"`
 	Done  int64 `json:"done"`
-	// Keys and Bytes were read from the source by this run, changed keys included.
-	Keys  int64 `json:"keys"`
+	// Keys counts the source's keys that were scanned. A key counts once, however often it is copied or compared.
+	Keys int64 `json:"keys"`
+	// Bytes counts all values that this run has read from the source, also for comparisons and after changes.
 	Bytes int64 `json:"bytes"`
-	// Compared counts the keys that were compared.
+	// Compared counts comparisons. A key that changes is compared again before the cutover.
 	Compared int64 `json:"compared"`
 	// Refused counts the keys whose latest values the target rejects. Differed counts how often a key differed although
 	// no change explained it, and was copied again. Problems names the first keys of both kinds.

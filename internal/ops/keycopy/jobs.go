@@ -32,6 +32,8 @@ type job struct {
 	Master string `json:"master,omitempty"`
 	// Cursor is where SCAN of the source continues; "" begins.
 	Cursor string `json:"cursor,omitempty"`
+	// Scanned counts the keys before Cursor, for the progress report.
+	Scanned int64 `json:"scanned,omitempty"`
 }
 
 // copies reports whether the target lacks the source's state until the job is done.
@@ -80,6 +82,7 @@ func (r *run) recopyAll(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.jobs = r.wholeJobs()
+	r.mu.scans.restart()
 	signal(r.moreJobs)
 }
 
@@ -106,6 +109,9 @@ func (r *run) recopyDatabases(ctx context.Context, databases []int) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.jobs = withFirst(jobs, r.mu.jobs)
+	if len(jobs) > 0 {
+		r.mu.scans.restart()
+	}
 	signal(r.moreJobs)
 	return nil
 }
@@ -117,7 +123,7 @@ func withFirst(first, old []job) []job {
 	jobs := slices.Clone(first)
 	for _, j := range old {
 		whole := j
-		whole.Cursor = ""
+		whole.Cursor, whole.Scanned = "", 0
 		if !slices.Contains(first, whole) || j == whole && !slices.Contains(jobs[len(first):], j) {
 			jobs = append(jobs, j)
 		}
@@ -161,33 +167,6 @@ func phaseOf(jobs []job) Phase {
 	return PhaseComparing
 }
 
-// beginPass updates the progress report at the start of a scan: it estimates the keys of the current phase from the
-// master's INFO, and resets the count of finished keys if the phase has changed.
-func (r *run) beginPass(info remote.Info) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.progress.Total = 0
-	for _, d := range info.Databases() {
-		if r.config.Source.Includes(d.Number) {
-			r.mu.progress.Total += d.Keys
-		}
-	}
-	phase := phaseOf(r.mu.jobs)
-	if slices.ContainsFunc(r.mu.jobs, func(j job) bool { return j.Task <= taskExtra && phaseOf([]job{j}) == phase }) {
-		r.mu.progress.Total *= 2 // the target's keys are listed as well
-	}
-	if phase != r.mu.progress.Phase {
-		r.mu.progress.Phase, r.mu.progress.Done = phase, 0
-	}
-}
-
-// scanned counts keys of a pass.
-func (r *run) scanned(keys int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.progress.Done += int64(keys)
-}
-
 // nextJob returns the scan of all keys that is to run next, or false if there is none. The job stays in the list until
 // it has finished, so that it is retried after a failure.
 func (r *run) nextJob() (job, bool) {
@@ -215,6 +194,7 @@ func (r *run) advance(from job, left *job) bool {
 		return at == 0 // another job may have come first
 	}
 	r.mu.jobs = slices.Delete(r.mu.jobs, at, at+1)
+	r.mu.scans.endJob(from, r.mu.jobs)
 	// The unfinished copy explains any difference that was found in this database until now.
 	if from.copies() {
 		r.queue.markDatabaseDirty(from.Database)
@@ -244,7 +224,7 @@ func (r *run) passSource(ctx context.Context, j job) error {
 	} else if err != nil {
 		return err
 	}
-	r.beginPass(info)
+	r.setSizes(m, info)
 	began, before := clock.Wall(), r.progress().Bytes
 	for {
 		page, err := remote.ParsePage(conn.Do(ctx, "SCAN", cmp.Or(j.Cursor, "0"), "COUNT", remote.ScanCount))
@@ -256,13 +236,14 @@ func (r *run) passSource(ctx context.Context, j job) error {
 				return err
 			}
 		}
-		r.scanned(len(page.Keys))
+		r.scanned(j, len(page.Keys))
 		if page.Cursor == "0" {
 			r.advance(j, nil)
 			return nil
 		}
 		next := j
 		next.Cursor = page.Cursor
+		next.Scanned += int64(len(page.Keys))
 		if !r.advance(j, &next) {
 			return nil
 		}
@@ -286,7 +267,7 @@ func (r *run) sameProcess(m *master, runID string) bool {
 	r.mu.jobs = slices.Clone(r.mu.jobs)
 	for i := range r.mu.jobs {
 		if r.mu.jobs[i].Master == m.Addr {
-			r.mu.jobs[i].Cursor = ""
+			r.mu.jobs[i].Cursor, r.mu.jobs[i].Scanned = "", 0
 		}
 	}
 	return false
@@ -302,6 +283,8 @@ func (r *run) passTarget(ctx context.Context, j job) error {
 			return err
 		}
 	}
+	r.beginListing()
+	listed := 0
 	for key, err := range r.config.Target.Keys(ctx, r.databaseFor(j.Database)) {
 		if err != nil {
 			return fmt.Errorf("list the keys of %s: %w", r.config.Target.Name(), err)
@@ -309,8 +292,12 @@ func (r *run) passTarget(ctx context.Context, j job) error {
 		if err := r.queue.add(ctx, Key{j.Database, key}, j.Task); err != nil {
 			return err
 		}
-		r.scanned(1)
+		listed++
+		if listed%remote.ScanCount == 0 {
+			r.scanned(j, remote.ScanCount)
+		}
 	}
+	r.scanned(j, listed%remote.ScanCount)
 	r.advance(j, nil)
 	return nil
 }

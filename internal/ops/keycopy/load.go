@@ -57,7 +57,7 @@ func (r *run) loadPass(ctx context.Context, records Records, tasks []task) error
 	var writers, reporter sync.WaitGroup
 	defer reporter.Wait()
 	defer cancel(nil)
-	report := sync.OnceFunc(func() { reporter.Go(func() { _ = r.reportProgress(ctx) }) })
+	report := sync.OnceFunc(func() { reporter.Go(func() { _ = r.reportProgress(ctx, r.progress) }) })
 	var batch []read
 	bytes, semaphore := 0, make(chan struct{}, loadWriters)
 	flush := func() {
@@ -87,7 +87,7 @@ func (r *run) loadPass(ctx context.Context, records Records, tasks []task) error
 			batch, bytes = append(batch, read{entry: entry{key: key}, value: v}), bytes+len(v.Payload)
 		}
 		return context.Cause(ctx)
-	}, r.scanned)
+	}, r.countFileBytes)
 	if len(batch) > 0 && ctx.Err() == nil { // also the keys before a damaged record
 		flush()
 	}
@@ -95,9 +95,21 @@ func (r *run) loadPass(ctx context.Context, records Records, tasks []task) error
 	return cmp.Or(err, context.Cause(ctx))
 }
 
+// countFileBytes adds bytes that were read from the file to the progress of its pass.
+func (r *run) countFileBytes(bytes int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.progress.Done += int64(bytes)
+}
+
 // loadBatch applies one task after the other to values, which belong to one database.
 func (r *run) loadBatch(ctx context.Context, values []read, tasks []task) error {
 	database := values[0].entry.key.Database
+	if tasks[0] == taskCopy { // the comparison reads the same keys again
+		r.mu.Lock()
+		r.mu.progress.Keys += int64(len(values))
+		r.mu.Unlock()
+	}
 	for _, t := range tasks {
 		for i := range values {
 			values[i].entry.task = t

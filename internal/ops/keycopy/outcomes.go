@@ -77,11 +77,10 @@ func (r *run) warnLoss(key Key, what string) {
 	}
 }
 
-// count adds values that were read from the source to the keys and bytes of the progress report.
+// count adds values that were read from the source to the bytes of the progress report.
 func (r *run) count(values []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.progress.Keys += int64(len(values))
 	for _, v := range values {
 		r.mu.progress.Bytes += int64(len(v.value.Payload))
 	}
@@ -122,7 +121,7 @@ func (r *run) countDifferenceLocked(key Key, problem string) {
 	}
 }
 
-// progress returns a snapshot of the run's counters, with the current phase and replication lag.
+// progress returns a snapshot of the run's counters, with the phase of the jobs and the replication lag.
 func (r *run) progress() Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()

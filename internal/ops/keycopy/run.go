@@ -48,6 +48,7 @@ type run struct {
 	mu struct {
 		sync.Mutex
 		progress    Progress
+		scans       scanTracker
 		suspects    map[Key]suspect
 		losses      map[string]bool
 		refused     map[Key]string // why the target rejects each
@@ -129,7 +130,7 @@ func (r *run) restart(ctx context.Context, config Config, why error) (next *run,
 		config.Switch.Closed = 0
 	}
 	err = r.retry(ctx, func() error {
-		config.OnProgress(r.progress())
+		config.OnProgress(r.report())
 		next, err = newRun(ctx, config, hints...)
 		return err
 	})
@@ -157,7 +158,7 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 	for _, l := range r.queue.lanes {
 		start((&worker{run: r, lane: l}).work)
 	}
-	start(r.reportProgress)
+	start(func(ctx context.Context) error { return r.reportProgress(ctx, r.report) })
 	start(r.watchMasters)
 	start(func(ctx context.Context) error {
 		for range r.masters.all {
@@ -183,7 +184,7 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 	})
 	<-ctx.Done()
 	group.Wait()
-	progress := r.progress()
+	progress := r.report()
 	progress.Problems = r.problems()
 	if err := context.Cause(ctx); !errors.Is(err, errDone) {
 		return progress, err
@@ -233,6 +234,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 	for _, m := range found.all {
 		r.reader.Exact = r.reader.Exact && m.info.AtLeast(7, 0)
 		r.mu.processes[m.Addr] = m.info["run_id"]
+		r.setSizes(m, m.info)
 		from := config.State.Positions[m.Addr]
 		same = same && config.State.Processes[m.Addr] == m.info["run_id"] &&
 			config.Method != MethodEvents && from.History != "" // else changes since then were missed

@@ -169,11 +169,11 @@ func (r *run) reportLag(ctx context.Context) error {
 	}
 }
 
-// reportProgress calls OnProgress every lagInterval until the run ends. A one-time copy (MethodNone) does not report
-// PhaseFollowing, because it ends when it has no jobs left.
-func (r *run) reportProgress(ctx context.Context) error {
+// reportProgress calls OnProgress with the current progress every lagInterval until the run ends. A one-time copy
+// (MethodNone) does not report PhaseFollowing, because it ends when it has no jobs left.
+func (r *run) reportProgress(ctx context.Context, current func() Progress) error {
 	for {
-		if p := r.progress(); r.config.Method != MethodNone || p.Phase != PhaseFollowing {
+		if p := current(); r.config.Method != MethodNone || p.Phase != PhaseFollowing {
 			r.config.OnProgress(p)
 		}
 		if err := clock.Sleep(ctx, lagInterval); err != nil {

@@ -1,0 +1,128 @@
+package keycopy
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+// heldTarget is a target whose writes wait until release is closed.
+type heldTarget struct {
+	Target
+	release chan struct{}
+}
+
+func (h heldTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
+	select {
+	case <-h.release:
+	case <-ctx.Done():
+	}
+	return h.Target.Run(ctx, database, commands)
+}
+
+// copyConfig returns the configuration of a one-time copy of some keys between two new servers.
+func copyConfig(t *testing.T, keys int) Config {
+	t.Helper()
+	program := serverPrograms(t)["system"]
+	from, to := startTestServer(t, program), startTestServer(t, program)
+	from.fill(keys, "SET key# value")
+	target, err := RedisTarget(t.Context(), remote.Server{Addr: to.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Config{
+		Source: remote.Server{Addr: from.addr, Database: remote.AllDatabases}, Target: target,
+		Database: remote.AllDatabases, Method: MethodNone,
+		Save: func(State) error { return nil }, OnProgress: func(Progress) {}, OnNote: func(string) {},
+	}
+}
+
+func TestEachKeyCountsOnce(t *testing.T) {
+	const keys = 3 * remote.ScanCount
+	config := copyConfig(t, keys)
+	for _, config.Overwrite = range []bool{false, true} { // the second run only compares
+		p, err := Run(t.Context(), config)
+		if err != nil || p.Keys != keys {
+			t.Errorf("overwrite %t: got %d keys, %v, want %d", config.Overwrite, p.Keys, err, keys)
+		}
+	}
+}
+
+func TestChangesAreNotCountedAsKeys(t *testing.T) {
+	program := serverPrograms(t)["system"]
+	from, to := startTestServer(t, program), startTestServer(t, program)
+	from.do("SET key 1")
+	i := startTestImport(t, remote.Server{Addr: from.addr}, to, MethodReplica)
+	i.await(t)
+	from.do("SET key 2")
+	wantSame(t, from, to, "key")
+	i.await(t)
+	if got := i.progress.Load().Keys; got != 1 {
+		t.Errorf("got %d keys, want 1", got)
+	}
+}
+
+// The scans of a small source end long before the workers have written what they found.
+func TestQueuedKeysAreNotDone(t *testing.T) {
+	const keys, reports = 100, 4
+	config := copyConfig(t, keys)
+	held := heldTarget{config.Target, make(chan struct{})}
+	release := sync.OnceFunc(func() { close(held.release) })
+	seen := 0
+	config.Target, config.Method = held, MethodReplica
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	config.OnProgress = func(p Progress) {
+		seen++
+		if seen <= reports && (p.Phase != PhaseCopying || p.Done != 0 || p.Total != keys) {
+			t.Errorf("with nothing written: got %s, %d of %d", p.Phase, p.Done, p.Total)
+		}
+		if seen >= reports {
+			release()
+		}
+		if seen > reports && p.Phase == PhaseFollowing {
+			cancel()
+		}
+	}
+	if _, err := Run(ctx, config); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+}
+
+func TestPercentageOfSeveralMasters(t *testing.T) {
+	var s scanTracker
+	s.setSizes("a", remote.Info{"db0": "keys=100,expires=0"})
+	s.setSizes("b", remote.Info{"db0": "keys=300,expires=0"})
+	jobs := []job{
+		{Task: taskCopy, Master: "a"},
+		{Task: taskCopy, Master: "b", Cursor: "7", Scanned: 50}, // resumed
+		{Task: taskCheck, Master: "a"},
+		{Task: taskCheck, Master: "b"},
+		{Task: taskExtra},
+	}
+	for i, step := range []struct {
+		keys int64
+		want scanStatus
+	}{
+		{100, scanStatus{PhaseCopying, 100, 150, 400}},
+		{250, scanStatus{PhaseComparing, 400, 0, 800}},
+		{100, scanStatus{PhaseComparing, 400, 100, 800}},
+		{300, scanStatus{PhaseComparing, 400, 400, 800}},
+		{400, scanStatus{PhaseFollowing, 400, 0, 0}},
+	} {
+		last := uint64(i + 1)
+		before := s.status(jobs, last-1)
+		s.addPage(jobs, jobs[0], step.keys, last)
+		s.endJob(jobs[0], jobs[1:])
+		jobs = jobs[1:]
+		if got := s.status(jobs, last-1); got != before {
+			t.Errorf("job %d, with its keys queued: got %+v, want %+v", i, got, before)
+		}
+		if got := s.status(jobs, last); got != step.want {
+			t.Errorf("job %d, with its keys finished: got %+v, want %+v", i, got, step.want)
+		}
+	}
+}
