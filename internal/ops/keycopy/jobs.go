@@ -134,6 +134,7 @@ func withFirst(first, old []job) []job {
 // runJobs runs the jobs, each a scan of the source's or the target's keys, one at a time until the run ends. It waits
 // when there are none. A failed job stays in the list and is retried, a scan of the source from its last cursor.
 func (r *run) runJobs(ctx context.Context) error {
+	afterCopy := false
 	for {
 		j, ok := r.nextJob()
 		if !ok {
@@ -144,6 +145,14 @@ func (r *run) runJobs(ctx context.Context) error {
 			}
 			continue
 		}
+		// The queue would merge the comparison of a key into its copy, if that still waited, and so not compare it.
+		if afterCopy && !j.copies() {
+			err := r.finishQueued(ctx)
+			if err != nil {
+				return err
+			}
+		}
+		afterCopy = j.copies()
 		pass := r.passSource
 		if j.Task <= taskExtra {
 			pass = r.passTarget

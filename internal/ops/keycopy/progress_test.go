@@ -87,8 +87,12 @@ func TestQueuedKeysAreNotDone(t *testing.T) {
 			cancel()
 		}
 	}
-	if _, err := Run(ctx, config); !errors.Is(err, context.Canceled) {
+	p, err := Run(ctx, config)
+	if !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
+	}
+	if p.Compared < keys { // the comparison of a key must not merge with its copy that is still queued
+		t.Errorf("got %d keys compared, want all %d", p.Compared, keys)
 	}
 }
 
