@@ -34,18 +34,20 @@ var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request
 func (r *routing) checkSlots(op *command.Operation, topology *router.Topology) *katakv.Error {
 	runsInFragments := isDivisible(op) && r.acceptsSeveralSlots()
 	switch {
-	case runsInFragments, op.OneSlot(), isCrossSlotTxn(op):
+	case runsInFragments, op.OneSlot():
+		return nil
+	case isCrossSlotTxn(op): // allowed on both ports; [commandLimits.checkTransaction] checks the feature level
 		return nil
 	case !r.allowsCrossSlot(topology):
 		return crossSlotError(r.clustered)
-	case pipeline.NeedsTransaction(op):
+	case pipeline.NeedsTransaction(op): // most commands, such as LMOVE and EVAL
 		return nil
-	case !mayBlock(op):
-		return crossSlotError(r.clustered)
-	case op.Idempotent != nil:
+	case mayBlock(op) && op.Idempotent != nil:
 		return errCrossSlotIdempotent
+	case mayBlock(op): // such as BLPOP and XREAD, which [request.runBlocking] executes in each slot
+		return nil
 	}
-	return nil // it waits for elements, or reads streams, in each slot
+	return crossSlotError(r.clustered) // other commands on streams, and those of KATA, have no cross-slot form
 }
 
 // isDivisible reports whether a command can run as one fragment for each slot, whose replies are joined, as MGET can.

@@ -185,8 +185,8 @@ func (c *collector) join(w *workspace, q queuedCommand) bool {
 	return c.addCall(w, q)
 }
 
-// addCall adds a data command to the batch. It returns false if the command must be executed alone: it may wait for
-// elements, reads streams in several slots, or copies a key to another database.
+// addCall adds a data command, or its error, to the batch. It returns false if the command must be executed alone: it
+// may wait for elements, reads streams in several slots, or copies a key to another database.
 func (c *collector) addCall(w *workspace, q queuedCommand) bool {
 	op, err := q.spec.Operation(q.args)
 	op.DB = c.db.current()

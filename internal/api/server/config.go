@@ -249,6 +249,9 @@ type Backend interface {
 	// goroutine, which done must not block. If execute is not nil, the batch has not begun: the caller must call it,
 	// where it may block. done may also come before execute returns.
 	// The batch belongs to the backend until done.
+	//
+	// A batch without writes is either answered on the caller's goroutine before StartBatch returns, or left to
+	// execute. In the first case it has run no script, and the backend keeps none of its arguments.
 	StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func())
 
 	// IsReadOnlyScript reports whether op is a script or function that declares no-writes.

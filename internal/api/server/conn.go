@@ -13,11 +13,11 @@ import (
 // A connection consists of parts. Each owns its state, and has pointers only to the parts that it uses, which stand
 // below it here:
 //
-//	driver        performs the effects of the sequencer, by calling the stages
+//	driver        performs the effects of the sequencer, by calling the next five, the stages
 //
-//	reader        the stages: prepares reads of the socket
+//	reader        prepares reads of the socket
 //	collector     parses a batch
-//	executor      runs its calls
+//	dispatcher    runs its calls
 //	encoder       encodes their replies
 //	responder     runs the handlers of control commands
 //
@@ -26,9 +26,9 @@ import (
 //	output        has the replies on their way, and the shared sync
 //	gate          holds commands back during a pause
 //
-//	routing       what the client has chosen: how its commands reach the shards,
-//	identity      its user,
-//	transaction   and what WATCH and MULTI have collected
+//	routing       decides how commands reach the shards; databaseChoice has their database
+//	identity      has the user
+//	transaction   has what WATCH and MULTI have collected
 //	parser        has the buffered input
 //
 //	link          has the socket
@@ -86,7 +86,7 @@ func newConn(s *Server, nc net.Conn, transport Transport) (*conn, *driver) {
 			server: s, sequencer: seq, stats: stats, parser: parser, identity: identity, db: db, routing: routing,
 			transaction: transaction, push: c.push, syncs: output, responder: responder,
 		},
-		executor: executor{
+		dispatcher: dispatcher{
 			server: s, sequencer: seq, stats: stats, identity: identity, routing: routing, submitter: submitter,
 			output: output,
 		},

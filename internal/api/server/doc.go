@@ -7,7 +7,7 @@
 //
 // # The life of a pipeline
 //
-//	Transport ──> collector ──> executor ──> Backend ──> encoder ──> output ──> Transport
+//	Transport ──> collector ──> dispatcher ──> Backend ──> encoder ──> output ──> Transport
 //
 // Consecutive data commands form one batch, bounded in number and bytes. Commands about the connection or the
 // server stand between batches or are deferred, so each sees the effects of what was sent before it. The replies of

@@ -21,11 +21,11 @@ type driver struct {
 	output      *output
 	obligations *obligations
 
-	reader    reader
-	collector collector
-	executor  executor
-	encoder   encoder
-	responder *responder
+	reader     reader
+	collector  collector
+	dispatcher dispatcher
+	encoder    encoder
+	responder  *responder
 
 	// w is nil between turns.
 	w        *workspace
@@ -70,9 +70,9 @@ func (d *driver) perform(effect sequencer.Effect) {
 	case sequencer.Start:
 		d.start()
 	case sequencer.Postpone:
-		d.executor.postpone(d.w)
+		d.dispatcher.postpone(d.w)
 	case sequencer.Reserve:
-		d.sequencer.Reserved(d.executor.reserve(d.w))
+		d.sequencer.Reserved(d.dispatcher.reserve(d.w))
 	case sequencer.Encode:
 		d.encode()
 	case sequencer.Handle:
@@ -102,7 +102,7 @@ func (d *driver) beginTurn() {
 
 // endTurn releases the workspace and the memory for replies, so that an idle connection holds neither.
 func (d *driver) endTurn() {
-	if d.w == nil { // the completion of a batch has ended this turn already
+	if d.w == nil { // no turn is open: another runner may have ended it
 		return
 	}
 	d.w.release(d.readAtOnce)
@@ -139,8 +139,8 @@ func (d *driver) start() {
 	prepared := d.prepareHandover()
 	if !prepared {
 		d.readAtOnce = false
-		d.executor.run(d.w)
-		d.executor.complete(d.w)
+		d.dispatcher.run(d.w)
+		d.dispatcher.complete(d.w)
 		return
 	}
 	handedOver := d.handOver(onOwnGoroutine)

@@ -30,16 +30,14 @@ func (e *encoder) mayBlock(w *workspace) bool {
 // encode continues with the first command that has no reply yet, and returns why it has stopped.
 func (e *encoder) encode(w *workspace) sequencer.Stop {
 	for !w.allAnswered() {
-		deferredIsNext := w.answered < len(w.deferred) && w.deferred[w.answered].before == w.encoded
 		switch {
-		case deferredIsNext:
-			w.answered++
-			e.responder.answerDeferred(w, &w.deferred[w.answered-1])
-		case w.calls[w.encoded].Postponed():
+		case w.deferredIsNext():
+			e.responder.answerDeferred(w, &w.deferred[w.encodedDeferred])
+			w.encodedDeferred++
+		case w.calls[w.encodedCalls].Postponed():
 			return sequencer.AtPostponedCall
 		default:
-			w.encoded++
-			e.encodeCall(w, w.encoded-1)
+			e.encodeNextCall(w)
 		}
 		if w.allAnswered() && e.sequencer.KeepsLastReply() {
 			break
@@ -53,9 +51,13 @@ func (e *encoder) encode(w *workspace) sequencer.Stop {
 	return sequencer.AtEnd
 }
 
-// encodeCall writes the reply to the i-th call of the batch, after it has published the messages of its scripts.
-func (e *encoder) encodeCall(w *workspace, i int) {
-	call, o := &w.calls[i], e.output
+// encodeNextCall writes the reply to the next call of the batch, after it has published the messages of its scripts.
+func (e *encoder) encodeNextCall(w *workspace) {
+	i, o := w.encodedCalls, e.output
+	call := &w.calls[i]
+	// The call counts as answered from here on. A handler within its transaction may end the shared sync, and if that
+	// fails, [output.confirm] replaces the replies of all unanswered calls.
+	w.encodedCalls++
 	if w.defers && pipeline.Interrupted(w.calls[i:i+1]) {
 		e.sequencer.EncodedFailedWrite()
 	}

@@ -63,7 +63,7 @@ func (h *handover) isRunning() bool { return h.state.Load() != returned }
 // false if the runner must stop: it has left the effect to the own goroutine, or has handed the connection over.
 func (d *driver) tryPerform(effect sequencer.Effect, r runner) (continues bool) {
 	switch {
-	case effect == sequencer.Collect && r == inReceive:
+	case effect == sequencer.Collect && r == inReceive: // a completion only finishes its own batch
 		d.collect()
 	case effect == sequencer.CheckPushes:
 		d.obligations.meet(effect, d.w)
@@ -79,7 +79,7 @@ func (d *driver) tryPerform(effect sequencer.Effect, r runner) (continues bool) 
 		d.inspect()
 	case effect == sequencer.Inspect:
 		return d.inspectWithoutInput()
-	case effect == sequencer.Write && !d.sequencer.Ending():
+	case effect == sequencer.Write && !d.sequencer.Ending(): // [obligations.write] must make the last write
 		return d.tryWrite()
 	default:
 		return false
@@ -100,7 +100,7 @@ func (d *driver) tryStart() (continues bool) {
 }
 
 func (d *driver) tryReserve() (done bool) {
-	done = d.executor.tryReserve(d.w)
+	done = d.dispatcher.tryReserve(d.w)
 	if done {
 		d.sequencer.Reserved(sequencer.Covered)
 	}
@@ -126,7 +126,7 @@ func (d *driver) prepareHandover() bool {
 	if !onlyCalls || !repliesLeaveAtOnce || d.link.dismissed() {
 		return false
 	}
-	return d.executor.prepareAll(d.w)
+	return d.dispatcher.prepareAll(d.w)
 }
 
 // handOver starts the prepared calls. It returns true if the connection now belongs to their completion. Otherwise they
@@ -147,18 +147,18 @@ func (d *driver) handOver(r runner) (handedOver bool) {
 		}
 		h.readsMeanwhile = false // another goroutine has completed them just now
 	} else {
-		d.readAtOnce = !d.w.writes
+		d.readAtOnce = !d.w.writes // reads that are complete by now have run on this goroutine: see [Backend]
 	}
 	d.completeHandedOver()
 	return false
 }
 
-// completeHandedOver is [executor.complete] for calls that [driver.handOver] has started.
+// completeHandedOver is [dispatcher.complete] for calls that [driver.handOver] has started.
 func (d *driver) completeHandedOver() {
 	if !d.readAtOnce { // scripts are never answered at once
-		d.executor.submitter.ReportDenials(d.w.running.Calls)
+		d.dispatcher.submitter.ReportDenials(d.w.running.Calls)
 	}
-	d.executor.complete(d.w)
+	d.dispatcher.complete(d.w)
 }
 
 // completed is called once the running calls have their replies. It may run on a goroutine that serves many

@@ -21,7 +21,7 @@ type identity struct {
 	sequencer   interface{ End() }
 	status      *clientStatus
 	push        *pubsub.Client
-	parser      *parser
+	parser      interface{ setSignedOut(bool) }
 	transaction *transaction // for the context in the ACL log
 
 	// remote is set on a protected port for a client on another machine.

@@ -11,7 +11,8 @@ import (
 )
 
 // responder answers the commands that the server executes itself. Its fields are all that their handlers can reach: the
-// state of the client, and ways to run calls and to send replies. They cannot parse input or advance the sequencer.
+// state of the client, and ways to run calls and to send replies. They neither parse input nor report steps to the
+// sequencer.
 type responder struct {
 	server    *Server
 	sequencer handlerSequencer

@@ -105,7 +105,7 @@ type meteredRequest struct {
 	calls [1]router.Call
 }
 
-// finish is [executor.countBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
+// finish is [dispatcher.countBatch] for a command that a handler has answered. reply lacks the bytes that were flushed
 // already. A command that MULTI has queued is sampled only at EXEC.
 func (r *request) finish(args [][]byte, reply []byte) {
 	t, call := &r.w.metered.tally, &r.w.metered.calls[0]

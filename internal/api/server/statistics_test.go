@@ -25,7 +25,7 @@ func BenchmarkExecuted(b *testing.B) {
 	w := &workspace{calls: calls}
 	b.ReportAllocs()
 	for b.Loop() {
-		d.executor.countBatch(w)
+		d.dispatcher.countBatch(w)
 	}
 }
 

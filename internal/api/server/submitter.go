@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
-	"github.com/katakv/katakv/internal/api/server/sequencer"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -13,13 +12,16 @@ import (
 
 // submitter passes the calls of a connection to the node. They come in three forms:
 //
-//	commands of a pipeline, also traced ones and complete MULTIs  executor.run, driver.handOver
+//	commands of a pipeline, also traced ones and complete MULTIs  dispatcher.run, driver.handOver
 //	a command that runs alone: EXEC, BLPOP, MOVE                  request.runAlone
 //	the operations of a handler: KEYS, FLUSHDB, MIGRATE           request.Forward
 type submitter struct {
 	dispatch.Caller
-	sequencer *sequencer.Sequencer
-	output    *output
+	sequencer interface {
+		RefusesWrites() bool
+		WriteFailed()
+	}
+	output *output
 }
 
 // runBatch executes a batch of a handler, and waits for its replies.

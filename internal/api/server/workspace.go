@@ -42,8 +42,9 @@ type batchState struct {
 	writes, asksFrequency bool
 	// defers is set if one of the deferred commands is a control command.
 	defers bool
-	// publishes is set once the batch has a PUBLISH, or a transaction with any control command. Those are executed when
-	// their replies are written, so later scripts keep their messages until then too.
+	// publishes is set if scripts keep their messages until their replies are encoded. That is so after a PUBLISH, or a
+	// transaction with any control command, since those run only then. It is also so for a subscribed client, whose own
+	// messages must follow the script's reply, and during a shared sync.
 	publishes bool
 	// control is the command that ended the batch because the server answers it itself, or nil.
 	control     *command.Spec
@@ -53,8 +54,8 @@ type batchState struct {
 	// malformed is set if the batch has ended at input that is not RESP.
 	malformed error
 
-	// encoded counts the calls whose replies are encoded, and answered the deferred commands.
-	encoded, answered int
+	// encodedCalls and encodedDeferred count the commands of each kind that the encoder has reached.
+	encodedCalls, encodedDeferred int
 	// running is the batch of the calls that were started last.
 	running router.Batch
 }
@@ -118,7 +119,7 @@ func (w *workspace) full() bool {
 }
 
 // unanswered returns the calls whose replies are not encoded yet.
-func (w *workspace) unanswered() []router.Call { return w.calls[w.encoded:] }
+func (w *workspace) unanswered() []router.Call { return w.calls[w.encodedCalls:] }
 
 // discardEncoded empties the writer.
 func (w *workspace) discardEncoded() {
@@ -128,14 +129,19 @@ func (w *workspace) discardEncoded() {
 
 // allAnswered reports whether all replies are encoded, except for that of the control command.
 func (w *workspace) allAnswered() bool {
-	return w.encoded == len(w.calls) && w.answered == len(w.deferred)
+	return w.encodedCalls == len(w.calls) && w.encodedDeferred == len(w.deferred)
+}
+
+// deferredIsNext reports whether the next reply is that of a deferred command, and not that of a call.
+func (w *workspace) deferredIsNext() bool {
+	return w.encodedDeferred < len(w.deferred) && w.deferred[w.encodedDeferred].before == w.encodedCalls
 }
 
 // nextPostponed returns the postponed calls with which the unanswered ones begin.
 func (w *workspace) nextPostponed() sequencer.Range {
-	end := w.encoded
+	end := w.encodedCalls
 	for end < len(w.calls) && w.calls[end].Postponed() {
 		end++
 	}
-	return sequencer.Range{From: w.encoded, To: end}
+	return sequencer.Range{From: w.encodedCalls, To: end}
 }

@@ -33,7 +33,7 @@ func (s *Sequencer) Due() Range { return s.batch.due }
 // Attempt returns why the due calls start, or why the completed ones have started.
 func (s *Sequencer) Attempt() Attempt { return s.batch.attempt }
 
-// HasRunCalls reports whether some calls of the batch have been executed.
+// HasRunCalls reports whether some calls of the batch have been executed, and their replies were not dropped.
 func (s *Sequencer) HasRunCalls() bool { return s.batch.due.From > 0 }
 
 // StartsWholeTurn reports whether the due calls are all commands of the turn, and start for the first time.

@@ -15,7 +15,8 @@
 //	Start     starts some of the due calls          Started    Await
 //	Await     waits for their replies               Completed  Start or Postpone if calls are left, otherwise Reserve
 //	Postpone  marks the due calls as postponed      Postponed  Reserve
-//	Reserve   charges the replies to the budget     Reserved   Encode, or Start if they were dropped for it
+//	Reserve   charges the replies to the budget     Reserved   Encode; Start if they were dropped for it; Reserve again
+//	                                                           if a shared sync must end first
 //	Encode    encodes replies                       Encoded    Encode if output is due, Start at a postponed call,
 //	                                                           Handle if there is a control command, otherwise as Handle
 //	Handle    runs the control command              Handled    Collect; Inspect once all input is parsed; Close if the

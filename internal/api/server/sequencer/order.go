@@ -113,7 +113,8 @@ func (s *Sequencer) settleFailures(in Input) {
 
 // endBusyTurn follows a turn after which more input is waiting, as it always may on a connection that many threads
 // share. While the node is behind the input, that input may still be the rest of the failed pipeline, and writes stay
-// refused. Once the node has kept up for maxInterruption, they are accepted again. began is the start of the turn.
+// refused. Once the node has kept up for maxInterruption, they are accepted again. After maxCatchUpTurns it counts as
+// keeping up. began is the start of the turn.
 func (i *interruption) endBusyTurn(began, now time.Time, keptUp bool) {
 	i.turns++
 	isBehind := !keptUp && i.turns < maxCatchUpTurns
