@@ -50,6 +50,11 @@ func warnOfUnmatchedChoice(f *adoptionFacts, generation string, logger *slog.Log
 	if f.choice == "" || f.choice == f.record.Chosen || f.isChosen() {
 		return
 	}
+	if f.clustered && f.choice == f.replace() {
+		logger.Warn(fmt.Sprintf("the choice %q in %s has no effect, because a member of a cluster cannot replace its "+
+			"data: remove the variable", f.choice, adoptVariableName))
+		return
+	}
 	var choices []string
 	for _, kept := range f.record.Kept {
 		_, err := os.Stat(kept.Location(f.dir))
