@@ -145,12 +145,16 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 // Finish ends a pass; the core calls it after it has committed the writer, so the engine shows all applied entries. It
 // releases the replies to writes, runs the reads that are ready, reports the applied entries to Raft, drops old log
 // entries from memory and publishes the read lease.
+//
+// It has three phases. The first passes on what the pass has produced. The second tells Raft what is applied, and
+// starts the work that depends on that: beginEvaluating comes first, because the following steps need its evaluator.
+// The third takes Raft's messages, which the second may have added to, and publishes the lease last.
 func (r *Replica) Finish(out *Output) {
 	out.Completions = append(out.Completions, r.writes.answered...)
 	clear(r.writes.answered)
 	r.writes.answered = r.writes.answered[:0]
 	out.Events = append(out.Events, takeAll(&r.events)...)
-	r.writes.warmUpSweeps()
+	r.writes.warmUpSweeps() // only an optimization, so a new leader may begin it a pass later
 	out.WarmUps = append(out.WarmUps, takeAll(&r.writes.warmUps)...)
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()

@@ -296,11 +296,12 @@ func (m *meter) mayPassSubkeys(subkeys, n int) bool {
 		m.step()
 	}
 	if m.subkeysLeft > 0 {
-		// Zero means no limit, so 1 stands for an exhausted budget.
+		// This budget ends a read that delays others, and so is stricter about large values than the steps, which only
+		// measure progress. Zero means no limit, so 1 stands for an exhausted budget.
 		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
 	excess := m.reads.count(n)
-	if excess != nil && m.share > 0 {
+	if excess != nil && m.share > 0 { // older releases refuse such a command, so the lower limit breaks nothing
 		m.mostHeld = min(m.mostHeld, m.share)
 	}
 	switch {

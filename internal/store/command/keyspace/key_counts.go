@@ -128,7 +128,7 @@ var _ = Commands.AddInternal(&command.Spec{
 
 // sampleKey executes [SampleRange]. The reply is an array of the key or nil, the number of keys, and 1 if outdated.
 func sampleKey(tx command.Tx, args [][]byte) command.Reply {
-	s := Sample{Keys: 1}
+	s := Sample{Keys: 1} // the tests' store cannot sample. This answer makes the caller find a key by a scan
 	if sampler, ok := tx.(Sampler); ok {
 		s = sampler.SampleKey(walkOf(args))
 	}
