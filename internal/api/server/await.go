@@ -149,7 +149,7 @@ type blockingCall struct {
 // the user loses the permission, the reply becomes an error, unless the command has already popped an element, which
 // would otherwise be lost.
 func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
-	r.status.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
+	r.status.blockingCall.Store(w) // before the checks, so that EnforceUsers and CLIENT KILL cannot miss it
 	r.status.block(true)
 	defer func() {
 		r.status.block(false)
@@ -157,7 +157,11 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) 
 		close(w.ended)
 	}()
 	reply := &batch.Calls[0].Reply
-	if err := r.identity.recheck(&w.op); err != nil {
+	err := r.identity.recheck(&w.op)
+	if r.link.killed.Load() {
+		err = errClosedWhileWaiting
+	}
+	if err != nil {
 		*reply = command.ErrorReply(err)
 		return
 	}

@@ -22,6 +22,8 @@ const (
 	// clientQueryTimeout is how long a CLIENT command waits for other nodes. It is below the read timeouts of common
 	// clients.
 	clientQueryTimeout = time.Second
+	// maxKillWait bounds how long CLIENT KILL waits for running commands, so that the asking node still gets the report.
+	maxKillWait = clientQueryTimeout / 2
 )
 
 // Clients gives ids to the connections of a node's Redis ports, and lets all nodes find them.
@@ -130,16 +132,27 @@ func (all *Clients) execute(q *clientQuery, asker *request) *clientReport {
 			}
 		}
 	}
+	if q.Action == actionKill && report.Affected > 0 {
+		all.awaitKilled()
+	}
 	return report
 }
 
-// applyTo closes or unblocks a connection, and reports whether that had an effect. The commands of a closed connection
-// may still be executed. The asker's own connection closes after the reply.
+// awaitKilled waits until killed connections can no longer change data, for at most maxKillWait for each port.
+func (all *Clients) awaitKilled() {
+	mayChangeData := func(c *conn) bool { return c.link.killed.Load() && (c.gate.writing.Load() || c.isBlocked()) }
+	for _, s := range all.ports() {
+		s.awaitConnections(maxKillWait, s.sleep, mayChangeData)
+	}
+}
+
+// applyTo closes or unblocks a connection, and reports whether that had an effect. The asker's own connection closes
+// after the reply.
 func (q *clientQuery) applyTo(c *conn, asker *request) bool {
 	switch q.Action {
 	case actionKill:
 		if asker == nil || &c.status != asker.status {
-			return c.link.net.abort()
+			return c.link.kill()
 		}
 		if !q.Filter.SkipMe {
 			asker.sequencer.End()

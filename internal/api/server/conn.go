@@ -96,10 +96,13 @@ func newConn(s *Server, nc net.Conn, transport Transport) (*conn, *driver) {
 	return c, d
 }
 
+// isBlocked reports whether the connection runs a blocking command.
+func (c *conn) isBlocked() bool { return c.status.blockingCall.Load() != nil }
+
 // wakeForRedirect makes an idle connection accept the invalidations that another one redirects to it. With RESP2 it
 // must subscribe first, and a blocked one accepts them when its command ends.
 func (c *conn) wakeForRedirect() {
-	if c.status.profile().protocol == resp.Protocol3 && c.status.blockingCall.Load() == nil {
+	if c.status.profile().protocol == resp.Protocol3 && !c.isBlocked() {
 		c.link.wokenForRedirect.Store(true)
 		c.link.net.wake()
 	}

@@ -27,7 +27,7 @@ const (
 // running commands: clients handle a lost connection, whereas an error reply ends some of them, such as Celery.
 func (s *Server) Disconnect() {
 	for _, c := range s.connections() {
-		go c.link.net.abort() // it may wait for the socket's callback, or to send a TLS alert
+		go c.link.kill() // it may wait for the socket's callback, or to send a TLS alert
 	}
 }
 
@@ -84,21 +84,21 @@ func (d *dismissal) outOfTime(stopGrace time.Duration) bool {
 func (s *Server) Suspend() (resume func()) {
 	resumed := make(chan struct{})
 	s.suspended.Store(&resumed)
-	s.awaitConnections(suspendTimeout, s.sleep, func(c *conn) bool { return c.gate.answering.Load() })
+	s.awaitConnections(suspendTimeout, s.sleep, func(c *conn) bool { return c.gate.answering.Load() && !c.isBlocked() })
 	return func() {
 		s.suspended.Store(nil)
 		close(resumed)
 	}
 }
 
-// awaitConnections waits until each connection has stopped being busy or runs a blocking command, for at most limit.
-// sleep is as [Transport.Sleep].
+// awaitConnections waits until each connection has stopped being busy, for at most limit. sleep is as
+// [Transport.Sleep].
 func (s *Server) awaitConnections(
 	limit time.Duration, sleep func(time.Duration, <-chan struct{}) bool, busy func(*conn) bool,
 ) {
 	until := s.config.Monotonic() + limit
 	for _, c := range s.connections() {
-		for busy(c) && c.status.blockingCall.Load() == nil && s.config.Monotonic() < until {
+		for busy(c) && s.config.Monotonic() < until {
 			if !sleep(suspendPoll, nil) {
 				return
 			}

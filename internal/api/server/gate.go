@@ -15,6 +15,7 @@ import (
 // Commands wait while a port is paused by CLIENT PAUSE, or suspended by [Server.Suspend]. Both publish their state, and
 // then wait for the connections that have a flag set. A connection sets its flag, and then reads that state. So at
 // least one side sees the other. In the opposite order, a write could start after a pause had been acknowledged.
+// CLIENT KILL stops the commands of one connection in the same way.
 
 // candidate is what asks for admission: a control command, or data commands.
 type candidate struct {
@@ -52,7 +53,7 @@ type gate struct {
 func (g *gate) hasPause() bool { return g.server.pauses.current.Load() != nil }
 
 // admit reports whether the candidate may run now. It does not block.
-func (g *gate) admit() bool { return g.beginAnswering() && g.beginWriting() }
+func (g *gate) admit() bool { return g.beginAnswering() && g.beginWriting() && !g.link.killed.Load() }
 
 // endTurn lets Suspend continue.
 func (g *gate) endTurn() {
@@ -119,6 +120,9 @@ func (g *gate) mayWrite(op command.Operation) bool {
 // wait waits until the suspension or pause may have ended, and reports whether the connection continues. If not, it may
 // write a last error to w.
 func (g *gate) wait(w *resp.Writer) (connected bool) {
+	if g.link.killed.Load() {
+		return false
+	}
 	heldBySuspension := !g.answering.Load() // only a pause holds back a turn that has begun
 	began, running := g.server.config.Monotonic(), true
 	if heldBySuspension {

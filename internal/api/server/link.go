@@ -23,6 +23,8 @@ type link struct {
 	repliesLost bool
 	// givenAway is set once SHUTDOWN has taken the socket, which must then stay open.
 	givenAway bool
+	// killed is set once the server has closed the connection by force. No further command of it may start.
+	killed atomic.Bool
 	// wokenForRedirect is set if the next timeout of a read comes from [conn.wakeForRedirect].
 	wokenForRedirect atomic.Bool
 	// progressedAt is when the pipeline last made progress, in Unix nanoseconds; see [link.isStale].
@@ -33,6 +35,13 @@ func (l *link) init(s *Server, client clientSocket, transport Transport, stats *
 	l.net, l.status, l.now = client, stats.status, s.config.Now
 	l.socket = newSocketTransport(s, client, stats)
 	l.transport = cmp.Or[Transport](transport, &l.socket)
+}
+
+// kill closes the socket from another goroutine, and reports whether it was open. Unlike when the client closes it, the
+// commands that have arrived are dropped. It may block: see [clientSocket.abort].
+func (l *link) kill() bool {
+	l.killed.Store(true)
+	return l.net.abort()
 }
 
 // interruptRead ends the read of the socket with a timeout. It does so by a deadline, which the next read must clear.

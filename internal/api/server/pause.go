@@ -46,7 +46,8 @@ func (r *request) clientPause() {
 		return
 	}
 	r.obligations.endWrites()
-	r.server.awaitConnections(maxPauseWait, r.link.transport.Sleep, func(c *conn) bool { return c.gate.writing.Load() })
+	isWriting := func(c *conn) bool { return c.gate.writing.Load() && !c.isBlocked() }
+	r.server.awaitConnections(maxPauseWait, r.link.transport.Sleep, isWriting)
 	r.OK()
 }
 

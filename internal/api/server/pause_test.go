@@ -27,11 +27,7 @@ func TestPauseAwaitsRunningWrites(t *testing.T) {
 			})
 			writer, operator := run(t, n.address(), "PING => +PONG"), connect(t, n.address())
 			stalled.Store(true)
-			var text strings.Builder
-			for line := range strings.SplitSeq(pipeline, "; ") {
-				text.WriteString(encode(strings.Fields(line)...))
-			}
-			writer.send(text.String())
+			writer.send(encodePipeline(pipeline))
 			synctest.Wait()
 			operator.send(encode("CLIENT", "PAUSE", "60000", "WRITE") + encode("GET", "n"))
 			synctest.Wait()

@@ -157,7 +157,7 @@ func (s *Server) Stop() {
 		settled := context.AfterFunc(grace, func() {
 			s.cancel()
 			for _, c := range s.connections() {
-				go c.link.net.abort() // in a goroutine of its own: abort waits for a read that hangs in the engine
+				go c.link.kill() // in a goroutine of its own: it waits for a read that hangs in the engine
 			}
 		})
 		s.await()
