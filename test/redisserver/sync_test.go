@@ -128,6 +128,18 @@ func TestSearchesAndINFOSeeTheWritesOfTheirPipeline(t *testing.T) {
 	}
 }
 
+// Within a shared sync, PUBLISH replies before its message is delivered, and so must count the subscribers itself.
+func TestPublishCountsNoEndedSubscription(t *testing.T) {
+	s := newServer(t)
+	s.start("")
+	for _, end := range []string{"UNSUBSCRIBE", "RESET"} {
+		got := s.exchange("SUBSCRIBE c;" + end + "; SET a 1; PUBLISH c m; TIME; SET b 1")
+		if !strings.Contains(got, "+OK\r\n:0\r\n") {
+			t.Errorf("after %s: got %q, want no subscriber", end, got)
+		}
+	}
+}
+
 // TestRepliesPrecedeAWait checks that a shared sync ends when a blocking command has to wait.
 func TestRepliesPrecedeAWait(t *testing.T) {
 	s := newServer(t)

@@ -218,6 +218,7 @@ func (c *Client) Reset() {
 		for name := range names {
 			c.port.Backend.Channels().Unsubscribe(channels.Kind(kind), name, s)
 			s.setSubscribed(channels.Kind(kind), name, false)
+			s.unannounced = true // as for UNSUBSCRIBE
 		}
 	}
 }
