@@ -134,7 +134,6 @@ func withFirst(first, old []job) []job {
 // runJobs runs the jobs, each a scan of the source's or the target's keys, one at a time until the run ends. It waits
 // when there are none. A failed job stays in the list and is retried, a scan of the source from its last cursor.
 func (r *run) runJobs(ctx context.Context) error {
-	afterCopy := false
 	for {
 		j, ok := r.nextJob()
 		if !ok {
@@ -145,14 +144,6 @@ func (r *run) runJobs(ctx context.Context) error {
 			}
 			continue
 		}
-		// The queue would merge the comparison of a key into its copy, if that still waited, and so not compare it.
-		if afterCopy && !j.copies() {
-			err := r.finishQueued(ctx)
-			if err != nil {
-				return err
-			}
-		}
-		afterCopy = j.copies()
 		pass := r.passSource
 		if j.Task <= taskExtra {
 			pass = r.passTarget
@@ -228,8 +219,7 @@ func (r *run) passSource(ctx context.Context, j job) error {
 		return nil // the jobs' cursors were reset: begin with the first one
 	}
 	if err := conn.Select(ctx, j.Database); remote.HasPrefix(err, "ERR") { // the source has fewer databases
-		r.advance(j, nil)
-		return nil
+		return r.endJob(ctx, j)
 	} else if err != nil {
 		return err
 	}
@@ -241,14 +231,13 @@ func (r *run) passSource(ctx context.Context, j job) error {
 			return err
 		}
 		for _, key := range page.Keys {
-			if err := r.queue.add(ctx, Key{j.Database, key}, j.Task); err != nil {
+			if err := r.queue.addScanned(ctx, Key{j.Database, key}, j.Task); err != nil {
 				return err
 			}
 		}
 		r.scanned(j, len(page.Keys))
 		if page.Cursor == "0" {
-			r.advance(j, nil)
-			return nil
+			return r.endJob(ctx, j)
 		}
 		next := j
 		next.Cursor = page.Cursor
@@ -307,6 +296,21 @@ func (r *run) passTarget(ctx context.Context, j job) error {
 		}
 	}
 	r.scanned(j, listed%remote.ScanCount)
+	return r.endJob(ctx, j)
+}
+
+// endJob removes a job whose scan is complete. The last job of a phase ends only once the workers have finished its
+// keys. Otherwise the queue would merge the comparison of a key into its waiting copy, and so not compare it.
+func (r *run) endJob(ctx context.Context, j job) error {
+	r.mu.Lock()
+	endsPhase := len(r.mu.jobs) > 0 && phaseOf(r.mu.jobs[1:]) != phaseOf(r.mu.jobs)
+	r.mu.Unlock()
+	if endsPhase {
+		err := r.finishQueued(ctx)
+		if err != nil {
+			return err
+		}
+	}
 	r.advance(j, nil)
 	return nil
 }

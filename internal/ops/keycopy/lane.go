@@ -24,12 +24,15 @@ type lane struct {
 	// recordingCapacityFactor.
 	widened   chan struct{}
 	recording atomic.Pointer[recording] // of the key that the worker reads in pages
+	scanned   atomic.Int64              // counts the unfinished entries that have the flag scanned
 
 	mu struct {
 		sync.Mutex
 		waiting []entry
 		places  map[Key]uint64 // the number of the entry by which a key waits to be read
 		working uint64         // the number of the first entry of the batch in progress; 0: none
+		// workingScanned is how many entries of that batch have the flag scanned.
+		workingScanned int64
 		// replayed has the replayed keys: large values whose changes are executed on the target as commands. Only
 		// the lane's worker changes their states.
 		replayed map[Key]*replayState
@@ -83,6 +86,9 @@ func (l *lane) add(q *queue, e entry) bool {
 		l.mu.places[e.key] = e.number
 	} else {
 		l.mu.bytes += e.size()
+	}
+	if e.scanned {
+		l.scanned.Add(1)
 	}
 	l.mu.waiting = append(l.mu.waiting, e)
 	return true
@@ -142,6 +148,7 @@ func (l *lane) beginReading(key Key) {
 		return
 	}
 	if at := l.find(number); l.mu.waiting[at].task >= taskCopy {
+		l.scanned.Add(-countScanned(l.mu.waiting[at : at+1]))
 		l.mu.waiting = slices.Delete(l.mu.waiting, at, at+1)
 		delete(l.mu.places, key)
 	}
@@ -205,7 +212,7 @@ func (l *lane) tryTake(n int) []entry {
 			delete(l.mu.places, e.key)
 		}
 	}
-	l.mu.working = batch[0].number
+	l.mu.working, l.mu.workingScanned = batch[0].number, countScanned(batch)
 	return batch
 }
 
@@ -237,5 +244,16 @@ func (l *lane) takeChanges(key Key, offset int64) ([]entry, bool) {
 func (l *lane) done() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.working = 0
+	l.scanned.Add(-l.mu.workingScanned)
+	l.mu.working, l.mu.workingScanned = 0, 0
+}
+
+// countScanned returns how many entries come from a scan of the source.
+func countScanned(entries []entry) (n int64) {
+	for i := range entries {
+		if entries[i].scanned {
+			n++
+		}
+	}
+	return n
 }

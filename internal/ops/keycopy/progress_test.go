@@ -3,6 +3,7 @@ package keycopy
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -108,25 +109,41 @@ func TestPercentageOfSeveralMasters(t *testing.T) {
 		{Task: taskExtra},
 	}
 	for i, step := range []struct {
-		keys int64
-		want scanStatus
+		keys             int64
+		queued, finished scanStatus // with 10 of the job's keys still queued, and after its end
 	}{
-		{100, scanStatus{PhaseCopying, 100, 150, 400}},
-		{250, scanStatus{PhaseComparing, 400, 0, 800}},
-		{100, scanStatus{PhaseComparing, 400, 100, 800}},
-		{300, scanStatus{PhaseComparing, 400, 400, 800}},
-		{400, scanStatus{PhaseFollowing, 400, 0, 0}},
+		{100, scanStatus{90, 140, 400}, scanStatus{100, 150, 400}},
+		{250, scanStatus{390, 390, 400}, scanStatus{400, 0, 800}},
+		{100, scanStatus{400, 90, 800}, scanStatus{400, 100, 800}},
+		{300, scanStatus{400, 390, 800}, scanStatus{400, 400, 800}},
+		{400, scanStatus{400, 790, 800}, scanStatus{400, 0, 0}},
 	} {
-		last := uint64(i + 1)
-		before := s.status(jobs, last-1)
-		s.addPage(jobs, jobs[0], step.keys, last)
+		s.addPage(jobs[0], step.keys)
+		if got := s.status(jobs, 10); got != step.queued {
+			t.Errorf("job %d, with keys queued: got %+v, want %+v", i, got, step.queued)
+		}
 		s.endJob(jobs[0], jobs[1:])
 		jobs = jobs[1:]
-		if got := s.status(jobs, last-1); got != before {
-			t.Errorf("job %d, with its keys queued: got %+v, want %+v", i, got, before)
+		if got := s.status(jobs, 0); got != step.finished {
+			t.Errorf("job %d, with its keys finished: got %+v, want %+v", i, got, step.finished)
 		}
-		if got := s.status(jobs, last); got != step.want {
-			t.Errorf("job %d, with its keys finished: got %+v, want %+v", i, got, step.want)
+	}
+}
+
+// One worker may copy a large key for minutes, while the others finish the keys after it.
+func TestSlowKeyHoldsBackNoProgress(t *testing.T) {
+	const keys = 100
+	q := newQueue(2)
+	for i := range keys {
+		err := q.addScanned(t.Context(), Key{Name: strconv.Itoa(i)}, taskCopy)
+		if err != nil {
+			t.Fatal(err)
 		}
+	}
+	slow := q.lanes[0].tryTake(keys)
+	q.lanes[1].tryTake(keys)
+	q.lanes[1].done()
+	if got := q.unfinishedScanned(); got != int64(len(slow)) {
+		t.Errorf("got %d unfinished keys, want the %d of the slow worker", got, len(slow))
 	}
 }

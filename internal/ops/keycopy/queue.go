@@ -42,6 +42,8 @@ type entry struct {
 	number uint64  // entries are numbered in the order in which they came
 	latest uint64  // the number of the last entry that was merged into this one
 	change *change // for taskExecute
+	// scanned is set if a scan of the source has added the entry, which thus counts for the progress report.
+	scanned bool
 	// written is for taskWrite. Its keys are in one transaction scope, and key is the first of them.
 	written []written
 }
@@ -106,6 +108,19 @@ func (q *queue) lane(key Key) *lane {
 // add adds a key, and waits while too many wait before it.
 func (q *queue) add(ctx context.Context, key Key, t task) error {
 	return q.addEntry(ctx, entry{key: key, task: t})
+}
+
+// addScanned is add for a key that a scan of the source has found.
+func (q *queue) addScanned(ctx context.Context, key Key, t task) error {
+	return q.addEntry(ctx, entry{key: key, task: t, scanned: true})
+}
+
+// unfinishedScanned returns how many of those keys are waiting, or being worked on.
+func (q *queue) unfinishedScanned() (keys int64) {
+	for _, l := range q.lanes {
+		keys += l.scanned.Load()
+	}
+	return keys
 }
 
 // addChange queues a key that a command has changed. If c is nil or cannot be replayed on this key, the key is read
