@@ -22,7 +22,7 @@ const (
 	// clientQueryTimeout is how long a CLIENT command waits for other nodes. It is below the read timeouts of common
 	// clients.
 	clientQueryTimeout = time.Second
-	// maxKillWait bounds how long CLIENT KILL waits for running commands, so that the asking node still gets the report.
+	// maxKillWait bounds how long CLIENT KILL waits for running commands, so that an asking node gets its report.
 	maxKillWait = clientQueryTimeout / 2
 )
 
