@@ -20,6 +20,21 @@ func encodePipeline(commands string) string {
 	return text.String()
 }
 
+// startStallingNode starts a node whose first batch after stalled is set waits until disk is closed.
+func startStallingNode(t *testing.T) (n fakeNode, stalled *atomic.Bool, disk chan struct{}) {
+	t.Helper()
+	stalled, disk = new(atomic.Bool), make(chan struct{})
+	n = startNodeOn(t, memnet.Listen(), router.Forward, func(_ *server.Config, b *fakeBackend) {
+		b.before = func(context.Context, int) {
+			stalls := stalled.Swap(false)
+			if stalls {
+				<-disk
+			}
+		}
+	})
+	return n, stalled, disk
+}
+
 // A cutover pauses writes, kills the clients, and ends the pause.
 func TestKilledClientsPausedWritesNeverRun(t *testing.T) {
 	for _, held := range []string{"INCR n", "MULTI; INCR n; EXEC", "PING; INCR n; INCR n"} {
@@ -40,15 +55,7 @@ func TestKilledClientsPausedWritesNeverRun(t *testing.T) {
 // The write that is running ends before CLIENT KILL replies, and the rest of its pipeline is dropped.
 func TestKillAwaitsRunningWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var stalled atomic.Bool
-		disk := make(chan struct{})
-		n := startNodeOn(t, memnet.Listen(), router.Forward, func(_ *server.Config, b *fakeBackend) {
-			b.before = func(context.Context, int) {
-				if stalled.Swap(false) {
-					<-disk
-				}
-			}
-		})
+		n, stalled, disk := startStallingNode(t)
 		operator, victim := run(t, n.address(), "PING => +PONG"), run(t, n.address(), "PING => +PONG")
 		stalled.Store(true)
 		victim.send(encodePipeline("INCR n; READWRITE; INCR n"))

@@ -1,13 +1,10 @@
 package server_test
 
 import (
-	"context"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
-	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/testbed/memnet"
 )
@@ -16,15 +13,7 @@ import (
 func TestPauseAwaitsRunningWrites(t *testing.T) {
 	for _, pipeline := range []string{"INCR n", "INCR n; PING", "MULTI; INCR n; EXEC"} {
 		synctest.Test(t, func(t *testing.T) {
-			var stalled atomic.Bool
-			disk := make(chan struct{})
-			n := startNodeOn(t, memnet.Listen(), router.Forward, func(_ *server.Config, b *fakeBackend) {
-				b.before = func(context.Context, int) {
-					if stalled.Swap(false) {
-						<-disk
-					}
-				}
-			})
+			n, stalled, disk := startStallingNode(t)
 			writer, operator := run(t, n.address(), "PING => +PONG"), connect(t, n.address())
 			stalled.Store(true)
 			writer.send(encodePipeline(pipeline))
@@ -45,11 +34,7 @@ func TestPauseHoldsBackNoEarlierReply(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
 			operator, c := run(t, n.address(), "CLIENT PAUSE 3600000 WRITE => +OK"), connect(t, n.address())
-			text := encode("ECHO", "early") + encode("GET", "n")
-			for line := range strings.SplitSeq(held, "; ") {
-				text += encode(strings.Fields(line)...)
-			}
-			c.send(text)
+			c.send(encodePipeline("ECHO early; GET n; " + held))
 			if got := c.next() + c.next(); got != `"early"nil` {
 				t.Errorf("%s: got %s, want the replies before it", held, got)
 			}
