@@ -6,4 +6,4 @@ package katakv
 type FeatureLevel uint32
 
 // MaxFeatureLevel is the highest level that this program supports.
-const MaxFeatureLevel FeatureLevel = 16
+const MaxFeatureLevel FeatureLevel = 17

@@ -10,7 +10,7 @@ import (
 
 // version is the release that this source tree is, or will become. deploy/release reads this line. Packagers can
 // override it: -ldflags "-X main.version=1.2.3".
-var version = "0.9.0"
+var version = "0.10.0"
 
 // versionString returns the version, with the commit if the build recorded it.
 func versionString() string {

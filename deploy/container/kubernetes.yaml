@@ -165,7 +165,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: katakv } }
       containers:
         - name: katakv
-          image: "katakv:0.9.0"
+          image: "katakv:0.10.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
