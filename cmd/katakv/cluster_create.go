@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -11,9 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/english"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/raft/transport"
 )
 
 // createTimeout bounds the creation of a cluster, for which each node writes a few small files.
@@ -35,8 +40,9 @@ func newClusterCreateCommand() *cobra.Command {
 		Long: `Create a cluster from running nodes with empty data directories. Nodes are numbered in the order of
 --peers. Repeating the command is harmless, and completes an interrupted attempt.
 
-Use --new-password-file to require authentication from the start. Until a password is set, every
-client has full access, and nodes without --insecure-listen accept only local clients.`,
+The cluster gets the password in --new-password-file or $KATAKV_PASSWORD. Nodes that were started
+with a password require it here too. Until a password is set, every client has full access, and
+nodes without --insecure-listen accept only local clients.`,
 		Example: `  katakv cluster create --peers 10.0.0.1:7100,10.0.0.2:7100,10.0.0.3:7100
   katakv cluster create --peers a:7100,b:7100,c:7100 --shards 96 --yes
   katakv cluster create --peers a:7100,b:7100,c:7100 --new-password-file secret`,
@@ -66,9 +72,11 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := requirePassword(&options, "new-password-file", f.password); err != nil {
+	initial, login, err := f.passwords(accessOf(cmd.Context()))
+	if err != nil {
 		return err
 	}
+	options.User, options.TokenKey = auth.InitialUser(initial), auth.NewTokenKey()
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
 		question := fmt.Sprintf("Create a cluster of %s?", english.Count(len(f.peers), "node"))
 		if err := askYes(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {
@@ -82,7 +90,8 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), createTimeout)
 	defer cancel()
-	result, err := bootstrap.Create(ctx, dial.AskAll, options)
+	peers := transport.Client{Dial: dial, Credentials: func() transport.Credentials { return login }}
+	result, err := bootstrap.Create(ctx, peers.AskAll, options)
 	if err != nil {
 		return err
 	}
@@ -107,6 +116,16 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		english.Count(m.Settings.Replicas, "replica"),
 		m.Nodes[0].Addresses.HTTP, f.accessArgs(cmd))
 	return err
+}
+
+// passwords returns the default user's password in the new cluster, and the login for nodes that have a password
+// already. The command's own password and --new-password-file each stand in for the other.
+func (f *createFlags) passwords(own *access) (initial string, login transport.Credentials, err error) {
+	initial, err = tlsconfig.ReadNewPassword("new-password-file", f.password)
+	if cmp.Or(own.user, katakv.DefaultUser) == katakv.DefaultUser {
+		initial = cmp.Or(initial, own.password)
+	}
+	return initial, transport.Credentials{User: own.user, Password: cmp.Or(own.password, initial)}, err
 }
 
 // accessArgs returns the TLS and password flags for the 'katakv cluster status' command line that is suggested after a

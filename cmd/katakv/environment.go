@@ -20,7 +20,7 @@ const (
 	// ignoreDirectivesVariable is [redisconf.Environment.IgnoreDirectives].
 	ignoreDirectivesVariable = "ignore-directives"
 	// For authentication: see accessFlags.
-	userVariable         = "user"
+	userVariable         = config.UserVariable
 	passwordVariable     = config.PasswordVariable
 	passwordFileVariable = "password-file"
 

@@ -36,8 +36,10 @@ func newServeCommand() *cobra.Command {
   --join     it joins an existing cluster
   otherwise  it waits for 'katakv cluster create'
 
-With --single, Redis clients use port 6379, and the data is in ./katakv-single by default. Remote clients are refused
-unless a password is set, with $KATAKV_PASSWORD or --password-file.
+With --single, Redis clients use port 6379, and the data is in ./katakv-single by default.
+
+$KATAKV_PASSWORD or --password-file sets the password, without which remote clients are refused. A node also needs it to
+join a cluster that has a password, unless the nodes have a cluster secret or certificates.
 
 Each setting is a flag, an environment variable (--peer-listen is KATAKV_PEER_LISTEN) or a key in the YAML file named
 by --config ("peer-listen: 127.0.0.1:7100"), in that order of precedence.

@@ -8,9 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
-	users "github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
@@ -26,6 +24,7 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	options, err := parseInitialSettings(cfg.Formation.Settings)
 	if err == nil {
 		options.Peers, options.Cluster = cfg.JoinPeers(), bootstrap.NewClusterID(rand.Reader)
+		options.TokenKey = auth.NewTokenKey()
 		// Plan with placeholder nodes, only to reject invalid settings at startup and not when the peers have met.
 		_, err = bootstrap.Plan(make([]placement.Node, max(1, len(options.Peers))), options)
 	}
@@ -38,10 +37,12 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 		options.Shards = cmp.Or(options.Shards, bootstrap.AutoShards)
 		options.FirstAlone = options.Replicas == 0 && len(options.Peers) < bootstrap.DefaultReplicas
 	}
-	if cfg.Formation.PasswordFile == "" {
-		return &options, setInitialPassword(&options, cfg.Password)
+	initial, err := tlsconfig.ReadNewPassword("initial-password-file", cfg.Formation.PasswordFile)
+	if err != nil {
+		return nil, err
 	}
-	return &options, requirePassword(&options, "initial-password-file", cfg.Formation.PasswordFile)
+	options.User = auth.InitialUser(cmp.Or(initial, cfg.DefaultPassword()))
+	return &options, nil
 }
 
 // parseInitialSettings parses the setting initial-settings, NAME=VALUE,... It treats the pairs as flags of 'katakv
@@ -63,28 +64,4 @@ func parseInitialSettings(text string) (bootstrap.Options, error) {
 		}
 	}
 	return settings.check()
-}
-
-// requirePassword gives a new cluster's default user the password in the file that a flag names, if there is one.
-func requirePassword(options *bootstrap.Options, flag, file string) error {
-	password, err := tlsconfig.ReadNewPassword(flag, file)
-	if err != nil {
-		return err
-	}
-	return setInitialPassword(options, password)
-}
-
-// setInitialPassword makes a new cluster require password for the default user, who gets full access. It also generates
-// the secret key with which nodes sign the tokens that prove a user's authentication to each other. An empty password
-// changes nothing.
-func setInitialPassword(options *bootstrap.Options, password string) error {
-	if password == "" {
-		return nil
-	}
-	user, err := users.New(katakv.DefaultUser).With(users.FullAccessRules(password))
-	if err != nil {
-		return err
-	}
-	options.User, options.TokenKey = user.Record(), auth.NewTokenKey()
-	return nil
 }

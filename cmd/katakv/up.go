@@ -52,6 +52,7 @@ are chosen and printed. --first-port 8101 requires 8101, 8201, 8301 and 8401 upw
 and --json use any free ports.
 
 Environment settings such as KATAKV_MEMORY apply to all nodes, except for addresses and TLS.
+KATAKV_PASSWORD or --password-file sets the cluster's password, unless --user names another user.
 
 To try a failover, kill one of the printed process ids. The node stays down unless you pass
 --restart. The "args" field of --json has the command line to start it manually. A hung node that
@@ -122,6 +123,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	if err != nil {
 		return &usageError{err}
 	}
+	f.options.User, f.options.Password = signIn.user, signIn.password
 	ca, anonymous := "", adminapi.ClientOptions{}
 	if f.secured {
 		if ca, err = f.enableTLS(); err != nil {

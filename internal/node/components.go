@@ -138,15 +138,16 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 func (n *Node) wirePeers() {
 	cfg := &membership.Config{
 		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
-		Dir: n.dir, DirLock: &n.dirMu, Dial: n.cfg.Dial, Advertised: n.cfg.Advertised, Sentinel: n.cfg.Sentinel,
+		Dir: n.dir, DirLock: &n.dirMu, Advertised: n.cfg.Advertised, Sentinel: n.cfg.Sentinel,
 		Zone: n.cfg.Zone, Version: n.cfg.Version, Join: n.cfg.Join, Formation: n.cfg.Formation,
+		Client: transport.Client{Dial: n.cfg.Dial, Credentials: n.cfg.Guard.Credentials},
 	}
 	n.Directory, n.Joiner, n.admission = membership.New(n.ctx, cfg)
 	n.transport = transport.New(transport.Config{
 		Listener: n.cfg.Listener, Dial: n.cfg.Dial, Logger: n.cfg.Logger, MayConnect: n.takesPart.Load,
 		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
 		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner}, Seed: newSeed(),
-		Readdressed: n.peerReaddressed,
+		Readdressed: n.peerReaddressed, Guard: n.cfg.Guard,
 	})
 	// Membership and transport depend on each other. The membership components keep cfg, so they see this field.
 	cfg.Transport = n.transport

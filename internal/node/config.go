@@ -45,6 +45,8 @@ type Config struct {
 	Listener net.Listener
 	// Dial makes connections to other nodes; nil means without TLS.
 	Dial transport.DialFunc
+	// Guard authenticates the connections between nodes; nil accepts all.
+	Guard transport.Guard
 	// Advertised are the addresses under which others reach this node.
 	Advertised placement.Addresses
 	// Sentinel is the advertised address of the Sentinel port; empty: there is none.
@@ -124,6 +126,9 @@ func (cfg *Config) setDefaults() {
 	cfg.Sync = cmp.Or(cfg.Sync, SyncAlways)
 	if cfg.Dial == nil {
 		cfg.Dial = transport.DialTCP
+	}
+	if cfg.Guard == nil {
+		cfg.Guard = transport.Unguarded{}
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 }

@@ -34,6 +34,9 @@ type UserChange struct {
 
 // String says what the step does, without password hashes, rules and keys.
 func (c *ChangeUsers) String() string {
+	if len(c.Users) == 0 {
+		return "create the cluster key"
+	}
 	parts := make([]string, len(c.Users))
 	for i := range c.Users {
 		verb := "change"
@@ -63,7 +66,8 @@ func (c *ChangeUsers) apply(m *Map) (*Map, error) {
 		}
 		changed = changed || updated
 	}
-	if !changed {
+	addsKey := len(m.TokenKey) == 0 && len(c.TokenKey) > 0 && m.FeatureLevel >= feature.PeerLogins
+	if !changed && !addsKey {
 		return nil, ErrNoChange
 	}
 	if len(next.TokenKey) == 0 {

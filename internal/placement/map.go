@@ -31,8 +31,8 @@ type Map struct {
 	// Users are sorted by name. Unless one is called [katakv.DefaultUser], clients have all permissions without
 	// authentication.
 	Users []User `json:"users,omitempty"`
-	// TokenKey signs the tokens that prove to one node which user has authenticated at another. It is secret, and set
-	// with the first user.
+	// TokenKey signs the tokens that prove to one node which user has authenticated at another. It is also the cluster
+	// key, by which members recognize each other. It is secret, and never changes once it is set.
 	TokenKey []byte `json:"tokenKey,omitempty"`
 
 	// The next ids to assign. Ids are never reused, so these only grow.

@@ -62,9 +62,9 @@ type Config struct {
 	InRedisImage bool
 	// DataOwner is not a setting: it says how `katakv redis-server` has found Data.
 	DataOwner DataOwner
-	// PasswordFile has the default user's password on a single node. Password is not a setting: it is read from that
-	// file or from PasswordVariable, and is empty unless Single is set.
-	PasswordFile, Password string
+	// PasswordFile has the password of User. Password and User are not settings. Password is read from that file or
+	// from PasswordVariable. User is read from UserVariable unless Single is set; empty: the default user.
+	PasswordFile, Password, User string
 	// Listen are the addresses at which the node accepts connections. Port 0 lets the kernel choose. Listen.Plain may
 	// also name a Unix socket; see PlainEndpoints. With Redis, an empty address leaves a port closed.
 	Listen Addresses
@@ -223,7 +223,7 @@ func (c *Config) Secured() bool { return c.TLS != tlsconfig.Files{} }
 // Protected reports whether clients of other machines are refused while the default user needs no password.
 // A node with an initial password always refuses them, so it is not open before the cluster has formed.
 func (c *Config) Protected() bool {
-	return c.Formation.PasswordFile != "" || c.Password != "" || !c.InsecureListen && !c.TLSAuthClients
+	return c.Formation.PasswordFile != "" || c.DefaultPassword() != "" || !c.InsecureListen && !c.TLSAuthClients
 }
 
 // JoinPeers returns the addresses in Join or in Formation.Peers.

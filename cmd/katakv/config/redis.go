@@ -37,7 +37,6 @@ func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(st
 func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (string, bool)) error {
 	redis := c.Redis
 	c.Single, c.InRedisImage = true, IsRedisImage(lookup)
-	c.Password, _ = lookup(EnvName(PasswordVariable))
 	if (c.InRedisImage || c.InsecureListen) && !redis.Given("protected-mode") {
 		redis.ProtectedMode = false
 	}

@@ -5,18 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
-// Environment variables that are not settings. [EnvName] returns their full names.
-const (
-	// ImageVariable is set by the container image. Its listen addresses depend on whether the node is single, so the
-	// image cannot set them itself.
-	ImageVariable = "in-image"
-	// PasswordVariable has no flag, because every user of a machine can read the arguments of a process.
-	PasswordVariable = "password"
-)
+// ImageVariable is no setting, and [EnvName] returns its full name. The container image sets it. Its listen addresses
+// depend on whether the node is single, so the image cannot set them itself.
+const ImageVariable = "in-image"
 
 const (
 	singleData        = "katakv-single" // katakv-data belongs to 'katakv up'
@@ -48,6 +42,7 @@ const (
 // new node is single unless it has cluster settings. origins has the source of each setting's value.
 func (c *Config) applyMode(origins map[string]origin, lookup func(string) (string, bool)) error {
 	given := func(name string) bool { return origins[name] != originDefault }
+	c.Password, _ = lookup(EnvName(PasswordVariable))
 	if c.Redis != nil {
 		return c.applyRedis(given, lookup)
 	}
@@ -64,12 +59,7 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 		if image {
 			c.setListen(allInterfaces, origins, originFile) // like variables, they override the file
 		}
-		if origins["password-file"] == originEnvironment { // it is meant for other commands
-			c.PasswordFile = ""
-		}
-		if c.PasswordFile != "" {
-			return invalid("password-file", "it requires --single: with --peers, use --initial-password-file")
-		}
+		c.User, _ = lookup(EnvName(UserVariable))
 		return nil
 	}
 	c.Data = cmp.Or(c.Data, singleData)
@@ -86,17 +76,7 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 	}
 	listen.Plain = singlePlainListen
 	c.setListen(listen, origins, originDefault)
-	if password, set := lookup(EnvName(PasswordVariable)); set {
-		c.Password = password
-	}
 	return c.checkSingleData()
-}
-
-// ReadPasswordFile sets Password from PasswordFile, if there is one.
-func (c *Config) ReadPasswordFile() error {
-	password, err := tlsconfig.ReadNewPassword("password-file", c.PasswordFile)
-	c.Password = cmp.Or(password, c.Password)
-	return err
 }
 
 // setListen sets the listen addresses to those in to, except for addresses that the operator has set in a source of

@@ -39,7 +39,8 @@ var settings = []setting{
 			return nil
 		},
 	},
-	text("password-file", "FILE", "password of the default user on a single node; overrides KATAKV_PASSWORD",
+	text("password-file", "FILE",
+		"password of the default user, with which the node also joins; overrides KATAKV_PASSWORD",
 		func(c *Config) *string { return &c.PasswordFile }),
 	text("peer-listen", "HOST:PORT", "address for other nodes", func(c *Config) *string { return &c.Listen.Peer }),
 	text("cluster-listen", "HOST:PORT", "address for Redis Cluster clients",

@@ -81,7 +81,7 @@ func startLoader(
 	// One shard executes the commands in order, without cross-shard transactions. Neither a lower limit on values nor a
 	// password may reject what Redis has accepted.
 	cluster.Shards, cluster.MaxValueBytes = min(cluster.Shards, 1), katakv.MaxValueBytes
-	cluster.User, cluster.TokenKey = nil, nil
+	cluster.User = nil
 	if err = n.Joiner.FormAlone(cluster); err == nil {
 		err = l.awaitShards()
 	}

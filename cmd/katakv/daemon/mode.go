@@ -59,14 +59,10 @@ func (native) configurePort(*server.Server) error { return nil }
 func (s native) shared(*placement.Map) *reconfig.Configuration {
 	c := &reconfig.Configuration{PasswordOnly: true}
 	if s.cfg.Password != "" {
-		user, _ := access.Default().With(s.passwordRules()) // these rules cannot fail
+		user, _ := access.Default().With(passwordRules(s.cfg.Password)) // these rules cannot fail
 		c.Users = []*access.User{user}
 	}
 	return c
-}
-
-func (s native) passwordRules() [][]byte {
-	return [][]byte{[]byte("resetpass"), []byte(">" + s.cfg.Password)}
 }
 
 // configure applies the password of `katakv serve --single` at startup: it replaces the default user's passwords in the
@@ -75,7 +71,7 @@ func (s native) configure(ctx context.Context, n *node.Node) error {
 	if s.cfg.Password == "" {
 		return nil
 	}
-	plan := auth.SetUser(katakv.DefaultUser, s.passwordRules())
+	plan := auth.SetUser(katakv.DefaultUser, passwordRules(s.cfg.Password))
 	// With resettingNode, it is only a warning if other nodes do not confirm the committed change.
 	if err := auth.New(s.logger).Change(ctx, resettingNode{n, s.logger}, plan, "by", "--single"); err != nil {
 		return fmt.Errorf("set the password: %w", err)

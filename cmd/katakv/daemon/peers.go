@@ -18,7 +18,9 @@ func meetPeers(
 	if !cfg.Listed() {
 		return nil
 	}
-	cfg.startup = membership.Startup{Dir: cfg.Data, Peers: cfg.JoinPeers(), Dial: ports.dial, Logger: logger}
+	cfg.startup = membership.Startup{
+		Dir: cfg.Data, Peers: cfg.JoinPeers(), Dial: ports.dial, Guard: ports.guard, Logger: logger,
+	}
 	if ports.dial == nil {
 		cfg.startup.Dial = transport.DialTCP
 	}

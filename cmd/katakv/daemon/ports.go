@@ -31,6 +31,8 @@ type openPorts struct {
 	advertisedSentinel string
 	// dial connects to other nodes; nil: without TLS.
 	dial transport.DialFunc
+	// guard authenticates other nodes. Like dial, it is set by secure.
+	guard *peerGuard
 	// outgoing returns the TLS configuration for connections to servers outside the cluster; nil: they use no TLS.
 	outgoing func() *tls.Config
 	// certificateExpiry is nil without TLS.

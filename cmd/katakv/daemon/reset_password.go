@@ -37,9 +37,13 @@ func (f passwordFiles) apply(ctx context.Context, n *node.Node, logger *slog.Log
 	if f.reset != "" {
 		resetPassword(ctx, n, f.reset, logger)
 	}
-	if f.watch != nil {
-		f.watch.run(ctx, clusterDefaultUser{resettingNode{n, logger}, auth.New(logger)})
+	if f.watch == nil {
+		return
 	}
+	// A node that was empty at its start may join a cluster without a password.
+	clock.Poll(ctx, resetInterval, func() bool { return n.Topology().Map != nil })
+	n.Fail(protectOpenCluster(ctx, n, f.watch.password, nil, logger)) // awaitStop reads the node's failures
+	f.watch.run(ctx, clusterDefaultUser{resettingNode{n, logger}, auth.New(logger), f.watch.setting})
 }
 
 // resettingNode is the node through which the password is reset.

@@ -121,6 +121,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	if err != nil {
 		return err
 	}
+	ports.guard.node.Store(n)
 	var httpServer *admin.Server
 	var open, maxOpen atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
@@ -180,6 +181,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var group sync.WaitGroup
 	serving, stopTasks := context.WithCancel(ctx)
 	group.Go(func() { passwords.apply(serving, n, logger) })
+	group.Go(func() { ensureClusterKey(serving, n) })
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	stopTasks()
@@ -223,6 +225,9 @@ func startNode(
 	if !cfg.Single {
 		n.Start()
 		n.Changes.CatchUp(ctx)
+		if err := protectOpenCluster(ctx, n, cfg.clusterPassword(), n.Failed(), logger); err != nil {
+			return err
+		}
 	} else if err := (&singleStart{node: n, cfg: cfg, mode: mode, logger: logger}).run(ctx); err != nil {
 		return err
 	}
@@ -282,6 +287,6 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: memory.SearchBytes,
 		ScriptMemory: memory.Script, ScriptCacheBytes: memory.ScriptSourceBytes,
-		Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(),
+		Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(), Guard: ports.guard,
 	})
 }

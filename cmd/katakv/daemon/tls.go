@@ -47,6 +47,10 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 		}
 	}
 	d.securePeers(cfg, clients)
+	d.guard, err = newPeerGuard(cfg, logger)
+	if err != nil {
+		return err
+	}
 	var listeners []net.Listener
 	for _, listener := range d.plainListeners {
 		switch {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -27,9 +28,6 @@ const (
 	// passwordOverlap is how long the previous password stays valid. A kubelet takes up to 90 s to update a mounted
 	// Secret, and commands in that pod use the previous password meanwhile.
 	passwordOverlap = 2 * time.Minute
-	// noPasswordFile is the value of watch-password-file for a default user without a password. A missing or empty
-	// file never means that, since it may be an accident.
-	noPasswordFile = "none"
 )
 
 // defaultUser is the cluster's default user.
@@ -54,24 +52,33 @@ type passwordRecord struct {
 // Only a change of the file acts, so an outdated file undoes neither another node's change nor an ACL SETUSER. If the
 // user has the new password already, whoever added it removes the old one: another node, or an operator who wants a
 // longer overlap.
+//
+// KATAKV_PASSWORD on a node of a cluster is treated as such a file, which changes only between two starts.
 type passwordWatch struct {
-	file, recordFile string
-	user             defaultUser
-	logger           *slog.Logger
+	// setting is watch-password-file with a file, or KATAKV_PASSWORD with a password.
+	setting, file, password string
+	recordFile              string
+	user                    defaultUser
+	logger                  *slog.Logger
 
 	record   passwordRecord
 	recorded bool          // record is on disk
 	deadline time.Duration // when the overlap ends, on the monotonic clock
 }
 
-// newPasswordWatch returns nil if the node has no watch-password-file. Without a record, the file counts as unchanged.
+// newPasswordWatch returns nil if the node has nothing to watch. Without a record, the file counts as unchanged.
 func newPasswordWatch(cfg *Config, logger *slog.Logger) (*passwordWatch, error) {
-	if cfg.WatchPasswordFile == "" {
-		return nil, nil
-	}
 	w := &passwordWatch{
-		file: cfg.WatchPasswordFile, recordFile: filepath.Join(cfg.Data, datadir.PasswordRecordName), logger: logger,
-		deadline: clock.Monotonic() + passwordOverlap,
+		file: cfg.WatchPasswordFile, password: cfg.clusterPassword(), logger: logger,
+		recordFile: filepath.Join(cfg.Data, datadir.PasswordRecordName), deadline: clock.Monotonic() + passwordOverlap,
+	}
+	switch {
+	case w.file != "":
+		w.setting = "watch-password-file"
+	case w.password != "":
+		w.setting = "KATAKV_PASSWORD"
+	default:
+		return nil, nil
 	}
 	hash, err := w.readHash()
 	if err != nil {
@@ -95,7 +102,11 @@ func (w *passwordWatch) run(ctx context.Context, user defaultUser) {
 		err := w.step(ctx)
 		if err != nil && ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
-			w.logger.Warn("watch-password-file cannot be applied yet", "error", err)
+			w.logger.Warn(w.setting+" cannot be applied yet", "error", err)
+		}
+		settled := w.recorded && err == nil && !w.record.Replacing && w.user.current() != nil
+		if settled && w.file == "" {
+			return // a variable cannot change
 		}
 	}
 }
@@ -121,7 +132,7 @@ func (w *passwordWatch) step(ctx context.Context) error {
 	case !w.recorded:
 		err = w.save(w.record)
 		if err == nil && !isSet {
-			w.logger.Warn("the default user's password differs from watch-password-file, and stays until that changes")
+			w.logger.Warn("the default user's password differs from " + w.setting + ", and stays until that changes")
 		}
 	}
 	switch {
@@ -140,10 +151,13 @@ func (w *passwordWatch) step(ctx context.Context) error {
 	return w.save(passwordRecord{Hash: hash})
 }
 
-// readHash returns the hash of the file's password, or "" for noPasswordFile.
+// readHash returns the hash of the file's password, or "" for [config.NoPasswordFile].
 func (w *passwordWatch) readHash() (string, error) {
-	if w.file == noPasswordFile {
+	switch w.file {
+	case config.NoPasswordFile:
 		return "", nil
+	case "":
+		return access.Hash([]byte(w.password)), nil
 	}
 	password, err := tlsconfig.ReadNewPassword("watch-password-file", w.file)
 	return access.Hash([]byte(password)), err
@@ -166,6 +180,8 @@ func (w *passwordWatch) save(record passwordRecord) error {
 type clusterDefaultUser struct {
 	node resettingNode
 	auth *auth.Authenticator
+	// setting says in the log what has changed the user.
+	setting string
 }
 
 func (u clusterDefaultUser) current() *access.User {
@@ -181,5 +197,5 @@ func (u clusterDefaultUser) change(ctx context.Context, rules ...string) error {
 	for i, rule := range rules {
 		modifiers[i] = []byte(rule)
 	}
-	return u.auth.Change(ctx, u.node, auth.SetUser(katakv.DefaultUser, modifiers), "by", "--watch-password-file")
+	return u.auth.Change(ctx, u.node, auth.SetUser(katakv.DefaultUser, modifiers), "by", u.setting)
 }

@@ -100,7 +100,7 @@ func runPasswordStory(t *testing.T, story string) {
 		case "restart":
 			start(words[1], file(words[1]))
 		case "none":
-			start(words[1], noPasswordFile)
+			start(words[1], config.NoPasswordFile)
 		case "overlap":
 			time.Sleep(passwordOverlap) // virtual time
 		case "outage", "repair":

@@ -134,7 +134,16 @@ func administers(u *placement.User) bool {
 	return u != nil && !u.Off && (u.AnyPassword || len(u.Passwords) > 0) && access.Compile(u).MayRun("acl|setuser")
 }
 
-// NewTokenKey returns a random key for signing tokens. A cluster map adopts it only if it has none yet.
+// InitialUser returns the default user of a new cluster that requires a password, or nil if password is empty.
+func InitialUser(password string) *placement.User {
+	if password == "" {
+		return nil
+	}
+	user, _ := access.New(katakv.DefaultUser).With(access.FullAccessRules(password)) // these rules cannot fail
+	return user.Record()
+}
+
+// NewTokenKey returns a random [placement.Map.TokenKey]. A cluster map adopts it only if it has none yet.
 func NewTokenKey() []byte {
 	key := make([]byte, placement.TokenKeyBytes)
 	_, _ = rand.Read(key) // never fails

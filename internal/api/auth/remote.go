@@ -10,8 +10,8 @@ import (
 // ErrRemoteDenied is the error for clients on other machines that [Authenticator.DeniesRemote] refuses.
 var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
 	"protected mode: no password is set, so only local clients are accepted; "+
-		"run CONFIG SET requirepass PASSWORD on the node's machine, start a single node with KATAKV_PASSWORD set, "+
-		"or start the nodes with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network")
+		"run CONFIG SET requirepass PASSWORD on the node's machine, start the nodes with KATAKV_PASSWORD set, "+
+		"or start them with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network")
 
 // DeniesRemote reports whether user is refused to clients on other machines: if a user who may do everything needs no
 // password, any client that reaches the port could control the cluster. The first refusal is logged.
@@ -28,13 +28,17 @@ func (a *Authenticator) DeniesRemote(user *access.User, address string) bool {
 	return true
 }
 
-// IsRemote reports whether a client is on another machine than the node. Both arguments are the ends of its connection
-// as "host:port". An address that cannot be read counts as remote.
-func IsRemote(client, node string) bool {
+// IsRemote reports whether a client may be on another machine than the node. listener is the address on which the port
+// listens. Both are "host:port", and an address that cannot be read counts as remote.
+//
+// Besides loopback, only the address of a port that listens on just that one is local, since local clients then have no
+// other. On a port that listens on all interfaces, the node's own address proves nothing: the port forwarding of
+// rootless Podman connects from there.
+func IsRemote(client, listener string) bool {
 	from, err := netip.ParseAddrPort(client)
 	if err != nil {
 		return true
 	}
-	at, err := netip.ParseAddrPort(node)
+	at, err := netip.ParseAddrPort(listener)
 	return !from.Addr().Unmap().IsLoopback() && (err != nil || from.Addr().Unmap() != at.Addr().Unmap())
 }

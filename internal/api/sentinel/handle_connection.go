@@ -27,7 +27,7 @@ func (c *conn) currentUser() *access.User {
 		return nil
 	}
 	client := c.net.RemoteAddr().String()
-	if user != nil && c.server.config.Protected && auth.IsRemote(client, c.net.LocalAddr().String()) &&
+	if user != nil && c.server.config.Protected && auth.IsRemote(client, c.server.config.Listener.Addr().String()) &&
 		c.server.auth.DeniesRemote(user, client) {
 		return nil
 	}

@@ -25,7 +25,7 @@ func (awayConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0,
 
 // TestUnprotectedClusterHearsItsMachinesOnly lets clients of other machines in once there is a password, and not before.
 func TestUnprotectedClusterHearsItsMachinesOnly(t *testing.T) {
-	const barred = "-NOPERM protected mode: no password is set, so only local clients are accepted; run CONFIG SET requirepass PASSWORD on the node's machine, start a single node with KATAKV_PASSWORD set, or start the nodes with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network"
+	const barred = "-NOPERM protected mode: no password is set, so only local clients are accepted; run CONFIG SET requirepass PASSWORD on the node's machine, start the nodes with KATAKV_PASSWORD set, or start them with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network"
 	var own string
 	n := startNode(t, router.Forward, func(c *server.Config, b *fakeBackend) {
 		c.Protected = true

@@ -32,7 +32,7 @@ type identity struct {
 // init restricts a client on another machine in protected mode, until there is a cluster map.
 func (i *identity) init(nc net.Conn) {
 	protected := i.server.config.Protected && !isUnix(nc)
-	i.remote = protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
+	i.remote = protected && auth.IsRemote(nc.RemoteAddr().String(), i.server.Addr().String())
 	i.restricted = i.remote
 	i.parser.setSignedOut(i.signedOut())
 }

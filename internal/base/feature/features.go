@@ -299,3 +299,10 @@ const (
 	// one that says that it is about to stop.
 	EarlyHandover katakv.FeatureLevel = 16
 )
+
+// Level 17.
+const (
+	// PeerLogins makes the peer port require the cluster key or a login whenever clients need a password. It also adds
+	// the change that gives a key to a cluster without users.
+	PeerLogins katakv.FeatureLevel = 17
+)

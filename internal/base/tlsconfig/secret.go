@@ -8,8 +8,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -69,6 +71,18 @@ func ParseSecret(text string) (*Secret, error) {
 	}
 	return s, nil
 }
+
+// KeySecret derives the credentials from a cluster key, which is random.
+func KeySecret(key []byte) (*Secret, error) { return ParseSecret(hex.EncodeToString(key)) }
+
+// ID identifies the first secret. It allows guesses offline, as the certificates do.
+func (s *Secret) ID() string { return s.hashes[0] }
+
+// Client begins a TLS session on an open connection. Its first read or write performs the handshake.
+func (s *Secret) Client(conn net.Conn) net.Conn { return tls.Client(conn, s.client) }
+
+// Server is the other side of [Secret.Client].
+func (s *Secret) Server(conn net.Conn) net.Conn { return tls.Server(conn, s.server) }
 
 // Matches reports whether one of the secrets has this hexadecimal SHA-256 hash, the form of stored passwords.
 func (s *Secret) Matches(hash string) bool { return slices.Contains(s.hashes, hash) }

@@ -1,6 +1,7 @@
 package localcluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
@@ -65,6 +67,9 @@ type Options struct {
 	RequirePorts bool
 	// Sentinel opens a Sentinel port on every node.
 	Sentinel bool
+	// Password, if not empty, is that of User, or of the default user if User is empty. Nodes need it to join. The
+	// default user's also becomes the password of the cluster.
+	User, Password string
 	// ServeArgs are appended to each node's command line.
 	ServeArgs []string
 	// TLS, if not nil, is used to ask nodes whether they are ready, whether or not they use TLS already. ServeArgs
@@ -116,7 +121,7 @@ type Cluster struct {
 	PortTaken string
 
 	options Options
-	dial    transport.DialFunc // connects to peer ports
+	client  transport.Client // for peer ports
 	// for HTTP ports, with or without TLS; it keeps no connections, because nodes come and go
 	http     *http.Client
 	layoutMu sync.Mutex // protects layout and its file
@@ -234,16 +239,16 @@ func start(ctx context.Context, options Options, kept *layout) (*Cluster, error)
 // setDialer sets up the dialer for peer ports and the HTTP client with which this process polls the nodes. With
 // Options.TLS it prefers TLS, but also reaches nodes that do not use TLS yet.
 func (c *Cluster) setDialer() {
-	c.dial = transport.DialTCP
+	c.client = transport.Client{Dial: transport.DialTCP, Credentials: c.login}
 	if keeper := c.options.TLS; keeper != nil {
-		c.dial = func(ctx context.Context, address string) (net.Conn, error) {
+		c.client.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			return keeper.Dial(ctx, tlsconfig.Prefer, address, transport.DialTCP)
 		}
 	}
 	c.http = &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return c.dial(ctx, address)
+			return c.client.Dial(ctx, address)
 		},
 	}}
 }
@@ -288,7 +293,11 @@ func (c *Cluster) create(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		options.Peers = append(options.Peers, n.Peer)
 	}
-	if _, err := bootstrap.Create(ctx, c.dial.AskAll, options); err != nil {
+	ownsDefaultUser := cmp.Or(c.options.User, katakv.DefaultUser) == katakv.DefaultUser
+	if ownsDefaultUser && !c.Resumed { // resumed nodes apply their password themselves
+		options.User = auth.InitialUser(c.options.Password)
+	}
+	if _, err := bootstrap.Create(ctx, c.owner().AskAll, options); err != nil {
 		return fmt.Errorf("create the cluster: %w", err)
 	}
 	return nil
@@ -297,7 +306,7 @@ func (c *Cluster) create(ctx context.Context) error {
 // bootstrap returns the settings of the cluster, without its nodes.
 func (o *Options) bootstrap() bootstrap.Options {
 	return bootstrap.Options{
-		Cluster: bootstrap.NewClusterID(rand.Reader), Shards: o.Shards,
+		Cluster: bootstrap.NewClusterID(rand.Reader), TokenKey: auth.NewTokenKey(), Shards: o.Shards,
 		Replicas: o.Replicas, MaxValueBytes: o.MaxValueBytes,
 		Consistency: o.Consistency, RequestRetention: o.RequestRetention, StrongReads: o.StrongReads,
 	}

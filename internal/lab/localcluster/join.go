@@ -16,6 +16,9 @@ import (
 // Join starts another node and returns it once it has joined the cluster. It has no replicas yet. No other method of
 // the Cluster may be called meanwhile.
 func (c *Cluster) Join(ctx context.Context) (*Node, error) {
+	if err := c.checkLogin(ctx); err != nil {
+		return nil, err
+	}
 	id := c.Nodes[len(c.Nodes)-1].ID + 1
 	for _, n := range c.Lost {
 		id = max(id, n.ID+1) // the map keeps the addresses of lost nodes until they are declared dead
@@ -41,7 +44,7 @@ func (c *Cluster) Join(ctx context.Context) (*Node, error) {
 		return nil, err
 	}
 	err = n.poll(ctx, func(ctx context.Context) error {
-		answer, err := c.dial.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
+		answer, err := c.client.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
 		if err == nil {
 			err = n.checkIdentity(answer)
 		}
@@ -79,8 +82,9 @@ func (c *Cluster) removeFromLayout(n *Node) {
 func (c *Cluster) resumeChanged(ctx context.Context) error {
 	var lost []*Node
 	var has *placement.Map
+	owner := c.owner()
 	for _, n := range c.Nodes {
-		answer, err := c.dial.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
+		answer, err := owner.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
 		if err != nil {
 			return fmt.Errorf("check whether node %d has its data: %w", n.ID, err)
 		}

@@ -150,6 +150,9 @@ func (n *Node) spawn() (*process, error) {
 	cmd := exec.Command(n.cluster.options.Binary, append(n.Args(), "--stop-on-stdin-eof")...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = environment(n.cluster.options.Nodes)
+	if o := &n.cluster.options; o.Password != "" {
+		cmd.Env = append(cmd.Env, "KATAKV_USER="+o.User, "KATAKV_PASSWORD="+o.Password)
+	}
 	if wrap := n.cluster.options.Wrap; wrap != nil {
 		if err := wrap(n, cmd); err != nil {
 			return nil, err
@@ -187,12 +190,13 @@ const processorsVariable = "GOMAXPROCS"
 // nodesVariable tells a node how many share the machine, so that each takes its share of the memory.
 const nodesVariable = "KATAKV_LOCAL_NODES"
 
-// notInherited are the variables with settings that several nodes cannot share, and with the TLS settings of commands
-// such as 'katakv get'. Nodes get theirs as arguments.
+// notInherited are the variables with settings that several nodes cannot share, and with the TLS settings and the
+// credentials of commands such as 'katakv get'. Nodes get theirs from the options.
 var notInherited = []string{
 	"KATAKV_SINGLE", "KATAKV_JOIN", "KATAKV_SENTINEL_LISTEN", "KATAKV_ADVERTISE_SENTINEL",
 	"KATAKV_ADVERTISE_PEER", "KATAKV_ADVERTISE_CLUSTER", "KATAKV_ADVERTISE_PLAIN", "KATAKV_ADVERTISE_HTTP",
 	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA", "KATAKV_CLUSTER_SECRET", "KATAKV_CLUSTER_SECRET_FILE",
+	"KATAKV_USER", "KATAKV_PASSWORD", "KATAKV_PASSWORD_FILE",
 }
 
 // environment returns the environment of a node's process: that of this process without notInherited, plus the number

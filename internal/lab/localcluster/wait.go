@@ -23,7 +23,7 @@ const (
 // WaitAnswering waits until the node answers on its peer port. It fails if the process ends.
 func (n *Node) WaitAnswering(ctx context.Context) error {
 	return n.poll(ctx, func(ctx context.Context) error {
-		answer, err := n.cluster.dial.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
+		answer, err := n.cluster.client.Ask(ctx, n.Peer, &wire.NodeStatusRequest{})
 		if err != nil {
 			return err
 		}

@@ -191,7 +191,7 @@ func (a *Admission) CheckNotOldCopy(ctx context.Context, addresses []string) err
 // seen a later start of this one, runs under the same node id, or reports a feature level that this program lacks. An
 // old or duplicate data directory is usually also marked as unusable. An unreachable node is no error.
 func (a *Admission) askForLaterStart(ctx context.Context, address string, me transport.Identity) error {
-	other, err := a.cfg.Dial.CheckAdmission(ctx, address, me)
+	other, err := a.cfg.Client.CheckAdmission(ctx, address, me)
 	if outdated, ok := errors.AsType[*transport.OutdatedError](err); ok {
 		return a.cfg.Dir.MarkOldCopy(a.locate(outdated.Reason), false)
 	}
@@ -237,7 +237,7 @@ func (a *Admission) bothAlone(ctx context.Context, address string) bool {
 	if len(a.cfg.Host.Topology().Map.Nodes) > 1 {
 		return false
 	}
-	status, err := askMember(ctx, a.cfg.Dial, address, a.cfg.Transport.Identity().Cluster)
+	status, err := askMember(ctx, a.cfg.Client, address, a.cfg.Transport.Identity().Cluster)
 	if err != nil {
 		return true
 	}

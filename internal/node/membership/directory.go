@@ -150,7 +150,7 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 		return
 	}
 	// A join request without a token adds no node. It returns the map with the addresses that the peer uses.
-	answer, err := d.cfg.Dial.Ask(ctx, address, &wire.JoinRequest{Zone: d.cfg.Zone, Addresses: d.cfg.Advertised})
+	answer, err := d.cfg.Client.Ask(ctx, address, &wire.JoinRequest{Zone: d.cfg.Zone, Addresses: d.cfg.Advertised})
 	if err != nil {
 		return
 	}
@@ -178,7 +178,7 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 // address is recorded. A newer cluster map in the response is adopted. If the cluster's feature level is too high for
 // this program, this node stops.
 func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeStatus, error) {
-	status, err := askMember(ctx, d.cfg.Dial, address, d.cfg.Transport.Identity().Cluster)
+	status, err := askMember(ctx, d.cfg.Client, address, d.cfg.Transport.Identity().Cluster)
 	if err != nil {
 		d.StopIfTooOld(err)
 		return nil, err

@@ -117,7 +117,7 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	answer, err := j.cfg.Dial.Ask(ctx, address, &wire.JoinRequest{
+	answer, err := j.cfg.Client.Ask(ctx, address, &wire.JoinRequest{
 		Token: token, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 	})
 	if err != nil {

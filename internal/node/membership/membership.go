@@ -40,8 +40,9 @@ type Config struct {
 	Dir       *datadir.Dir
 	DirLock   sync.Locker // guards the identity and the cluster map in Dir
 
+	Client transport.Client
+
 	// These are as in node.Config.
-	Dial                    transport.DialFunc
 	Advertised              placement.Addresses
 	Sentinel, Zone, Version string
 	Join                    []string
@@ -51,7 +52,7 @@ type Config struct {
 // New returns the components of a node. ctx ends when the node begins to stop.
 func New(ctx context.Context, cfg *Config) (*Directory, *Joiner, *Admission) {
 	d := &Directory{ctx: ctx, cfg: cfg}
-	j := &Joiner{ctx: ctx, cfg: cfg, directory: d, peers: surveyor{dial: cfg.Dial, logger: cfg.Logger}}
+	j := &Joiner{ctx: ctx, cfg: cfg, directory: d, peers: surveyor{client: cfg.Client, logger: cfg.Logger}}
 	return d, j, &Admission{cfg: cfg, directory: d}
 }
 

@@ -32,6 +32,7 @@ type Startup struct {
 	Dir    string
 	Peers  []string
 	Dial   transport.DialFunc
+	Guard  transport.Guard
 	Logger *slog.Logger
 	// Self is this node's address in Peers. If it is empty, Run sets it.
 	Self string
@@ -60,7 +61,7 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 	}
 	own.Starting, own.Process, own.Snapshot = processName, processName, volume.Snapshot
 	s.transport = transport.New(transport.Config{
-		Listener: listener, Handler: statusHandler{status: own}, Restarting: own.Active,
+		Listener: listener, Handler: statusHandler{status: own}, Restarting: own.Active, Guard: s.Guard,
 		Resolve: func(katakv.NodeID) (string, bool) { return "", false },
 	})
 	s.transport.Start()
@@ -80,7 +81,8 @@ func (s *Startup) Run(ctx context.Context, listener net.Listener, volume Volume)
 }
 
 func (s *Startup) decide(ctx context.Context, decider *bootstrap.Startup) error {
-	waits, peers := waitLog{logger: s.Logger}, surveyor{dial: s.Dial, logger: s.Logger}
+	client := transport.Client{Dial: s.Dial, Credentials: s.Guard.Credentials}
+	waits, peers := waitLog{logger: s.Logger}, surveyor{client: client, logger: s.Logger}
 	for timeout := startupTimeouts.First; ; timeout = startupTimeouts.Next(timeout) {
 		action, reason := decider.Step(ctx, peers.within(timeout))
 		if ctx.Err() != nil {

@@ -19,7 +19,7 @@ var processName = rand.Text()
 
 // surveyor sends the requests of package bootstrap to the nodes of a peer list.
 type surveyor struct {
-	dial   transport.DialFunc
+	client transport.Client
 	logger *slog.Logger
 	warned sync.Map // the peer addresses that were logged as ambiguous
 }
@@ -36,9 +36,9 @@ func (s *surveyor) within(timeout time.Duration) bootstrap.Ask {
 // ask sends one request. That for a status goes to all addresses of the peer's name.
 func (s *surveyor) ask(ctx context.Context, peer string, request wire.Message) (wire.Message, error) {
 	if _, ok := request.(*wire.NodeStatusRequest); !ok {
-		return s.dial.Ask(ctx, peer, request)
+		return s.client.Ask(ctx, peer, request)
 	}
-	found, err := s.dial.AskStatuses(ctx, peer)
+	found, err := s.client.AskStatuses(ctx, peer)
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +60,9 @@ func (s *surveyor) warnOnce(peer string, found transport.Responders) {
 
 // askMember returns the status of the node at an address. If the name leads to several, it prefers a member of cluster.
 func askMember(
-	ctx context.Context, dial transport.DialFunc, address string, cluster katakv.ClusterID,
+	ctx context.Context, client transport.Client, address string, cluster katakv.ClusterID,
 ) (*wire.NodeStatus, error) {
-	found, err := dial.AskStatuses(ctx, address)
+	found, err := client.AskStatuses(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -40,9 +40,9 @@ type Options struct {
 	RequestRetention time.Duration
 	// StrongReads is how leaders answer strong reads.
 	StrongReads placement.StrongReads
-	// User, if not nil, exists from the start, so that the cluster is never open to everybody. It needs TokenKey, which
-	// must be random.
-	User     *placement.User
+	// User, if not nil, exists from the start, so that the cluster is never open to everybody. It needs TokenKey.
+	User *placement.User
+	// TokenKey is the cluster key, which must be random.
 	TokenKey []byte
 
 	// The other options are for a [Former].

@@ -85,6 +85,9 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if alone && options.Replicas == 0 {
 		m.Growth.Replicas = DefaultReplicas
 	}
+	if m.FeatureLevel >= feature.PeerLogins {
+		m.TokenKey = options.TokenKey
+	}
 	if options.User == nil {
 		return m, nil
 	}
@@ -95,12 +98,15 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 }
 
 // checkUser returns an error if the creation of a cluster asks for an initial user, and the existing cluster map lacks
-// that user or has other passwords for it.
+// that user or its password.
 func checkUser(m *placement.Map, wanted *placement.User) error {
 	if wanted == nil {
 		return nil
 	}
-	if user := m.User(wanted.Name); user != nil && slices.Equal(user.Passwords, wanted.Passwords) {
+	// During a change of the password, the user has the previous one too.
+	user := m.User(wanted.Name)
+	lacks := func(hash string) bool { return !slices.Contains(user.Passwords, hash) }
+	if user != nil && !slices.ContainsFunc(wanted.Passwords, lacks) {
 		return nil
 	}
 	return fmt.Errorf("cluster %v already exists, and user %s has a different password: change it with ACL SETUSER",
@@ -192,6 +198,10 @@ func agreedMap(nodes []candidate) (*placement.Map, error) {
 		s := nodes[i].status
 		if s.Empty {
 			continue
+		}
+		if len(s.Map) == 0 {
+			return nil, fmt.Errorf("node at %s belongs to cluster %v, which requires a password: set KATAKV_PASSWORD, "+
+				"or give a new cluster nodes with empty data directories", nodes[i].peer, s.Cluster)
 		}
 		m, err := placement.Decode(s.Map)
 		if err != nil {

@@ -1,7 +1,7 @@
 // Package bootstrap creates a cluster from nodes that belong to none. It only decides: requests to nodes go through an
 // [Ask] that the caller provides.
 //
-//	result, err := bootstrap.Create(ctx, dial.AskAll, bootstrap.Options{Peers: peers, Cluster: random})
+//	result, err := bootstrap.Create(ctx, client.AskAll, bootstrap.Options{Peers: peers, Cluster: random})
 //
 // The nodes get the ids 1, 2, ... in the order given. Creation has three steps, each of which can be repeated:
 //

@@ -19,7 +19,8 @@ const maxAdminBytes = placement.MaxMapBytes + 64<<10
 // serveAdmin serves an admin connection to the peer port, on which a node is asked for its status, to bootstrap a
 // cluster, or to let another node join. It answers one request at a time, until the other side closes the connection or
 // is silent for AdminTimeout.
-func (t *Transport) serveAdmin(conn net.Conn) {
+func (t *Transport) serveAdmin(from *caller) {
+	conn := from.conn
 	frames := newFrameReader(conn, maxAdminBytes, wire.MaxHelloBytes)
 	for {
 		if conn.SetDeadline(clock.Wall().Add(t.cfg.Limits.AdminTimeout)) != nil {
@@ -32,7 +33,7 @@ func (t *Transport) serveAdmin(conn net.Conn) {
 			}
 			return
 		}
-		data, err := wire.AppendFrames(nil, t.answer(request))
+		data, err := wire.AppendFrames(nil, t.answer(from, request))
 		if err != nil {
 			t.log.Error("cannot encode the reply to an admin request", "error", err)
 			return
@@ -49,23 +50,51 @@ func (t *Transport) serveAdmin(conn net.Conn) {
 
 // answer passes an admin request to the Handler and returns its reply. Any other type of message gets an AdminError: an
 // admin connection needs no cluster membership, so it must not deliver messages meant for peers.
-func (t *Transport) answer(request wire.Message) wire.Message {
+func (t *Transport) answer(from *caller, request wire.Message) wire.Message {
+	var answer wire.Message
 	switch request.(type) {
-	case *wire.NodeStatusRequest, *wire.BootstrapRequest, *wire.JoinRequest:
-		if answer := t.cfg.Handler.Admin(request); answer != nil {
-			return answer
+	case *wire.NodeStatusRequest:
+		answer = t.cfg.Handler.Admin(request)
+		if from.notAdmin != nil {
+			answer = withoutMap(answer)
 		}
+	case *wire.BootstrapRequest, *wire.JoinRequest:
+		if from.notAdmin != nil {
+			t.refusals.log(from.conn, "administrator", from.notAdmin.Error())
+			return &wire.AdminError{Error: from.notAdmin.Error()}
+		}
+		answer = t.cfg.Handler.Admin(request)
 	}
-	return &wire.AdminError{Error: fmt.Sprintf("this node cannot answer %T", request)}
+	if answer == nil {
+		return &wire.AdminError{Error: fmt.Sprintf("this node cannot answer %T", request)}
+	}
+	return answer
+}
+
+// Client sends admin requests to peer ports.
+type Client struct {
+	Dial DialFunc
+	// Credentials is called for each connection. Nil: the client has none.
+	Credentials func() Credentials
+}
+
+// greet performs the handshake of an admin connection.
+func (c Client) greet(conn net.Conn, hello *wire.Hello) (*wire.Hello, session, error) {
+	var own Credentials
+	if c.Credentials != nil {
+		own = c.Credentials()
+	}
+	hello.Purpose = wire.PurposeAdmin
+	return exchangeHello(conn, hello, &own)
 }
 
 // Ask sends one admin request to the peer address of a node and returns its answer: NodeStatus to a NodeStatusRequest,
 // BootstrapReply to a BootstrapRequest, JoinReply to a JoinRequest. After an error the request may have taken effect or
 // not; all requests can be repeated. The error wraps [ErrRefused] if a repetition would fail too. Ask returns when ctx
 // ends.
-func (dial DialFunc) Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
+func (c Client) Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
 	answer, err := tryAddresses(ctx, address, func(ctx context.Context) (wire.Message, error) {
-		return dial.ask(ctx, address, request)
+		return c.ask(ctx, address, request)
 	})
 	if err != nil {
 		return nil, askError(ctx, address, err)
@@ -85,11 +114,11 @@ func askError(ctx context.Context, address string, err error) error {
 // maxAsked is how many nodes AskEach asks at a time.
 const maxAsked = 64
 
-// AskAll is [AskEach] with [DialFunc.Ask].
-func (dial DialFunc) AskAll(
+// AskAll is [AskEach] with [Client.Ask].
+func (c Client) AskAll(
 	ctx context.Context, addresses []string, requests []wire.Message,
 ) (answers []wire.Message, errs []error) {
-	return AskEach(ctx, addresses, requests, dial.Ask)
+	return AskEach(ctx, addresses, requests, c.Ask)
 }
 
 // AskEach sends requests[i] to addresses[i] with ask, at most maxAsked at a time. It returns the answers and errors in
@@ -116,22 +145,20 @@ func AskEach(
 // one, and returns that node's identity. The error is an [*OutdatedError] if this node's data directory is an old copy.
 // A node outside this cluster counts as a refusal. The handshake is that of an admin connection, so the other node
 // stores nothing about it. CheckAdmission returns when ctx ends.
-func (dial DialFunc) CheckAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
+func (c Client) CheckAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
 	return tryAddresses(ctx, address, func(ctx context.Context) (Identity, error) {
-		return dial.checkAdmission(ctx, address, me)
+		return c.checkAdmission(ctx, address, me)
 	})
 }
 
-func (dial DialFunc) checkAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
-	conn, err := dial(ctx, address)
+func (c Client) checkAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
+	conn, err := c.Dial(ctx, address)
 	if err != nil {
 		return Identity{}, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	answer, err := exchangeHello(conn, &wire.Hello{
-		Cluster: me.Cluster, From: me.Self, Boot: me.Boot, Marks: me.Marks, Purpose: wire.PurposeAdmin,
-	})
+	answer, _, err := c.greet(conn, &wire.Hello{Cluster: me.Cluster, From: me.Self, Boot: me.Boot, Marks: me.Marks})
 	if err != nil {
 		return Identity{}, err
 	}
@@ -142,30 +169,34 @@ func (dial DialFunc) checkAdmission(ctx context.Context, address string, me Iden
 }
 
 // ask opens an admin connection to a node, sends one request, and returns the answer. It gives up when ctx ends.
-func (dial DialFunc) ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
-	conn, err := dial(ctx, address)
+func (c Client) ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
+	conn, err := c.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	// Closing the connection interrupts a blocked read or write.
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if _, err := exchangeHello(conn, &wire.Hello{Purpose: wire.PurposeAdmin}); err != nil {
+	_, s, err := c.greet(conn, &wire.Hello{})
+	if err != nil {
 		return nil, err
 	}
 	data, err := wire.AppendFrames(nil, request)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := conn.Write(data); err != nil {
+	if _, err := s.conn.Write(data); err != nil {
 		return nil, fmt.Errorf("write request: %w", err)
 	}
-	answer, _, err := newFrameReader(conn, maxAdminBytes, wire.MaxHelloBytes).next()
+	answer, _, err := newFrameReader(s.conn, maxAdminBytes, wire.MaxHelloBytes).next()
 	if err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
 		return nil, fmt.Errorf("read answer: %w", err)
+	}
+	if !s.trusted {
+		answer = withoutMap(answer) // a member would adopt it
 	}
 	if failed, ok := answer.(*wire.AdminError); ok {
 		return nil, errors.New(failed.Error)

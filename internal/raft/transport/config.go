@@ -54,6 +54,8 @@ type Config struct {
 	Listener net.Listener
 	// Dial opens connections; nil means [DialTCP].
 	Dial DialFunc
+	// Guard authenticates connections in both directions; nil means [Unguarded].
+	Guard Guard
 	// MapVersion returns the feature level and the epoch of the node's cluster map, which the handshake tells other
 	// nodes. It must not block. Nil: there is no map.
 	MapVersion func() (katakv.FeatureLevel, katakv.Epoch)

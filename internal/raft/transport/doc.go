@@ -15,7 +15,7 @@
 //   - Messages of one class to one node arrive in the order of Send, or not at all. After a connection breaks some
 //     are missing; no message arrives twice.
 //   - A connection carries messages only after a handshake in which both sides have checked cluster and node ids, and
-//     Admit has accepted the other.
+//     Admit has accepted the other. If the [Guard] requires it, both have also proved that they have the cluster key.
 //   - Memory is bounded: for sending by the queue limits; for receiving by one frame for each of a bounded number of
 //     connections, whose buffer grows only as bytes arrive.
 //   - A frame with a wrong checksum, or one that cannot be decoded, closes its connection.
@@ -25,7 +25,7 @@
 // # Administration
 //
 // A connection may instead be for administration, with requests and answers in turn. It needs no cluster id, so that
-// nodes that wait for a cluster can be asked; see [DialFunc.Ask] and [Handler.Admin].
+// nodes that wait for a cluster can be asked; see [Client.Ask] and [Handler.Admin].
 //
 // TLS is added by [Config].Listener and [Config].Dial: see package tlsconfig. Connections that TLS refuses are logged
 // like others.

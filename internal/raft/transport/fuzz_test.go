@@ -57,7 +57,7 @@ func FuzzStream(f *testing.F) {
 // readStream tells what came out of a connection.
 func readStream(t *testing.T, r io.Reader) string {
 	t.Helper()
-	hello, err := readHello(r)
+	hello, err := readHandshake[*wire.Hello](r)
 	if err != nil {
 		return err.Error()
 	}

@@ -34,41 +34,69 @@ func (e *OutdatedError) Unwrap() error { return ErrRefused }
 // or to open its data.
 var errNoIdentity = fmt.Errorf("%w", ErrRefused)
 
-// exchangeHello is the handshake of the side that opened the connection: it sends hello and returns the other side's
-// Hello. The error wraps [ErrRefused] if the other side refuses this node, or the two have no protocol version in
-// common. It also wraps a [*placement.LevelError] if this program does not support the feature level of the other's
-// cluster.
-func exchangeHello(conn net.Conn, hello *wire.Hello) (*wire.Hello, error) {
+// exchangeHello is the handshake of the side that opened the connection: it sends hello, authenticates, and returns the
+// other side's Hello. The error wraps [ErrRefused] if the other side refuses this node, or the two have no protocol
+// version in common. It also wraps a [*placement.LevelError] if this program does not support the feature level of the
+// other's cluster.
+func exchangeHello(conn net.Conn, hello *wire.Hello, own *Credentials) (*wire.Hello, session, error) {
+	hello.Authenticates = own.Key != nil || own.Password != ""
 	if err := writeHello(conn, hello); err != nil {
-		return nil, fmt.Errorf("write handshake: %w", err)
+		return nil, session{}, fmt.Errorf("write handshake: %w", err)
 	}
-	answer, err := readHello(conn)
+	s := session{conn: conn, trusted: own.trustsAnyAcceptor()}
+	next, err := readHandshake[wire.Message](conn)
+	if challenge, ok := next.(*wire.Challenge); ok {
+		s, err = answerChallenge(conn, hello, challenge, own)
+		if err != nil {
+			return nil, s, fmt.Errorf("authenticate: %w", err)
+		}
+		next, err = readHandshake[wire.Message](s.conn)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read handshake: %w", err)
+		return nil, s, fmt.Errorf("read handshake: %w", err)
 	}
-	if reason := checkVersions(answer); reason != "" {
-		return nil, fmt.Errorf("%w: %s", ErrRefused, reason)
+	answer, ok := next.(*wire.Hello)
+	if !ok {
+		return nil, s, fmt.Errorf("read handshake: %T instead of a Hello", next)
 	}
-	if err := placement.CheckLevel(answer.Cluster, answer.FeatureLevel); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+	claimsMembership := answer.Cluster != 0 && answer.Cluster == own.Cluster
+	if claimsMembership && !s.trusted {
+		return nil, s, fmt.Errorf("%w: it does not have this cluster's key", ErrRefused)
 	}
-	switch {
-	case answer.Outdated:
-		return nil, &OutdatedError{answer.Error}
-	// The expected peer has no node id yet. That is usually temporary, so it is told apart from other refusals.
-	case answer.Error != "" && answer.From == 0 && hello.To != 0:
-		return nil, fmt.Errorf("%w: %s", errNoIdentity, answer.Error)
-	case answer.Error != "":
-		return nil, fmt.Errorf("%w: %s", ErrRefused, answer.Error)
-	}
-	return answer, nil
+	return answer, s, checkAnswer(hello, answer)
 }
 
-// writeHello writes the start of a connection: the magic bytes and a Hello. It first fills in the protocol versions and
-// the highest feature level that this program supports.
+// checkAnswer returns the error of [exchangeHello] for the other side's Hello.
+func checkAnswer(hello, answer *wire.Hello) error {
+	if reason := checkVersions(answer); reason != "" {
+		return fmt.Errorf("%w: %s", ErrRefused, reason)
+	}
+	if err := placement.CheckLevel(answer.Cluster, answer.FeatureLevel); err != nil {
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	switch {
+	// Only the node's own cluster knows its starts.
+	case answer.Outdated && answer.Cluster == hello.Cluster:
+		return &OutdatedError{answer.Error}
+	// The expected peer has no node id yet. That is usually temporary, so it is told apart from other refusals.
+	case answer.Error != "" && answer.From == 0 && hello.To != 0:
+		return fmt.Errorf("%w: %s", errNoIdentity, answer.Error)
+	case answer.Error != "":
+		return fmt.Errorf("%w: %s", ErrRefused, answer.Error)
+	}
+	return nil
+}
+
+// writeHello writes a Hello, after it has filled in the protocol versions and the highest feature level that this
+// program supports.
 func writeHello(w io.Writer, hello *wire.Hello) error {
 	hello.Version, hello.Oldest, hello.MaxFeatureLevel = wire.Version, wire.OldestVersion, katakv.MaxFeatureLevel
-	data, err := wire.AppendFrames([]byte(wire.Magic), hello)
+	return writeHandshake(w, hello)
+}
+
+// writeHandshake writes the magic bytes and a message of the handshake.
+func writeHandshake(w io.Writer, m wire.Message) error {
+	data, err := wire.AppendFrames([]byte(wire.Magic), m)
 	if err != nil {
 		return err
 	}
@@ -76,10 +104,23 @@ func writeHello(w io.Writer, hello *wire.Hello) error {
 	return err
 }
 
-// readHello reads the start of a connection: the magic bytes and the Hello. If the other side uses another protocol,
-// such as Redis, HTTP or an unexpected TLS, the error says which. It reads without a buffer, so that the frames after
-// the Hello are left for the caller.
-func readHello(r io.Reader) (*wire.Hello, error) {
+// readHandshake reads the next message of the handshake, which must be an M.
+func readHandshake[M wire.Message](r io.Reader) (expected M, err error) {
+	m, err := readHandshakeFrame(r)
+	if err != nil {
+		return expected, err
+	}
+	expected, ok := m.(M)
+	if !ok {
+		return expected, fmt.Errorf("%T instead of a handshake", m)
+	}
+	return expected, nil
+}
+
+// readHandshakeFrame reads the magic bytes and one message. If the other side uses another protocol, such as Redis,
+// HTTP or an unexpected TLS, the error says which. It reads without a buffer, so that what follows is left for the
+// caller.
+func readHandshakeFrame(r io.Reader) (wire.Message, error) {
 	var magic [len(wire.Magic)]byte
 	if n, err := io.ReadFull(r, magic[:]); err != nil {
 		if refused, ok := errors.AsType[*tlsconfig.Error](tlsconfig.Explain(err)); ok {
@@ -113,15 +154,7 @@ func readHello(r io.Reader) (*wire.Hello, error) {
 	if err := header.Check(payload); err != nil {
 		return nil, err
 	}
-	m, err := wire.Decode(payload)
-	if err != nil {
-		return nil, err
-	}
-	hello, ok := m.(*wire.Hello)
-	if !ok {
-		return nil, fmt.Errorf("%T instead of a handshake", m)
-	}
-	return hello, nil
+	return wire.Decode(payload)
 }
 
 // NeedsTLS is sent to a node that connects without TLS where TLS is required. It is an alert of the TLS protocol,
@@ -250,7 +283,8 @@ func (t *Transport) handshake(s *sender, conn net.Conn) error {
 	}
 	hello := t.hello(t.Identity())
 	hello.To, hello.Carries, hello.Purpose = s.node, s.class, wire.PurposePeer
-	answer, err := exchangeHello(conn, hello)
+	own := t.cfg.Guard.Credentials()
+	answer, _, err := exchangeHello(conn, hello, &own)
 	switch {
 	case err != nil:
 		return err

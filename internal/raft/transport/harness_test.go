@@ -216,8 +216,12 @@ func dialRaw(t testing.TB, address string) *rawPeer {
 
 // hello goes through the handshake as node from.
 func (p *rawPeer) hello(cluster katakv.ClusterID, from, to katakv.NodeID, class wire.Class) (*wire.Hello, error) {
-	return exchangeHello(p, &wire.Hello{Cluster: cluster, From: from, To: to, Carries: class})
+	answer, _, err := exchangeHello(p, &wire.Hello{Cluster: cluster, From: from, To: to, Carries: class}, &Credentials{})
+	return answer, err
 }
+
+// plainClient has neither TLS nor credentials.
+var plainClient = Client{Dial: DialTCP}
 
 func (p *rawPeer) mustHello(from, to katakv.NodeID, class wire.Class) *rawPeer {
 	p.t.Helper()

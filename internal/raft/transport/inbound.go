@@ -81,7 +81,11 @@ func (t *Transport) inbound(conn net.Conn) {
 	if conn.SetDeadline(clock.Wall().Add(t.cfg.Limits.HandshakeTimeout)) != nil {
 		return
 	}
-	hello, err := readHello(conn)
+	var from *caller
+	hello, err := readHandshake[*wire.Hello](conn)
+	if err == nil {
+		from, err = t.authenticate(conn, hello)
+	}
 	if err != nil {
 		if !errors.Is(err, io.EOF) { // a client that sends nothing only checks whether the port is open
 			t.refusals.log(conn, "handshake", err.Error())
@@ -91,10 +95,10 @@ func (t *Transport) inbound(conn net.Conn) {
 		}
 		return
 	}
-	me := t.Identity()
+	me, hello := t.Identity(), from.hello
 	answer := t.hello(me)
 	answer.To, answer.Carries, answer.Purpose = hello.From, hello.Carries, hello.Purpose
-	answer.Error, answer.Outdated = t.checkHello(me, hello)
+	answer.Error, answer.Outdated = t.checkHello(me, from)
 	if answer.Error != "" {
 		nth := 1
 		if me.Self == 0 { // this node may be about to join a cluster, so only persistent refusals are logged
@@ -102,11 +106,11 @@ func (t *Transport) inbound(conn net.Conn) {
 		}
 		t.refusals.logNth(nth, conn, fmt.Sprintf("node %v", hello.From), answer.Error)
 	}
-	if writeHello(conn, answer) != nil || answer.Error != "" {
+	if writeHello(from.conn, answer) != nil || answer.Error != "" {
 		return
 	}
 	if hello.Purpose == wire.PurposeAdmin {
-		t.serveAdmin(conn)
+		t.serveAdmin(from)
 		return
 	}
 	if conn.SetDeadline(time.Time{}) != nil {
@@ -120,7 +124,8 @@ func (t *Transport) inbound(conn net.Conn) {
 // for peer messages must come from a member of this cluster. An admin connection is open to all, but if it comes from a
 // member, Config.Admit is asked as well: that is how a starting node learns whether it is accepted. outdated is set if
 // the other node's data directory is an old copy.
-func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, outdated bool) {
+func (t *Transport) checkHello(me Identity, from *caller) (reason string, outdated bool) {
+	hello := from.hello
 	if reason := checkVersions(hello); reason != "" {
 		return reason, false
 	}
@@ -136,6 +141,9 @@ func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, o
 		return fmt.Sprintf("unknown purpose %d", hello.Purpose), false
 	case hello.From == 0, hello.From == me.Self, hello.Cluster != me.Cluster:
 		return "", false // an administrator, or a node of which this one knows nothing
+	}
+	if from.notMember != nil {
+		return from.notMember.Error(), false
 	}
 	if t.cfg.Admit == nil {
 		return "", false
@@ -188,7 +196,7 @@ func (t *Transport) receive(conn net.Conn, l peerClass) {
 func allowedOn(m wire.Message, class wire.Class) bool {
 	switch m.(type) {
 	case *wire.Hello, *wire.NodeStatusRequest, *wire.NodeStatus, *wire.BootstrapRequest, *wire.BootstrapReply,
-		*wire.AdminError, *wire.JoinRequest, *wire.JoinReply:
+		*wire.AdminError, *wire.JoinRequest, *wire.JoinReply, *wire.Challenge, *wire.Login:
 		return false
 	default:
 		return m.Class() == class

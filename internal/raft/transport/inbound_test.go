@@ -84,7 +84,7 @@ func TestHandshakeChecks(t *testing.T) {
 		{"unknown purpose", wire.Hello{Cluster: testCluster, From: 2, To: 1, Purpose: 9}},
 	} {
 		p := dialRaw(t, n.address)
-		if _, err := exchangeHello(p, &c.hello); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := exchangeHello(p, &c.hello, &Credentials{}); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: got %v, want %q", c.hello, err, c.want)
 		}
 		p.awaitClosed()
@@ -181,19 +181,19 @@ func TestAsk(t *testing.T) {
 		}
 	})
 	ctx := t.Context()
-	answer, err := DialFunc(DialTCP).Ask(ctx, n.address, &wire.NodeStatusRequest{})
+	answer, err := plainClient.Ask(ctx, n.address, &wire.NodeStatusRequest{})
 	if got, ok := answer.(*wire.NodeStatus); err != nil || !ok || !got.Empty || got.Addresses != status.Addresses {
 		t.Errorf("got %+v, %v", answer, err)
 	}
-	answer, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.BootstrapRequest{Node: 6, Map: make([]byte, placement.MaxMapBytes)})
+	answer, err = plainClient.Ask(ctx, n.address, &wire.BootstrapRequest{Node: 6, Map: make([]byte, placement.MaxMapBytes)})
 	if got, ok := answer.(*wire.BootstrapReply); err != nil || !ok || got.Error != "n6" {
 		t.Errorf("got %+v, %v", answer, err)
 	}
-	if _, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.MapRequest{}); err == nil || !strings.Contains(err.Error(), "cannot answer *wire.MapRequest") {
+	if _, err = plainClient.Ask(ctx, n.address, &wire.MapRequest{}); err == nil || !strings.Contains(err.Error(), "cannot answer *wire.MapRequest") {
 		t.Errorf("got %v", err)
 	}
 	n.Stop()
-	if _, err = DialFunc(DialTCP).Ask(ctx, n.address, &wire.NodeStatusRequest{}); err == nil {
+	if _, err = plainClient.Ask(ctx, n.address, &wire.NodeStatusRequest{}); err == nil {
 		t.Error("a stopped node answers")
 	}
 }
@@ -210,7 +210,7 @@ func TestAskWhoeverListens(t *testing.T) {
 		_, _ = conn.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
 		web <- conn
 	}()
-	if _, err := DialFunc(DialTCP).Ask(t.Context(), l.Addr().String(), &wire.NodeStatusRequest{}); err == nil || !strings.Contains(err.Error(), "it speaks HTTP") {
+	if _, err := plainClient.Ask(t.Context(), l.Addr().String(), &wire.NodeStatusRequest{}); err == nil || !strings.Contains(err.Error(), "it speaks HTTP") {
 		t.Errorf("got %v", err)
 	}
 	_ = (<-web).Close()
@@ -223,10 +223,10 @@ func TestAskWhoeverListens(t *testing.T) {
 		if err != nil {
 			return
 		}
-		_, _ = readHello(conn)
+		_, _ = readHandshake[*wire.Hello](conn)
 		cancel() // it never answers
 	}()
-	if _, err := DialFunc(DialTCP).Ask(ctx, mute.Addr().String(), &wire.NodeStatusRequest{}); !errors.Is(err, context.Canceled) {
+	if _, err := plainClient.Ask(ctx, mute.Addr().String(), &wire.NodeStatusRequest{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -241,7 +241,7 @@ func TestAskNamesALookupThatHangs(t *testing.T) {
 	dial := DialFunc(func(ctx context.Context, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", address)
 	})
-	_, err := dial.Ask(ctx, "peer.invalid:1", &wire.NodeStatusRequest{})
+	_, err := Client{Dial: dial}.Ask(ctx, "peer.invalid:1", &wire.NodeStatusRequest{})
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "lookup peer.invalid") {
 		t.Errorf("got %v", err)
 	}

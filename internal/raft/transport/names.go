@@ -115,7 +115,7 @@ type Responders struct {
 
 // AskStatuses requests the status at every address of a host name. It returns an error if none has answered, at the
 // latest when ctx ends.
-func (dial DialFunc) AskStatuses(ctx context.Context, address string) (Responders, error) {
+func (c Client) AskStatuses(ctx context.Context, address string) (Responders, error) {
 	ips, err := resolve(ctx, address)
 	if err != nil {
 		return Responders{}, fmt.Errorf("ask node at %s: %w", address, err)
@@ -124,7 +124,7 @@ func (dial DialFunc) AskStatuses(ctx context.Context, address string) (Responder
 		ips = []netip.Addr{{}} // the host as it is
 	}
 	found := Responders{IPs: ips}
-	statuses, errs := dial.askEach(ctx, address, ips)
+	statuses, errs := c.askEach(ctx, address, ips)
 	for i, err := range errs {
 		if err == nil {
 			found.Statuses = append(found.Statuses, statuses[i])
@@ -139,14 +139,14 @@ func (dial DialFunc) AskStatuses(ctx context.Context, address string) (Responder
 }
 
 // askEach requests the status at all ips at a time, and returns the answers and errors in the same order.
-func (dial DialFunc) askEach(ctx context.Context, address string, ips []netip.Addr) ([]*wire.NodeStatus, []error) {
+func (c Client) askEach(ctx context.Context, address string, ips []netip.Addr) ([]*wire.NodeStatus, []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	statuses, errs := make([]*wire.NodeStatus, len(ips)), make([]error, len(ips))
 	finished := make(chan error, len(ips))
 	for i, ip := range ips {
 		go func() {
-			statuses[i], errs[i] = dial.askStatus(context.WithValue(ctx, chosenIP{}, ip), address)
+			statuses[i], errs[i] = c.askStatus(context.WithValue(ctx, chosenIP{}, ip), address)
 			finished <- errs[i]
 		}()
 	}
@@ -165,8 +165,8 @@ func (dial DialFunc) askEach(ctx context.Context, address string, ips []netip.Ad
 	return statuses, errs
 }
 
-func (dial DialFunc) askStatus(ctx context.Context, address string) (*wire.NodeStatus, error) {
-	answer, err := dial.ask(ctx, address, &wire.NodeStatusRequest{})
+func (c Client) askStatus(ctx context.Context, address string) (*wire.NodeStatus, error) {
+	answer, err := c.ask(ctx, address, &wire.NodeStatusRequest{})
 	if err != nil {
 		return nil, err
 	}

@@ -46,15 +46,15 @@ func TestAllAddressesOfANameAreTried(t *testing.T) {
 	a.await(t, "up", wire.ClassControl)
 	a.send(t, 2, &wire.MapRequest{})
 	b.await(t, "message", wire.ClassControl)
-	if who, err := dial.CheckAdmission(t.Context(), name, a.Identity()); err != nil || who != b.Identity() {
+	if who, err := (Client{Dial: dial}).CheckAdmission(t.Context(), name, a.Identity()); err != nil || who != b.Identity() {
 		t.Errorf("the admission: got %+v, %v, want %+v", who, err, b.Identity())
 	}
-	if found, err := dial.AskStatuses(t.Context(), name); err != nil || len(found.Statuses) != 2 {
+	if found, err := (Client{Dial: dial}).AskStatuses(t.Context(), name); err != nil || len(found.Statuses) != 2 {
 		t.Errorf("got %+v, %v, want two statuses", found, err)
 	}
 
 	b.Stop()
-	_, err := dial.CheckAdmission(t.Context(), name, a.Identity())
+	_, err := (Client{Dial: dial}).CheckAdmission(t.Context(), name, a.Identity())
 	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "the name has 2 addresses; at 127.0.0.1: ") {
 		t.Errorf("without the peer: got %v", err)
 	}

@@ -55,6 +55,9 @@ func New(cfg Config) *Transport {
 	if cfg.Dial == nil {
 		cfg.Dial = DialTCP
 	}
+	if cfg.Guard == nil {
+		cfg.Guard = Unguarded{}
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

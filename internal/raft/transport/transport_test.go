@@ -273,7 +273,7 @@ func silentPeer(t *testing.T, id katakv.NodeID) net.Listener {
 				return
 			}
 			conns.Store(conn, true)
-			if hello, err := readHello(conn); err == nil {
+			if hello, err := readHandshake[*wire.Hello](conn); err == nil {
 				_ = writeHello(conn, &wire.Hello{Cluster: testCluster, From: id, To: hello.From, Carries: hello.Carries})
 			}
 		}
@@ -513,11 +513,11 @@ func TestOldCopyIsToldSo(t *testing.T) {
 	}
 	a.Send(2, &wire.MapRequest{Epoch: 2})
 	a.await(t, "down", wire.ClassControl)
-	if _, err := DialFunc(DialTCP).CheckAdmission(t.Context(), a.address, copied); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "has seen more") {
+	if _, err := plainClient.CheckAdmission(t.Context(), a.address, copied); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "has seen more") {
 		t.Errorf("who asks is told %v", err)
 	}
 	latest := Identity{Self: 2, Cluster: testCluster, Boot: 1, Marks: "latest"}
-	if who, err := DialFunc(DialTCP).CheckAdmission(t.Context(), a.address, latest); err != nil || who != a.Identity() {
+	if who, err := plainClient.CheckAdmission(t.Context(), a.address, latest); err != nil || who != a.Identity() {
 		t.Errorf("got %v, %v", who, err)
 	}
 }

@@ -17,7 +17,7 @@ func greet(t *testing.T, conn net.Conn, hello *wire.Hello) *wire.Hello {
 	if _, err := conn.Write(append([]byte(wire.Magic), frame(t, hello)...)); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := readHello(conn)
+	answer, err := readHandshake[*wire.Hello](conn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestVersionsAreNegotiated(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err := readHello(conn); err != nil {
+		if _, err := readHandshake[*wire.Hello](conn); err != nil {
 			t.Fatal(err)
 		}
 		answer := *other
@@ -86,7 +86,7 @@ func TestLevelOfAnotherClusterIsTooHigh(t *testing.T) {
 	if answer := greet(t, p, &wire.Hello{Oldest: 6, Version: 6, Purpose: wire.PurposeAdmin}); answer.Epoch != 9 || answer.MaxFeatureLevel != katakv.MaxFeatureLevel {
 		t.Errorf("got %+v", answer)
 	}
-	_, err := DialFunc(DialTCP).Ask(t.Context(), n.address, &wire.NodeStatusRequest{})
+	_, err := plainClient.Ask(t.Context(), n.address, &wire.NodeStatusRequest{})
 	level, ok := errors.AsType[*placement.LevelError](err)
 	if !ok || level.Cluster != testCluster || !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "start a newer katakv") {
 		t.Errorf("got %v", err)

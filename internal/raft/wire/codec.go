@@ -47,6 +47,8 @@ const (
 	kindAdminError         kind = 36
 	kindJoinRequest        kind = 37
 	kindJoinReply          kind = 38
+	kindChallenge          kind = 39
+	kindLogin              kind = 40
 )
 
 // Append appends the payload of m, its kind and its body, to dst and returns the longer slice. It keeps no reference to
@@ -129,4 +131,6 @@ var decoders = [256]func(*decoder) Message{
 	kindAdminError:     func(d *decoder) Message { return &AdminError{Error: d.text()} },
 	kindJoinRequest:    decodeJoinRequest,
 	kindJoinReply:      decodeJoinReply,
+	kindChallenge:      func(d *decoder) Message { return &Challenge{KeyID: d.text(), Required: d.bool()} },
+	kindLogin:          func(d *decoder) Message { return &Login{Member: d.bool(), User: d.text(), Password: d.text()} },
 }

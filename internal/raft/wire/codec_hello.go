@@ -10,7 +10,7 @@ import (
 // appendTo encodes a Hello:
 //
 //	kind version oldest cluster from to boot (uvarints) carries(1 B) purpose(1 B) error(text)
-//	[marks(text) outdated(1 B) [level max-level epoch (uvarints)]]
+//	[marks(text) outdated(1 B) [level max-level epoch (uvarints) [authenticates(1 B)]]]
 //
 // Nothing up to the end of error ever changes, so that nodes of any two versions can tell each other why they refuse
 // the connection. Later versions added the fields in brackets.
@@ -21,10 +21,11 @@ func (m *Hello) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(m.Carries), byte(m.Purpose))
 	dst = appendText(dst, m.Error)
 	dst = appendBool(appendText(dst, m.Marks), m.Outdated)
-	return appendUvarints(dst, uint64(m.FeatureLevel), uint64(m.MaxFeatureLevel), uint64(m.Epoch))
+	dst = appendUvarints(dst, uint64(m.FeatureLevel), uint64(m.MaxFeatureLevel), uint64(m.Epoch))
+	return appendBool(dst, m.Authenticates)
 }
 
-// decodeHello decodes the first message of a connection between nodes. Older releases do not send the last two groups
+// decodeHello decodes the first message of a connection between nodes. Older releases do not send the last groups
 // of fields, which then stay zero.
 func decodeHello(d *decoder) Message {
 	m := &Hello{
@@ -44,7 +45,20 @@ func decodeHello(d *decoder) Message {
 	if d.more() {
 		m.FeatureLevel, m.MaxFeatureLevel, m.Epoch = d.featureLevel(), d.featureLevel(), katakv.Epoch(d.uvarint())
 	}
+	if d.more() {
+		m.Authenticates = d.bool()
+	}
 	return m
+}
+
+func (m *Challenge) appendTo(dst []byte) []byte {
+	dst = appendText(append(dst, byte(kindChallenge)), m.KeyID)
+	return appendBool(dst, m.Required)
+}
+
+func (m *Login) appendTo(dst []byte) []byte {
+	dst = appendBool(append(dst, byte(kindLogin)), m.Member)
+	return appendText(appendText(dst, m.User), m.Password)
 }
 
 // appendTo encodes a node's answer to a NodeStatusRequest on an admin connection.

@@ -57,10 +57,32 @@ type Hello struct {
 	// level that the sender's program supports.
 	FeatureLevel, MaxFeatureLevel katakv.FeatureLevel
 	Epoch                         katakv.Epoch
+
+	// Authenticates is set by a dialer that has a credential. The other side may then send a [Challenge] first.
+	Authenticates bool
 }
 
 // Class returns ClassControl.
 func (*Hello) Class() Class { return ClassControl }
+
+// Challenge asks the side that has opened a connection for its [Login].
+type Challenge struct {
+	KeyID    string // identifies the sender's cluster key; empty: it has none
+	Required bool   // a process without that key must log in as a user
+}
+
+// Class returns ClassControl.
+func (*Challenge) Class() Class { return ClassControl }
+
+// Login answers a [Challenge]. All fields are empty if the sender has nothing to offer.
+type Login struct {
+	// Member says that the sender has the same cluster key, which both sides now prove by a TLS handshake.
+	Member         bool
+	User, Password string
+}
+
+// Class returns ClassControl.
+func (*Login) Class() Class { return ClassControl }
 
 // NodeStatusRequest asks a node for its identity and state. It travels on admin connections.
 type NodeStatusRequest struct{}

@@ -100,7 +100,10 @@ func messages(rng *rand.Rand) []wire.Message {
 			Version: 1, Oldest: math.MaxUint32, Cluster: katakv.ClusterID(number()), From: katakv.NodeID(number()),
 			To: katakv.NodeID(number()), Boot: katakv.BootID(number()), Carries: wire.ClassBulk, Purpose: wire.PurposeAdmin, Error: text(),
 			Marks: text(), Outdated: true, FeatureLevel: 3, MaxFeatureLevel: math.MaxUint32, Epoch: katakv.Epoch(number()),
+			Authenticates: true,
 		},
+		&wire.Challenge{KeyID: text(), Required: true},
+		&wire.Login{Member: true, User: text(), Password: text()},
 		&wire.RaftBatch{Control: true, Items: []wire.RaftItem{
 			{Shard: katakv.ShardID(number()), Message: drawRaft(rng)},
 			{Shard: 1, Message: drawRaft(rng)},

@@ -26,7 +26,7 @@ func CheckStopped(ctx context.Context, dial transport.DialFunc, plan *recovery.P
 	var probes sync.WaitGroup
 	for i, n := range plan.GivenUp {
 		probes.Go(func() {
-			answer, err := dial.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
+			answer, err := transport.Client{Dial: dial}.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
 			status, ok := answer.(*wire.NodeStatus)
 			if handshake, listening := errors.AsType[*tlsconfig.Error](err); listening {
 				errs[i] = fmt.Errorf("node %v would be removed, but the server at %s cannot be identified: %w",
