@@ -2,8 +2,10 @@
 
 data: /var/lib/katakv
 
-# Run in place of one Redis server, on port 6379. Remote clients need a password; the user katakv must be able to read its file.
+# Run in place of one Redis server, on port 6379.
 #single: true
+
+# The password, without which remote clients are refused. The user katakv must be able to read the file.
 #password-file: /etc/katakv/password
 
 # Listen addresses. In a cluster of several machines, replace 127.0.0.1 with this machine's address.

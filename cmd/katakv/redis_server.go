@@ -44,7 +44,7 @@ that have changed since its own last start.
 The KATAKV_* variables of 'katakv serve' also apply, and override directives. The HTTP port, for the console and
 metrics, is open only if KATAKV_HTTP_LISTEN is set.`,
 		Example: `  katakv redis-server /etc/redis/redis.conf
-  katakv redis-server --port 6380 --requirepass secret --maxmemory 256mb --maxmemory-policy allkeys-lru
+  katakv redis-server --port 6380 --requirepass "${REDIS_PASSWORD:?}" --maxmemory 256mb --maxmemory-policy allkeys-lru
   KATAKV_PEERS=redis-1,redis-2,redis-3 KATAKV_CLUSTER_SECRET_FILE=secret.txt katakv redis-server redis.conf
   KATAKV_HTTP_LISTEN=127.0.0.1:7400 katakv redis-server --dir /var/lib/redis`,
 		DisableFlagParsing:    true,

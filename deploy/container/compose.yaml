@@ -12,6 +12,8 @@ x-node: &node
 x-settings: &settings
   # The nodes are reached within the network of this file, and through the ports that are published on loopback below.
   KATAKV_INSECURE_LISTEN: "true"
+  # Optional, from your environment or from the file .env.
+  KATAKV_PASSWORD: ${KATAKV_PASSWORD:-}
 
 services:
   n1:
@@ -49,6 +51,7 @@ services:
   create:
     image: katakv
     command: [cluster, create, --yes, --shards, auto, --peers, "n1:7100,n2:7100,n3:7100"]
+    environment: *settings
     healthcheck: { disable: true }
     restart: on-failure
     depends_on:

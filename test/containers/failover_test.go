@@ -179,7 +179,7 @@ func TestReconfiguration(t *testing.T) {
 	a := startApplication(h, sentinelWriter("redis-1", "redis-2", "redis-3"))
 	d.survive(a, killed, d.serving())
 
-	h.edit("--requirepass secret", "--requirepass changed")
+	h.edit(`"${REDIS_PASSWORD:?}"`, "changed")
 	h.sh(rollingRestart)
 	for _, n := range d.nodes {
 		h.await(n.inside("redis-cli -e -a changed DBSIZE"))

@@ -81,7 +81,7 @@ func TestFormationAfterACorrection(t *testing.T) {
 	}{
 		{three, nil, "give all nodes the same list"},
 		{[]string{b.peer, a.peer}, nil, "give all nodes the same list"},
-		{two, []string{"--initial-password-file", password}, "the same initial-password-file"},
+		{two, []string{"--initial-password-file", password}, "authentication required: set KATAKV_PASSWORD"},
 		{two, []string{"--initial-settings", "strong-reads=read-index"}, "the same initial-settings"},
 	} {
 		b.start(t, second.peers, second.flags...)

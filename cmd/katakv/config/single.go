@@ -42,7 +42,9 @@ const (
 // new node is single unless it has cluster settings. origins has the source of each setting's value.
 func (c *Config) applyMode(origins map[string]origin, lookup func(string) (string, bool)) error {
 	given := func(name string) bool { return origins[name] != originDefault }
-	c.Password, _ = lookup(EnvName(PasswordVariable))
+	if password, set := lookup(EnvName(PasswordVariable)); set {
+		c.Password = password
+	}
 	if c.Redis != nil {
 		return c.applyRedis(given, lookup)
 	}
@@ -59,7 +61,9 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 		if image {
 			c.setListen(allInterfaces, origins, originFile) // like variables, they override the file
 		}
-		c.User, _ = lookup(EnvName(UserVariable))
+		if user, set := lookup(EnvName(UserVariable)); set {
+			c.User = user
+		}
 		return nil
 	}
 	c.Data = cmp.Or(c.Data, singleData)

@@ -42,7 +42,6 @@ func TestSingle(t *testing.T) {
 		{nil, "single=true peer-listen=n:1 insecure-listen=true", "", "may have lost its data"},
 		{nil, single + " single=true advertise-peer=n:1", "", exposed},
 		{nil, "single=true tls-cert=c tls-key=k tls-ca=a tls-mode=prefer tls-auth-clients=true", "", "also accepts plaintext"},
-		{nil, "data=d password-file=p", "", "requires --single"},
 		{map[string]string{"KATAKV_PASSWORD_FILE": "p"}, "data=d", "", "false {127.0.0.1:7100 127.0.0.1:7200 127.0.0.1:7300 "},
 		{image, "", "", "true {127.0.0.1:7100 0.0.0.0:7200 0.0.0.0:6379 0.0.0.0:7400}"},
 		{image, single + advertised, "", "true {0.0.0.0:7100 0.0.0.0:7200 0.0.0.0:6379 0.0.0.0:7400}"},
@@ -69,7 +68,7 @@ func TestSinglePassword(t *testing.T) {
 	if err := os.WriteFile(file, []byte("file\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for flags, want := range map[string]string{"data=d": "", "single=true": "variable", "single=true password-file=" + file: "file"} {
+	for flags, want := range map[string]string{"data=d": "variable", "single=true": "variable", "single=true password-file=" + file: "file"} {
 		cfg, err := load(t, strings.Fields(flags+" insecure-listen=true"), map[string]string{"KATAKV_PASSWORD": "variable"}, "")
 		err = errors.Join(err, cfg.ReadPasswordFile())
 		if err != nil || cfg.Password != want || cfg.Protected() != (want != "") {

@@ -53,7 +53,9 @@ type passwordRecord struct {
 // user has the new password already, whoever added it removes the old one: another node, or an operator who wants a
 // longer overlap.
 //
-// KATAKV_PASSWORD on a node of a cluster is treated as such a file, which changes only between two starts.
+// KATAKV_PASSWORD on a node of a cluster is treated as such a file, which changes only between two starts. That holds
+// only if the node has had the variable since it was empty or its cluster open. Otherwise the password was set in
+// another way, and the variable may be meant for commands: a typing error in it must not replace the password.
 type passwordWatch struct {
 	// setting is watch-password-file with a file, or KATAKV_PASSWORD with a password.
 	setting, file, password string
@@ -92,7 +94,19 @@ func newPasswordWatch(cfg *Config, logger *slog.Logger) (*passwordWatch, error) 
 	if !w.recorded {
 		w.record = passwordRecord{Hash: hash}
 	}
-	return w, nil
+	if w.recorded || w.file != "" {
+		return w, nil
+	}
+	_, m, _ := datadir.Peek(cfg.Data) // the node reports an error when it opens the directory
+	stored := auth.New(logger).Users(m).Default()
+	if stored.NeedsNoPassword() {
+		return w, nil
+	}
+	if !stored.AcceptsHash(hash) {
+		logger.Warn("the cluster keeps its password, which was not set by KATAKV_PASSWORD and differs from it: " +
+			"change it with CONFIG SET requirepass")
+	}
+	return nil, nil
 }
 
 // run watches the file until ctx ends. It logs an error only if it differs from the previous one.

@@ -2,7 +2,7 @@ x-node: &node
   image: katakv-redis
   pull_policy: never
   entrypoint: katakv-member  # keeps Redis's image from starting here as three separate servers
-  command: redis-server --appendonly yes --requirepass secret
+  command: redis-server --appendonly yes --requirepass "${REDIS_PASSWORD:?}"
   restart: unless-stopped
   environment:
     KATAKV_PEERS: redis-1,redis-2,redis-3

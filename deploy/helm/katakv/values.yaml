@@ -120,7 +120,7 @@ cli:
   memory: ""
 
 networkPolicy:
-  # Without TLS or clusterSecret, only this policy protects the peer port.
+  # Without a password, TLS or clusterSecret, only this policy protects the peer port.
   enabled: true
   # NetworkPolicy peers that may reach the client ports, besides the pods of this namespace.
   extraClients: []

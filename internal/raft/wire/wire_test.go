@@ -328,11 +328,12 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// A Hello of the first release ends with its error, one of the next with whether a copy is outdated.
+// A Hello of the first release ends with its error, one of the next with whether a copy is outdated, and one of level
+// 16 with the epoch.
 func TestHelloFromThePast(t *testing.T) {
 	want := &wire.Hello{Version: 5, Oldest: 5, From: 4, Boot: 2, Error: "no"}
 	payload := wire.Append(nil, want)
-	for _, missing := range []int{3, 5} {
+	for _, missing := range []int{1, 4, 6} {
 		got, err := wire.Decode(payload[:len(payload)-missing])
 		if err != nil || !equal(got, want) {
 			t.Errorf("without its last %d bytes: got %+v, %v", missing, got, err)

@@ -2,6 +2,7 @@
 # That is podman, or the Docker Engine that is unpacked in DOCKER.
 cd "$1"
 compose=$3 docker_root=$5
+export REDIS_PASSWORD=secret # which the examples leave to the user
 export DOCKER_HOST="unix://$2/socket"
 [ -z "$docker_root" ] || export DOCKER_CONFIG="$2/client" # podman would require a file there
 
