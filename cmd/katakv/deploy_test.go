@@ -84,7 +84,7 @@ func TestContainerVariables(t *testing.T) {
 			t.Errorf("%s sets nothing", file)
 		}
 		for _, name := range names {
-			if config.Strays([]string{name + "=x"}, passwordFileVariable, config.ImageVariable, config.SecretVariable) != nil {
+			if config.Strays([]string{name + "=x"}, passwordVariable, passwordFileVariable, config.ImageVariable, config.SecretVariable) != nil {
 				t.Errorf("%s: %s is no setting", file, name)
 			}
 		}

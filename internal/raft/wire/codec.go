@@ -132,5 +132,5 @@ var decoders = [256]func(*decoder) Message{
 	kindJoinRequest:    decodeJoinRequest,
 	kindJoinReply:      decodeJoinReply,
 	kindChallenge:      func(d *decoder) Message { return &Challenge{KeyID: d.text(), Required: d.bool()} },
-	kindLogin:          func(d *decoder) Message { return &Login{Member: d.bool(), User: d.text(), Password: d.text()} },
+	kindLogin:          decodeLogin,
 }
