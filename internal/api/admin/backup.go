@@ -14,6 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
@@ -174,7 +175,11 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	limits := command.DefaultLimits()
 	limits.MaxValueBytes = t.Map.Settings.MaxValueBytes
+	user := auth.UserOf(r.Context())
 	for i := range operations {
+		if err := user.CheckDatabase(operations[i].DB); err != nil {
+			return nil, err
+		}
 		if err := limits.Check(&operations[i]); err != nil {
 			return nil, err
 		}
@@ -229,7 +234,12 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 	}
 	clearDeadlines(w)
 	answer := adminapi.Databases{Databases: []adminapi.Database{}}
+	user := auth.UserOf(r.Context())
+	seesAll := user.MayRun("info") // INFO keyspace has the same counts
 	for database := range uint8(slot.Single + 1) {
+		if !seesAll && !user.MayUseDatabase(database) {
+			continue
+		}
 		keys, err := b.count(r.Context(), t, database)
 		if err != nil {
 			return nil, err

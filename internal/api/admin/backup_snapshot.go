@@ -21,7 +21,7 @@ const (
 
 // mayReadEverything reports whether a user can read every key through the Redis ports. A snapshot reveals no more.
 func mayReadEverything(user *access.User) bool {
-	return user.MayRunOnAll("dump") && user.MayRun("scan")
+	return user.MayRunOnAll("dump") && user.MayRun("scan") && user.MayUseAllDatabases()
 }
 
 // takeSnapshot serves POST /v1/snapshot: the leaders of all shards pin one consistent snapshot. The response has its

@@ -214,13 +214,18 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 }
 
 // restoreIndexes defines the search indexes of a backup, and records their number in written. The nodes then build them
-// in the background. If the user may not run FT.CREATE, it records the omission instead of failing the restore.
+// in the background. If the user lacks a permission, it records the omission instead of failing the restore.
 func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported, written *backup.ExtrasWritten) error {
-	switch user := auth.UserOf(ctx); {
+	user := auth.UserOf(ctx)
+	inDeniedDatabase := func(index definitions.Exported) bool { return !user.MayUseDatabase(index.Database) }
+	switch {
 	case len(all) == 0:
 		return nil
 	case !user.MayRun("ft.create"):
 		written.LeftOut = append(written.LeftOut, "search indexes: "+lacks(user, "ft.create"))
+		return nil
+	case slices.ContainsFunc(all, inDeniedDatabase):
+		written.LeftOut = append(written.LeftOut, "search indexes: "+lacks(user, "select"))
 		return nil
 	}
 	if err := b.backend.ImportIndexes(ctx, all); err != nil {

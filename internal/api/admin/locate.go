@@ -55,7 +55,11 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil || len(values) != 1 || len(values["key"]) != 1 || len(key) > katakv.MaxKeyBytes {
 		return nil, katakv.Errorf(katakv.CodeInvalid, "name one key, percent-encoded, as in /v1/locate?key=user:1")
 	}
-	if !auth.UserOf(r.Context()).MayRead([]byte(key)) {
+	user := auth.UserOf(r.Context())
+	if denied := user.CheckDatabase(uint8(database)); denied != nil {
+		return nil, denied
+	}
+	if !user.MayRead([]byte(key)) {
 		return nil, katakv.Errorf(katakv.CodeNoPermission, "No permissions to access a key")
 	}
 	ctx, _ := h.authorizer.peerContext(r)

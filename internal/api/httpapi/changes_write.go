@@ -36,6 +36,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 			switch {
 			case c.Effect == cdc.ShardSplit:
 				changes.Split(f.Position, c) // adds the new shard to the position, so that it is read from now on
+			case c.Effect != cdc.ParticipantApplied && !user.MayUseDatabase(c.Database):
 			// With dumps=true, only the databases of the plain port are reported.
 			case c.Effect != cdc.ParticipantApplied && f.Query.Dumps && f.hidden(c.Database):
 			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.ParticipantApplied,

@@ -54,8 +54,8 @@ type exchange struct {
 }
 
 // newExchange returns the state for one HTTP request, with the options that all routes share: consistency level,
-// database, request trace (journey) and session token. It fails if one is invalid, or if the node is not part of a
-// cluster yet.
+// database, request trace (journey) and session token. It fails if one is invalid, if the user may not use the
+// database, or if the node is not part of a cluster yet.
 func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *Problem) {
 	x := &exchange{api: a, w: w, r: r, topology: a.config.Backend.Topology(), user: auth.UserOf(r.Context())}
 	x.caller = dispatch.Caller{Backend: a.config.Backend}
@@ -67,6 +67,9 @@ func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *P
 		return nil, problemOf(err)
 	}
 	if x.database, err = databaseOf(r.URL.RawQuery); err != nil {
+		return nil, problemOf(err)
+	}
+	if err = x.user.CheckDatabase(x.database); err != nil {
 		return nil, problemOf(err)
 	}
 	if x.journey, err = journeyOf(r.Header); err != nil {

@@ -2,9 +2,9 @@ package httpapi
 
 import "github.com/katakv/katakv"
 
-// refreshUser updates the request's ACL user from the current cluster map, and fails if the user was deleted. Requests
-// call it after they have waited for their client, which could otherwise keep revoked permissions by sending or reading
-// slowly.
+// refreshUser updates the request's ACL user from the current cluster map, and fails if the user was deleted or may no
+// longer use the database. Requests call it after they have waited for their client, which could otherwise keep revoked
+// permissions by sending or reading slowly.
 func (x *exchange) refreshUser() *katakv.Error {
 	record := x.api.config.Backend.Topology().Map.User(x.user.Name())
 	switch {
@@ -14,6 +14,7 @@ func (x *exchange) refreshUser() *katakv.Error {
 		return katakv.Errorf(katakv.CodeAuth, "the user was deleted during this request: authenticate as another one")
 	case record.Changed != x.user.Changed():
 		x.user = x.user.Recompile(record)
+		return x.user.CheckDatabase(x.database)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // databaseChoice is the database that a connection uses.
@@ -44,6 +45,23 @@ func (d *databaseChoice) parseIn(args [][]byte) (*command.Spec, [][]byte, *katak
 	database, spec, args, err := kata.ParseIn(args)
 	d.override = databaseOverride{set: err == nil, database: database}
 	return spec, args, err
+}
+
+var selectSpec, _ = command.Lookup([]byte("select"))
+
+// checkIn returns an error unless the client may SELECT the database that KATA IN has chosen. Users are commonly
+// confined to one database by denying them SELECT. The directive databases does not apply: tools visit all of them.
+func (c *collector) checkIn() *katakv.Error {
+	database := c.db.override.database
+	mayBeDenied := c.identity.restricted || c.server.renames != nil
+	if !mayBeDenied || database == c.db.selected {
+		return nil
+	}
+	args := [][]byte{[]byte(selectSpec.Name), syntax.Number(uint64(database))}
+	if !c.server.renames.Translate(args) {
+		return katakv.Errorf(katakv.CodeNoPermission, "the 'select' command is renamed or disabled")
+	}
+	return c.identity.checkAccess(selectSpec, args)
 }
 
 // internal returns the number that operations use for a database that the client selected.

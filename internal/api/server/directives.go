@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
@@ -116,7 +115,6 @@ var (
 	shutdownSpec, _ = command.Lookup([]byte("shutdown"))
 	bgsaveSpec, _   = command.Lookup([]byte("bgsave"))
 	rewriteSpec, _  = command.Lookup([]byte("bgrewriteaof"))
-	selectSpec, _   = command.Lookup([]byte("select"))
 	aclSpec, _      = command.Lookup([]byte("acl"))
 )
 
@@ -155,20 +153,6 @@ func (d *Directives) enables(args [][]byte) *command.Spec {
 		}
 	}
 	return nil
-}
-
-// checkIn returns an error unless the client may SELECT the database that KATA IN has chosen. Users are commonly
-// confined to one database by denying them SELECT. The directive databases does not apply: tools visit all of them.
-func (c *collector) checkIn() *katakv.Error {
-	d, database := c.server.config.Directives, c.db.override.database
-	if d == nil || database == c.db.selected {
-		return nil
-	}
-	args := [][]byte{[]byte(selectSpec.Name), strconv.AppendUint(nil, uint64(database), 10)}
-	if !d.Renames.Translate(args) {
-		return katakv.Errorf(katakv.CodeNoPermission, "the 'select' command is renamed or disabled")
-	}
-	return c.identity.checkAccess(selectSpec, args)
 }
 
 // setUser returns the plan for ACL SETUSER. With the directive acl-pubsub-default allchannels, each "reset" rule also

@@ -119,6 +119,7 @@ func sampledKeys(op *command.Operation, limit int, dice *Dice) iter.Seq2[key, in
 // Viewer is the user to whom activity is shown.
 type Viewer interface {
 	MayRun(command string) bool
+	MayUseDatabase(database uint8) bool
 	SeesAllKeys() bool
 	SeesKey(key []byte) bool
 	MaySubscribe(channel []byte, pattern bool) bool

@@ -173,7 +173,8 @@ func (s *summarizer) addBigKeys() {
 		s.BigKeysAgeSeconds = math.Floor((clock.Monotonic() - s.count.started).Seconds())
 	}
 	for _, k := range s.count.big {
-		if len(s.BigKeys) < s.rows && sees(s.viewer, k.Name) {
+		visible := s.viewer.MayUseDatabase(k.db) && sees(s.viewer, k.Name) // as by SCAN
+		if len(s.BigKeys) < s.rows && visible {
 			s.BigKeys = append(s.BigKeys, BigKey{Location{printable(k.Name), k.db, k.shard}, k.Type, k.Length})
 		}
 	}
