@@ -81,6 +81,8 @@ type authorizer struct {
 	auth    *auth.Authenticator
 	// protected is Config.Protected.
 	protected bool
+	relay     *Server // nil without Config.Peers
+	sessions  sessionTable
 }
 
 func (a *authorizer) users() *auth.Users { return a.auth.Users(a.backend.Topology().Map) }
@@ -95,14 +97,20 @@ func (a *authorizer) wrap(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		user, err := a.authenticate(r)
+		user, session, err := a.authenticate(r)
 		switch {
 		case err != nil:
 			writeAuthError(w, r, err)
 		case !keys && !mayUsePath(user, r.URL.Path):
 			writeCode(w, katakv.CodeNoPermission, refusalOf(user, r.URL.Path))
 		default:
-			next.ServeHTTP(w, r.WithContext(auth.WithUser(r.Context(), user)))
+			ctx := auth.WithUser(r.Context(), user)
+			if session != nil {
+				var cancel func()
+				ctx, cancel = a.whileLive(ctx, session)
+				defer cancel()
+			}
+			next.ServeHTTP(w, r.WithContext(ctx))
 		}
 	})
 }
@@ -138,14 +146,29 @@ func mayUsePath(user *access.User, path string) bool {
 var errNoUser = errors.New("authentication required: send a user and a password, " +
 	"or a password of 32 characters or more as a bearer token")
 
-// authenticate returns the user of an HTTP request. An Authorization header decides alone: it has Basic credentials, or
-// as a bearer token either a signed token or a long password. Without the header, a valid login cookie applies, and
-// otherwise the default user if that one needs no password.
-func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
+// authenticate returns the user of an HTTP request, and its login session if the user comes from that. An Authorization
+// header decides alone. Without the header, a live session applies, and otherwise the default user if that one needs no
+// password.
+func (a *authorizer) authenticate(r *http.Request) (*access.User, *session, error) {
+	if r.Header.Get("Authorization") != "" {
+		user, err := a.authenticateHeader(r)
+		return user, nil, err
+	}
+	if s := a.sessionOf(r); s != nil && a.isLive(r.Context(), s) {
+		return s.user, s, nil
+	}
+	if user := a.users().Default(); user.NeedsNoPassword() {
+		return user, nil, a.checkWithoutPassword(r, user)
+	}
+	return nil, nil, errNoUser
+}
+
+// authenticateHeader returns the user of an Authorization header. That has Basic credentials, or as a bearer token
+// either a signed token or a long password.
+func (a *authorizer) authenticateHeader(r *http.Request) (*access.User, error) {
 	users := a.users()
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
-	case scheme == "":
 	case strings.EqualFold(scheme, "bearer") && auth.IsToken(token):
 		if user := users.FromToken(token, clock.Wall()); user != nil {
 			return user, nil
@@ -153,22 +176,20 @@ func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 		return nil, errNoUser
 	case strings.EqualFold(scheme, "bearer"):
 		return a.auth.SignInByBearer(r.Context(), users, r.RemoteAddr, []byte(strings.TrimSpace(token)))
-	default:
-		name, password, ok := r.BasicAuth()
-		if !ok {
-			return nil, errNoUser
-		}
-		return a.signIn(r, name, password)
 	}
-	if cookie, err := r.Cookie(loginCookie(r)); err == nil {
-		if user := users.FromToken(cookie.Value, clock.Wall()); user != nil {
-			return user, nil
-		}
+	name, password, ok := r.BasicAuth()
+	if !ok {
+		return nil, errNoUser
 	}
-	if user := users.Default(); user.NeedsNoPassword() {
-		return user, a.checkRemote(r, user)
+	return a.signIn(r, name, password)
+}
+
+// checkWithoutPassword returns an error unless a request may act as a user who needs no password.
+func (a *authorizer) checkWithoutPassword(r *http.Request, user *access.User) error {
+	if a.mayBeRebound(r) {
+		return errForeignHost
 	}
-	return nil, errNoUser
+	return a.checkRemote(r, user)
 }
 
 // checkRemote enforces protected mode: it returns an error if a client on another machine would act as a user who has
@@ -196,13 +217,18 @@ func (a *authorizer) signIn(r *http.Request, name, password string) (*access.Use
 	if err != nil {
 		return nil, err
 	}
-	return user, a.checkRemote(r, user)
+	if user.NeedsNoPassword() { // any password has matched, so it proves nothing
+		return user, a.checkWithoutPassword(r, user)
+	}
+	return user, nil
 }
 
-// writeAuthError responds to a request whose authentication has failed. The Basic challenge makes browsers show a
-// password dialog. It is omitted for requests of the console's scripts, which browsers mark with "Sec-Fetch-Dest:
-// empty", because the console has its own login page.
+// writeAuthError responds to a request whose authentication has failed.
 func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
+	if errors.Is(err, errForeignHost) {
+		writeError(w, http.StatusForbidden, codeForeign, err.Error())
+		return
+	}
 	if errors.Is(err, auth.ErrBusy) { // too many wrong passwords from this address
 		w.Header().Set("Retry-After", "5")
 		writeError(w, http.StatusTooManyRequests, katakv.CodeTryAgain.String(), err.Error())
@@ -212,11 +238,21 @@ func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
 		writeFailure(w, r, coded)
 		return
 	}
-	if r.Header.Get("Sec-Fetch-Dest") != "empty" {
+	if !sentByScript(r) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="KataKV", charset="UTF-8"`)
 	}
 	w.Header().Add("WWW-Authenticate", `Bearer realm="KataKV"`)
 	writeCode(w, katakv.CodeAuth, err.Error())
+}
+
+// sentByScript reports whether a script in a browser has sent a request, as those of the console do. Such a request
+// gets no Basic challenge: the browser would show its own password dialog, and then send the password until it is
+// closed, with no way to sign out.
+func sentByScript(r *http.Request) bool {
+	// Browsers send Sec-Fetch-Dest only over TLS and to localhost, so the console marks its requests too. An
+	// EventSource cannot set a header.
+	return r.Header.Get("Sec-Fetch-Dest") == "empty" || r.Header.Get("X-Requested-With") == consoleMark ||
+		r.URL.RawQuery == consoleMark
 }
 
 type peerTokenKey struct{}

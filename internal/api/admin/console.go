@@ -16,6 +16,9 @@ const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 // consolePath is the path of the console. Requests for / are redirected there.
 const consolePath = "/console/"
 
+// consoleMark identifies the requests of the console's scripts: see sentByScript.
+const consoleMark = "console"
+
 // handleConsole serves the console's files, and redirects / to its page.
 func handleConsole(mux *http.ServeMux) {
 	mux.HandleFunc("/{$}", allowGet(func(w http.ResponseWriter, r *http.Request) {

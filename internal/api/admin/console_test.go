@@ -59,6 +59,41 @@ func TestConsoleIsServed(t *testing.T) {
 	}
 }
 
+// A proxy on the node's machine passes its own name on, as a page does after DNS rebinding. Only a credential tells them
+// apart.
+func TestForeignHostNeedsACredential(t *testing.T) {
+	const host = "kv.example.com"
+	open, secured := serve(t, &fakeBackend{clusterMap: testMap(t)}), serve(t, &fakeBackend{clusterMap: guarded(t)})
+	cookie := signIn(t, secured, "admin", map[string]string{"Host": host, "X-Forwarded-Proto": "https"})
+	if !cookie.Secure {
+		t.Errorf("behind a proxy with TLS: got %v", cookie)
+	}
+	for _, tt := range []struct {
+		address, path, header, value string
+		status                       int
+	}{
+		{secured, "/v1/node", "Authorization", basic("admin", "right"), 200},
+		{secured, "/v1/kv/a", "Authorization", basic("admin", "right"), 503}, // allowed, and no data
+		{secured, "/metrics", "Authorization", "Bearer " + longPassword, 200},
+		{secured, "/v1/node", "Cookie", cookie.Name + "=" + cookie.Value, 200},
+		{secured, "/v1/node", "Authorization", basic("admin", "wrong"), 401},
+		{secured, "/v1/session", "Accept", "*/*", 403},
+		{secured, "/v1/session", "Authorization", basic("default", "any"), 403},
+		{open, "/v1/node", "Accept", "*/*", 403},
+		{open, "/v1/node", "Authorization", basic("default", "any"), 403},
+		{open, "/healthz", "Accept", "*/*", 200},
+		{open, "/console/signin.html", "Accept", "*/*", 200},
+	} {
+		r, body := send(t, "GET", "http://"+tt.address+tt.path, map[string]string{"Host": host, tt.header: tt.value})
+		if r.StatusCode != tt.status || tt.status == 403 && !strings.Contains(body, "foreign-page") {
+			t.Errorf("%s with %s %q: got %s %.200s, want %d", tt.path, tt.header, tt.value, r.Status, body, tt.status)
+		}
+	}
+	if r := postLogin(t, open, "default", map[string]string{"Host": host}); r.StatusCode != 403 {
+		t.Errorf("sign-in as a user without a password: got %s", r.Status)
+	}
+}
+
 // TestForeignPagesChangeNothing sends what a browser sends for pages of other origins.
 func TestForeignPagesChangeNothing(t *testing.T) {
 	m := testMap(t)

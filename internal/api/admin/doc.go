@@ -45,5 +45,6 @@
 //	observer     Server    a timer              Stop
 //	recorder     Server    a ticker             Stop
 //	connection   net/http  requests             at its end, a time limit, or Stop
+//	session      request   a timer              with its request, which it cancels if the login session ends
 //	question     whoever   one node's answer    with the answer, or a time limit; whoever asked waits for it
 package admin

@@ -53,7 +53,7 @@ func (h *handler) mux(kv http.Handler, stopping <-chan struct{}) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		mux.ServeHTTP(w, r)
 	})
-	return h.requests.measure(route, rejectForeignPages(h.backend, g.wrap(serve)))
+	return h.requests.measure(route, rejectCrossOrigin(g.wrap(serve)))
 }
 
 // Routes returns the methods and paths that this package serves, in OpenAPI's notation, so that tests can compare them
@@ -144,7 +144,6 @@ type handler struct {
 	backend      Backend
 	authorizer   *authorizer
 	exposed      bool                     // Config.Exposed
-	relay        *Server                  // nil without Config.Peers
 	keptData     func() adminapi.KeptData // Config.KeptData
 	requests     *requestMetrics
 	observer     *observer

@@ -5,19 +5,12 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
 )
 
-const (
-	// loginPath is the route with which a browser signs in and out.
-	loginPath = "/v1/session"
-
-	// loginLife is how long a browser stays signed in: a day's work.
-	loginLife = 12 * time.Hour
-)
+// loginPath is the route with which a browser signs in and out.
+const loginPath = "/v1/session"
 
 // credentials are the body of a POST to loginPath.
 type credentials struct {
@@ -30,22 +23,28 @@ type loginView struct {
 	User string `json:"user"`
 	// Everything says that the user may run all commands on all keys.
 	Everything bool `json:"everything"`
+	// SignedIn says that the browser has a session, from which it can sign out.
+	SignedIn bool `json:"signedIn"`
 }
 
-// login serves /v1/session, the login of the web console. GET returns the current user, POST logs in, and DELETE logs
-// out by deleting the login cookie.
+// login serves /v1/session, the login of the web console. GET returns the current user, POST signs in, and DELETE ends
+// the session.
 func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		user, err := a.authenticate(r)
+		user, session, err := a.authenticate(r)
 		if err != nil {
 			writeAuthError(w, r, err)
 			return
 		}
-		writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess()})
+		writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess(), session != nil})
 	case http.MethodPost:
 		a.beginLogin(w, r)
 	case http.MethodDelete:
+		if err := a.endSession(r); err != nil {
+			writeFailure(w, r, err) // the browser keeps the cookie, which it needs for another attempt
+			return
+		}
 		setLoginCookie(w, r, "", -1)
 		w.WriteHeader(http.StatusNoContent)
 	default:
@@ -54,8 +53,8 @@ func (a *authorizer) login(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// beginLogin logs a browser in: it checks the user name and password in the JSON body, and sets a login cookie with
-// a signed token. A cluster without users has no signing key, and needs no cookie.
+// beginLogin logs a browser in: it checks the user name and password in the JSON body, and sets the cookie of a new
+// session, which replaces the browser's earlier one.
 func (a *authorizer) beginLogin(w http.ResponseWriter, r *http.Request) {
 	var given credentials
 	if json.NewDecoder(r.Body).Decode(&given) != nil { // without the error, which might repeat the password
@@ -67,17 +66,21 @@ func (a *authorizer) beginLogin(w http.ResponseWriter, r *http.Request) {
 		writeAuthError(w, r, err)
 		return
 	}
-	if token := a.users().Token(user, clock.Wall().Add(loginLife)); token != "" {
-		setLoginCookie(w, r, token, int(loginLife.Seconds()))
+	_ = a.endSession(r) // a browser must be able to sign in while the owner of its earlier session is down
+	cookie := a.beginSession(user)
+	if cookie != "" {
+		setLoginCookie(w, r, cookie, int(sessionLife.Seconds()))
 	}
-	writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess()})
+	writeJSON(w, http.StatusOK, loginView{user.Name(), user.HasFullKeyAccess(), cookie != ""})
 }
 
 // setLoginCookie stores a token in a cookie that scripts and other sites cannot read. Negative seconds delete it.
 func setLoginCookie(w http.ResponseWriter, r *http.Request, token string, seconds int) {
+	// A proxy may terminate TLS. The header need not be trusted, because it can only restrict the cookie.
+	secure := tlsStateOf(r) != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 	http.SetCookie(w, &http.Cookie{
 		Name: loginCookie(r), Value: token, Path: "/", MaxAge: seconds,
-		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: encrypted(r),
+		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: secure,
 	})
 }
 
@@ -89,9 +92,9 @@ func loginCookie(r *http.Request) string {
 	return "katakv-session"
 }
 
-// encrypted reports whether a request came over TLS, so that the login cookie can be marked Secure. r.TLS is not
-// enough: net/http cannot see the TLS connection inside this port's connection wrappers.
-func encrypted(r *http.Request) bool {
+// tlsStateOf returns the TLS state of a request's connection, or nil without TLS. r.TLS is not enough: net/http cannot
+// see the TLS connection inside this port's connection wrappers.
+func tlsStateOf(r *http.Request) *tls.ConnectionState {
 	conn, _ := r.Context().Value(connectionKey{}).(net.Conn)
 	if bounded, ok := conn.(*boundedConn); ok {
 		conn = bounded.Conn
@@ -99,8 +102,11 @@ func encrypted(r *http.Request) bool {
 	if detector, ok := conn.(interface{ Detected() net.Conn }); ok { // it has detected whether the client speaks TLS
 		conn = detector.Detected()
 	}
-	_, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
-	return ok || r.TLS != nil
+	secured, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
+	if !ok {
+		return r.TLS
+	}
+	return new(secured.ConnectionState())
 }
 
 // connectionKey is the context key for the connection of a request.

@@ -1,52 +1,61 @@
 package admin
 
 import (
+	"errors"
 	"net"
 	"net/http"
 	"strings"
 
+	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 // codeForeign is the error code for requests that another site's web page sent.
 const codeForeign = "foreign-page"
 
-// rejectForeignPages refuses requests that web pages of other sites make through a browser. Without users, everybody
-// who reaches the port may do anything, and each page that an operator opens can reach the loopback address through the
-// browser, with its login. There are two ways to do that:
+// Each web page that an operator opens can reach this port through the browser, even on loopback, in two ways:
 //
 //   - The page sends a request to another origin. Browsers allow simple requests, like those of a form, and mark them
 //     with Sec-Fetch-Site or Origin. Reads may pass: the browser does not show the answer to the page.
-//   - The name of the page's own host is made to point to loopback (DNS rebinding), so the browser sees one origin. But
-//     the Host header then has a name that is not this node's.
-//
-// Programs other than browsers are not affected, unless they connect over loopback by a name that the node does not
-// have.
-func rejectForeignPages(backend Backend, next http.Handler) http.Handler {
+//   - The name of the page's own host is made to point to this machine (DNS rebinding), so the browser sees one origin.
+//     The Host header then has a name that is not this node's, as it also has behind a proxy. But the page knows no
+//     password, and the browser has no cookie for its name, so only requests without a credential are refused.
+
+var errForeignHost = errors.New("the Host header does not name this node, so the request needs a password: " +
+	"authenticate as a user who has one, or use the node's address or localhost")
+
+// rejectCrossOrigin refuses changes that web pages of other origins request through a browser.
+func rejectCrossOrigin(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case !knownHost(r, backend):
-			writeError(w, http.StatusForbidden, codeForeign,
-				"the Host header does not name this node: use its address, or localhost")
-		case origins.Check(r) != nil:
+		if origins.Check(r) != nil {
 			writeError(w, http.StatusForbidden, codeForeign, "cross-origin request rejected: "+
 				"send changes from the console or a client other than a browser")
-		default:
-			next.ServeHTTP(w, r)
+			return
 		}
+		next.ServeHTTP(w, r)
 	})
 }
 
-// knownHost reports whether the Host header may belong to this node, as a defense against DNS rebinding: a web page
-// that points its own domain at 127.0.0.1 still sends that domain. Only requests over loopback are checked. It accepts
-// IP addresses, names that no attacker can register (without a dot, or under .localhost), and the hosts in the cluster
-// map.
-func knownHost(r *http.Request, backend Backend) bool {
-	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if local == nil || !local.IP.IsLoopback() {
-		return true
+// mayBeRebound reports whether a request without a password may come from a web page by DNS rebinding. Only local
+// requests are suspected: remote clients use names that the node cannot know, such as that of a load balancer.
+func (a *authorizer) mayBeRebound(r *http.Request) bool {
+	at, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if at == nil || entranceOf(r).redisPort { // no web page can send KATA HTTP
+		return false
 	}
+	trustedAsLocal := at.IP.IsLoopback() || a.protected && !auth.IsRemote(r.RemoteAddr, at.String())
+	if !trustedAsLocal || knownHost(r, a.backend) {
+		return false
+	}
+	state := tlsStateOf(r)
+	hasCertificate := state != nil && len(state.VerifiedChains) > 0
+	return !hasCertificate
+}
+
+// knownHost reports whether the Host header may belong to this node. It accepts IP addresses, names that no attacker
+// can register (without a dot, or under .localhost), and the hosts in the cluster map.
+func knownHost(r *http.Request, backend Backend) bool {
 	host := hostOf(r.Host)
 	if !strings.Contains(host, ".") || strings.HasSuffix(host, ".localhost") ||
 		net.ParseIP(strings.Trim(host, "[]")) != nil {

@@ -42,10 +42,11 @@ type peer struct {
 // peerOf returns how the console's queries reach a node: over the peer port, because the HTTP port may be closed or
 // listen only on loopback. Older nodes need their HTTP ports.
 func (h *handler) peerOf(m *placement.Map, id katakv.NodeID) peer {
-	if h.relay == nil || m.FeatureLevel < feature.AdminRelay {
+	relay := h.authorizer.relay
+	if relay == nil || m.FeatureLevel < feature.AdminRelay {
 		return peer{peerClient, m.Node(id).Addresses.HTTP}
 	}
-	return peer{&http.Client{Transport: relayTransport{h.relay, id}}, id.String()}
+	return peer{&http.Client{Transport: relayTransport{relay, id}}, id.String()}
 }
 
 func (p peer) fetch(ctx context.Context, path string, into any) error {
@@ -93,6 +94,9 @@ func (s *Server) serveRelayed(ctx context.Context, q relayQuery) *relayAnswer {
 		}
 	})
 	s.serveConn(server, entrance{admitted: true}, func(r *http.Request) bool {
+		if r.URL.Path == loginPath { // for the owner of a session
+			return r.Method == http.MethodGet || r.Method == http.MethodDelete
+		}
 		return r.URL.Path == "/v1/load" || r.URL.Path == historyPath || r.Method == http.MethodHead && httpapi.Owns(r)
 	})
 	group.Wait()

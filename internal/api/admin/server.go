@@ -103,7 +103,7 @@ func New(config Config) *Server {
 	unused := &idleConns{conns: map[net.Conn]struct{}{}}
 	users := auth.New(config.Logger)
 	users.Renames = config.Renames
-	h := newHandler(&authorizer{config.Backend, users, config.Protected})
+	h := newHandler(&authorizer{backend: config.Backend, auth: users, protected: config.Protected})
 	h.exposed, h.requests.refusals, h.keptData = config.Exposed, config.Refusals, config.KeptData
 	server := newHTTPServer(config.Logger,
 		reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))))
@@ -130,7 +130,7 @@ func New(config Config) *Server {
 		http: server,
 	}
 	if config.Peers != nil {
-		h.relay = s
+		h.authorizer.relay = s
 		activity.Handle(config.Peers, activity.QueryAdmin, s.serveRelayed)
 	}
 	return s

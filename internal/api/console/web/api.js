@@ -2,7 +2,10 @@
 
 export const root = new URL('..', import.meta.url).pathname;
 
-const signIn = 'signin.html';
+export const signIn = 'signin.html';
+
+// mark tells the node to answer without the challenge that opens the browser's own password dialog.
+export const mark = 'console';
 
 let clockOffset = 0;
 
@@ -22,7 +25,8 @@ export class Problem extends Error {
 export async function ask(path, options = {}) {
   let answer;
   try {
-    answer = await fetch(root + path, { cache: 'no-store', ...options });
+    const headers = { ...options.headers, 'X-Requested-With': mark };
+    answer = await fetch(root + path, { cache: 'no-store', ...options, headers });
   } catch {
     throw new Problem('The node is unreachable.', 'silent', (options.method ?? 'GET') === 'GET' ? 'not-applied' : 'unknown');
   }
@@ -37,6 +41,12 @@ export async function ask(path, options = {}) {
 }
 
 export const askJSON = async (path) => (await ask(path)).json();
+
+// signOut ends the session, and shows the page for signing in.
+export async function signOut() {
+  await ask('v1/session', { method: 'DELETE' });
+  location.assign(new URL(signIn, location.href));
+}
 
 export const change = async (step, apply) =>
   (await ask(`v1/cluster/${apply ? 'apply' : 'plan'}`, { method: 'POST', body: JSON.stringify(step) })).json();

@@ -1,7 +1,7 @@
 // The console as a whole: it receives the node's stream of cluster states, and passes them to the parts that show them.
 
 import './activity.js';
-import { ask, askJSON, root } from './api.js';
+import { ask, askJSON, mark, root, signIn, signOut } from './api.js';
 import { byID, el, fill, node, say } from './dom.js';
 import './events.js';
 import { chartNodes } from './history.js';
@@ -40,13 +40,14 @@ const disconnected = () => notify('critical', 'Disconnected', 'The connection to
 async function explain() {
   const problem = await ask('v1/node').catch((failure) => failure);
   if (problem.code === 'no-permission') notify('', 'Limited access', `The cluster state is hidden. ${problem.message}.`);
+  else if (problem.code === 'foreign-page') location.assign(signIn); // behind a proxy, a password is needed
   else if (stream.readyState !== EventSource.OPEN) disconnected();
 }
 
 function connect() {
   clearTimeout(retry);
   stream?.close();
-  stream = new EventSource(`${root}v1/watch`);
+  stream = new EventSource(`${root}v1/watch?${mark}`);
   stream.addEventListener('cluster', (event) => {
     view = JSON.parse(event.data);
     document.title = `KataKV ${node(view.self)}`;
@@ -88,7 +89,9 @@ document.addEventListener('visibilitychange', () => {
 });
 
 connect();
-askJSON('v1/session').then(({ user, everything }) => {
-  byID('user').hidden = user === 'default' && everything; // no password is needed
-  say(byID('user'), user === 'default' ? 'Sign in' : user);
+byID('leave').addEventListener('click', () => signOut().catch((problem) => alert(`Sign-out failed: ${problem.message}`)));
+askJSON('v1/session').then(({ user, everything, signedIn }) => {
+  byID('user').hidden = !signedIn && user === 'default' && everything; // no password is needed
+  say(byID('user'), signedIn || user !== 'default' ? user : 'Sign in');
+  byID('leave').hidden = !signedIn;
 }).catch(() => {}); // the stream reports failures

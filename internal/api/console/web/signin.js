@@ -1,6 +1,6 @@
 // Signing in and out. The login is in a cookie that scripts cannot read.
 
-import { ask } from './api.js';
+import { ask, askJSON, signOut } from './api.js';
 import { byID, say } from './dom.js';
 
 const console = new URL('.', location.href);
@@ -18,12 +18,11 @@ byID('signin').addEventListener('submit', async (event) => {
   }
 });
 
-byID('leave').addEventListener('click', async () => {
-  await ask('v1/session', { method: 'DELETE' }).catch((problem) => say(byID('problem'), problem.message));
-  location.reload();
-});
+byID('leave').addEventListener('click', () => signOut().catch((problem) => say(byID('problem'), problem.message)));
 
-ask('v1/session').then((answer) => answer.json()).then(({ user }) => {
-  say(byID('state'), `Signed in as ${user}`);
-  byID('leave').hidden = false;
-}).catch(() => {}); // not signed in
+askJSON('v1/session').then(({ user, signedIn }) => {
+  say(byID('state'), signedIn ? `Signed in as ${user}` : '');
+  byID('leave').hidden = !signedIn;
+}).catch((problem) => {
+  if (problem.code !== 'auth') say(byID('problem'), problem.message);
+});
