@@ -123,7 +123,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	ports.guard.node.Store(n)
 	var httpServer *admin.Server
-	var open, maxOpen atomic.Int64 // connections of both Redis ports, which share the limit on open files
+	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
 	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, logger)
@@ -135,8 +135,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			DropIndexes: n.Search.DropAll,
-			Confirm:     n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
+			DropIndexes: n.Search.DropAll, Reclaim: func() { httpServer.Reclaim() },
+			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
 		}
 		limitPort(&port, &memory)
 		mode.adjustPort(&port)
@@ -164,6 +164,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
 		Peers: n.Activity, RedisServer: cfg.Redis != nil, KeptData: cfg.keptData,
+		Shared: admin.SharedConnections{Open: &open, Limit: &maxOpen, MaxBorrowed: mostHTTPConnections(cfg)},
 	})
 
 	if err = startNode(ctx, n, cfg, mode, logger, plainServer, clusterServer); err != nil || ctx.Err() != nil {
@@ -190,6 +191,12 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
 	})
+}
+
+// mostHTTPConnections returns how many HTTP connections fit in a third of the node's memory. Only a node with less than
+// 1 GiB holds fewer of them than of Redis clients by default.
+func mostHTTPConnections(cfg *Config) int {
+	return int((cfg.MemoryBytes + cfg.SpareBytes) / 3 / admin.ConnectionBytes)
 }
 
 // limitPort gives a Redis port its shares of the node's memory.

@@ -31,5 +31,6 @@ func newSentinel(
 		RequireAuth: cfg.Sentinel.Auth, Protected: cfg.Protected(), RedisVersion: server.RedisVersion,
 		Open: open, MaxConnections: limit, DisconnectClients: disconnect, DismissClients: plain.Dismiss,
 		Watchdog: cfg.Sentinel.Watchdog, WatchdogDeadlines: out.deadlines, TooManyClients: plain.RecordTooManyClients,
+		Reclaim: plain.Reclaim,
 	})
 }

@@ -216,7 +216,7 @@ func serve(t *testing.T, backend admin.Backend) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := admin.New(admin.Config{Listener: l, Backend: backend, KV: kvOf(backend), MaxConnections: served, Logger: slog.New(slog.DiscardHandler)})
+	s := admin.New(admin.Config{Listener: l, Backend: backend, KV: kvOf(backend), OwnConnections: served, Logger: slog.New(slog.DiscardHandler)})
 	s.Start()
 	t.Cleanup(s.Stop)
 	return l.Addr().String()
@@ -400,44 +400,6 @@ func TestChecksumsAreComputedOnceAtATime(t *testing.T) {
 	backend.summing <- struct{}{}
 	if err := <-first; err != nil {
 		t.Errorf("the first request: %v", err)
-	}
-}
-
-// TestConnectionsAreBounded opens more connections than are served at a time; closing some lets others in.
-func TestConnectionsAreBounded(t *testing.T) {
-	address := serve(t, &fakeBackend{})
-	var idle []net.Conn
-	for range served {
-		c, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		idle = append(idle, c)
-		// An answer shows that this one is served.
-		fmt.Fprint(c, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
-		if _, err := c.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	late, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer late.Close()
-	fmt.Fprint(late, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
-	if err := late.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := late.Read(make([]byte, 1)); n > 0 || err == nil {
-		t.Fatal("one connection too many is served")
-	}
-	_ = idle[7].Close()
-	if err := late.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := late.Read(make([]byte, 1)); err != nil {
-		t.Fatalf("there is capacity now, but: %v", err)
 	}
 }
 

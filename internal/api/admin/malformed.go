@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/node/refusals"
 )
 
 // textHeaders are the headers with which net/http itself answers requests that it cannot parse. These never reach a
@@ -36,9 +35,12 @@ func (c *boundedConn) malformedAnswer(data []byte) []byte {
 	}
 	code, message := katakv.CodeInvalid, "malformed request: in the path, encode % as %25 and a space as %20"
 	switch _, reason, hasReason := strings.Cut(string(text), ": "); {
+	case c.headerRefused.Load():
+		status, code, message = errManyLargeHeaders.Status(), errManyLargeHeaders.Code, errManyLargeHeaders.Message
+		c.recordRefusal(errManyLargeHeaders)
 	case status == http.StatusRequestHeaderFieldsTooLarge:
 		code, message = errLargeHeaders.Code, errLargeHeaders.Message
-		c.refusals.Record(refusals.Connection, c.RemoteAddr().String(), errLargeHeaders)
+		c.recordRefusal(errLargeHeaders)
 	case status == http.StatusNotImplemented:
 		code, message = katakv.CodeUnsupported,
 			"the body's Transfer-Encoding is not supported: send it chunked, or with its Content-Length"

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -26,11 +25,6 @@ import (
 // Limits of the HTTP port. It is used by health probes, monitoring, people, and clients of the key-value API, which
 // sets its own limits for bodies and times.
 const (
-	// DefaultMaxConnections leaves most file descriptors to Redis clients. If the limit on open files is low, HTTP gets
-	// at most one openFilesShare-th of them, on which package server relies.
-	DefaultMaxConnections = 1024
-	openFilesShare        = 16
-
 	// maxHeaderBytes allows the parameters prefix and start of a listing to have the largest key size, with each byte
 	// percent-encoded, besides ordinary headers.
 	maxHeaderBytes = 2*3*katakv.MaxKeyBytes + 32<<10
@@ -69,8 +63,10 @@ type Config struct {
 	// Vitals measures the node for /v1/history. One goroutine calls it, until Stop returns. If it is nil, the server
 	// records neither history nor events.
 	Vitals func() Vitals
-	// MaxConnections is the limit on connections; zero: DefaultMaxConnections, or fewer if few files may be open.
-	MaxConnections int
+	// OwnConnections is how many connections the port holds without borrowing from Shared; zero: DefaultOwnConnections,
+	// or fewer if few files may be open.
+	OwnConnections int
+	Shared         SharedConnections
 	// Refusals gets the refusals at limits; it may be nil.
 	Refusals *refusals.Recorder
 	// Peers carries requests between nodes; nil: they use the HTTP ports. It must not be receiving messages yet.
@@ -87,8 +83,7 @@ type Server struct {
 	config   Config
 	handler  *handler
 	http     *http.Server
-	listener net.Listener
-	unused   *idleConns
+	listener *boundedListener
 	stopping chan struct{} // closed by Stop
 	group    sync.WaitGroup
 	stopOnce sync.Once
@@ -100,34 +95,27 @@ func New(config Config) *Server {
 	invariant.Check(config.Listener != nil && config.Backend != nil && config.KV != nil && config.Logger != nil,
 		"admin: config is incomplete")
 	stopping := make(chan struct{})
-	unused := &idleConns{conns: map[net.Conn]struct{}{}}
 	users := auth.New(config.Logger)
 	users.Renames = config.Renames
 	h := newHandler(&authorizer{backend: config.Backend, auth: users, protected: config.Protected})
 	h.exposed, h.requests.refusals, h.keptData = config.Exposed, config.Refusals, config.KeptData
 	server := newHTTPServer(config.Logger,
-		reportingPanics(answering(announcing(config.Announce, h.mux(config.KV, stopping)))))
+		reportingPanics(admitting(announcing(config.Announce, h.mux(config.KV, stopping)))))
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		if bounded, ok := conn.(*boundedConn); ok {
-			bounded.refusals = config.Refusals
-		}
 		return context.WithValue(ctx, connectionKey{}, conn)
 	}
 	server.ConnState = func(conn net.Conn, state http.ConnState) {
-		unused.track(conn, state)
-		// Between requests, any output is net/http's own error response, which boundedConn converts to JSON.
-		if bounded, ok := conn.(*boundedConn); ok && state == http.StateIdle {
-			bounded.answering.Store(false)
+		if state == http.StateIdle {
+			conn.(*boundedConn).endRequest()
 		}
 	}
+	own := cmp.Or(config.OwnConnections, min(DefaultOwnConnections, disk.MaxOpenFiles()/openFilesShare))
 	s := &Server{
 		handler:  h,
 		config:   config,
-		unused:   unused,
 		stopping: stopping,
-		listener: newBoundedListener(config.Listener,
-			cmp.Or(config.MaxConnections, min(DefaultMaxConnections, disk.MaxOpenFiles()/openFilesShare))),
-		http: server,
+		listener: newBoundedListener(config.Listener, own, config.Shared, config.Refusals),
+		http:     server,
 	}
 	if config.Peers != nil {
 		h.authorizer.relay = s
@@ -174,12 +162,15 @@ func (s *Server) Start() {
 	})
 }
 
+// Reclaim closes idle connections that the port has borrowed from Config.Shared, while that limit is exceeded. A Redis
+// port calls it before it refuses a client. It waits for no client.
+func (s *Server) Reclaim() { s.listener.reclaim() }
+
 // Stop closes the listener, waits up to stopTimeout for running requests, and closes every connection. It may be called
 // again, and without Start.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stopping)
-		s.unused.stop() // closes connections that have sent no request yet, for which Shutdown would wait
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		if err := s.http.Shutdown(ctx); err != nil {
@@ -188,76 +179,4 @@ func (s *Server) Stop() {
 		_ = s.config.Listener.Close() // without Start, net/http does not know the listener
 		s.group.Wait()
 	})
-}
-
-// boundedListener limits the number of open connections. Further ones wait in the kernel's queue.
-type boundedListener struct {
-	net.Listener
-	permits   chan struct{}
-	closed    chan struct{}
-	closeOnce sync.Once
-}
-
-func newBoundedListener(l net.Listener, connections int) *boundedListener {
-	return &boundedListener{Listener: l, permits: make(chan struct{}, connections), closed: make(chan struct{})}
-}
-
-// Accept waits until the listener is below its connection limit, then for a connection.
-func (l *boundedListener) Accept() (net.Conn, error) {
-	select {
-	case l.permits <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		<-l.permits
-		return nil, err
-	}
-	return &boundedConn{Conn: conn, release: sync.OnceFunc(func() { <-l.permits })}, nil
-}
-
-// Close also ends an Accept that waits.
-func (l *boundedListener) Close() error {
-	l.closeOnce.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-type boundedConn struct {
-	net.Conn
-	release  func()
-	refusals *refusals.Recorder
-	// answering is set while a handler serves a request. Other output comes from net/http itself.
-	answering atomic.Bool
-}
-
-// answering returns middleware that marks a connection as being served by a handler. [boundedConn.Write] then passes
-// its output unchanged, instead of mistaking a response or a stored value for one of net/http's own errors.
-func answering(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if bounded, ok := r.Context().Value(connectionKey{}).(*boundedConn); ok {
-			bounded.answering.Store(true)
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// Write sends data to the client. Outside a handler, data may be net/http's plain-text response to an unparsable
-// request, which is replaced by a JSON error. Write then still reports len(data), as io.Writer requires.
-func (c *boundedConn) Write(data []byte) (int, error) {
-	if !c.answering.Load() {
-		if answer := c.malformedAnswer(data); answer != nil {
-			if _, err := c.Conn.Write(answer); err != nil {
-				return 0, err
-			}
-			return len(data), nil
-		}
-	}
-	return c.Conn.Write(data)
-}
-
-func (c *boundedConn) Close() error {
-	err := c.Conn.Close()
-	c.release()
-	return err
 }

@@ -22,7 +22,7 @@ func TestTunnelServesOnlyItsPaths(t *testing.T) {
 	defer l.Close()
 	backend := &fakeBackend{}
 	s := admin.New(admin.Config{
-		Listener: l, Backend: backend, KV: kvOf(backend), MaxConnections: served, Logger: slog.New(slog.DiscardHandler),
+		Listener: l, Backend: backend, KV: kvOf(backend), OwnConnections: served, Logger: slog.New(slog.DiscardHandler),
 	})
 	conn, other := net.Pipe()
 	ended := make(chan struct{})

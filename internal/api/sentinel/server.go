@@ -60,6 +60,8 @@ type Config struct {
 	// Open counts the connections of all ports of the node, and MaxConnections bounds it.
 	Open           *atomic.Int64
 	MaxConnections *atomic.Int64
+	// Reclaim, unless nil, closes idle connections of other ports, and reports whether Open is then within its bound.
+	Reclaim func() bool
 	// TooManyClients, unless nil, is called for each client beyond that.
 	TooManyClients func(client net.Addr)
 
@@ -145,7 +147,11 @@ func (s *Server) serve(c *conn) {
 	defer c.close()
 	defer context.AfterFunc(s.ctx, c.close)()
 	defer s.config.Open.Add(-1)
-	if s.config.Open.Add(1) > s.config.MaxConnections.Load() {
+	exceeded := s.config.Open.Add(1) > s.config.MaxConnections.Load()
+	if exceeded && s.config.Reclaim != nil {
+		exceeded = !s.config.Reclaim()
+	}
+	if exceeded {
 		if s.config.TooManyClients != nil {
 			s.config.TooManyClients(c.net.RemoteAddr())
 		}

@@ -150,6 +150,8 @@ type Config struct {
 	Directives *Directives
 	// Snapshot returns a temporary RDB file with all data, for SYNC; nil: that is refused.
 	Snapshot func(context.Context) (io.ReadSeekCloser, error)
+	// Reclaim, unless nil, closes idle connections of other ports while Open exceeds MaxOpen.
+	Reclaim func()
 	// ServeHTTP serves a connection after KATA HTTP, until it is closed; nil: that is refused.
 	ServeHTTP func(net.Conn)
 

@@ -142,6 +142,16 @@ func (s *Server) ConnectionLimit() (open, limit *atomic.Int64) {
 	return s.config.Open, s.config.MaxOpen
 }
 
+// Reclaim has other ports close idle connections, and reports whether the count of [Server.ConnectionLimit] is then
+// within its bound.
+func (s *Server) Reclaim() bool {
+	if s.config.Reclaim == nil {
+		return false
+	}
+	s.config.Reclaim()
+	return s.config.Open.Load() <= s.config.MaxOpen.Load()
+}
+
 // Stop closes the listener, dismisses every connection, and waits up to StopGrace for them to close. If a connection
 // hangs in a state engine that has failed, Stop returns without it. Stop may be called again, and without Start.
 func (s *Server) Stop() {
@@ -249,12 +259,13 @@ func (s *Server) serve(c *conn, d *driver) {
 // counter, have too many connections.
 func (s *Server) add(c *conn) bool {
 	c.status.id = s.config.Clients.newID(s.config.Backend.Topology())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.config.Open.Add(1) > s.config.MaxOpen.Load() {
+	exceeded := s.config.Open.Add(1) > s.config.MaxOpen.Load()
+	if exceeded && !s.Reclaim() {
 		s.config.Open.Add(-1)
 		return false
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.mu.conns[c.status.id] = c
 	return true
 }
