@@ -3,6 +3,8 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -55,6 +57,36 @@ func TestUsersHoldEverywhere(t *testing.T) {
 	}
 	harness.Eventually(t, func() error { return refused(alone.Plain) })
 	harness.Do(t, harness.Dial(t, alone.Plain), "AUTH", "hush")
+}
+
+// TestSessionOfALostNode kills the node at which a browser has signed in. The others neither accept the session nor
+// claim to have ended it, and the browser can sign in again.
+func TestSessionOfALostNode(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, localcluster.Options{Shards: 2})
+	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "CONFIG", "SET", "requirepass", "hush")
+	var session string
+	ask := func(n *localcluster.Node, method, body string, want int) {
+		t.Helper()
+		_, port, _ := net.SplitHostPort(n.HTTP)
+		got, err := harness.HTTPDo(method, n.HTTP, "/v1/session", []byte(body), "Cookie", "katakv-session-"+port+"="+session)
+		if err != nil || got.Status != want {
+			t.Fatalf("%s: got %d %s, %v, want %d", method, got.Status, got.Body, err, want)
+		}
+		if cookie, err := http.ParseSetCookie(got.Header.Get("Set-Cookie")); err == nil {
+			session = cookie.Value
+		}
+	}
+	const login = `{"password":"hush"}`
+	ask(c.Nodes[0], "POST", login, http.StatusOK)
+	ask(c.Nodes[1], "GET", "", http.StatusOK)
+	if err := c.Nodes[0].Kill(); err != nil {
+		t.Fatal(err)
+	}
+	ask(c.Nodes[1], "GET", "", http.StatusUnauthorized)
+	ask(c.Nodes[1], "DELETE", "", http.StatusServiceUnavailable)
+	ask(c.Nodes[1], "POST", login, http.StatusOK)
+	ask(c.Nodes[2], "GET", "", http.StatusOK)
 }
 
 // TestForgottenPassword lets somebody in again who has a node and no password.

@@ -15,8 +15,8 @@ import (
 // has own slots may go on to maxHeaderBytes at a time, which bounds their memory.
 const usualHeaderBytes = 16 << 10
 
-var errManyLargeHeaders = katakv.Exhaustedf(
-	"too many requests with over %d KiB of path and headers at a time: retry, or use shorter keys", usualHeaderBytes>>10)
+var errManyLargeHeaders = katakv.Exhaustedf("too many requests with over %d KiB of path and headers at a time: "+
+	"retry, or use shorter keys", usualHeaderBytes>>10)
 
 // probePaths are served in spare slots: health checks, monitoring, and what `katakv status` needs.
 var probePaths = map[string]bool{"/healthz": true, "/readyz": true, "/metrics": true, "/v1/cluster": true}

@@ -1,11 +1,16 @@
 package admin_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/console"
 )
 
@@ -91,6 +96,55 @@ func TestForeignHostNeedsACredential(t *testing.T) {
 	}
 	if r := postLogin(t, open, "default", map[string]string{"Host": host}); r.StatusCode != 403 {
 		t.Errorf("sign-in as a user without a password: got %s", r.Status)
+	}
+}
+
+// disguisedListener changes how its connections appear.
+type disguisedListener struct {
+	net.Listener
+	disguise func(net.Conn) net.Conn
+}
+
+func (l disguisedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.disguise(conn), nil
+}
+
+// ownAddressConn appears to connect the machine's public address to itself.
+type ownAddressConn struct{ awayConn }
+
+func (c ownAddressConn) LocalAddr() net.Addr { return c.RemoteAddr() }
+
+// certifiedConn appears to have a client certificate.
+type certifiedConn struct{ net.Conn }
+
+func (certifiedConn) ConnectionState() tls.ConnectionState {
+	return tls.ConnectionState{VerifiedChains: make([][]*x509.Certificate, 1)}
+}
+
+func TestForeignHostOnOtherConnections(t *testing.T) {
+	for status, disguise := range map[int]func(net.Conn) net.Conn{
+		http.StatusForbidden: func(c net.Conn) net.Conn { return ownAddressConn{awayConn{c}} },
+		http.StatusOK:        func(c net.Conn) net.Conn { return certifiedConn{c} },
+	} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		backend := &fakeBackend{clusterMap: testMap(t)}
+		s := admin.New(admin.Config{
+			Listener: disguisedListener{l, disguise}, Backend: backend, KV: kvOf(backend), Protected: true,
+			Logger: slog.New(slog.DiscardHandler),
+		})
+		s.Start()
+		t.Cleanup(s.Stop)
+		r, body := send(t, "GET", "http://"+l.Addr().String()+"/v1/node", map[string]string{"Host": "kv.example.com"})
+		if r.StatusCode != status {
+			t.Errorf("got %s %s, want %d", r.Status, body, status)
+		}
 	}
 }
 

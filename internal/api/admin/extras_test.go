@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/store/lualib"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // scripted is a cluster with loaded scripts.
@@ -90,6 +91,18 @@ func TestExtras(t *testing.T) {
 	written, err := into.WriteExtras(as(t, "admin"), extras)
 	if err != nil || written.Users != 0 || !reflect.DeepEqual(written.LeftOut, []string{"users: the cluster already has users, which were kept"}) || len(empty.clusterMap.Users) != 8 {
 		t.Errorf("a cluster with other users: got %+v, %v", written, err)
+	}
+}
+
+func TestIndexesOfOtherDatabasesNeedSelect(t *testing.T) {
+	m := guarded(t)
+	m.User("reader").Rules = [][]byte{[]byte("~* +restore +ft.create")}
+	into := adminapi.BackupClient{Address: serve(t, &fakeBackend{clusterMap: m}), Timeout: time.Minute}
+	for database, want := range map[uint8]int{0: 1, 1: 0} {
+		written, err := into.WriteExtras(as(t, "reader"), &backup.Extras{Indexes: []definitions.Exported{{Database: database}}})
+		if err != nil || written.Indexes != want || len(written.LeftOut) != 1-want {
+			t.Errorf("database %d: got %+v, %v", database, written, err)
+		}
 	}
 }
 

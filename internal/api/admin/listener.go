@@ -39,7 +39,7 @@ const (
 const connectionsRemedy = "pool connections, or raise maxclients, the open file limit (ulimit -n) or the node's memory"
 
 var (
-	errIdleClosed = katakv.Exhaustedf("closed an idle HTTP connection at the limit on connections: " + connectionsRemedy)
+	errIdleClosed = katakv.Exhaustedf("closed an idle HTTP connection to admit another: " + connectionsRemedy)
 	errTooMany    = katakv.Exhaustedf("too many HTTP connections, and none is idle: " + connectionsRemedy)
 )
 

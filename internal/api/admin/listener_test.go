@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -83,6 +84,15 @@ func (p *smallPort) fill(count int, path string) (conns []net.Conn) {
 		conns = append(conns, p.dial())
 		if status := get(conns[i], path); status != http.StatusOK {
 			p.t.Fatalf("connection %d: got status %d", i, status)
+		}
+		if strings.HasPrefix(path, "/v1/kv") {
+			continue
+		}
+		// A client has the response before its connection counts as idle.
+		for began := time.Now(); p.BusyConnections() > 0; runtime.Gosched() {
+			if time.Since(began) > time.Minute {
+				p.t.Fatalf("connection %d stays busy", i)
+			}
 		}
 	}
 	return conns

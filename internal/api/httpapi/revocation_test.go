@@ -53,6 +53,18 @@ func TestUserChangesDuringUpload(t *testing.T) {
 	}
 }
 
+func TestSelectIsRevokedDuringUpload(t *testing.T) {
+	d := open(t, httpapi.Config{})
+	m := d.node.topology.Map
+	confined := placement.User{Name: "app", Since: 1, Changed: 2, Rules: [][]byte{[]byte("~* +@all -select")}}
+	for target, want := range map[string]int{"/v1/kv/k": http.StatusOK, "/v1/kv/k?database=1": http.StatusForbidden} {
+		body := io.MultiReader(onRead(func() { m.Users = []placement.User{confined} }), strings.NewReader("v"))
+		if got, text := serveAsUser(t, d.api, m, "PUT", target, body); got != want {
+			t.Errorf("%s: got %d %s, want %d", target, got, text, want)
+		}
+	}
+}
+
 func TestDisabledCommandStaysDeniedIfUserChanges(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	m := d.node.topology.Map

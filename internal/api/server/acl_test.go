@@ -55,7 +55,8 @@ func TestUsers(t *testing.T) {
 		KATA WITH eventual  KATA => -ERR wrong number of arguments for 'kata|with' command
 		KATA ONCE id SET other x => -NOPERM No permissions to access a key
 		KATA ONCE id SET app:2 x => +OK
-		KATA IN 1 GET other => -NOPERM No permissions to access a key
+		KATA IN 0 GET other => -NOPERM No permissions to access a key
+		KATA IN 1 GET other => -NOPERM User alice has no permissions to run the 'select' command
 		KATA JOURNEY DEL app:1 => -NOPERM User alice has no permissions to run the 'del' command
 		KATA SET shared:1 x => -NOPERM No permissions to access a key
 		KATA TRANSACTION app:1 0 2 GET app:1 2 GET other => -NOPERM No permissions to access a key
