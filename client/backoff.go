@@ -50,7 +50,7 @@ func (c *Client) sleep(ctx context.Context, pause time.Duration) error {
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return causeOf(ctx)
 	case <-c.closed:
 		return ErrClosed
 	}

@@ -154,6 +154,9 @@ func classify(err error) nextStep {
 func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 	k.attempts++
 	v := classify(err)
+	if v == stepRetry && k.isScriptError(err) {
+		v = stepRetryUnknown // the script itself may have returned an error such as BUSY, after writing
+	}
 	if k.olderArgs != nil && replyBeginsWith(err, unknownOptionReplies) {
 		// The node runs an earlier release. Fall back to the older syntax, only once.
 		k.args, k.olderArgs = k.olderArgs, nil
@@ -193,7 +196,8 @@ func (k *call) finish(value Value, err error) {
 		// If an earlier attempt may have been applied, only an error from the execution itself removes that doubt: the
 		// shard gives the same reply to all attempts with one request id.
 		inDoubt := k.maybeApplied && !wasExecuted(err)
-		k.maybeApplied = inDoubt || k.writes && OutcomeOf(err) == katakv.OutcomeUnknown
+		mayHaveWritten := k.writes && OutcomeOf(err) == katakv.OutcomeUnknown
+		k.maybeApplied = inDoubt || mayHaveWritten || k.isScriptError(err)
 		k.fail(err, nil)
 		// A script's own error is the stored reply to its request id. A retry would only get the same error, so the id
 		// can be released, unless the outcome is in doubt.
@@ -204,7 +208,11 @@ func (k *call) finish(value Value, err error) {
 // isScriptError reports whether the call's script may have returned an error itself, perhaps after writing.
 func (k *call) isScriptError(err error) bool {
 	var reply *ReplyError
-	return k.script && errors.As(err, &reply) && reply.Prefix != "NOSCRIPT"
+	if !k.script || !errors.As(err, &reply) {
+		return false
+	}
+	isOfConnection := errors.As(err, new(*ConnError)) || replyBeginsWith(err, closingReplies)
+	return !isOfConnection && reply.Prefix != "NOSCRIPT"
 }
 
 // wasExecuted reports whether an error comes from executing the command. All attempts with the same request id get that

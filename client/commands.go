@@ -194,14 +194,7 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 	// Map order is random, but a repeated call with the same request id must send the same command.
 	keys := slices.Sorted(maps.Keys(values))
 	if c.set.expiry != "" {
-		// MSET cannot set an expiry, so each slot gets a transaction of SET commands.
-		return c.runFragments(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
-			commands := make([][][]byte, len(keys))
-			for i, key := range keys {
-				commands[i] = c.set.withExpiry([][]byte{[]byte("SET"), key, values[string(key)]})
-			}
-			return newCall(true, key, transactionArgs(key, nil, commands)...)
-		}))
+		return c.setExpiring(ctx, keys, values)
 	}
 	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		args := text("MSET")
@@ -211,6 +204,29 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 		return newCall(true, key, args...)
 	})
 	return c.runFragments(ctx, fragments)
+}
+
+// setExpiring is MSet with an expiry. MSET cannot set one, so each slot gets a transaction of SET commands.
+func (c Commands) setExpiring(ctx context.Context, keys []string, values map[string][]byte) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	var transactions []*call
+	var sets [][]*call // of each transaction
+	c.divideBySlot(keys, func(_ []byte, keys [][]byte) *call {
+		commands := make([]*call, len(keys))
+		for i, key := range keys {
+			commands[i] = set(string(key), values[string(key)]).call
+		}
+		whole := c.transaction(commands, nil)
+		transactions, sets = append(transactions, whole), append(sets, commands)
+		return whole
+	})
+	c.runAll(ctx, transactions)
+	for i, whole := range transactions {
+		whole.finishCommands(sets[i])
+	}
+	return outcomeOfAll(slices.Concat(sets...))
 }
 
 // Delete deletes keys and returns how many existed.

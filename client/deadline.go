@@ -21,7 +21,7 @@ func (c *Conn) begin(ctx context.Context) error {
 	if err := c.Err(); err != nil {
 		return err
 	}
-	if err := context.Cause(ctx); err != nil {
+	if err := causeOf(ctx); err != nil {
 		// Nothing was written or read: the connection stays as it is.
 		return err
 	}
@@ -58,7 +58,7 @@ func (c *Conn) begin(ctx context.Context) error {
 func (c *Conn) setDeadline(ctx context.Context, deadline time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := context.Cause(ctx); err != nil {
+	if err := causeOf(ctx); err != nil {
 		return err
 	}
 	return c.net.SetDeadline(deadline)
@@ -144,7 +144,7 @@ func isForeign(err error) bool {
 
 // cause returns why ctx ended, if it did, instead of the timeout error by which that interrupted the socket.
 func (c *Conn) cause(ctx context.Context, err error) error {
-	if ended := context.Cause(ctx); ended != nil {
+	if ended := causeOf(ctx); ended != nil {
 		return ended
 	}
 	return err

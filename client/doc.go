@@ -17,14 +17,15 @@
 //
 // # Outcomes
 //
-// A command that returns nil was applied. Every error matches one of the two other outcomes:
+// A command that returns nil was applied. Every error matches exactly one of the two other outcomes:
 //
 //	errors.Is(err, client.ErrNotApplied) // nothing happened, and nothing will
 //	errors.Is(err, client.ErrUnknown)    // it may have happened, or may still happen
 //
 // The client retries failed commands, at the right node and after growing pauses, until the context ends. That is safe
 // for writes because each has a request id, and the cluster executes a request id once. So an outcome is unknown only
-// if time runs out, or if a script answers with an error of its own, before which it may have written.
+// if time runs out, or if a script answers with an error, before which it may have written. A batch or a command on
+// several keys also returns [ErrUnknown] if only some of its writes were applied.
 // [WithoutRequestID] turns request ids off. With [RequestID] a program chooses the id, and can send the same write
 // again after a crash of its own. [Error] has the details: attempts, causes, the id.
 //

@@ -114,7 +114,8 @@ var notApplied = func() map[string]bool {
 }()
 
 // OutcomeOf returns the outcome of a write from its error: applied for nil, not applied if that is certain, otherwise
-// unknown. In a pipeline it applies to the command whose reply was err.
+// unknown. In a pipeline it applies to the command whose reply was err. A script can write and then return an error
+// with any prefix: only the errors of a [Client], which knows the command, allow for that.
 func OutcomeOf(err error) katakv.Outcome {
 	var call *Error
 	var reply *ReplyError

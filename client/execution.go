@@ -102,7 +102,7 @@ func (e *execution) stopReason(ctx context.Context) error {
 		return ErrClosed
 	default:
 	}
-	if err := context.Cause(ctx); err != nil {
+	if err := causeOf(ctx); err != nil {
 		return err
 	}
 	now := time.Now()

@@ -1,21 +1,25 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/katakv/katakv"
 )
 
-// The two outcomes of a command that failed. Every error of a [Client]'s commands matches one of them with errors.Is.
+// The two outcomes of a command that failed. Every error of a [Client]'s commands matches exactly one of them with
+// errors.Is.
 var (
 	// ErrNotApplied means that the command changed nothing and will not. Failed reads are of this kind.
 	ErrNotApplied = errors.New("not applied")
 
-	// ErrUnknown means that the command may have taken effect, or may do so later. For writes with a request id, which
-	// is the default, it means that time ran out, after which the same command can be sent again with the same
-	// [RequestID] for a few minutes, or that a script answered with an error of its own.
+	// ErrUnknown means that the command, or a part of it, may have taken effect, or may do so later. For writes with a
+	// request id, which is the default, it has three causes. Time ran out: the same command can then be sent again with
+	// the same [RequestID] for a few minutes. A script answered with an error. Or some writes of a batch or of a
+	// command on several keys failed, and others were applied.
 	ErrUnknown = errors.New("outcome unknown")
 )
 
@@ -28,7 +32,8 @@ type Error struct {
 	Outcome katakv.Outcome
 	// Attempts is the number of attempts to send the command.
 	Attempts int
-	// RequestID is the request id with which the write can be sent again, "" if it had none.
+	// RequestID is the request id with which the write can be sent again. It is "" if the write had none, or if its
+	// outcome is unknown and its parts had different ids.
 	RequestID string
 	// Err is the error of the last attempt: a [*ReplyError], a [*ConnError] or an [*ArgumentError]; nil if there was
 	// none.
@@ -126,8 +131,43 @@ func outcomeOfAll(calls []*call) error {
 	sum.Outcome = katakv.OutcomeNotApplied
 	if unknown || writes {
 		sum.Outcome = katakv.OutcomeUnknown
+		// A retry with the id of one part would apply the other parts again.
+		hasOtherID := func(k *call) bool { return k.writes && k.id != first.RequestID }
+		if slices.ContainsFunc(calls, hasOtherID) {
+			sum.RequestID = ""
+		}
 	}
-	sum.Err = fmt.Errorf("%d of %d parts failed, the first one: %w", failed, len(calls), first)
+	sum.Err = &partsError{failed: failed, total: len(calls), first: first}
 	sum.Ended = nil
 	return &sum
+}
+
+// partsError is the cause of an [*Error] that sums up several calls.
+type partsError struct {
+	failed, total int
+	first         *Error
+}
+
+func (e *partsError) Error() string {
+	return fmt.Sprintf("%d of %d parts failed, the first one: %v", e.failed, e.total, e.first)
+}
+
+// Unwrap returns the causes of the first error, but not that error: errors.Is would match its outcome, which need not
+// be the outcome of all parts together.
+func (e *partsError) Unwrap() []error { return e.first.Unwrap() }
+
+// causeOf returns why ctx has ended, or nil. A context may be canceled with the error of another command, as errgroup
+// does. Only the text of such a cause is kept, so that its outcome and reply are not mistaken for this command's.
+func causeOf(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if cause == nil || !describesCommand(cause) {
+		return cause
+	}
+	return fmt.Errorf("%w: %s", ctx.Err(), cause.Error())
+}
+
+// describesCommand reports whether err has an outcome, or wraps an error from which [OutcomeOf] derives one.
+func describesCommand(err error) bool {
+	return errors.Is(err, ErrNotApplied) || errors.Is(err, ErrUnknown) || isForeign(err) ||
+		errors.As(err, new(*ReplyError)) || errors.As(err, new(*ConnError)) || errors.As(err, new(*ArgumentError))
 }

@@ -71,7 +71,7 @@ func (n *node) take(ctx context.Context, timeout time.Duration, reliable, blocki
 		select {
 		case inUse <- struct{}{}:
 		case <-ctx.Done():
-			return nil, n.unsent("wait for a connection to", context.Cause(ctx))
+			return nil, n.unsent("wait for a connection to", causeOf(ctx))
 		}
 	}
 	conn, err := n.reuse(ctx, reliable)

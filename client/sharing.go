@@ -101,7 +101,7 @@ func (e *execution) exchangeShared(ctx context.Context, b *nodeBatch) {
 		if !unsent {
 			s.release()
 		}
-		e.failAll(b, b.calls, &ConnError{Addr: b.node.addr, Doing: "receive", Unsent: unsent, Err: context.Cause(ctx)})
+		e.failAll(b, b.calls, &ConnError{Addr: b.node.addr, Doing: "receive", Unsent: unsent, Err: causeOf(ctx)})
 	}
 }
 

@@ -53,27 +53,37 @@ func (c Commands) Transact(ctx context.Context, b *Batch, conditions ...Unchange
 	}
 	whole := c.transaction(calls, conditions)
 	c.runAll(ctx, []*call{whole})
-	switch {
-	case whole.err != nil:
-		return false, b.failAll(whole.err)
-	case whole.value.IsNull():
+	if whole.err == nil && whole.value.IsNull() {
 		// As with EXEC, a null reply means that a condition did not hold.
 		_ = b.failAll(refused(name, errChanged))
 		return false, nil
-	case len(whole.value.Elems) != len(calls):
-		whole.maybeApplied = whole.writes
-		whole.fail(unexpected(whole.value), nil)
-		return false, b.failAll(whole.err)
 	}
-	for i, k := range calls {
-		k.attempts, k.id = whole.attempts, whole.id
-		k.finish(whole.value.Elems[i], whole.value.Elems[i].Err())
+	whole.finishCommands(calls)
+	if whole.err != nil {
+		return false, b.failAll(whole.err)
 	}
 	b.setResults()
 	if len(b.calls) == 0 {
 		return true, nil
 	}
 	return true, outcomeOfAll(b.calls)
+}
+
+// finishCommands gives each command of a finished transaction its element of the reply, or else the transaction's
+// error. A reply with another number of elements becomes that error.
+func (k *call) finishCommands(commands []*call) {
+	if k.err == nil && len(k.value.Elems) != len(commands) {
+		k.maybeApplied = k.writes
+		k.fail(unexpected(k.value), nil)
+	}
+	for i, command := range commands {
+		command.attempts, command.id = k.attempts, k.id
+		if k.err != nil {
+			command.done, command.err = true, k.err
+			continue
+		}
+		command.finish(k.value.Elems[i], k.value.Elems[i].Err())
+	}
 }
 
 // failAll gives every command the same error, and returns it.
