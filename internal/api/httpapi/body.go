@@ -5,6 +5,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"regexp"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
@@ -19,6 +20,29 @@ func (x *exchange) readValue(held *share) ([]byte, *Problem) {
 		problem = problemOf(command.TooLargeForMemory("the value", fitting))
 	}
 	return value, problem
+}
+
+// stringified matches the start of what JavaScript's JSON.stringify makes of a value that was meant to be sent raw: a
+// string, a Blob or ArrayBuffer (whose bytes are lost), a typed array, and a Buffer of Node.js.
+var stringified = regexp.MustCompile(`^("|\{\}$|\{"0":\d+(\}$|,"1":\d)|\{"type":"Buffer","data":\[)`)
+
+// readRawValue is readValue for a value that is stored as it is. Some clients encode every body as JSON by default, and
+// label it as JSON, or with the wildcard from an OpenAPI description. Storing that would silently alter the value, and
+// decoding it would alter one that was meant as JSON text, so such a body is refused.
+func (x *exchange) readRawValue(held *share) ([]byte, *Problem) {
+	value, problem := x.readValue(held)
+	if problem != nil {
+		return nil, problem
+	}
+	kind, _, _ := mime.ParseMediaType(x.r.Header.Get("Content-Type"))
+	mayBeEncoded := kind == "application/json" || kind == "*/*"
+	if mayBeEncoded && stringified.Match(value) {
+		return nil, problemOf(katakv.Errorf(katakv.CodeInvalid,
+			"the body looks like a string or binary data that the client has encoded as JSON: send the raw value "+
+				"with Content-Type: application/octet-stream "+
+				"(in openapi-fetch, also set bodySerializer: body => body)"))
+	}
+	return value, nil
 }
 
 // readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but

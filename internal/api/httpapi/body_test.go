@@ -79,6 +79,24 @@ func TestFormsAreRefused(t *testing.T) {
 	d.ask("PUT", "/v1/kv/photo", form, "Content-Type", "application/octet-stream").want(t, "the same as a value", 200, "")
 }
 
+// TestStringifiedValuesAreRefused sends what JSON.stringify makes of strings and of binary data.
+func TestStringifiedValuesAreRefused(t *testing.T) {
+	d := open(t, httpapi.Config{})
+	for _, body := range []string{`"hello"`, `{}`, `{"0":104}`, `{"0":104,"1":105}`, `{"type":"Buffer","data":[104]}`} {
+		for _, kind := range []string{"application/json", "application/json; charset=utf-8", "*/*"} {
+			d.ask("PUT", "/v1/kv/refused", body, "Content-Type", kind).want(t, body, 400, "application/octet-stream")
+		}
+		d.ask("PUT", "/v1/kv/k", body, "Content-Type", "application/octet-stream").want(t, body, 200, "")
+		d.ask("GET", "/v1/kv/k", "").want(t, body, 200, body)
+		d.ask("PUT", "/v1/json/document", body, "Content-Type", "application/json").want(t, body, 200, "")
+	}
+	d.ask("GET", "/v1/kv/refused", "").want(t, "nothing is stored", 404, "")
+	for _, body := range []string{`{"name":"Alice"}`, `{"0":1,"x":2}`, `[]`, `17`, `hello`} {
+		d.ask("PUT", "/v1/kv/k", body, "Content-Type", "application/json").want(t, body, 200, "")
+		d.ask("GET", "/v1/kv/k", "").want(t, body, 200, body)
+	}
+}
+
 // raw sends bytes as they are and returns the connection.
 func (d *testAPI) raw(request string) (net.Conn, *bufio.Reader) {
 	d.t.Helper()

@@ -53,7 +53,7 @@ func (x *exchange) writeDocument(key []byte, path string) *Problem {
 			"JSON Patch is not supported: send a merge patch (application/merge-patch+json)"))
 	}
 	whole, merges := path == kata.RootPath || path == "$", x.r.Method == http.MethodPatch
-	return x.storeBody(func(body []byte, c kata.Condition, e kata.Expiry) command.Operation {
+	return x.storeBody(x.readValue, func(body []byte, c kata.Condition, e kata.Expiry) command.Operation {
 		if e == (kata.Expiry{}) { // only a replacement removes the TTL
 			e.Keep = merges || !whole
 		}

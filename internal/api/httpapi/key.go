@@ -95,14 +95,16 @@ func unchanged(c kata.Condition, revision katakv.Revision) *Problem {
 
 // put answers PUT for a key.
 func (x *exchange) put(key []byte) *Problem {
-	return x.storeBody(func(value []byte, c kata.Condition, e kata.Expiry) command.Operation {
+	return x.storeBody(x.readRawValue, func(value []byte, c kata.Condition, e kata.Expiry) command.Operation {
 		return kata.SetRecord(key, value, c, e)
 	})
 }
 
-// storeBody answers PUT or PATCH: it reads the request body, executes the write that operation builds from it, and
-// responds with the new revision.
-func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry) command.Operation) *Problem {
+// storeBody answers PUT or PATCH: it gets the request body from read, executes the write that operation builds from it,
+// and responds with the new revision.
+func (x *exchange) storeBody(
+	read func(*share) ([]byte, *Problem), operation func([]byte, kata.Condition, kata.Expiry) command.Operation,
+) *Problem {
 	condition, idempotent, problem := x.writeOptions(false)
 	if problem != nil {
 		return problem
@@ -126,7 +128,7 @@ func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry)
 	}
 	held := share{memory: &x.api.memory}
 	defer held.shrink(0)
-	value, problem := x.readValue(&held)
+	value, problem := read(&held)
 	if problem != nil {
 		return problem
 	}
