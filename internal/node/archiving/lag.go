@@ -2,6 +2,7 @@ package archiving
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -47,6 +48,9 @@ func (s *Service) updateLag(url string, began time.Time) {
 		}
 		if lag.problem == "" && failure != nil {
 			lag.problem = archive.Cause(failure)
+		}
+		if s.unsorted.Load() { // nothing in the archive can be restored
+			lag.complete, lag.problem, passes = began, archive.ErrUnsorted.Error(), false
 		}
 		// The archive is behind if it has a problem that does not end by itself, or if the lag is above the usual one.
 		location, _ := archive.ParseLocation(url) // an invalid URL has already set lag.problem
@@ -141,8 +145,8 @@ func (s *storedPoints) latest(finds bool) (until time.Time, problem error) {
 	return s.until, s.problem
 }
 
-// Check validates a new archive URL before it becomes a cluster setting: it writes, lists, reads and deletes a test
-// object. An empty or unchanged URL is accepted without a test. Only this node's access is tested. Other nodes report
+// Check validates a new archive URL before it becomes a cluster setting: it writes, lists, reads and deletes test
+// objects. An empty or unchanged URL is accepted without a test. Only this node's access is tested. Other nodes report
 // in their status if they cannot use the store.
 func (s *Service) Check(ctx context.Context, url string) error {
 	if url == "" || url == s.cfg.Host.Topology().Map.Settings.Archive {
@@ -159,6 +163,22 @@ func (s *Service) Check(ctx context.Context, url string) error {
 		return katakv.Errorf(katakv.CodeInvalid, "%v cannot use this archive: %s", t.Self, archive.Cause(err))
 	}
 	return nil
+}
+
+// watchOrder tests the order of the store's listings, for an archive that [Service.Check] has not seen or whose server
+// was replaced. It repeats the test until one succeeds or ctx ends.
+func (s *Service) watchOrder(ctx context.Context, a *archive.Archive) {
+	defer s.unsorted.Store(false)
+	for ctx.Err() == nil {
+		err := a.TryOrder(ctx, s.cfg.Host.Topology().Self)
+		if err == nil {
+			return
+		}
+		if errors.Is(err, archive.ErrUnsorted) { // the archiver reports other failures of the store
+			s.unsorted.Store(true)
+		}
+		clock.SleepUnless(ctx.Done(), verifiedInterval)
+	}
 }
 
 // watchVerified polls the archive for the result of its last verification, and caches it for [Service.LastVerified],

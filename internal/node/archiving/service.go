@@ -63,6 +63,8 @@ type Service struct {
 	lag atomic.Pointer[archiveLag]
 	// verified is how the archive was last verified; nil: it was not, or this is not known.
 	verified atomic.Pointer[archive.Verified]
+	// unsorted is set if the store's listings have turned out to be unsorted.
+	unsorted atomic.Bool
 }
 
 // New returns a service that has started nothing.
@@ -124,6 +126,7 @@ func (s *Service) writeTo(ctx context.Context, url string) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.watchVerified(ctx, a) })
+	running.Go(func() { s.watchOrder(ctx, a) })
 	w := archiver.New(archiver.Config{
 		Archive: a, Source: source{s.cfg.Host}, Every: location.Every, Keep: s.retention,
 		BytesPerSecond: s.cfg.BytesPerSecond, Logger: s.cfg.Logger,

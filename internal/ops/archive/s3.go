@@ -31,6 +31,10 @@ const (
 	customRegion = "us-east-1"
 )
 
+// ErrUnsorted says that a server's listings are not in ascending order of names.
+var ErrUnsorted = errors.New("the store does not list objects in sorted order, so the archive could not be restored: " +
+	"use a general purpose bucket, not a directory bucket")
+
 // s3 is a [Store] behind S3's protocol.
 type s3 struct {
 	client      minio.Core
@@ -172,7 +176,7 @@ func (s *s3) List(
 				continue // some servers ignore StartAfter
 			}
 			if object.Key <= last {
-				failed = fmt.Errorf("the listing is not sorted: the server returned %q after %q", object.Key, last)
+				failed = fmt.Errorf("%w (it returned %q after %q)", ErrUnsorted, object.Key, last)
 				return nil
 			}
 			begun, last = true, object.Key
