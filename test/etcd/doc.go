@@ -16,8 +16,6 @@
 //   - etcd has one Raft group, and its gap is the time in which nobody can write anything. KataKV has one a shard, and its
 //     gap is that of the shard, of all that the node led, which took longest.
 //
-// The command in load measures throughput, for bench.MeasurePeers.
-//
 // # Concurrency
 //
 // There is nothing but tests. They run one after the other: each would disturb the other's times.

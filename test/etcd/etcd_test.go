@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -17,7 +18,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/katakv/katakv/bench"
 	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
@@ -30,7 +30,9 @@ type etcdStore struct{ members []*member }
 
 // member is a process of etcd.
 type member struct {
-	bench.EtcdMember
+	name   string
+	client string // the address for clients
+	args   []string
 	binary string
 	log    string
 
@@ -42,16 +44,13 @@ func startEtcd(t *testing.T) store {
 	t.Helper()
 	const members = 3
 	binary := build(t, ".", "go.etcd.io/etcd/server/v3")
-	s, dir := &etcdStore{}, t.TempDir()
-	for _, m := range bench.EtcdMembers(dir, freePorts(t, 2*members)) {
-		s.members = append(s.members, &member{EtcdMember: m, binary: binary, log: filepath.Join(dir, m.Name+".log")})
-	}
+	s := &etcdStore{members: newMembers(binary, t.TempDir(), freePorts(t, 2*members))}
 	t.Cleanup(func() {
 		for _, m := range s.members {
 			_ = m.Kill()
 			if t.Failed() {
 				text, _ := os.ReadFile(m.log)
-				t.Logf("the log of %s:\n%s", m.Name, text[max(0, len(text)-4096):])
+				t.Logf("the log of %s:\n%s", m.name, text[max(0, len(text)-4096):])
 			}
 		}
 	})
@@ -62,6 +61,29 @@ func startEtcd(t *testing.T) store {
 	}
 	s.waitReady(t)
 	return s
+}
+
+// newMembers returns the members of a new cluster on loopback, with two ports each and their files in dir.
+func newMembers(binary, dir string, ports []int) []*member {
+	var members []*member
+	var peers []string
+	for i := range len(ports) / 2 {
+		name, client := fmt.Sprint("m", i+1), fmt.Sprint("127.0.0.1:", ports[2*i])
+		peer := fmt.Sprint("http://127.0.0.1:", ports[2*i+1])
+		peers = append(peers, name+"="+peer)
+		members = append(members, &member{
+			name: name, client: client, binary: binary, log: filepath.Join(dir, name+".log"),
+			args: []string{
+				"--name", name, "--data-dir", filepath.Join(dir, name), "--log-level", "warn",
+				"--listen-client-urls", "http://" + client, "--advertise-client-urls", "http://" + client,
+				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			},
+		})
+	}
+	for _, m := range members {
+		m.args = append(m.args, "--initial-cluster", strings.Join(peers, ","))
+	}
+	return members
 }
 
 // freePorts returns ports of loopback that nobody listens on now.
@@ -81,7 +103,7 @@ func (m *member) Start() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(m.binary, m.Args...)
+	cmd := exec.Command(m.binary, m.args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	var release func()
 	err = spawn(func() (err error) {
@@ -89,7 +111,7 @@ func (m *member) Start() error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("start %s: %w", m.Name, err)
+		return fmt.Errorf("start %s: %w", m.name, err)
 	}
 	done := make(chan struct{})
 	m.cmd, m.done = cmd, done
@@ -112,7 +134,7 @@ func (m *member) end(signal syscall.Signal) error {
 		return nil
 	}
 	if err := m.cmd.Process.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("end %s: %w", m.Name, err)
+		return fmt.Errorf("end %s: %w", m.name, err)
 	}
 	<-m.done
 	return nil
@@ -129,7 +151,7 @@ func (s *etcdStore) nodes() []node {
 func (s *etcdStore) addrs() []string {
 	var addrs []string
 	for _, m := range s.members {
-		addrs = append(addrs, m.Client)
+		addrs = append(addrs, m.client)
 	}
 	return addrs
 }
@@ -165,9 +187,9 @@ func (s *etcdStore) waitReady(t *testing.T) {
 			status, err := m.status(t.Context())
 			switch {
 			case err != nil:
-				return fmt.Errorf("%s: %w", m.Name, err)
+				return fmt.Errorf("%s: %w", m.name, err)
 			case status.GetLeader() == 0:
-				return fmt.Errorf("%s knows no leader", m.Name)
+				return fmt.Errorf("%s knows no leader", m.name)
 			}
 		}
 		return nil
@@ -177,7 +199,7 @@ func (s *etcdStore) waitReady(t *testing.T) {
 func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, failover.AttemptLimit)
 	defer cancel()
-	conn, err := dialGRPC(m.Client)
+	conn, err := dialGRPC(m.client)
 	if err != nil {
 		return nil, err
 	}

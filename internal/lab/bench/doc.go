@@ -26,7 +26,7 @@
 //   - CPU time is the kernel's count for the whole process, in units of 10 ms: over five seconds of a busy server that
 //     is accurate to about one percent.
 //
-// Other packages start servers (bench) and show results (cmd/katakv).
+// Other packages start servers, and show results (cmd/katakv).
 //
 // # Concurrency
 //

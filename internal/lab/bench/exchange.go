@@ -1,24 +1,6 @@
 package bench
 
-import (
-	"context"
-	"errors"
-	"sync"
-)
-
-// AtOnce calls do for all operations in parallel, for clients without pipelines.
-func AtOnce(operations []Operation, do func(*Operation) error) error {
-	if len(operations) == 1 {
-		return do(&operations[0])
-	}
-	errs := make([]error, len(operations))
-	var group sync.WaitGroup
-	for i := range operations {
-		group.Go(func() { errs[i] = do(&operations[i]) })
-	}
-	group.Wait()
-	return errors.Join(errs...)
-}
+import "context"
 
 // exchange executes a benchmark worker's round on a server that does not speak the Redis protocol, through
 // [Config].Exchange. The round has the operations to retry and fresh new ones, and succeeds or fails as a whole. Only

@@ -288,7 +288,6 @@ var Packages = map[string]Rule{
 	"bench/internal/memgroup": {TestHelp: true},
 	"bench/internal/slowdisk": {TestHelp: true},
 
-	"bench":              {Goroutines: true, TestHelp: true},
 	"test/chaos":         {Goroutines: true, TestHelp: true},
 	"test/costs":         {TestHelp: true},
 	"test/documents":     {Goroutines: true, TestHelp: true},
