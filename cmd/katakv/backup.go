@@ -65,7 +65,7 @@ to start over.`,
 				return fmt.Errorf("backup: %w", err)
 			}
 			if !m.Consistent {
-				display.say("%s", inconsistentWarning("backup", levelReason(m.FeatureLevel)))
+				display.say("%s", inconsistentWarning(m.FeatureLevel))
 			}
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), m.Public())
@@ -95,16 +95,11 @@ func consistencyText(m *backup.Manifest) string {
 		m.To.Sub(m.From).Round(time.Millisecond))
 }
 
-// inconsistentWarning warns of a backup or file that is not a consistent snapshot.
-func inconsistentWarning(what, reason string) string {
-	return "WARNING: the " + what + " is not a consistent snapshot, and may have half of a cross-shard transaction: " +
-		reason
-}
-
-// levelReason explains that a cluster's feature level is too low for consistent snapshots.
-func levelReason(level katakv.FeatureLevel) string {
-	return fmt.Sprintf("the cluster is at feature level %d. Upgrade all nodes to reach level %d, or stop the writers "+
-		"first", level, feature.ConsistentSnapshots)
+// inconsistentWarning warns of a backup from a cluster whose feature level is too low for consistent snapshots.
+func inconsistentWarning(level katakv.FeatureLevel) string {
+	return fmt.Sprintf("WARNING: the backup is not a consistent snapshot, and may have half of a cross-shard "+
+		"transaction: the cluster is at feature level %d. Upgrade all nodes to reach level %d, "+
+		"or stop the writers first", level, feature.ConsistentSnapshots)
 }
 
 // writeLeftOut names what a backup or restore has left out.

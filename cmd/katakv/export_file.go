@@ -16,7 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/exporter"
 	"github.com/katakv/katakv/internal/ops/keycopy"
@@ -25,9 +24,8 @@ import (
 // exportRequestTimeout bounds the requests of an RDB export that carry no data.
 const exportRequestTimeout = 20 * time.Second
 
-// runFile exports the cluster in RDB format to name: a file, a pipe, or "-" for standard output. The result is a
-// consistent snapshot if the nodes can provide one through their HTTP ports. Otherwise the keys are read one by one,
-// and the user is warned.
+// runFile exports a consistent snapshot of the cluster in RDB format to name: a file, a pipe, or "-" for standard
+// output.
 func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.follow || f.switchOver {
 		return usagef("--follow and --switch require a server URL, not a file")
@@ -55,20 +53,13 @@ func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	if err != nil {
 		return f.report(nil, e.Progress, err)
 	}
-	if e.NoSnapshot != "" {
-		c.OnNote(inconsistentWarning("file", e.NoSnapshot.Error()))
-	}
 	f.display.end()
 	e.Name = name
 	if f.asJSON {
 		return writeJSON(f.stdout, e)
 	}
-	snapshot := "not a consistent snapshot"
-	if !e.SnapshotTime.IsZero() {
-		snapshot = "consistent snapshot at " + e.SnapshotTime.Format(time.RFC3339)
-	}
-	_, err = fmt.Fprintf(f.stdout, "Wrote %s: %s, %d bytes, %s\n",
-		label, english.Count(e.Keys, "key"), e.Size, snapshot)
+	_, err = fmt.Fprintf(f.stdout, "Wrote %s: %s, %d bytes, consistent snapshot at %s\n",
+		label, english.Count(e.Keys, "key"), e.Size, e.SnapshotTime.Format(time.RFC3339))
 	return err
 }
 
@@ -118,12 +109,11 @@ func spoolDir() string {
 }
 
 // findSnapshotSource finds the HTTP port of a node from the given plain ports, and returns a client that reads a
-// consistent snapshot there for an RDB export. It returns an [exporter.NoSnapshotError] if no HTTP port is found or the
-// cluster's feature level is too low; the export then reads the keys one by one.
+// consistent snapshot there for an RDB export.
 func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.BackupClient, error) {
 	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.HTTP}, TLS: accessOf(ctx).tls, Tunnel: true}
-	var failure error = exporter.NoSnapshotError(
-		"a snapshot needs nodes of this release, and their HTTP ports. " + exporter.UnreachableAdvice)
+	failure := errors.New("a snapshot needs the HTTP ports of the nodes, or the plain port of one: " +
+		"check --addr, and run the export where it can reach them")
 	for i, found := range resolver.ResolveAll(ctx, plainAddrs) {
 		if found.Tunneled {
 			found.Address = adminapi.UseRedisPort(ctx, found.Address)
@@ -131,16 +121,11 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 			continue
 		}
 		client := adminapi.BackupClient{Address: found.Address, Timeout: exportRequestTimeout}
-		cluster, err := client.Look(ctx)
-		if err == nil && cluster.FeatureLevel < feature.ConsistentSnapshots {
-			return client, exporter.NoSnapshotError(levelReason(cluster.FeatureLevel))
-		}
+		_, err := client.Look(ctx)
 		if refused, _ := adminapi.Refused(err); !refused { // the export retries other errors, such as an election
 			return client, nil
 		}
-		if failure = err; found.Tunneled { // the user may still be able to read the keys one by one
-			failure = exporter.NoSnapshotError(err.Error())
-		}
+		failure = err
 	}
 	return adminapi.BackupClient{}, failure
 }

@@ -293,13 +293,14 @@ func TestSyncOfACluster(t *testing.T) {
 	})
 }
 
-// TestRenamedSyncClosesTheTunnel checks that the other way to all data ends with SYNC, and what it carries otherwise.
+// TestRenamedSyncClosesTheTunnel checks that the other way to all data ends with SYNC.
 func TestRenamedSyncClosesTheTunnel(t *testing.T) {
 	t.Parallel()
 	a := adopt(t, t.TempDir(), "--rename-command", "SYNC", "")
 	harness.WantFailure(t, 1, "'sync' command is renamed", "backup", t.TempDir(), "--addr", a.addr)
 	path := filepath.Join(t.TempDir(), "dump.rdb")
-	if r := harness.RunKatakv(t, "export", path, "--addr", a.addr); r.Code != 0 || !strings.Contains(r.Stdout, "not a consistent") {
-		t.Errorf("an export without SYNC: %+v", r)
+	harness.WantFailure(t, 1, "'sync' command is renamed", "export", path, "--addr", a.addr)
+	if written, _ := filepath.Glob(path + "*"); len(written) > 0 {
+		t.Errorf("an export without SYNC has left %q", written)
 	}
 }

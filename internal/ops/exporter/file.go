@@ -19,27 +19,16 @@ import (
 // File is the result of an RDB export.
 type File struct {
 	keycopy.Progress
-	Name string `json:"file"`
-	Size int64  `json:"fileBytes"`
-	// SnapshotTime is zero if the file is not a consistent snapshot. Then NoSnapshot says why.
-	SnapshotTime time.Time       `json:"snapshotTime,omitzero"`
-	NoSnapshot   NoSnapshotError `json:"-"`
+	Name         string    `json:"file"`
+	Size         int64     `json:"fileBytes"`
+	SnapshotTime time.Time `json:"snapshotTime,omitzero"`
 }
 
-// NoSnapshotError says why a cluster cannot send a consistent snapshot to this machine.
-type NoSnapshotError string
-
-// Error returns the reason.
-func (e NoSnapshotError) Error() string { return string(e) }
-
-// UnreachableAdvice ends a [NoSnapshotError] about the HTTP ports of nodes.
-const UnreachableAdvice = "Run the export where it can reach them, or stop the writers first"
-
-// Snapshots finds the source of a consistent snapshot, or returns a [NoSnapshotError].
+// Snapshots finds the source of a consistent snapshot.
 type Snapshots func() (backup.SnapshotSource, error)
 
-// WriteFile writes a consistent snapshot of a cluster to an RDB file, which gets its name only once it is complete. If
-// no snapshot is available, it reads the keys one by one. It uses Source, Rate, OnProgress and OnNote of config.
+// WriteFile writes a consistent snapshot of a cluster to an RDB file, which gets its name only once it is complete. It
+// uses Source, OnProgress and OnNote of config.
 func WriteFile(ctx context.Context, name string, snapshots Snapshots, config keycopy.Config) (File, error) {
 	out, err := os.OpenFile(name+".part", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -70,31 +59,14 @@ func WriteStream(
 	return f, err
 }
 
-// write writes a consistent snapshot to out, or else the keys one by one.
+// write writes a consistent snapshot to out, and reports the search indexes that it leaves out.
 func write(ctx context.Context, out *backup.Output, snapshots Snapshots, config keycopy.Config) (File, error) {
 	config.OnProgress = throttled(config.OnProgress)
 	f, err := writeSnapshot(ctx, out, snapshots, &config)
-	if errors.As(err, &f.NoSnapshot) {
-		s := scanner{config: config, began: clock.Wall(), progress: keycopy.Progress{Phase: keycopy.PhaseCopying}}
-		err = writeScan(ctx, out, &s)
-		f.Progress = s.progress
-	}
 	if err == nil {
 		f.LeftOut = reportIndexes(ctx, &config)
 	}
 	return f, err
-}
-
-// writeScan replaces a snapshot that has failed by the keys that s reads one by one.
-func writeScan(ctx context.Context, out *backup.Output, s *scanner) error {
-	if out.Streamed() > 0 {
-		return errors.New("a node became unreachable during the snapshot")
-	}
-	w, err := out.Rewind()
-	if err != nil {
-		return err
-	}
-	return s.write(ctx, w)
 }
 
 // reportIndexes warns the user of each search index of the source, since Redis does not get them from the RDB file,
@@ -113,8 +85,7 @@ func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []strin
 }
 
 // writeSnapshot writes a consistent snapshot of the cluster to out in RDB format, and reports progress and omissions
-// through config. If there is no source of snapshots, or a node's HTTP port cannot be reached, the error is a
-// [NoSnapshotError], on which the caller falls back to reading the keys one by one.
+// through config.
 func writeSnapshot(ctx context.Context, out *backup.Output, snapshots Snapshots, config *keycopy.Config) (File, error) {
 	source, err := snapshots()
 	if err != nil {
@@ -128,8 +99,8 @@ func writeSnapshot(ctx context.Context, out *backup.Output, snapshots Snapshots,
 		OnProgress: func(e backup.Exported) { config.OnProgress(progress(e)) },
 	})
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" && ctx.Err() == nil {
-		return File{}, NoSnapshotError(
-			fmt.Sprintf("a snapshot needs the HTTP ports of all nodes (%v). %s", failed, UnreachableAdvice))
+		return File{}, fmt.Errorf("a snapshot needs the HTTP ports of all nodes (%w): "+
+			"run the export where it can reach them, or use redis-cli --rdb", failed)
 	}
 	for _, sentence := range exported.LeftOut {
 		config.OnNote("LEFT OUT: " + sentence)
