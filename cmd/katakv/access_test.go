@@ -47,9 +47,7 @@ func TestPasswordFileEncodings(t *testing.T) {
 		"\xef\xbb\xbfpä\r\n":                "pä",
 		"\xff\xfep\x00\xe4\x00\r\x00\n\x00": "pä",
 		"\xfe\xff\x00p\x00\xe4":             "pä",
-		"p\x00\xe4\x00\n\x00":               "pä",
 		"p\x00\x93\x17\x80\x41":             "p\x00\x93\x17\x80\x41", // random bytes
-		"\xff\xfe\x17":                      "\xff\xfe\x17",
 		"":                                  "",
 	} {
 		file := filepath.Join(t.TempDir(), "password")

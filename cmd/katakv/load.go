@@ -31,7 +31,7 @@ func newLoadCommand() *cobra.Command {
 		Use:   "load FILE",
 		Short: "Bulk-load or verify JSON, CSV or TSV records",
 		Long: `Store each record in FILE under the key in its --key field. Use "-" for standard input. If a key
-occurs more than once, the last record wins. Input is UTF-8, UTF-16 or the code page in --encoding,
+occurs more than once, the last record wins. Input is UTF-8, UTF-16 with a BOM, or as in --encoding,
 and is stored as UTF-8. The format is detected from the content:
 
   one object per line               each line is stored unchanged
@@ -71,7 +71,7 @@ record differs.`,
 	flags.StringVar(&f.config.Prefix, "prefix", "", "prefix to add to each key")
 	flags.BoolVar(&f.config.Hash, "hash", false, "store records as hashes instead of JSON strings")
 	flags.BoolVar(&f.config.Document, "document", false, "store records as JSON documents, for the JSON.* commands")
-	flags.StringVar(&f.config.Encoding, "encoding", "", "code page of the input, such as windows-1252")
+	flags.StringVar(&f.config.Encoding, "encoding", "", "encoding of the input, such as windows-1252 or utf-16le")
 	csv := &f.config.CSV
 	flags.StringVar(&csv.Delimiter, "delimiter", "", "CSV delimiter: one character, or 'tab' (default: detected)")
 	flags.Int64Var(&csv.HeaderLine, "header-line", 0, "line number of the CSV header (default: detected)")
@@ -138,6 +138,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	if err != nil {
 		return fmt.Errorf("load: %w", err)
 	}
+	f.config.Converted = converted
 	if converted {
 		size = -1 // the size of the converted text is unknown
 	}

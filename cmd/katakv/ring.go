@@ -107,11 +107,7 @@ func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 		defer func() { _ = file.Close() }()
 		in = file
 	}
-	in, _, err := textfile.NewReader(in)
-	if err != nil {
-		return err
-	}
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	// The two extra bytes are for CR and LF.
 	lines.Buffer(nil, katakv.MaxKeyBytes+2)
 	for lines.Scan() {

@@ -1,4 +1,4 @@
-// Package textfile reads text as editors and shells save it: UTF-8 with or without a byte-order mark, or UTF-16.
+// Package textfile reads text as editors and shells save it: UTF-8, or UTF-16 with a byte-order mark.
 //
 // [NewReader] converts a stream, and [Read] a small file such as a password, a certificate or a plan.
 //

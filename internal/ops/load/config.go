@@ -45,9 +45,10 @@ type Config struct {
 	Prefix string
 	// Hash stores each record as a hash instead of a string, and Document as a JSON document.
 	Hash, Document bool
-	// Encoding is the name that was passed to [Text].
-	Encoding string
-	CSV      CSV
+	// Encoding is the name that was passed to [Text], and Converted what it has reported.
+	Encoding  string
+	Converted bool
+	CSV       CSV
 
 	Connections int
 	// Pipeline is how many records a connection has in flight.

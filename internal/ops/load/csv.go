@@ -64,7 +64,7 @@ func newCSVSource(in *bufio.Reader, h header, config *Config, addNote func(Note)
 	if len(names) == 0 {
 		names = h.cells
 	}
-	if err := checkEncoding([]byte(strings.Join(names, ",")), config.Encoding); err != nil {
+	if err := checkEncoding([]byte(strings.Join(names, ",")), config); err != nil {
 		return nil, fmt.Errorf("read the header: %w", err)
 	}
 	numbers := map[string]int{}
@@ -129,7 +129,7 @@ func (s *csvSource) next() (record, bool, error) {
 // before the last named column is an error unless PadRows is set.
 func (s *csvSource) parse(next row) (record, error) {
 	cells, width := next.cells, len(s.columns)
-	switch err := cmp.Or(checkEncoding([]byte(strings.Join(cells, ",")), s.config.Encoding), next.err); {
+	switch err := cmp.Or(checkEncoding([]byte(strings.Join(cells, ",")), s.config), next.err); {
 	case err != nil:
 		return record{}, err
 	case len(cells) > width && !isBlank(strings.Join(cells[width:], "")):

@@ -169,7 +169,7 @@ func explainNoHeader(rows []header, unreadable error, config *Config) error {
 	}
 	h := slices.MaxFunc(rows, func(a, b header) int { return cmp.Compare(a.filled, b.filled) })
 	cells := strings.Join(h.cells, string(h.delimiter))
-	if err := cmp.Or(checkEncoding([]byte(cells), config.Encoding), h.err); err != nil {
+	if err := cmp.Or(checkEncoding([]byte(cells), config), h.err); err != nil {
 		return &LineError{Line: h.line, Err: err}
 	}
 	if n := len(config.CSV.Columns); n > 0 {

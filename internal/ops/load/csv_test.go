@@ -22,7 +22,7 @@ import (
 // readAll returns the records of an input whose key is "id", and the position before each.
 func readAll(in io.Reader, config Config) (records []record, before []Position, err error) {
 	config.Key = "id"
-	if in, _, err = Text(in, config.Encoding); err != nil {
+	if in, config.Converted, err = Text(in, config.Encoding); err != nil {
 		return nil, nil, err
 	}
 	s, err := openSource(in, &config, func(Note) {})
@@ -186,6 +186,9 @@ func randomSheet(random *rand.Rand) (s sheet) {
 		order := []binary.ByteOrder{binary.LittleEndian, binary.BigEndian}[random.IntN(2)]
 		text, _ := binary.Append(nil, order, utf16.Encode([]rune(mark+s.text)))
 		s.text = string(text)
+		if mark == "" {
+			s.encoding = map[binary.ByteOrder]string{binary.LittleEndian: "utf-16le", binary.BigEndian: "utf-16be"}[order]
+		}
 	default:
 		s.encoding = "windows-1252"
 		s.text, _ = charmap.Windows1252.NewEncoder().String(s.text)

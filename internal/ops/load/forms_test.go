@@ -27,10 +27,11 @@ func writeText(t *testing.T, text io.Reader, config load.Config) (map[string]str
 	t.Helper()
 	s, addrs := startNodes(t, 1)
 	config.Addrs, config.Connections = addrs, 2
-	in, _, err := load.Text(text, config.Encoding)
+	in, converted, err := load.Text(text, config.Encoding)
 	if err != nil {
 		return nil, load.Progress{}, err
 	}
+	config.Converted = converted
 	progress, err := load.Write(t.Context(), in, config)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,15 +53,13 @@ func TestFormsOfAFile(t *testing.T) {
 		"joined files with marks":    mark + a + "\n" + mark + b + "\n",
 		"UTF-16 of Windows":          utf16Text(mark+lines, binary.LittleEndian),
 		"UTF-16, big-endian":         utf16Text(mark+lines, binary.BigEndian),
-		"UTF-16 without a mark":      utf16Text(lines, binary.LittleEndian),
-		"big-endian without a mark":  utf16Text(lines, binary.BigEndian),
 		"a list on one line":         "[" + a + "," + b + "]",
 		"a list, a record a line":    "[\n" + a + ",\n" + b + "\n]\n",
 		"a list with a last comma":   " [" + a + " ,\n" + b + ",\n]",
 		"two lists":                  "[" + a + "]\n[" + b + "]\n",
 		"records over several lines": pretty,
 		"a list of such":             "[" + strings.Replace(pretty, "}\n{", "},\n{", 1) + "]",
-		"such a list in UTF-16":      utf16Text("["+strings.Replace(pretty, "}\n{", "},\n{", 1)+"]", binary.LittleEndian),
+		"such a list in UTF-16":      utf16Text(mark+"["+strings.Replace(pretty, "}\n{", "},\n{", 1)+"]", binary.LittleEndian),
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, in := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
@@ -73,6 +72,25 @@ func TestFormsOfAFile(t *testing.T) {
 	}
 }
 
+func TestUTF16WithoutMarkNeedsEncoding(t *testing.T) {
+	const record = `{"name":"a","text":"é😀"}`
+	for encoding, order := range map[string]binary.AppendByteOrder{
+		"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian,
+	} {
+		text := utf16Text(record+"\n", order)
+		for _, wrong := range []string{"", "windows-1252"} {
+			_, _, err := writeText(t, strings.NewReader(text), load.Config{Key: "name", Encoding: wrong, SkipBad: true})
+			if err == nil || !strings.Contains(err.Error(), "needs --encoding utf-16le or utf-16be") {
+				t.Errorf("%s as %q: got %v", encoding, wrong, err)
+			}
+		}
+		data, _, err := writeText(t, strings.NewReader(text), load.Config{Key: "name", Encoding: encoding})
+		if err != nil || data["a"] != record {
+			t.Errorf("%s: got %q, %v", encoding, data, err)
+		}
+	}
+}
+
 // TestFormsThatAreRefused names the cause and the line.
 func TestFormsThatAreRefused(t *testing.T) {
 	const good = `{"name":"a"}` + "\n"
@@ -81,8 +99,8 @@ func TestFormsThatAreRefused(t *testing.T) {
 		line        int64
 	}{
 		"a code page":               {good + `{"name":"b","text":"caf` + "\xe9\"}\n", "byte 24 of the record is 0xe9", 2},
-		"half a pair in UTF-16":     {"\xff\xfe" + utf16Text(good, binary.LittleEndian) + "\x00\xd8" + utf16Text(good, binary.LittleEndian), "not UTF-8", 2},
-		"half a character":          {utf16Text(good+good, binary.LittleEndian) + "{", "not UTF-8", 3},
+		"half a pair in UTF-16":     {"\xff\xfe" + utf16Text(good, binary.LittleEndian) + "\x00\xd8" + utf16Text(good, binary.LittleEndian), "not valid UTF-16", 2},
+		"half a character":          {"\xff\xfe" + utf16Text(good+good, binary.LittleEndian) + "{", "not valid UTF-16", 3},
 		"a number in a list":        {"[\n" + good + ",\n17\n]", "not a JSON object", 4},
 		"a record without its end":  {"[\n" + good + `,{"name":`, "unexpected end", 3},
 		"a list without its end":    {"[\n" + good + ",\n", `"]" is missing`, 0},

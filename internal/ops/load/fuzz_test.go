@@ -11,7 +11,6 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf16"
-	"unicode/utf8"
 )
 
 // FuzzLines checks that lines put together again, with their ends, are the input, and that records keep their
@@ -96,7 +95,7 @@ func FuzzDocument(f *testing.F) {
 
 // FuzzText reads any bytes as text. What is UTF-16 becomes what the standard library makes of it.
 func FuzzText(f *testing.F) {
-	f.Add([]byte("{\x00\"\x00\x3d\xd8\x00\xde"))
+	f.Add([]byte("\xff\xfe{\x00\"\x00\x3d\xd8\x00\xde"))
 	f.Add([]byte("\xfe\xff\x00{\xd8"))
 	f.Add([]byte("\xef\xbb\xbf{"))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -115,18 +114,17 @@ func FuzzText(f *testing.F) {
 			return
 		}
 		order := binary.ByteOrder(binary.LittleEndian)
-		if data[0] == 0 || data[0] == 0xfe && data[1] == 0xff {
+		if data[0] == 0xfe {
 			order = binary.BigEndian
 		}
 		var units []uint16
 		for i := 0; i+1 < len(data); i += 2 {
 			units = append(units, order.Uint16(data[i:]))
 		}
-		if units[0] == 0xfeff {
-			units = units[1:]
-		}
-		want := string(utf16.Decode(units))
-		if utf8.Valid(text) && string(text) != want || len(data)%2 == 0 && !strings.Contains(want, "\ufffd") && !utf8.Valid(text) {
+		want := string(utf16.Decode(units[1:]))
+		invalid := len(data)%2 == 1 || strings.Contains(want, "\ufffd")
+		refused := checkEncoding(text, &Config{Converted: true}) != nil
+		if refused != invalid || !invalid && string(text) != want {
 			t.Fatalf("got %q, want %q", text, want)
 		}
 	})

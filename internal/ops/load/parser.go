@@ -36,7 +36,7 @@ func (p *parser) parse(text []byte, line int64) (record, bool, error) {
 		return record{}, false, nil
 	}
 	p.line = line
-	if err := checkEncoding(text, p.config.Encoding); err != nil {
+	if err := checkEncoding(text, p.config); err != nil {
 		return record{}, false, err
 	}
 	if !p.formatKnown && (p.config.Key == "" || p.config.Key == listingKey) {

@@ -13,8 +13,7 @@ import (
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/encoding/unicode"
-
-	"github.com/katakv/katakv/internal/base/textfile"
+	"golang.org/x/text/transform"
 )
 
 // textBufferBytes is how much of a stream is read at a time.
@@ -39,8 +38,8 @@ var binaryFormats = []struct{ head, advice string }{
 const utf32Advice = "the input is UTF-32: pipe it in with 'iconv -f UTF-32 -t UTF-8 FILE'"
 
 // Text returns a stream as UTF-8 without a byte-order mark, and reports whether it converts the stream. A byte-order
-// mark, or the zero byte in the first character of UTF-16, determines the encoding. Otherwise it is the named one, by
-// default UTF-8: code pages cannot be told apart reliably, so they are never guessed.
+// mark determines the encoding. Otherwise it is the named one, by default UTF-8: encodings cannot be told apart
+// reliably, so they are never guessed.
 func Text(in io.Reader, encodingName string) (text io.Reader, converted bool, err error) {
 	named, err := lookupEncoding(encodingName)
 	if err != nil {
@@ -56,12 +55,26 @@ func Text(in io.Reader, encodingName string) (text io.Reader, converted bool, er
 			return nil, false, errors.New(p.advice)
 		}
 	}
-	marked := bytes.HasPrefix(head, byteOrderMark)
-	if text, converted, err = textfile.NewReader(buffered); err != nil || converted || marked || named == unicode.UTF8 {
-		return text, converted, err
+	unmarked := transform.Transformer(named.NewDecoder())
+	if named == unicode.UTF8 {
+		unmarked = transform.Nop // keeps invalid bytes, so that checkEncoding can name them
 	}
-	return named.NewDecoder().Reader(text), true, nil
+	decoded := bufio.NewReaderSize(transform.NewReader(buffered, unicode.BOMOverride(unmarked)), textBufferBytes)
+	markedUTF16 := bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff"))
+	converted = markedUTF16 || named != unicode.UTF8 && !bytes.HasPrefix(head, byteOrderMark)
+	first, err := decoded.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, false, fmt.Errorf("read the input: %w", err)
+	}
+	if bytes.Contains(first, []byte{0}) {
+		return nil, false, errZeroByte
+	}
+	return decoded, converted, nil
 }
+
+// errZeroByte refuses the whole input. Zero bytes are valid UTF-8, so errors of its records would not name the cause.
+var errZeroByte = errors.New("the input has a zero byte in its first character: " +
+	"UTF-16 without a byte-order mark needs --encoding utf-16le or utf-16be")
 
 // lookupEncoding accepts the names that browsers use, and the IANA names, which include the DOS code pages.
 func lookupEncoding(name string) (encoding.Encoding, error) {
@@ -74,16 +87,17 @@ func lookupEncoding(name string) (encoding.Encoding, error) {
 	return nil, fmt.Errorf("unknown --encoding %q: use a name such as %s", name, encodingExamples)
 }
 
-const encodingExamples = "windows-1252 (Western Excel), windows-1251, macintosh, cp850, shift_jis or gbk"
+const encodingExamples = "windows-1252 (Western Excel), windows-1251, macintosh, cp850, shift_jis, gbk or utf-16le"
 
 // checkEncoding returns an error if a record that [Text] has converted was not valid in its original encoding. Decoders
-// replace invalid bytes by U+FFFD, so that character is an error unless the named encoding is UTF-8. For invalid UTF-8
-// the error names the first bad byte.
-func checkEncoding(text []byte, encodingName string) error {
-	if encodingName != "" && bytes.Contains(text, []byte("\ufffd")) { // what decoders substitute for invalid bytes
-		if named, _ := lookupEncoding(encodingName); named != unicode.UTF8 {
-			return fmt.Errorf("not valid %s: correct --encoding", encodingName)
+// replace invalid bytes by U+FFFD, so that character is an error in converted text. For invalid UTF-8 the error names
+// the first bad byte.
+func checkEncoding(text []byte, config *Config) error {
+	if config.Converted && bytes.Contains(text, []byte("\ufffd")) {
+		if config.Encoding == "" {
+			return errors.New("not valid UTF-16, or it has the replacement character U+FFFD: convert the file to UTF-8")
 		}
+		return fmt.Errorf("not valid %s: correct --encoding", config.Encoding)
 	}
 	if utf8.Valid(text) {
 		return nil
@@ -91,7 +105,7 @@ func checkEncoding(text []byte, encodingName string) error {
 	for at := 0; ; {
 		char, size := utf8.DecodeRune(text[at:])
 		if char == utf8.RuneError && size == 1 {
-			return fmt.Errorf("not UTF-8: byte %d of the record is 0x%02x; name the file's code page with --encoding, "+
+			return fmt.Errorf("not UTF-8: byte %d of the record is 0x%02x; name the file's encoding with --encoding, "+
 				"such as %s", at+1, text[at], encodingExamples)
 		}
 		at += size

@@ -364,7 +364,7 @@ var Owners = []Owner{
 	{"github.com/spf13", []string{"cmd/katakv"}},
 	{"go.yaml.in/yaml", []string{"cmd/katakv/config"}},
 	{"golang.org/x/sync", []string{"internal/node"}},
-	{"golang.org/x/text", []string{"internal/ops/load", "internal/store/search/text"}},
+	{"golang.org/x/text", []string{"internal/base/textfile", "internal/ops/load", "internal/store/search/text"}},
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
 		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/subkeytree",
