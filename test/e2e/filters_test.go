@@ -152,7 +152,8 @@ func TestFiltersOfAnAOF(t *testing.T) {
 	source := harness.Dial(t, adopt(t, t.TempDir()).addr)
 	harness.Do(t, source, "BF.RESERVE", "large", 0.01, 500_000)
 	harness.Do(t, source, filterCommand("BF.MADD", "large", 0, 2000)...)
-	log := []byte(aofOf("BF.MADD small a b", "BF.ADD small c", "CF.ADD other a", "BF.ADD small c", "DEL other"))
+	log := []byte(aofOf("BF.MADD small a b", "BF.ADD small c", "CF.ADD other a", "BF.ADD small c", "DEL other",
+		"BF.RESERVE lenient 0.001 1000 4"))
 	for _, cursor := range []int{0, 1} {
 		chunk := harness.Do(t, source, "BF.SCANDUMP", "large", cursor).Elems
 		log = resp.AppendCommand(log, []byte("BF.LOADCHUNK"), []byte("large"), fmt.Append(nil, chunk[0].Int), chunk[1].Bytes)
@@ -162,6 +163,7 @@ func TestFiltersOfAnAOF(t *testing.T) {
 	a := adopt(t, dir, "--appendonly", "yes", "--bf-initial-size", "2", "--bf-expansion-factor", "0")
 	conn := harness.Dial(t, a.addr)
 	wantFilterReplies(t, conn, "BF.MEXISTS small a b c => [1 1 0] \n BF.INFO small CAPACITY => [2]")
+	wantFilterReplies(t, conn, "BF.INFO lenient CAPACITY => [1000]")
 	if !bytes.Equal(harness.Do(t, conn, "DUMP", "large").Bytes, harness.Do(t, source, "DUMP", "large").Bytes) {
 		t.Error("the large filter differs")
 	}

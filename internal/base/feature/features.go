@@ -125,9 +125,8 @@ const (
 	// EarlyApply adds step 8 of a transaction, which applies a participant without waiting for the primary
 	// participant. It stores a decision that lists only the primary's slot.
 	EarlyApply katakv.FeatureLevel = 12
-	// TrialLevel adds bit 34 to a stored participant's count of changes: it was prepared at level 12, and is applied
-	// by the rules of that level. For example, level 12 draws random set members by another method, which changes
-	// SPOP.
+	// TrialLevel adds bit 34 to a stored participant's count of changes: it was prepared at level 12 or later, and is
+	// applied by those rules. For example, level 12 draws random set members by another method, which changes SPOP.
 	TrialLevel katakv.FeatureLevel = 12
 	// TemplateHashes lets RESTORE read template hashes, also in participants.
 	TemplateHashes katakv.FeatureLevel = 12
@@ -305,4 +304,10 @@ const (
 	// PeerLogins makes the peer port require the cluster key or a login whenever clients need a password. It also adds
 	// the change that gives a key to a cluster without users.
 	PeerLogins katakv.FeatureLevel = 17
+	// DeepScriptResults lets any script return tables that are nested as deeply as replies may be. An older leader
+	// would get another reply when it executes a prepared participant again.
+	DeepScriptResults katakv.FeatureLevel = 17
+	// LenientBloomOptions lets BF.RESERVE ignore unknown words, and BF.INSERT recognize options by their first letters.
+	// An older leader would reject such a command, also when it executes a prepared participant again.
+	LenientBloomOptions katakv.FeatureLevel = 17
 )

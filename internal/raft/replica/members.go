@@ -101,12 +101,13 @@ func (r *Replica) SetMembers(m Members) {
 }
 
 // configureReads passes to the state what reads need of the cluster map: whether they emit events for keys that they do
-// not find, and the role that scripts see.
+// not find, the role that scripts see, and how deeply their results may be nested.
 func (r *Replica) configureReads() {
 	state, misses := r.raft.state, r.target.Events&keyevent.Miss != 0
-	if misses != state.PublishesMisses || r.target.Standby != state.Standby {
+	shallow := r.target.FeatureLevel < feature.DeepScriptResults
+	if misses != state.PublishesMisses || r.target.Standby != state.Standby || shallow != state.ShallowResults {
 		r.Lease.ResetReadLease()
-		state.PublishesMisses, state.Standby = misses, r.target.Standby
+		state.PublishesMisses, state.Standby, state.ShallowResults = misses, r.target.Standby, shallow
 	}
 }
 

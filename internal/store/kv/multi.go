@@ -224,8 +224,17 @@ func (t *tx) Subscriptions() (command.Subscriptions, *katakv.Error) {
 	return t.shard.Subscribers, nil
 }
 
-// IsStandby implements [scripting.Replicated].
-func (t *tx) IsStandby() bool { return t.shard.Standby }
+// IsStandby implements [scripting.Replicated]. A participant that is being applied was prepared before a demotion,
+// since a standby rejects writes.
+func (t *tx) IsStandby() bool { return t.shard.Standby && !t.meter.committed() }
+
+// LimitsResultDepth implements [scripting.Replicated].
+func (t *tx) LimitsResultDepth() bool {
+	if t.eval == nil {
+		return t.shard.ShallowResults
+	}
+	return t.eval.settings.FeatureLevel < feature.DeepScriptResults
+}
 
 // FeatureLevel implements [command.Tx].
 func (t *tx) FeatureLevel() katakv.FeatureLevel {

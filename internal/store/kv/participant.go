@@ -173,13 +173,10 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 // changed is about how many bytes its commands write. The participant is refused if those would not fit into one entry.
 func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
 	d := x.pending
-	// At commit, a participant without Changes is not executed again. These two cases need that even without writes.
 	if p.Idempotent != nil {
-		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
 	if p.Writers > 1 {
-		logged.Changes++ // change feeds count the participant, even if it changes nothing
 		d.level = max(d.level, byte(feature.Annotations))
 	}
 	// A committed participant cannot be refused, so its effects must be known now to fit into one entry.

@@ -85,8 +85,8 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
 	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
 		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
-		MaxValue: e.settings.MaxValueBytes, AtTrialLevel: e.settings.FeatureLevel >= feature.TrialLevel,
-		Bloom: e.settings.Bloom,
+		MaxValue: e.settings.MaxValueBytes, Bloom: e.settings.Bloom,
+		Levels: locks.Levels{Oldest: e.settings.FeatureLevel, Newest: e.settings.FeatureLevel},
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -111,7 +111,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		t.refuse(errLargeReply)
 	}
 	changed := e.pending.bytes - mark.bytes
-	logged.Changes = t.changes - changes + e.pending.changes - mark.changes + len(e.pending.events) - len(mark.events)
+	logged.Changes = t.countChanges(p, &mark, changes)
 	e.pending.endSavepoint(mark, false)
 	t.last, t.locks.acquiring = found{}, nil
 	if t.refusal != nil {
@@ -175,25 +175,47 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 	return revision
 }
 
+// countChanges returns [locks.Prepared.Changes] for a run of a participant. mark and changes are the savepoint and
+// t.changes from before that run.
+func (t *tx) countChanges(p *txn.Participant, mark *savepoint, changes int) int {
+	d := &t.eval.pending
+	count := t.changes - changes + d.changes - mark.changes + len(d.events) - len(mark.events)
+	// At commit, a participant without changes is not executed again. These two cases need that even without writes.
+	if p.Idempotent != nil {
+		count++ // the slots will remember the replies
+	}
+	if p.Writers > 1 {
+		count++ // change feeds count the participant, even if it changes nothing
+	}
+	return count
+}
+
 // replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
 // unchanged since, so it writes what the client was told, also on another leader.
 func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
+	commands := *p
+	commands.Watched = nil // their revisions were right
+	var replies []command.Reply
+	t.asInTrial(op, logged.Trial, t.levelOfTrial(op, &commands, logged), func() {
+		t.eval.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
+	})
+	return replies
+}
+
+// asInTrial calls run with the inputs of a trial run, and at a feature level.
+func (t *tx) asInTrial(op *command.Operation, trial locks.Trial, level katakv.FeatureLevel, run func()) {
 	e := t.eval
 	d := &e.pending
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
 	// commands. The present time is restored below, so the entry's stamp does not go back.
 	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.settings.MaxValueBytes
-	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
-	level, bloom := e.settings.FeatureLevel, e.settings.Bloom
-	d.trial, e.settings.FeatureLevel, e.settings.Bloom = &logged.Trial, logged.FeatureLevel(level), logged.Bloom
-	commands := *p
-	commands.Watched = nil // their revisions were right
-	var replies []command.Reply
-	e.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
-	d.trial, e.settings.FeatureLevel, e.settings.Bloom = nil, level, bloom
+	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = op, trial.Time, random(trial.Random), trial.MaxValue
+	presentLevel, bloom := e.settings.FeatureLevel, e.settings.Bloom
+	d.trial, e.settings.FeatureLevel, e.settings.Bloom = &trial, level, trial.Bloom
+	run()
+	d.trial, e.settings.FeatureLevel, e.settings.Bloom = nil, presentLevel, bloom
 	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
-	return replies
 }
 
 // StepTransaction implements [command.Tx]. It executes a step of the two-phase commit that follows the prepare, such as

@@ -562,22 +562,15 @@ func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	const older, newer = feature.TrialLevel - 1, feature.TrialLevel
 	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
 		p, id, members := newPlace(t), attempt(1), []string{"a"}
-		atLevel := func(level katakv.FeatureLevel, op command.Operation) *command.Reply {
-			e := kv.NewEvaluator(p.e, p.m)
-			e.Settings().FeatureLevel = level
-			data, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, op)
-			applyEntry(t, p.w, p.m, data)
-			return &replies[0]
-		}
 		for i := range 2000 {
 			members = append(members, fmt.Sprint(i))
 		}
 		p.do(do("sadd", members...))
-		answer, err := txn.DecodeParticipantAnswer(atLevel(levels[0], participantOf(id, "a", do("spop", "a", "1000")).Operation()))
+		answer, err := txn.DecodeParticipantAnswer(p.doAtLevel(levels[0], participantOf(id, "a", do("spop", "a", "1000")).Operation()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		atLevel(levels[1], txn.StepOf(id, slot.Of([]byte("a")), txn.StepCommit))
+		p.commitAtLevel(levels[1])
 		popped := []string{"a"}
 		for _, member := range answer.Replies[0].Array {
 			popped = append(popped, string(member.Bulk))

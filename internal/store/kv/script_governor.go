@@ -39,7 +39,7 @@ type scriptGovernor struct {
 func (t *tx) GovernScript(p command.ScriptProgram) command.ScriptGovernor {
 	g := scriptGovernor{tx: t, supervisor: t.supervisor, run: command.ScriptRun{Program: p}}
 	switch e := t.eval; {
-	case e != nil && e.pending.trial != nil && e.pending.trial.AtTrialLevel:
+	case e != nil && e.pending.trial != nil && e.pending.trial.Levels.Newest >= feature.LongScripts:
 		// The trial run has ended within the limits of its node, and this run takes the same steps.
 		g.run.Committed, g.memory.HeldBytes = true, math.MaxInt
 	case t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil:

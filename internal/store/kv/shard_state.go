@@ -55,6 +55,8 @@ type ShardState struct {
 	PublishesMisses bool
 	// Standby is set if the cluster follows a primary cluster.
 	Standby bool
+	// ShallowResults is set if the cluster is below [feature.DeepScriptResults], for scripts that only read.
+	ShallowResults bool
 	// Memory limits the commands on this replica.
 	Memory CommandMemory
 	// Accesses, unless nil, gets the accesses to keys while the replica does not lead.
@@ -110,7 +112,7 @@ func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
 		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory, Accesses: m.Accesses,
-		Subscribers: m.Subscribers, Standby: m.Standby,
+		Subscribers: m.Subscribers, Standby: m.Standby, ShallowResults: m.ShallowResults,
 	}
 }
 

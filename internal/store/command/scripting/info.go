@@ -10,10 +10,12 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Replicated is what INFO in a script needs of a [command.Tx].
+// Replicated is what a script needs to know about the cluster of a [command.Tx].
 type Replicated interface {
 	// IsStandby reports whether the cluster follows a primary cluster.
 	IsStandby() bool
+	// LimitsResultDepth reports whether the cluster is below [feature.DeepScriptResults].
+	LimitsResultDepth() bool
 }
 
 // info answers INFO in a script with redis_version and role, by which scripts choose their commands. All other fields

@@ -20,8 +20,16 @@ var (
 // envelopeDepth is how many levels of a reply may surround the result of a script, as in a transaction.
 const envelopeDepth = 3
 
-// decodableDepth returns the nesting depth of replies that all nodes are known to decode, given the reply to one
-// command of a script. It limits the script's result. A read-only script does not know the feature level, but a reply
+// initialReplyDepth returns the nesting depth of replies that limits the result of a script before its first command.
+func initialReplyDepth(tx command.Tx) int {
+	cluster, ok := tx.(Replicated)
+	if ok && cluster.LimitsResultDepth() {
+		return command.OldReplyDepth
+	}
+	return command.MaxReplyDepth
+}
+
+// decodableDepth returns the nesting depth to which the reply to one command of a script raises that limit. A reply
 // with the content of a stream or JSON document proves that the cluster has the level of that type.
 func decodableDepth(group command.Group, reply *command.Reply) int {
 	switch {
@@ -80,9 +88,7 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 
 // tooDeep reports whether a table inside depth others cannot be part of the result. The reply may be forwarded, so it
 // must not be nested deeper than the oldest node can decode.
-func (r *scriptRun) tooDeep(depth int) bool {
-	return depth+envelopeDepth >= max(r.replyDepth, command.OldReplyDepth)
-}
+func (r *scriptRun) tooDeep(depth int) bool { return depth+envelopeDepth >= r.replyDepth }
 
 // replyCost is the memory that an element of a reply takes, including the spare capacity of its array.
 const replyCost = 192

@@ -68,7 +68,7 @@ type scriptRun struct {
 	slot katakv.Slot
 	// protocol is the version of RESP (2 or 3) whose types the script gets as replies.
 	protocol int
-	// replyDepth is the highest decodableDepth of the commands so far.
+	// replyDepth limits the nesting of the result, together with its envelope.
 	replyDepth int
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []command.Reply
@@ -117,7 +117,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 		scriptMemory: r.scriptMemory, program: p, state: pooled.State,
 		args: args, keys: args[scriptKeys : scriptKeys+n], argv: args[scriptKeys+n:],
 		tx: tx, authorize: authorize, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2,
-		slot: tx.OperationSlot(), database: tx.Database(),
+		slot: tx.OperationSlot(), database: tx.Database(), replyDepth: initialReplyDepth(tx),
 	}
 	// These function values allocate, so they are created once for each pooled state.
 	if r.attempt == nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -79,7 +80,7 @@ func TestErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"BF.RESERVE a 0.1 1 EXPANSION":       "no expansion",
 		"BF.RESERVE a 0.1 1 EXPANSION 32769": "expansion must be in the range",
-		"BF.RESERVE a 0.1 1 SCALING":         "syntax error",
+		"BF.RESERVE a 0.1 1 w x y z":         "wrong number of arguments",
 		"BF.RESERVE a 1e-300 1073741824":     "at most 64 GiB",
 		"BF.RESERVE a 5e-324 1":              "at most 64 GiB",
 		"BF.INSERT a NOCREATE ITEMS":         "wrong number of arguments",
@@ -106,6 +107,32 @@ func TestErrors(t *testing.T) {
 	}
 	if s.must("EXISTS", "a").Int != 0 {
 		t.Error("a failed command has created its key")
+	}
+}
+
+func TestOptionsAreReadAsInRedisBloom(t *testing.T) {
+	for line, same := range map[string]string{
+		"BF.RESERVE k 0.001 1000 4":                     "BF.RESERVE k 0.001 1000",
+		"BF.RESERVE k 0.001 1000 4 NONSCALING":          "BF.RESERVE k 0.001 1000 NONSCALING",
+		"BF.RESERVE k 0.001 1000 x EXPANSION 3":         "BF.RESERVE k 0.001 1000 EXPANSION 3",
+		"BF.RESERVE k 0.001 1000 EXPANSION 3 EXPANSION": "BF.RESERVE k 0.001 1000 EXPANSION 3",
+		"BF.INSERT k CAP 7 ERR 0.2 exp 3 ITEM a":        "BF.INSERT k CAPACITY 7 ERROR 0.2 EXPANSION 3 ITEMS a",
+		"BF.INSERT k NOSCALE i a":                       "BF.INSERT k NONSCALING ITEMS a",
+		"BF.INSERT k NOC ITEMS a":                       "BF.INSERT k NOCREATE ITEMS a",
+	} {
+		var dumps [2]string
+		for i, level := range []katakv.FeatureLevel{feature.LenientBloomOptions, feature.BloomFilters} {
+			op, err := command.Parse(commandtest.Split([]string{line, same}[i]))
+			if err != nil || op.FeatureLevel() != level {
+				t.Fatalf("%s: got %v, want a command of feature level %d", line, err, level)
+			}
+			s := newShard(t)
+			reply, _, _ := s.store.Execute(&op)
+			dumps[i] = commandtest.Show(&reply) + string(s.must("DUMP", "k").Bulk)
+		}
+		if dumps[0] != dumps[1] {
+			t.Errorf("%s has another result than %s", line, same)
+		}
 	}
 }
 

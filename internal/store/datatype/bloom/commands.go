@@ -43,15 +43,18 @@ func only(exec command.Func) command.Func {
 var _ = commands.Add(&command.Spec{
 	Name: "bf.reserve", Syntax: "key error_rate capacity [EXPANSION expansion] [NONSCALING]", Arity: -4,
 	Flags: grows | command.SpecFast, Since: "1.0.0", Complexity: "O(1)", Evidence: command.EvidenceOK,
-	Options: syntax.Check(parseReserve), Exec: open.Then(reserve),
+	Options: syntax.Check(parseReserve), OptionsFeatureLevel: levelOf(parseReserve), Exec: open.Then(reserve),
 	Summary: "Creates an empty Bloom filter, which takes space only as items are added",
 })
 
 func reserve(tx command.Tx, args [][]byte, f *filter) command.Reply {
+	o, _ := parseReserve(args)
+	if err := o.checkLevel(tx); err != nil {
+		return command.ErrorReply(err)
+	}
 	if f.exists() {
 		return command.ErrorReply(errExists)
 	}
-	o, _ := parseReserve(args)
 	if err := f.create(tx, &o); err != nil {
 		return command.ErrorReply(err)
 	}
@@ -88,12 +91,15 @@ var _ = commands.Add(&command.Spec{
 	Name: "bf.insert", Arity: -4, Flags: grows, Since: "1.0.0", Complexity: perItems,
 	Syntax: "key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] " +
 		"ITEMS item [item ...]",
-	Options: syntax.Check(parseInsert), Exec: open.Then(insert),
+	Options: syntax.Check(parseInsert), OptionsFeatureLevel: levelOf(parseInsert), Exec: open.Then(insert),
 	Summary: "Like BF.MADD, with the parameters for a new filter",
 })
 
 func insert(tx command.Tx, args [][]byte, f *filter) command.Reply {
 	o, _ := parseInsert(args)
+	if err := o.checkLevel(tx); err != nil {
+		return command.ErrorReply(err)
+	}
 	if o.noCreate && !f.exists() {
 		return command.ErrorReply(errNotFound)
 	}

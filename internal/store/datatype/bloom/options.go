@@ -1,15 +1,21 @@
 package bloom
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // maxCapacity is RedisBloom's limit for the first layer.
 const maxCapacity = 1 << 30
+
+// maxReserveArguments is RedisBloom's limit for BF.RESERVE: its name, three arguments, and both options.
+const maxReserveArguments = 7
 
 // options are the arguments of a command that may create a filter.
 type options struct {
@@ -20,6 +26,8 @@ type options struct {
 	hasExpansion         bool
 	nonScaling, noCreate bool
 	items                [][]byte
+	// lenient is set if a word is not the full name of an option, which needs [feature.LenientBloomOptions].
+	lenient bool
 }
 
 // parameters completes the options with the cluster's defaults.
@@ -71,14 +79,35 @@ func (o *options) setExpansion(text []byte) *katakv.Error {
 	return nil
 }
 
+// levelOf returns the [command.Spec.OptionsFeatureLevel] of a command with this parser.
+func levelOf(parse func([][]byte) (options, *katakv.Error)) func([][]byte) katakv.FeatureLevel {
+	return func(args [][]byte) katakv.FeatureLevel {
+		o, _ := parse(args)
+		return command.LevelIf(o.lenient, feature.LenientBloomOptions)
+	}
+}
+
+// checkLevel rejects options that need a higher feature level. Nothing else checks that for the commands of a script.
+func (o *options) checkLevel(tx command.Tx) *katakv.Error {
+	if o.lenient && tx.FeatureLevel() < feature.LenientBloomOptions {
+		return command.FeatureLevelError("an unknown or abbreviated option", feature.LenientBloomOptions,
+			tx.FeatureLevel())
+	}
+	return nil
+}
+
+// parseReserve ignores unknown words, as RedisBloom does. NRedisStack sends the expansion without its keyword.
 func parseReserve(args [][]byte) (o options, err *katakv.Error) {
+	if len(args) > maxReserveArguments {
+		return o, syntax.Invalidf("wrong number of arguments for 'bf.reserve' command")
+	}
 	err = cmp.Or(o.setErrorRate(args[2]), o.setCapacity(args[3]))
 	for i := 4; i < len(args) && err == nil; i++ {
 		switch {
 		case syntax.EqualFold(args[i], "nonscaling"):
 			o.nonScaling = true
-		case !syntax.EqualFold(args[i], "expansion"):
-			err = syntax.ErrSyntax
+		case !syntax.EqualFold(args[i], "expansion"), o.hasExpansion:
+			o.lenient = true
 		case i+1 == len(args):
 			err = syntax.Invalidf("no expansion")
 		default:
@@ -92,24 +121,47 @@ func parseReserve(args [][]byte) (o options, err *katakv.Error) {
 	return o, err
 }
 
+// insertOption returns the option of BF.INSERT for which a word stands, or "" if there is none. RedisBloom looks only
+// at the letters that tell the options apart.
+func insertOption(word []byte) string {
+	var letters [3]byte
+	copy(letters[:], bytes.ToLower(word[:min(len(word), len(letters))]))
+	switch {
+	case letters[0] == 'i':
+		return "items"
+	case letters[0] == 'c':
+		return "capacity"
+	case letters[0] == 'e' && letters[1] == 'r':
+		return "error"
+	case letters[0] == 'e':
+		return "expansion"
+	case letters[0] == 'n' && letters[2] == 'c':
+		return "nocreate"
+	case letters[0] == 'n':
+		return "nonscaling"
+	}
+	return ""
+}
+
 func parseInsert(args [][]byte) (o options, err *katakv.Error) {
 	for i := 2; i < len(args)-1; i++ {
-		option, next := args[i], args[i+1]
-		switch {
-		case syntax.EqualFold(option, "items"):
+		option, next := insertOption(args[i]), args[i+1]
+		o.lenient = o.lenient || !syntax.EqualFold(args[i], option)
+		switch option {
+		case "items":
 			o.items = args[i+1:]
 			return o, nil
-		case syntax.EqualFold(option, "nocreate"):
+		case "nocreate":
 			o.noCreate = true
-		case syntax.EqualFold(option, "nonscaling"):
+		case "nonscaling":
 			o.nonScaling = true
-		case syntax.EqualFold(option, "error"):
+		case "error":
 			err = reworded(o.setErrorRate(next), "Bad error rate")
 			i++
-		case syntax.EqualFold(option, "capacity"):
+		case "capacity":
 			err = reworded(o.setCapacity(next), "Bad capacity")
 			i++
-		case syntax.EqualFold(option, "expansion"):
+		case "expansion":
 			err = reworded(o.setExpansion(next), "Bad expansion")
 			i++
 		default:

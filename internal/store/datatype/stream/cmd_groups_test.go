@@ -84,7 +84,6 @@ func TestDeepestReply(t *testing.T) {
 		{"return redis.call('XINFO', 'STREAM', KEYS[1], 'FULL')", commandtest.Show(&direct)},
 		{"return {{redis.call('XINFO', 'STREAM', KEYS[1], 'FULL')}}", "[[" + commandtest.Show(&direct) + "]]"},
 		{"return {{redis.call('XREADGROUP', 'GROUP', 'g', 'a', 'STREAMS', KEYS[1], 0)}}", `[[[["s" [["1-1" ["f" "v"]]]]]]]`},
-		{"return {{{{{{1}}}}}}", "[[[[[ERR reached lua stack limit]]]]]"}, // older nodes may have to read it
 	} {
 		op, _ := command.Parse(commandtest.List("EVAL", tt.script, "1", "s"))
 		reply := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{s.Run(&op)}}

@@ -64,18 +64,34 @@ type Trial struct {
 	Random   uint64 // state of the generator
 	MaxValue int    // the limit for the size of values
 	Bloom    placement.BloomDefaults
-	// AtTrialLevel is set if the leader had reached [feature.TrialLevel], which changes the results of some commands.
-	AtTrialLevel bool
+	// Levels are the feature levels at which the trial may have run. Levels change the results of some commands.
+	Levels Levels
 }
 
-// FeatureLevel returns the feature level at which a committed participant must be executed, given the leader's present
-// level. The cluster may have been upgraded since the trial run. The result stays on the trial's side of level 12,
-// which changes the results of some commands, so the writes still match the replies of the trial.
-func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
-	if t.AtTrialLevel {
-		return max(present, feature.TrialLevel)
+// Levels is a range of feature levels. A trial has one level, but releases up to 0.9.0 did not store which.
+type Levels struct{ Oldest, Newest katakv.FeatureLevel }
+
+// lastUnstoredLevel is the highest feature level of the releases that did not store the level of a trial.
+const lastUnstoredLevel katakv.FeatureLevel = 16
+
+// UpTo returns the range without the levels above a leader's present one. It keeps at least the oldest, which the
+// cluster has reached even if that leader does not know it yet.
+func (l Levels) UpTo(present katakv.FeatureLevel) Levels {
+	return Levels{Oldest: l.Oldest, Newest: max(l.Oldest, min(l.Newest, present))}
+}
+
+// levelsOf decodes the levels of a trial from its stored count of changes.
+func levelsOf(changes uint64) Levels {
+	level := katakv.FeatureLevel(uint8(changes >> levelShift))
+	switch {
+	case level != 0:
+		return Levels{level, level}
+	case changes&bloomMark != 0:
+		return Levels{feature.BloomFilters, lastUnstoredLevel}
+	case changes&trialLevelMark != 0:
+		return Levels{feature.TrialLevel, lastUnstoredLevel}
 	}
-	return min(present, feature.TrialLevel-1)
+	return Levels{feature.CrossShardTransactions, feature.TrialLevel - 1}
 }
 
 // Prepared is the stored record of a prepared participant:
@@ -85,6 +101,8 @@ func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 //	number of locked keys (uvarint), the hash of each (u32)
 //	with bloomMark: the bits of the error rate, the initial size, and the expansion plus 1 (uvarints)
 //	operation, see package command
+//
+// The high bits of changes hold trialLevelMark, bloomMark and the feature level of the trial.
 type Prepared struct {
 	Trial
 	Primary katakv.Slot
@@ -97,12 +115,14 @@ type Prepared struct {
 
 const (
 	preparedVersion = 1
-	// trialLevelMark is the bit of a nonzero stored count of changes that holds [Trial.AtTrialLevel]. No count reaches
-	// it, and older programs only compare the count with zero.
+	// trialLevelMark is the bit of a nonzero stored count of changes which says that the trial had reached
+	// [feature.TrialLevel]. No count reaches it.
 	trialLevelMark = 1 << 34
 	// bloomMark is the bit of that count which says that [Trial.Bloom] is stored. Below [feature.BloomFilters]
 	// that is always zero, and is left out.
 	bloomMark = 1 << 35
+	// levelShift is the position of the byte in a nonzero count that holds the feature level of the trial.
+	levelShift = 36
 )
 
 // Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
@@ -110,10 +130,13 @@ const (
 // leader can restore the lock, and execute the commands with the same results after the commit.
 func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
-	// The flag is a high bit of the count, which keeps the format readable for older programs. They only compare the
+	// The level is in high bits of the count, which keeps the format readable for older programs. They only compare the
 	// count with zero, so zero must stay zero.
-	if p.AtTrialLevel && changes > 0 {
+	if changes > 0 && p.Levels.Oldest >= feature.TrialLevel {
 		changes |= trialLevelMark
+	}
+	if changes > 0 && p.Levels.Oldest == p.Levels.Newest {
+		changes |= uint64(p.Levels.Oldest) << levelShift
 	}
 	if p.Bloom != (placement.BloomDefaults{}) {
 		changes |= bloomMark
@@ -148,7 +171,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
 	p.MaxValue, p.Primary = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
 	changes := r.Uvarint(1 << 62)
-	p.Changes, p.AtTrialLevel = int(changes&^(trialLevelMark|bloomMark)), changes&trialLevelMark != 0
+	p.Changes, p.Levels = int(changes&(trialLevelMark-1)), levelsOf(changes)
 	l := &Lock{Index: p.Index, Repeats: r.Uvarint(any64)}
 	l.Home, l.Holder = SplitTransactionKey(key)
 	l.Slots = slot.Range{First: katakv.Slot(r.Uvarint(lastSlot)), Last: katakv.Slot(r.Uvarint(lastSlot))}
