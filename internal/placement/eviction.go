@@ -181,21 +181,6 @@ func (m *Map) DatabaseLimits() *DatabaseLimits {
 // unreachableBytes is a limit that no database reaches.
 const unreachableBytes = 1 << 60
 
-// EvictableDatabases is [Map.DatabaseLimits] for a shard that may have to evict for disk space. A database with an
-// eviction policy but no limit gets an unreachable one, so that leaders count its size and track the use of its keys.
-func (m *Map) EvictableDatabases() *DatabaseLimits {
-	limits := m.DatabaseLimits()
-	if limits == nil {
-		return nil
-	}
-	for database := range AllDatabases {
-		if l := &limits[database]; l.MaxBytes == 0 && l.Eviction != NoEviction {
-			l.MaxBytes = unreachableBytes
-		}
-	}
-	return limits
-}
-
 // In returns the size limits that apply to a shard with these slots. Database 0 is sharded over all slots, so each
 // shard gets a part of its limit in proportion to its slots. Every other database is in one slot, and has no limit in
 // other shards. The limit of [AllDatabases] is not divided, because leaders compare it with the size of all shards.

@@ -190,11 +190,11 @@ func (c *fullCluster) deleteInEveryWay(t *testing.T) {
 	}
 }
 
-// TestCacheEvictsOnFullDisk writes more than the disk holds to a cache that has no size limit.
+// TestCacheEvictsOnFullDisk writes more than the disk holds to a cache whose size limit is larger than the disk.
 func TestCacheEvictsOnFullDisk(t *testing.T) {
 	t.Parallel()
 	c := startOnSmallDisks(t, 1, 2)
-	harness.Change(t, c.Cluster, "set", "maxmemory-policy=allkeys-lru")
+	harness.Change(t, c.Cluster, "set", "max-bytes=1TiB", "maxmemory-policy=allkeys-lru")
 	for range 5 {
 		c.awaitRecovery(t)
 	}

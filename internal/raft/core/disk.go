@@ -27,13 +27,8 @@ func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	c.fullChanged = c.fullChanged || newFull
 	c.full[node], c.budgets[node] = status.NearlyFull, status.HistoryBudget
 	if c.clusterMap != nil && (newFull || c.clusterMap.KeptHistoryBytes() > 0) {
-		c.applyMap() // the size limits of change logs and databases depend on the disks
+		c.applyMap() // the size limits of change logs depend on the disks
 	}
-}
-
-// onFullDisk reports whether a replica of a shard is on a nearly full disk.
-func (c *Core) onFullDisk(s *placement.Shard) bool {
-	return slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return c.full[r.Node] })
 }
 
 // historyDemands returns for each node the sum of the configured size limits of its replicas' change logs.

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
+	"github.com/katakv/katakv/internal/store/space"
 )
 
 // fill writes so many keys of a kilobyte through a core.
@@ -72,6 +73,43 @@ func TestLimitsFollowTheMap(t *testing.T) {
 	h.change(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: 3}})
 	if h.fill(next, 3, 1500); len(h.sizes[1]) != 0 {
 		t.Errorf("without a limit again, somebody counts: %v", h.sizes[1])
+	}
+}
+
+func TestFullDiskEvictsOnlyWithALimit(t *testing.T) {
+	for _, database := range []uint8{3, placement.AllDatabases} {
+		for _, maxBytes := range []int64{0, 1 << 30} {
+			h := newHarness(t, 1, 1)
+			m := *h.m
+			m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.SharedLimit
+			m.Nodes[0].FeatureLevel = feature.SharedLimit
+			h.m = &m
+			h.elect()
+			h.change(placement.Change{SetEviction: &placement.SetEviction{Database: database, Eviction: placement.AllKeysLRU}})
+			if maxBytes > 0 {
+				h.change(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: database, MaxBytes: maxBytes}})
+			}
+			h.fill(0, 3, 100)
+			h.cores[0].SetDisk(m.Nodes[0].ID, space.Status{
+				NearlyFull: true, Reserve: space.Reserve{Bytes: 1 << 26, EvictPercent: space.MaxEvictPercent},
+			})
+			for range 10 {
+				h.cores[0].UpdateShortages()
+				h.ticks(1)
+			}
+			var keys [][]byte
+			for i := range 100 {
+				keys = append(keys, fmt.Appendf(nil, "key%d", i))
+			}
+			count := command.New("exists", keys...)
+			count.DB = 3
+			h.cores[0].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{count}})
+			h.settle()
+			left := h.take(1)[0].Replies[0].Int
+			if left == 0 || (left == 100) != (maxBytes == 0) {
+				t.Errorf("limit %d for database %d: %d of 100 keys are left", maxBytes, database, left)
+			}
+		}
 	}
 }
 

@@ -152,7 +152,7 @@ func (c *Core) applyMap() {
 	clear(c.replicasOn)
 	clear(c.retiring)
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
-	limits, evictable := c.clusterMap.DatabaseLimits(), c.clusterMap.EvictableDatabases()
+	limits := c.clusterMap.DatabaseLimits()
 	demands := historyDemands(c.clusterMap)
 	for _, m := range c.ordered {
 		// A read lease names the nodes of the voters, which come from the map.
@@ -181,10 +181,6 @@ func (c *Core) applyMap() {
 		wanted.FeatureLevel, wanted.Bloom = c.clusterMap.FeatureLevel, c.clusterMap.Settings.BloomDefaults()
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds
 		wanted.Limits, wanted.Journals = limits, c.clusterMap.Settings.Feed
-		// To evict for disk space, a leader must also track the databases that have an eviction policy but no limit.
-		if c.onFullDisk(s) {
-			wanted.Limits = evictable
-		}
 		wanted.Closed, wanted.Standby = c.clusterMap.Settings.Closed(), c.clusterMap.Settings.Follow != ""
 		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s, demands), c.clusterMap.Epoch
 		wanted.Requests.Shares, wanted.Requests.InheritedShares = c.clusterMap.RequestShares(s)

@@ -25,8 +25,8 @@ type Reserve struct {
 	Bytes int64
 	// Low is set once half of the space below the low-water mark is used. The rest is for deletions only.
 	Low bool
-	// EvictPercent is how much of each database with an eviction policy should be evicted. It is zero while
-	// compactions may still free space.
+	// EvictPercent is how much of each database with a limit and an eviction policy should be evicted. It is zero
+	// while compactions may still free space.
 	EvictPercent int
 }
 

@@ -78,7 +78,7 @@ func (e *Evictor) bound(database uint8) int64 {
 }
 
 // Shed frees space on a nearly full disk. It sets a target size that is percent below the current one for each database
-// with an eviction policy, even if the database is within its limit. Later entries evict down to that target. Shed
+// with a limit and an eviction policy, even if it is within that limit. Later entries evict down to that target. Shed
 // returns false if the sizes are not counted yet. e may be nil.
 func (e *Evictor) Shed(percent int) bool {
 	if e == nil || !e.sizes.Known() {
