@@ -98,6 +98,5 @@ func (f *inflight) release(s inflightShare) {
 // and it must have no request id, which shards remember only for a limited time.
 func mayStartLate(b *router.Batch) bool {
 	hasID := func(c router.Call) bool { return c.Operation.Idempotent != nil }
-	return (b.Atomic == nil || b.Atomic.Idempotent == nil) && !slices.ContainsFunc(b.Calls, hasID) &&
-		(b.Client == nil || !b.Client.Gone())
+	return (b.Atomic == nil || b.Atomic.Idempotent == nil) && !slices.ContainsFunc(b.Calls, hasID) && !b.Abandoned()
 }

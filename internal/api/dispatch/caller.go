@@ -23,10 +23,11 @@ type Backend interface {
 // Caller has what applies to all commands of one Redis connection or HTTP request.
 type Caller struct {
 	Backend Backend
-	// Client, Connected and OnProgress are those of [router.Batch].
-	Client     router.Client
-	Connected  time.Duration
-	OnProgress func()
+	// Client, OutlivesClient, Connected and OnProgress are those of [router.Batch].
+	Client         router.Client
+	OutlivesClient func() bool
+	Connected      time.Duration
+	OnProgress     func()
 	// Renames apply inside scripts; nil: there are none.
 	Renames *access.Renames
 	// OnDenial gets each call that the user's rules have forbidden to a script. It may be nil.
@@ -82,7 +83,7 @@ func (c *Caller) SetBatch(b *router.Batch, calls []router.Call, o *Options) {
 	b.Calls, b.Mode, b.Read, b.Order = calls, o.Mode, o.Read, o.Order
 	b.Journey, b.Atomic, b.Receiver, b.Session = o.Journey, o.Atomic, o.Receiver, cmp.Or(o.Session, &c.Session)
 	b.Client, b.RetryWrites, b.TornReads = c.Client, c.RetryWrites, &c.tornReads
-	b.Connected, b.Probes, b.OnProgress = c.Connected, o.Probes, c.OnProgress
+	b.Connected, b.Probes, b.OnProgress, b.OutlivesClient = c.Connected, o.Probes, c.OnProgress, c.OutlivesClient
 }
 
 func (c *Caller) scriptRules(user *access.User) []byte {

@@ -112,6 +112,7 @@ func poppedNothing(reply *command.Reply) bool {
 func (r *request) awaitElements(ctx context.Context, batch router.Batch, draining bool) (withError bool) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	batch.OutlivesClient = nil                  // the elements would be lost
 	_ = r.link.net.SetReadDeadline(time.Time{}) // if it fails, so does the next read
 	ended, inPipeline := make(chan struct{}), r.input.Pending()
 	r.server.group.Go(func() {

@@ -69,7 +69,7 @@ func newConn(s *Server, nc net.Conn, transport Transport) (*conn, *driver) {
 	output.init()
 	submitter := &submitter{sequencer: seq, output: output, Caller: dispatch.Caller{
 		Backend: c.push, Client: link.transport, Renames: s.renames, OnDenial: identity.logScriptDenial,
-		Connected: s.config.Monotonic(), OnProgress: link.recordProgress,
+		Connected: s.config.Monotonic(), OnProgress: link.recordProgress, OutlivesClient: link.outlivesClient,
 	}}
 	obligations := &obligations{sequencer: seq, link: link, gate: &c.gate, output: output, push: c.push}
 

@@ -8,15 +8,23 @@ import (
 )
 
 // The commands of a client that has closed its connection still run, unless its pipeline has made no progress for
-// [router.StaleTime]. The client may then have given up, and sent them to another node.
+// [router.StaleTime]. The client may then have given up, and sent them to another node. If there is no other node, they
+// always run, as in Redis.
 
 // resetWait is how long a closed client has to answer with a TCP reset. It covers a round trip within a continent.
 const resetWait = 50 * time.Millisecond
 
-// isStale reports whether the connection has had neither input nor progress for [router.StaleTime] by now.
+// outlivesClient is [router.Batch.OutlivesClient].
+func (l *link) outlivesClient() bool {
+	m := l.cluster.Topology().Map
+	return m != nil && len(m.Nodes) == 1 && !l.killed.Load()
+}
+
+// isStale reports whether a disconnect would drop the connection's commands by now, because it has had neither input
+// nor progress for [router.StaleTime].
 func (l *link) isStale(now time.Time) bool {
 	since := max(l.status.lastActive.Load(), l.progressedAt.Load())
-	return now.UnixNano()-since >= int64(router.StaleTime)
+	return now.UnixNano()-since >= int64(router.StaleTime) && !l.outlivesClient()
 }
 
 // recordProgress is [router.Batch.OnProgress]. It leaves a stall in place, for [link.mayHaveGone] to find.

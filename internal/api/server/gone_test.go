@@ -59,15 +59,31 @@ func TestClientsThatCloseHaveGone(t *testing.T) {
 }
 
 func TestPipelineOfAHalfClosedClientRunsToItsEnd(t *testing.T) {
-	conn, _, _ := stallPipeline(t, (*net.TCPConn).CloseWrite)
-	if got, err := io.ReadAll(conn); err != nil || string(got) != "+OK\r\n+PONG\r\n+OK\r\n" {
+	conn, _, _ := stallPipeline(t, 2, (*net.TCPConn).CloseWrite)
+	if got, err := io.ReadAll(conn); err != nil || string(got) != "+OK\r\n"+encode("1", "0")+"+OK\r\n" {
 		t.Errorf("got %q, %v; want all three replies", got, err)
 	}
 }
 
 // The client may have sent the rest to another node.
 func TestStalledPipelineOfAClosedClientIsDropped(t *testing.T) {
-	_, b, address := stallPipeline(t, (*net.TCPConn).Close)
+	_, b, address := stallPipeline(t, 2, (*net.TCPConn).Close)
+	awaitNoOtherClient(t, address)
+	if len(b.clients) > 0 {
+		t.Error("the last write was executed")
+	}
+}
+
+func TestStalledPipelineOfAClosedClientRunsOnTheOnlyNode(t *testing.T) {
+	_, b, address := stallPipeline(t, 1, (*net.TCPConn).Close)
+	awaitNoOtherClient(t, address)
+	if len(b.clients) == 0 {
+		t.Error("the last write was dropped")
+	}
+}
+
+func awaitNoOtherClient(t *testing.T, address string) {
+	t.Helper()
 	require.Eventually(t, time.Minute, func() error {
 		conn := dial(t, address)
 		defer conn.Close()
@@ -77,24 +93,25 @@ func TestStalledPipelineOfAClosedClientIsDropped(t *testing.T) {
 		}
 		return nil
 	})
-	if len(b.clients) > 0 {
-		t.Error("the last write was executed")
-	}
 }
 
-// stallPipeline sends two writes in separate batches, and ends the connection. The first one takes a second.
-func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, _ *watchingBackend, address string) {
+// stallPipeline sends two writes in separate batches to one of some nodes, and ends the connection. The first write
+// takes a second.
+func stallPipeline(t *testing.T, nodes int, end func(*net.TCPConn) error) (_ *net.TCPConn, _ *watchingBackend, address string) {
 	b := &watchingBackend{clients: make(chan router.Client, 2), goOn: make(chan struct{})}
 	var seconds atomic.Int64
 	n := startNode(t, router.Forward, func(config *server.Config, fake *fakeBackend) {
 		b.fakeBackend, config.Backend = fake, b
+		if nodes > 1 {
+			addSecondNode(config, fake)
+		}
 		config.Now = func() time.Time { return time.Unix(seconds.Load(), 0) }
 	})
 	conn, ok := dial(t, n.address()).(*net.TCPConn)
 	if !ok {
 		t.Fatal("the connection is not over TCP")
 	}
-	_, err := io.WriteString(conn, encode("SET", "k", "1")+encode("PING")+encode("SET", "k", "2"))
+	_, err := io.WriteString(conn, encode("SET", "k", "1")+encode("TIME")+encode("SET", "k", "2"))
 	if err := errors.Join(err, end(conn)); err != nil {
 		t.Fatal(err)
 	}
@@ -112,6 +129,11 @@ func stallPipeline(t *testing.T, end func(*net.TCPConn) error) (_ *net.TCPConn, 
 
 func (b *watchingBackend) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	return runLater(ctx, b, *batch, done)
+}
+
+// addSecondNode puts a node into the map to which clients could send their commands again.
+func addSecondNode(config *server.Config, fake *fakeBackend) {
+	fake.topo = router.NewTopology(1, fakeMap([]string{config.Listener.Addr().String(), "127.0.0.1:1"}, 8), noLeader)
 }
 
 // startWithStoppedClocks starts a node on which no command becomes stale, however slow the machine is.
@@ -143,6 +165,7 @@ func TestPipelineRunsAlthoughItsRepliesAreLost(t *testing.T) {
 			closed := make(chan struct{})
 			n := startWithStoppedClocks(t, func(config *server.Config, fake *fakeBackend) {
 				config.Backend = &delayingBackend{fake, "counter", closed}
+				addSecondNode(config, fake)
 			})
 			c, observer := connect(t, n.address()), connect(t, n.address())
 			observer.do("SET", "large", strings.Repeat("x", 2*control.FlushBytes))
@@ -164,6 +187,7 @@ func TestLongPipelineOfAClosedClientRuns(t *testing.T) {
 			b := &steadyBackend{closed: make(chan struct{})}
 			n := startWithStoppedClocks(t, func(config *server.Config, fake *fakeBackend) {
 				b.fakeBackend, config.Backend = fake, b
+				addSecondNode(config, fake)
 				config.Now = func() time.Time { return time.Unix(1, b.elapsed.Load()) }
 			})
 			c, observer := connect(t, n.address()), connect(t, n.address())

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync/atomic"
 	"time"
+
+	"github.com/katakv/katakv/internal/node/router"
 )
 
 // link is the socket of a connection, and what is known of its other end. Other goroutines may use net, the dismissal
@@ -15,6 +17,7 @@ type link struct {
 	socket    socketTransport
 	status    *clientStatus
 	now       func() time.Time
+	cluster   interface{ Topology() *router.Topology }
 
 	dismissal
 	// hasReadDeadline is set while the socket may have a read deadline.
@@ -32,7 +35,7 @@ type link struct {
 }
 
 func (l *link) init(s *Server, client clientSocket, transport Transport, stats *statistics) {
-	l.net, l.status, l.now = client, stats.status, s.config.Now
+	l.net, l.status, l.now, l.cluster = client, stats.status, s.config.Now, s.config.Backend
 	l.socket = newSocketTransport(s, client, stats)
 	l.transport = cmp.Or[Transport](transport, &l.socket)
 }

@@ -155,7 +155,7 @@ func (m *member) declaredKeys() (keys []kv.UsedKey) {
 
 func (m *member) stopped() bool { return m.result.Stopped }
 
-func (m *member) gone() bool { return m.batch.Client != nil && m.batch.Client.Gone() }
+func (m *member) gone() bool { return m.batch.Abandoned() }
 
 func (m *member) writes() bool {
 	return slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.Writes() })

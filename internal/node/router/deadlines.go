@@ -101,7 +101,7 @@ func (d *deadlines) adjust(g *group, e event) bool {
 		now: *d.now, timeout: d.timeout, scriptTime: d.scriptTime(), allowedOvertime: d.allowedOvertime(),
 		healthy: d.healthy(), triedSuspect: d.cluster.suspects[g.tried],
 	}.decide(g, e)
-	if next.verdict == keep || next.verdict == moveIfConnected && g.batch.clientGone() {
+	if next.verdict == keep || next.verdict == moveIfConnected && g.batch.Abandoned() {
 		return false
 	}
 	// A new deadline is always the latest one. After deadlinePassed and tailPostponed, the caller appends the group.
@@ -215,5 +215,5 @@ func (r *Router) detectPause(now time.Duration) {
 // Awaited reports whether a client or peer still waits for the answer to a request that a local core has.
 func (r *Router) Awaited(request *replica.Request) bool {
 	g := request.Caller.(*group)
-	return g.state == submitted && !g.batch.clientGone()
+	return g.state == submitted && !g.batch.Abandoned()
 }

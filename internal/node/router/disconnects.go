@@ -24,6 +24,16 @@ var (
 // NeedsProbe reports whether a call was postponed because its client may have given up; see [Batch.Probes].
 func (c *Call) NeedsProbe() bool { return c.Reply.Err == errNeedsProbe }
 
+// Abandoned reports whether the client of a batch, which may be nil, has disconnected, unless the batch must run all
+// the same. It may cost a system call.
+func (b *Batch) Abandoned() bool {
+	if b == nil || b.Client == nil || !b.Client.Gone() {
+		return false
+	}
+	mustRun := b.OutlivesClient != nil && b.OutlivesClient() && AnyWrites(b.Calls)
+	return !mustRun
+}
+
 // ReportProgress tells the caller that some calls have their replies, and others follow in a further step. So the
 // caller can distinguish a long batch from one that is stalled.
 func (b *Batch) ReportProgress() {
@@ -44,7 +54,7 @@ func (r *Router) staleAt(b *Batch) time.Duration {
 }
 
 // stalledForNobody reports whether a group has made no progress for StaleTime, and its client has disconnected.
-func (r *Router) stalledForNobody(g *group) bool { return r.now >= g.staleAt && g.batch.clientGone() }
+func (r *Router) stalledForNobody(g *group) bool { return r.now >= g.staleAt && g.batch.Abandoned() }
 
 // routeUnlessAbandoned routes a group, but drops writes whose client may have given up.
 func (r *Router) routeUnlessAbandoned(g *group) {

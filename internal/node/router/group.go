@@ -83,9 +83,6 @@ const (
 func (g *group) ended() bool { return g.state >= answered }
 func (g *group) waits() bool { return g.wait != nonBlocking }
 
-// clientGone reports whether the client of a batch, which may be nil, has disconnected. It may cost a system call.
-func (b *Batch) clientGone() bool { return b != nil && b.Client != nil && b.Client.Gone() }
-
 // wasOnlySubmitted reports whether a client's write went straight to a local core. After its completion no queue,
 // forward, wait or transaction has it.
 func (g *group) wasOnlySubmitted() bool {

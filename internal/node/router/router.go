@@ -53,6 +53,9 @@ type Batch struct {
 	Dated bool
 	// Client is the connection that waits for the replies; nil: a caller that never goes away.
 	Client Client
+	// OutlivesClient reports whether the batch must run even if its client has disconnected, provided that it writes.
+	// It may be nil, and must not block.
+	OutlivesClient func() bool
 	// Connected is the monotonic time at which that connection was accepted; zero: unknown.
 	Connected time.Duration
 	// Probes is set if the caller can find out, by sending replies, whether a client has closed only its sending side.

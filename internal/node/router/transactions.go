@@ -197,7 +197,7 @@ func (c *transactionClients) Gone() bool {
 		// Received also covers the time before the batch reached the router.
 		receivedLongAgo := b.Received != 0 && c.router.transactions.boot-b.Received >= StaleTime
 		isStale := receivedLongAgo || c.router.now >= b.staleAt
-		return isStale && b.clientGone()
+		return isStale && b.Abandoned()
 	})
 }
 
