@@ -247,9 +247,15 @@ func TestChartPassword(t *testing.T) {
 
 // TestChartWithEarlierValues renders without the newer defaults, as `helm upgrade --reuse-values` does.
 func TestChartWithEarlierValues(t *testing.T) {
+	for _, release := range []string{"5c099de9", "7677ccf9"} {
+		t.Run(release, func(t *testing.T) { checkChartWithValuesOf(t, release) })
+	}
+}
+
+func checkChartWithValuesOf(t *testing.T, release string) {
 	earlier := filepath.Join(t.TempDir(), "katakv")
 	must(t, os.CopyFS(earlier, os.DirFS(chart)))
-	values := run(t, exec.Command("git", "show", "5c099de9:deploy/helm/katakv/values.yaml"))
+	values := run(t, exec.Command("git", "show", release+":deploy/helm/katakv/values.yaml"))
 	must(t, os.WriteFile(earlier+"/values.yaml", []byte(values), 0o600))
 	const options = "--set=auth.password=a,metrics.enabled=true,prometheusRule.enabled=true,serviceMonitor.enabled=true"
 	for _, values := range []string{"--set=auth.password=a", options} {

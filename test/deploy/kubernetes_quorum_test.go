@@ -71,6 +71,7 @@ func quorumScenario(n *namespaceShell) {
 func firstUpdateScenario(n *namespaceShell) {
 	n.sh("helm install katakv %s/0.4.0/deploy/helm/katakv --wait --set %s", *releases,
 		"image.repository=localhost/katakv,image.tag=0.4.0,resources.requests.cpu=10m,initialSettings.shards=3,shutdownDelaySeconds=2")
+	n.refuses(upgrade+"auth.password=new", "upgrade the chart and the image first")
 	w := n.startDefaultWriter()
 	repair := n.loseHost("katakv-0")
 	n.eventually("kubectl get statefulset katakv", "2/3")

@@ -107,9 +107,9 @@ func (n *namespaceShell) nodeOf(pod string) string {
 	return n.sh(`kubectl exec katakv-0 -- katakv status | grep -F %s. | grep -oP '^\W*\Kn\d+\b' | tail -n 1`, pod)
 }
 
-// upgradeScenario upgrades from the chart, values and image of 0.8.0, and measures what clients notice of restarts.
+// upgradeScenario upgrades from the chart, values and image of 0.9.0, and measures what clients notice of restarts.
 func upgradeScenario(n *namespaceShell) {
-	n.sh("helm install katakv %s/0.8.0/deploy/helm/katakv --set image.repository=localhost/katakv,image.tag=0.8.0,shards=24 --wait", *releases)
+	n.sh("helm install katakv %s/0.9.0/deploy/helm/katakv --set image.repository=localhost/katakv,image.tag=0.9.0,shards=24 --wait", *releases)
 	writers := map[string]*writer{}
 	for library, command := range libraries {
 		writers[library+" through the Service"] = n.startWriter(command, "plain", "katakv:6379", n.secret("katakv", "password"))
@@ -128,8 +128,7 @@ func upgradeScenario(n *namespaceShell) {
 		}
 	}
 
-	n.refuses(upgrade+"auth.password=new", "upgrade the chart and the image first")
-	measure("upgrade from 0.8.0", func() { n.follow("--reuse-values --set-string image.tag") })
+	measure("upgrade from 0.9.0", func() { n.follow("--reuse-values --set-string image.tag") })
 	measure("rolling update", func() { n.set("podAnnotations.restart=yes") })
 	measure("deleted pod", func() {
 		n.step("a pod gets a new address")

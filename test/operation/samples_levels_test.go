@@ -94,3 +94,33 @@ func checkSampleLevel15(t *testing.T, conn *client.Conn) {
 		t.Errorf("DBSIZE: got %d, want 2904", keys)
 	}
 }
+
+// checkSampleLevel16 checks Bloom filters, hashes that are packed beyond 1 KiB, and a large collection of each type.
+func checkSampleLevel16(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	harness.Do(t, conn, "SELECT", 6)
+	var items, scores, fields []string
+	var arguments []any
+	byScore := make([]string, 3001)
+	for i := range 3000 {
+		item, score := fmt.Sprint("item ", i), i*7919%3001
+		items, arguments = append(items, item), append(arguments, item)
+		scores, byScore[score] = append(scores, item, strconv.Itoa(score)), item
+	}
+	for i := range 30 {
+		fields = append(fields, fmt.Sprint("f", i), strings.Repeat(fmt.Sprintf("%03d", i), 30))
+	}
+	present, absent := slices.Repeat([]string{"1"}, len(items)), slices.Repeat([]string{"0"}, 20)
+	wantReply(t, conn, present, append([]any{"BF.MEXISTS", "grown"}, arguments...)...)
+	wantReply(t, conn, slices.Concat(present[:20], absent), append([]any{"BF.MEXISTS", "sparse"}, arguments[:40]...)...)
+	wantUnordered(t, conn, 2, fields, "HGETALL", "packed")
+	wantUnordered(t, conn, 2, fields, "HGETALL", "unpacked")
+	wantUnordered(t, conn, 2, scores, "HGETALL", "hash")
+	wantReply(t, conn, items, "LRANGE", "list", 0, -1)
+	wantReply(t, conn, items[2000:2001], "LINDEX", "list", 2000)
+	wantUnordered(t, conn, 1, items, "SMEMBERS", "set")
+	wantReply(t, conn, present[:1], "SISMEMBER", "set", items[7])
+	ranked := slices.DeleteFunc(byScore, func(item string) bool { return item == "" })
+	wantReply(t, conn, ranked, "ZRANGE", "zset", 0, -1)
+	wantReply(t, conn, scores[11:12], "ZSCORE", "zset", items[5])
+}

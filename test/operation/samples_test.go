@@ -36,6 +36,7 @@ var samples = []sample{
 	{"c77f5db1", 13, "127.0.7.5", "31334"},
 	{"1069c957", 14, "127.0.7.6", "12147"},
 	{"5c099de9", 15, "127.0.7.7", "25603"},
+	{"7677ccf9", 16, "127.0.7.8", "17860"},
 }
 
 func TestSampleData(t *testing.T) {
@@ -79,6 +80,9 @@ func TestSampleBackupAndArchive(t *testing.T) {
 // checkSample compares a cluster with what a release of some feature level stored.
 func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 	t.Helper()
+	if level >= 16 {
+		checkSampleLevel16(t, harness.Dial(t, addr))
+	}
 	if level >= 15 {
 		checkSampleLevel15(t, harness.Dial(t, addr))
 	}
@@ -220,7 +224,7 @@ func wantUnordered(t *testing.T, conn *client.Conn, size int, want []string, com
 // on the first snapshot of that data.
 func TestSampleVolume(t *testing.T) {
 	t.Parallel()
-	for commit, level := range map[string]katakv.FeatureLevel{"c77f5db1": 13, "1069c957": 14, "5c099de9": 15} {
+	for commit, level := range map[string]katakv.FeatureLevel{"c77f5db1": 13, "1069c957": 14, "5c099de9": 15, "7677ccf9": 16} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			checkSampleVolume(t, unpackSample(t, "volume-"+commit), level)
@@ -250,6 +254,9 @@ func checkSampleVolume(t *testing.T, dir string, level katakv.FeatureLevel) {
 		checkSampleLevel13(t, harness.Dial(t, addr))
 		if level >= 15 {
 			checkSampleLevel15(t, harness.Dial(t, addr))
+		}
+		if level >= 16 {
+			checkSampleLevel16(t, harness.Dial(t, addr))
 		}
 		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait(), os.RemoveAll(dir+"/katakv")); err != nil {
 			t.Fatal(err)

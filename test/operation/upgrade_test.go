@@ -29,11 +29,11 @@ type upgradeSource struct {
 // upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
 // take all. The others take the last release, and two that lack a feature whose refusal is tested.
 func upgradeSources() []upgradeSource {
-	always := []upgradeSource{{"9d47cae9", 12}, {"c77f5db1", 13}, {"5c099de9", 15}}
+	always := []upgradeSource{{"9d47cae9", 12}, {"c77f5db1", 13}, {"7677ccf9", 16}}
 	if !require.Full() {
 		return always
 	}
-	return append(always, upgradeSource{"e2608343", 10}, upgradeSource{"ec684568", 11}, upgradeSource{"1069c957", 14})
+	return append(always, []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"1069c957", 14}, {"5c099de9", 15}}...)
 }
 
 // jsonAndSearchLevel is the feature level that added JSON documents and search indexes.
@@ -205,6 +205,7 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 		{14, []any{"SYNC"}, true},
 		{16, []any{"BF.ADD", "filter", "item"}, true},
 		{16, []any{"CONFIG", "SET", "bf-initial-size", 5}, true},
+		{17, []any{"BF.RESERVE", "filter", 0.01, 100, 4}, true},
 	} {
 		if gated.applies && previousLevel < gated.level {
 			_, err := harness.Dial(t, r.Nodes[0].Plain).Do(t.Context(), gated.command...)
