@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -81,8 +80,10 @@ type authorizer struct {
 	auth    *auth.Authenticator
 	// protected is Config.Protected.
 	protected bool
-	relay     *Server // nil without Config.Peers
-	sessions  sessionTable
+	// listenAddress is that of Config.Listener.
+	listenAddress string
+	relay         *Server // nil without Config.Peers
+	sessions      sessionTable
 }
 
 func (a *authorizer) users() *auth.Users { return a.auth.Users(a.backend.Topology().Map) }
@@ -196,9 +197,8 @@ func (a *authorizer) checkWithoutPassword(r *http.Request, user *access.User) er
 // full access and needs no password. A node that is in no cluster yet reports that instead, because it has no users
 // whose password could be set.
 func (a *authorizer) checkRemote(r *http.Request, user *access.User) error {
-	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	if !a.protected || entranceOf(r).admitted || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
-		!a.auth.DeniesRemote(user, r.RemoteAddr) {
+	admitted := !a.protected || entranceOf(r).admitted || !auth.IsRemote(r.RemoteAddr, a.listenAddress)
+	if admitted || !a.auth.DeniesRemote(user, r.RemoteAddr) {
 		return nil
 	}
 	if a.backend.Topology().Map == nil {

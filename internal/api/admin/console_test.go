@@ -113,6 +113,9 @@ func (l disguisedListener) Accept() (net.Conn, error) {
 	return l.disguise(conn), nil
 }
 
+// Addr returns the machine's public address.
+func (disguisedListener) Addr() net.Addr { return awayConn{}.RemoteAddr() }
+
 // ownAddressConn appears to connect the machine's public address to itself.
 type ownAddressConn struct{ awayConn }
 

@@ -44,7 +44,7 @@ func (a *authorizer) mayBeRebound(r *http.Request) bool {
 	if at == nil || entranceOf(r).redisPort { // no web page can send KATA HTTP
 		return false
 	}
-	trustedAsLocal := at.IP.IsLoopback() || a.protected && !auth.IsRemote(r.RemoteAddr, at.String())
+	trustedAsLocal := at.IP.IsLoopback() || a.protected && !auth.IsRemote(r.RemoteAddr, a.listenAddress)
 	if !trustedAsLocal || knownHost(r, a.backend) {
 		return false
 	}

@@ -97,7 +97,10 @@ func New(config Config) *Server {
 	stopping := make(chan struct{})
 	users := auth.New(config.Logger)
 	users.Renames = config.Renames
-	h := newHandler(&authorizer{backend: config.Backend, auth: users, protected: config.Protected})
+	h := newHandler(&authorizer{
+		backend: config.Backend, auth: users, protected: config.Protected,
+		listenAddress: config.Listener.Addr().String(),
+	})
 	h.exposed, h.requests.refusals, h.keptData = config.Exposed, config.Refusals, config.KeptData
 	server := newHTTPServer(config.Logger,
 		reportingPanics(admitting(announcing(config.Announce, h.mux(config.KV, stopping)))))
