@@ -26,7 +26,7 @@ func (r *redisServer) saveAsMember(n *node.Node, how saving.Shutdown) (err error
 		"Before you go back to Redis, run 'katakv shrink': each volume would otherwise become a separate server")
 	n.Backups.StopTogether(
 		func() []katakv.NodeID { return n.Health().Leaving },
-		func() { _, err = r.directives.Saver.Stop(how) })
+		func() { _, err = r.saver.Stop(how) })
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/ops/saving"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -20,6 +21,8 @@ import (
 type mode interface {
 	// adjustPort completes the configuration of a Redis port.
 	adjustPort(port *server.Config)
+	// answerPeers registers the mode's handlers for other nodes, before the node starts.
+	answerPeers(n *node.Node)
 	// renames returns the renamed commands, or nil.
 	renames() *access.Renames
 	// configure applies the whole configuration to a cluster of one node. It may be called again after an error.
@@ -45,6 +48,10 @@ type native struct {
 }
 
 func (native) adjustPort(*server.Config) {}
+
+func (native) answerPeers(n *node.Node) {
+	answerSavingQueries(n, func(saving.Request) saving.Report { return saving.Report{Role: saving.RoleNoFiles} })
+}
 
 func (native) renames() *access.Renames { return nil }
 

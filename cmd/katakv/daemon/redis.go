@@ -47,6 +47,8 @@ type redisServer struct {
 
 	shutdown *shutdownRequests
 	found    foundFiles
+	saver    *saving.Saver
+	members  savingMembers
 	host     *snapshotHost
 }
 
@@ -62,14 +64,15 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	r := &redisServer{cfg: cfg, logger: logger, users: users, dataPath: cfg.Data}
 	r.shutdown = &shutdownRequests{stop: shutdown, how: redis.OnSignal}
 	r.maxClients = min(redis.MaxClients, server.MostConnections())
+	r.saver = saving.New(saving.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger)
 	r.directives = server.Directives{
 		Renames: &redis.Renames, Databases: redis.Databases,
 		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
 		Shutdown: r.shutdown.add, Reported: redis.Reported(),
-		Saver: saving.New(saving.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger),
+		Savers: saving.NewCluster(r.saver, &r.members),
 	}
 	r.directives.ProtectedMode.Store(redis.ProtectedMode)
-	r.directives.Saver.Compress.Store(redis.RDBCompression)
+	r.saver.Compress.Store(redis.RDBCompression)
 	if redis.Accounts.File != "" {
 		file := &recordedACLFile{Accounts: &redis.Accounts, cfg: cfg}
 		r.directives.ACLFile, r.directives.ACLLoaded = file, file.loaded

@@ -50,7 +50,13 @@ func (s *shutdownRequests) read() (saving.Shutdown, []net.Conn) {
 
 // rdbWriter implements [mode].
 func (r *redisServer) rdbWriter(n *node.Node) rdbWriter {
-	return rdbWriter{node: n, cfg: r.cfg, valkey: r.found.record.Valkey || r.cfg.AsValkey, saver: r.directives.Saver}
+	return rdbWriter{node: n, cfg: r.cfg, valkey: r.found.record.Valkey || r.cfg.AsValkey, saver: r.saver}
+}
+
+// answerPeers implements [mode].
+func (r *redisServer) answerPeers(n *node.Node) {
+	r.members.node = n
+	answerSavingQueries(n, r.directives.Savers.Answer)
 }
 
 // beginServing starts the snapshots.
@@ -69,7 +75,7 @@ func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
 		},
 		OnKept: func(kept redisfiles.Kept) { r.logKept(kept, n.Topology().Map) },
 	}}
-	r.host.written = new(atomic.Int64)
+	r.host.written, r.host.savers = new(atomic.Int64), r.directives.Savers
 	r.host.Discard(nil)
 	// The writes that the node replays from its log are no changes, so they must be counted before the saver starts.
 	current, saved := r.found.current, clock.Wall()
@@ -84,7 +90,7 @@ func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
 	if written := r.found.written; !current.RDB && !written.IsZero() && written.Before(saved) {
 		saved = written
 	}
-	r.directives.Saver.Start(r.host, n.Doze, saved, current)
+	r.saver.Start(r.host, n.Doze, saved, current)
 }
 
 // logKept says where files were kept before a snapshot replaced them, and how to load them.
@@ -103,7 +109,7 @@ func (r *redisServer) logKept(kept redisfiles.Kept, m *placement.Map) {
 
 // endServing takes the final snapshot, unless the node has failed, and returns the note for the record of the stop.
 func (r *redisServer) endServing(n *node.Node, failed bool) string {
-	saver := r.directives.Saver
+	saver := r.saver
 	if failed {
 		r.logger.Warn("the node has failed, so Redis's files may be outdated", "saved", saver.Status().Saved)
 		return ""

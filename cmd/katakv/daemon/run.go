@@ -228,6 +228,7 @@ func startNode(
 		logger.Warn("this file system cannot sync directories, so a power failure may lose data: use a local disk",
 			"data", cfg.Data)
 	}
+	mode.answerPeers(n)
 	cfg.startup.Close()
 	if !cfg.Single {
 		n.Start()

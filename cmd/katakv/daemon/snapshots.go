@@ -96,6 +96,7 @@ func (w rdbWriter) temporary(ctx context.Context) (io.ReadSeekCloser, error) {
 type snapshotHost struct {
 	rdbWriter
 	*redisfiles.Publisher
+	savers    *saving.Cluster
 	logger    *slog.Logger
 	indexNote sync.Once
 
@@ -128,6 +129,9 @@ func (h *snapshotHost) Recount(ctx context.Context, exact bool) {
 func (h *snapshotHost) Snapshot(
 	ctx context.Context, files redisfiles.Selection, insist bool,
 ) (keys, bytes int64, err error) {
+	if !h.leavesCluster.Load() {
+		h.savers.AwaitTurn(ctx)
+	}
 	for {
 		keys, bytes, err = h.attempt(ctx, files, insist)
 		if !errors.Is(err, errNoSpace) && !errors.Is(err, syscall.ENOSPC) {

@@ -35,8 +35,8 @@ type Directives struct {
 	ACLFile ACLFile
 	// ACLLoaded, unless nil, is called once ACL LOAD has committed the users.
 	ACLLoaded func(users []*access.User) error
-	// Saver writes snapshots into Redis's files.
-	Saver *saving.Saver
+	// Savers write snapshots into Redis's files.
+	Savers *saving.Cluster
 	// Shutdown asks the node to stop, and returns at once. It takes over the connection of the client that has asked.
 	Shutdown func(how saving.Shutdown, client net.Conn)
 	// Reported has further parameters for CONFIG.
@@ -60,7 +60,7 @@ func (s *Server) useDirectives(table *parameters.Config) {
 		s.renames = d.Renames
 	}
 	table.SharedMaxMemory, table.ProtectedMode, table.Directives = true, &d.ProtectedMode, d.Reported
-	table.Saver = d.Saver
+	table.Savers = d.Savers
 }
 
 // Configure sets parameters as CONFIG SET does; see [parameters.Table.Configure].

@@ -22,21 +22,21 @@ func (r *request) warnRarely(message string) {
 	}
 }
 
-// saver returns nil unless the node runs as `katakv redis-server`.
-func (s *Server) saver() *saving.Saver {
+// savers returns nil unless the node runs as `katakv redis-server`.
+func (s *Server) savers() *saving.Cluster {
 	if d := s.config.Directives; d != nil {
-		return d.Saver
+		return d.Savers
 	}
 	return nil
 }
 
 // save is SAVE. Only this client waits for the snapshot.
 func (r *request) save() {
-	saver := r.server.saver()
-	if saver == nil {
+	savers := r.server.savers()
+	if savers == nil {
 		r.warnRarely("SAVE wrote no file, because every write is on disk already: for a copy of the data, " +
 			"use 'katakv backup' or 'redis-cli --rdb'")
-	} else if err := saver.Save(r.server.ctx); err != nil {
+	} else if err := savers.Save(r.server.ctx); err != nil {
 		r.Fail("the snapshot failed: " + err.Error())
 		return
 	}
@@ -45,8 +45,8 @@ func (r *request) save() {
 
 // lastSave is LASTSAVE. Without snapshots it returns the present time, because acknowledged writes are on disk at once.
 func (r *request) lastSave() {
-	if saver := r.server.saver(); saver != nil {
-		r.W.Int(saver.Status().Saved.Unix())
+	if savers := r.server.savers(); savers != nil {
+		r.W.Int(savers.Status(r.server.ctx).Saved.Unix())
 		return
 	}
 	r.W.Int(r.server.config.Now().Unix())
@@ -65,7 +65,7 @@ func (r *request) backgroundSave() {
 func (r *request) rewriteAOF() { r.startSnapshot(true, "Background append only file rewriting") }
 
 func (r *request) startSnapshot(rewrite bool, subject string) {
-	switch waits, err := r.server.saver().Background(rewrite); {
+	switch waits, err := r.server.savers().Background(r.server.ctx, rewrite); {
 	case err != nil:
 		r.Error(err)
 	case waits || r.InExec:

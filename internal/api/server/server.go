@@ -94,7 +94,7 @@ func New(config Config) *Server {
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{
 		Backend: config.Backend, Port: s, Recorder: s.recorder, Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxOpen,
-		LimitedBytes: config.LimitedBytes, Saver: s.saver(),
+		LimitedBytes: config.LimitedBytes, Savers: s.savers(),
 	})
 	s.idle.changed = make(chan struct{}, 1)
 	table := parameters.Config{

@@ -55,6 +55,9 @@ const (
 	QueryRedirects
 	// QueryScriptCache reads or empties a cache, from [feature.ScriptCacheQueries] on. See package scriptsource.
 	QueryScriptCache
+	// QuerySaving asks for snapshots in Redis's files. It needs no feature level: the empty response of an older node
+	// is recognized. Package daemon defines its bodies.
+	QuerySaving
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

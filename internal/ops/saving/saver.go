@@ -55,6 +55,8 @@ type Saver struct {
 	// startsWithAOF is the configuration's appendonly, with which a Redis would start here whatever CONFIG SET says.
 	startsWithAOF bool
 	slowNote      sync.Once
+	// runID is [Report.Run].
+	runID int64
 
 	mu              sync.Mutex
 	schedule        Schedule
@@ -63,6 +65,11 @@ type Saver struct {
 	latest, rdb mark
 	stopped     bool
 	status      Status
+	// firstSaved is status.Saved at the start, and hold is [Report.Hold].
+	firstSaved time.Time
+	hold       Hold
+	// numbered is the number of the last job that was queued, and ended is [Report.Ended].
+	numbered, ended int64
 }
 
 // mark says which writes a snapshot has.
@@ -91,6 +98,7 @@ type job struct {
 	// rdb is set if it replaces the RDB file.
 	rdb bool
 
+	number int64
 	began  time.Duration
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -98,6 +106,19 @@ type job struct {
 }
 
 func (j *job) automatic() bool { return !j.awaited && !j.background && !j.rewrite }
+
+// wait returns the result of a job. A nil job has succeeded.
+func (j *job) wait(ctx context.Context) error {
+	if j == nil {
+		return nil
+	}
+	select {
+	case <-j.done:
+		return j.err
+	case <-ctx.Done():
+		return errStopping
+	}
+}
 
 // files returns what the job replaces. An AOF that is in use gets every snapshot.
 func (j *job) files(appendOnly bool) redisfiles.Selection {
@@ -108,6 +129,7 @@ func (j *job) files(appendOnly bool) redisfiles.Selection {
 func New(schedule Schedule, logger *slog.Logger) *Saver {
 	return &Saver{
 		logger: logger, schedule: schedule, wake: make(chan struct{}, 1), startsWithAOF: schedule.AppendOnly,
+		runID:  clock.Wall().UnixNano(),
 		status: Status{LastSeconds: -1, LastRewriteSeconds: -1, RewritePercentage: defaultRewritePercentage},
 	}
 }
@@ -118,7 +140,7 @@ func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current redis
 	writes, _ := host.KeyWrites()
 	ctx, stop := context.WithCancel(context.Background())
 	s.mu.Lock()
-	s.host, s.stop, s.status.Saved = host, stop, saved
+	s.host, s.stop, s.status.Saved, s.firstSaved = host, stop, saved, saved
 	s.rdb = mark{writes, !current.RDB}
 	s.latest = s.rdb
 	if s.startsWithAOF { // as in Redis, an older RDB file then stays until new writes reach a save point
@@ -143,38 +165,56 @@ func (s *Saver) Start(host Host, gate *doze.Gate, saved time.Time, current redis
 	})
 }
 
-// Save is SAVE: it waits for a snapshot with all writes so far.
-func (s *Saver) Save(ctx context.Context) error { return s.await(ctx, true) }
-
-// await waits for a snapshot with all writes so far. Unless rdb is set, that need only replace the AOF.
-func (s *Saver) await(ctx context.Context, rdb bool) error {
+// queueAwaited queues the snapshot of an actionSave or actionPercentage. It returns nil if none is needed.
+func (s *Saver) queueAwaited(request Request) *job {
 	s.mu.Lock()
-	j := s.queueLocked()
-	j.awaited, j.rdb = true, j.rdb || rdb
-	s.mu.Unlock()
-	select {
-	case <-j.done:
-		return j.err
-	case <-ctx.Done():
-		return errStopping
+	defer s.mu.Unlock()
+	if request.Action == actionPercentage {
+		return s.setRewritePercentageLocked(request.Percentage)
 	}
+	return s.awaitedLocked(true)
 }
 
-// Background is BGSAVE, or with rewrite BGREWRITEAOF. waits is set if another requested snapshot comes first.
-func (s *Saver) Background(rewrite bool) (waits bool, err error) {
+// awaitedLocked queues a snapshot with all writes so far. Unless rdb is set, that need only replace the AOF.
+func (s *Saver) awaitedLocked(rdb bool) *job {
+	j := s.queueLocked()
+	j.awaited, j.rdb = true, j.rdb || rdb
+	return j
+}
+
+// checkIdle returns Redis's error if a BGSAVE, or with rewrite a BGREWRITEAOF, is not complete yet.
+func (s *Saver) checkIdle(rewrite bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range []*job{s.running, s.queued} {
 		if j != nil && j.rewrite && rewrite {
-			return false, errRewriting
+			return errRewriting
 		} else if j != nil && j.background && !rewrite {
-			return false, errSaving
+			return errSaving
 		}
 	}
+	return nil
+}
+
+// queueBackground is backgroundLocked. waits is set if another requested snapshot comes first.
+func (s *Saver) queueBackground(rewrite bool, hold Hold) (waits bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.backgroundLocked(rewrite, hold)
+	return s.running != nil && !s.running.automatic()
+}
+
+// backgroundLocked queues the snapshot of a BGSAVE with its hold, or with rewrite that of a BGREWRITEAOF.
+func (s *Saver) backgroundLocked(rewrite bool, hold Hold) *job {
 	j := s.queueLocked()
-	j.rewrite, j.background = j.rewrite || rewrite, j.background || !rewrite
-	j.rdb = j.rdb || !rewrite
-	return s.running != nil && !s.running.automatic(), nil
+	if rewrite {
+		j.rewrite = true
+		return j
+	}
+	j.background, j.rdb = true, true
+	// LASTSAVE is the oldest time of all members. With the same time on each, it changes when the last one has saved.
+	s.hold, s.status.Saved = hold, hold.Saved
+	return j
 }
 
 // queueLocked returns the next job, which the caller marks as requested.
@@ -188,7 +228,8 @@ func (s *Saver) queueLocked() *job {
 		s.running.cancel()
 	}
 	if s.queued == nil {
-		s.queued = &job{done: make(chan struct{})}
+		s.numbered++
+		s.queued = &job{number: s.numbered, done: make(chan struct{})}
 	}
 	select {
 	case s.wake <- struct{}{}:
@@ -255,7 +296,9 @@ func (s *Saver) run(ctx context.Context, j *job) error {
 		_ = clock.Sleep(ctx, min(nextSecond.Sub(clock.Wall()), time.Second))
 	}
 	s.mu.Lock()
-	if s.running = nil; !canceled {
+	s.running = nil
+	if !canceled {
+		s.ended = max(s.ended, j.number) // the final snapshot has no number
 		s.schedule.Ended(j.began, ended, files, err != nil)
 		// A script that has just sent BGSAVE must not take this snapshot for its own.
 		s.status.record(err, files, ended-j.began, s.queued == nil || !s.queued.background)

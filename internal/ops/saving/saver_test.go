@@ -54,7 +54,7 @@ func start(schedule Schedule) (*Saver, *fakeHost) {
 
 func save(t *testing.T, s *Saver) chan error {
 	result := make(chan error, 1)
-	go func() { result <- s.Save(t.Context()) }()
+	go func() { result <- alone(s).Save(t.Context()) }()
 	synctest.Wait()
 	return result
 }
@@ -89,11 +89,11 @@ func TestARequestCancelsAnAutomaticSnapshot(t *testing.T) {
 		s.queueLocked()
 		s.mu.Unlock()
 		synctest.Wait()
-		if waits, err := s.Background(false); waits || err != nil {
+		if waits, err := alone(s).Background(context.Background(), false); waits || err != nil {
 			t.Fatalf("got %t, %v", waits, err)
 		}
 		synctest.Wait()
-		if _, err := s.Background(false); !errors.Is(err, errSaving) || host.begun.Load() != 2 || s.Status().Err != nil {
+		if _, err := alone(s).Background(context.Background(), false); !errors.Is(err, errSaving) || host.begun.Load() != 2 || s.Status().Err != nil {
 			t.Errorf("got %v after %d snapshots, and %+v", err, host.begun.Load(), s.Status())
 		}
 	})
@@ -125,7 +125,7 @@ func TestStop(t *testing.T) {
 			strings.Contains(log, "outdated") == current || strings.Contains(log, "is complete") != current {
 			t.Errorf("%s: got %t, %v after %d snapshots:\n%s", name, current, err, host.begun.Load(), log)
 		}
-		if err := s.Save(t.Context()); !errors.Is(err, errStopping) {
+		if err := alone(s).Save(t.Context()); !errors.Is(err, errStopping) {
 			t.Errorf("%s: a later SAVE got %v", name, err)
 		}
 	}
@@ -142,10 +142,10 @@ func TestOnlyWhatRedisSavesReplacesTheRDBFile(t *testing.T) {
 		act    func(*Saver)
 		rdb    bool
 	}{
-		"SAVE":                  {nil, func(s *Saver) { _ = s.Save(context.Background()) }, true},
-		"BGSAVE":                {nil, func(s *Saver) { _, _ = s.Background(false) }, true},
-		"BGREWRITEAOF":          {DefaultPoints(), func(s *Saver) { _, _ = s.Background(true) }, false},
-		"a copy of the AOF":     {DefaultPoints(), func(s *Saver) { _ = s.SetRewritePercentage(context.Background(), 0) }, false},
+		"SAVE":                  {nil, func(s *Saver) { _ = alone(s).Save(context.Background()) }, true},
+		"BGSAVE":                {nil, func(s *Saver) { _, _ = alone(s).Background(context.Background(), false) }, true},
+		"BGREWRITEAOF":          {DefaultPoints(), func(s *Saver) { _, _ = alone(s).Background(context.Background(), true) }, false},
+		"a copy of the AOF":     {DefaultPoints(), func(s *Saver) { _ = alone(s).SetRewritePercentage(context.Background(), 0) }, false},
 		"the minute of the AOF": {DefaultPoints(), wait(2 * aofInterval), false},
 		"a save point":          {DefaultPoints(), wait(time.Hour + time.Minute), true},
 		"a stop":                {DefaultPoints(), stop(SaveIfEnabled), true},

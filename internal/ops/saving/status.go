@@ -1,7 +1,6 @@
 package saving
 
 import (
-	"context"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -50,12 +49,23 @@ func (s *Status) record(err error, files redisfiles.Selection, took time.Duratio
 	}
 }
 
-// Status returns the present status.
+// Status returns the present status of this node.
 func (s *Saver) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.statusLocked()
+}
+
+func (s *Saver) savedAtStart() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.firstSaved
+}
+
+func (s *Saver) statusLocked() Status {
 	status := s.status
-	if status.RunningSeconds = -1; s.running != nil {
+	status.RunningSeconds = -1
+	if s.running != nil {
 		status.RunningSeconds = int64((clock.Monotonic() - s.running.began).Seconds())
 	}
 	for _, j := range []*job{s.running, s.queued} {
@@ -100,18 +110,13 @@ func (s *Saver) SetAppendOnly(on bool) {
 	s.schedule.AppendOnly = on
 }
 
-// SetRewritePercentage sets auto-aof-rewrite-percentage, of which only zero has an effect. Scripts set it before they
-// copy the AOF, so that its files stay the same. So the AOF is brought up to date, for which the call waits, and
-// automatic snapshots are then suspended until another value is set.
-func (s *Saver) SetRewritePercentage(ctx context.Context, percent int64) error {
-	s.mu.Lock()
-	suspends := percent == 0 && s.schedule.AppendOnly
-	if s.status.RewritePercentage, s.schedule.suspendedUntil = percent, 0; suspends {
-		s.schedule.suspendedUntil = clock.Monotonic() + maxSuspension
-	}
-	s.mu.Unlock()
-	if !suspends {
+// setRewritePercentageLocked is this node's part of [Cluster.SetRewritePercentage]. It returns the snapshot to wait
+// for, or nil.
+func (s *Saver) setRewritePercentageLocked(percent int64) *job {
+	s.status.RewritePercentage, s.schedule.suspendedUntil = percent, 0
+	if percent != 0 || !s.schedule.AppendOnly {
 		return nil
 	}
-	return s.await(ctx, false)
+	s.schedule.suspendedUntil = clock.Monotonic() + maxSuspension
+	return s.awaitedLocked(false)
 }

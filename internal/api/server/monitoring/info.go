@@ -32,8 +32,8 @@ type InfoConfig struct {
 	MaxConnections              *atomic.Int64
 	// LimitedBytes, unless nil, returns the size that a limit of all databases applies to.
 	LimitedBytes func() (bytes int64, counted bool)
-	// Saver is nil unless the node writes snapshots.
-	Saver *saving.Saver
+	// Savers is nil unless the node writes snapshots.
+	Savers *saving.Cluster
 }
 
 // Backend is the node as INFO uses it.

@@ -72,8 +72,8 @@ func (s *Info) clientsInfo() []InfoField {
 // persistenceInfo returns the section Persistence of INFO, for tools that monitor Redis. A node without snapshots syncs
 // every write to the Raft log, so its values describe a healthy Redis that has just saved.
 func (s *Info) persistenceInfo() []InfoField {
-	if s.Saver != nil {
-		return append(zeros("loading", "async_loading"), snapshotInfo(s.Saver)...)
+	if s.Savers != nil {
+		return append(zeros("loading", "async_loading"), snapshotInfo(s.Savers)...)
 	}
 	return []InfoField{
 		{"loading", "0"},

@@ -2,13 +2,14 @@ package monitoring
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/katakv/katakv/internal/ops/saving"
 )
 
 // snapshotInfo returns the fields of the section Persistence for a node that writes snapshots into Redis's files.
-func snapshotInfo(saver *saving.Saver) []InfoField {
-	s := saver.Status()
+func snapshotInfo(savers *saving.Cluster) []InfoField {
+	s, saver := savers.Status(context.Background()), savers.Local // each query has a short timeout
 	flag := func(name string, set bool) InfoField {
 		if set {
 			return InfoField{name, "1"}

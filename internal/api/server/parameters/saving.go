@@ -1,6 +1,7 @@
 package parameters
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/katakv/katakv/internal/ops/saving"
@@ -8,13 +9,13 @@ import (
 
 // savingParameters returns the parameters about Redis's files. Only `katakv redis-server` writes those.
 func (c *Config) savingParameters() []parameter {
-	s := c.Saver
-	if s == nil {
+	if c.Savers == nil {
 		return []parameter{
 			fixed("appendonly", "yes", "every acknowledged write is on the disks of a majority"),
 			fixed("save", "", "every acknowledged write is on disk already"),
 		}
 	}
+	s := c.Savers.Local
 	parsePoints := func(value string) (_ saving.Points, wrong string) {
 		points, err := saving.ParsePoints(value)
 		if err != nil {
@@ -23,14 +24,29 @@ func (c *Config) savingParameters() []parameter {
 		return points, wrong
 	}
 	points := func() saving.Points { return s.Schedule().Points }
-	percentage := func() int64 { return s.Status().RewritePercentage }
-	setPercentage := func(percent int64) {
-		_ = s.SetRewritePercentage(c.Context, percent) // INFO and the log report a failed snapshot
-	}
 	return []parameter{
 		variable("appendonly", func() bool { return s.Schedule().AppendOnly }, s.SetAppendOnly, yesNo, parseYesNo),
 		variable("rdbcompression", s.Compress.Load, s.Compress.Store, yesNo, parseYesNo),
 		variable("save", points, s.SetPoints, saving.Points.String, parsePoints),
-		variable("auto-aof-rewrite-percentage", percentage, setPercentage, formatInt, parseRange(0, math.MaxInt32)),
+		c.rewritePercentage(),
+	}
+}
+
+// rewritePercentage returns the parameter that scripts set to zero before they copy the AOF.
+func (c *Config) rewritePercentage() parameter {
+	return parameter{
+		name: "auto-aof-rewrite-percentage",
+		get:  func(scope) string { return formatInt(c.Savers.Local.Status().RewritePercentage) },
+		set: func(staged *change, text string) string {
+			percent, wrong := parseRange(0, math.MaxInt32)(text)
+			staged.snapshot = func() error {
+				err := c.Savers.SetRewritePercentage(c.Context, percent)
+				if err == nil || percent != 0 { // a member that misses the end of a suspension ends it by itself
+					return nil
+				}
+				return fmt.Errorf("the snapshot failed: %w", err)
+			}
+			return wrong
+		},
 	}
 }

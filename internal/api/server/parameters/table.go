@@ -40,7 +40,7 @@ type Config struct {
 	// SharedMaxMemory makes maxmemory and its policy cover all databases.
 	SharedMaxMemory bool
 	ProtectedMode   *atomic.Bool
-	Saver           *saving.Saver
+	Savers          *saving.Cluster
 	Directives      Directives
 }
 
@@ -88,6 +88,8 @@ type change struct {
 	local    []func()
 	settings []placement.Change
 	users    auth.Plan
+	// snapshot, unless nil, waits for the snapshot that a value needs. The values stay in effect if that fails.
+	snapshot func() error
 }
 
 // New returns the parameters of a port, with their defaults.
@@ -208,6 +210,9 @@ func (t *Table) apply(c *change, by []any) error {
 	for kind := range t.config.Recorder.Logs {
 		log := &t.config.Recorder.Logs[kind]
 		log.Trim(log.MaxEntries.Load())
+	}
+	if c.snapshot != nil {
+		return c.snapshot()
 	}
 	return nil
 }
