@@ -284,13 +284,7 @@ func TestSyncOfACluster(t *testing.T) {
 		wantRejection(t, denied, "NOPERM", "KATA", "HTTP")
 	}
 	wantRejection(t, harness.Dial(t, c.Nodes[0].Cluster), "plain port", "SYNC")
-	harness.Do(t, conn, "SAVE")
-	harness.Eventually(t, func() error {
-		if !strings.Contains(c.Nodes[0].LogTail(), "SAVE wrote no file") {
-			return errors.New("SAVE has not warned")
-		}
-		return nil
-	})
+	wantRejection(t, conn, "redis-cli --rdb", "SAVE")
 }
 
 // TestRenamedSyncClosesTheTunnel checks that the other way to all data ends with SYNC.

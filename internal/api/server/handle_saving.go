@@ -30,26 +30,34 @@ func (s *Server) savers() *saving.Cluster {
 	return nil
 }
 
-// save is SAVE. Only this client waits for the snapshot.
+// noSnapshots ends the error of SAVE and LASTSAVE under `katakv serve`. A success would make a script copy no file, or
+// an old one.
+const noSnapshots = " is not supported: every acknowledged write is on disk already, and only `katakv redis-server` " +
+	"writes Redis's files; for a copy of the data use `katakv backup` or `redis-cli --rdb`"
+
+// save is SAVE. Only this client waits for the snapshots.
 func (r *request) save() {
 	savers := r.server.savers()
 	if savers == nil {
-		r.warnRarely("SAVE wrote no file, because every write is on disk already: for a copy of the data, " +
-			"use 'katakv backup' or 'redis-cli --rdb'")
-	} else if err := savers.Save(r.server.ctx); err != nil {
+		r.Fail("SAVE" + noSnapshots)
+		return
+	}
+	err := savers.Save(r.server.ctx)
+	if err != nil {
 		r.Fail("the snapshot failed: " + err.Error())
 		return
 	}
 	r.OK()
 }
 
-// lastSave is LASTSAVE. Without snapshots it returns the present time, because acknowledged writes are on disk at once.
+// lastSave is LASTSAVE.
 func (r *request) lastSave() {
-	if savers := r.server.savers(); savers != nil {
-		r.W.Int(savers.Status(r.server.ctx).Saved.Unix())
+	savers := r.server.savers()
+	if savers == nil {
+		r.Fail("LASTSAVE" + noSnapshots)
 		return
 	}
-	r.W.Int(r.server.config.Now().Unix())
+	r.W.Int(savers.Status(r.server.ctx).Saved.Unix())
 }
 
 // backgroundSave is BGSAVE [SCHEDULE]. It is always scheduled if it cannot begin at once.

@@ -204,6 +204,8 @@ func TestDeferredSyncs(t *testing.T) {
 }
 
 func TestCommandsOfTools(t *testing.T) {
+	const noFiles = " is not supported: every acknowledged write is on disk already, and only `katakv redis-server` " +
+		"writes Redis's files; for a copy of the data use `katakv backup` or `redis-cli --rdb`"
 	n := startNode(t, router.Forward, withFollowers)
 	runSteps(t, connect(t, n.address()), []step{
 		{"CLIENT TRACKING OFF", "+OK"},
@@ -214,7 +216,10 @@ func TestCommandsOfTools(t *testing.T) {
 		{"CLIENT NO-TOUCH maybe", "-ERR syntax error"},
 		{"CLIENT UNBLOCK 1 ERROR", ":0"},
 		{"CLIENT UNBLOCK 1 NOW", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"},
-		{"SAVE", "+OK"},
+		{"SAVE", "-ERR SAVE" + noFiles},
+		{"LASTSAVE", "-ERR LASTSAVE" + noFiles},
+		{"BGSAVE", "-ERR BGSAVE" + noFiles},
+		{"BGREWRITEAOF", "-ERR BGREWRITEAOF" + noFiles},
 		{"WAITAOF 1 1 0", "[:1 :1]"},
 		{"WAITAOF 2 1 0", "-ERR value is out of range, value must between 0 and 1"},
 		{"WAITAOF 1 -1 0", "-ERR value is out of range, must be positive"},

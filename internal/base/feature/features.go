@@ -310,4 +310,7 @@ const (
 	// LenientBloomOptions lets BF.RESERVE ignore unknown words, and BF.INSERT recognize options by their first letters.
 	// An older leader would reject such a command, also when it executes a prepared participant again.
 	LenientBloomOptions katakv.FeatureLevel = 17
+	// NoScriptLastSave rejects LASTSAVE in scripts, where it returned the present time. An older leader would get
+	// another reply when it executes a prepared participant again.
+	NoScriptLastSave katakv.FeatureLevel = 17
 )

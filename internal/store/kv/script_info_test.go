@@ -34,3 +34,18 @@ func TestInfoInScripts(t *testing.T) {
 		}
 	}
 }
+
+func TestLastSaveInScripts(t *testing.T) {
+	for level, rejected := range map[katakv.FeatureLevel]bool{
+		feature.NoScriptLastSave - 1: false, feature.NoScriptLastSave: true,
+	} {
+		p := newPlace(t)
+		e := kv.NewEvaluator(p.e, p.m.Frozen())
+		e.Settings().FeatureLevel = level
+		_, replies := evaluate(t, e, p.m.Meta().Applied+1, p.clock, do("eval", "return redis.call('lastsave')", "1", "k"))
+		got := text(replies[0])
+		if strings.Contains(got, "send it outside the script") != rejected {
+			t.Errorf("level %d: got %s", level, got)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func (s *Info) clientsInfo() []InfoField {
 }
 
 // persistenceInfo returns the section Persistence of INFO, for tools that monitor Redis. A node without snapshots syncs
-// every write to the Raft log, so its values describe a healthy Redis that has just saved.
+// every write to the Raft log, so its values describe a healthy Redis with an AOF.
 func (s *Info) persistenceInfo() []InfoField {
 	if s.Savers != nil {
 		return append(zeros("loading", "async_loading"), snapshotInfo(s.Savers)...)
@@ -80,7 +80,7 @@ func (s *Info) persistenceInfo() []InfoField {
 		{"async_loading", "0"},
 		{"rdb_changes_since_last_save", "0"}, // every acknowledged write is on disk
 		{"rdb_bgsave_in_progress", "0"},
-		field("rdb_last_save_time", s.Recorder.now().Unix()),
+		field("rdb_last_save_time", s.started.Unix()), // as in a Redis that has never saved
 		{"aof_enabled", "1"},
 		{"aof_rewrite_in_progress", "0"},
 		{"aof_last_write_status", "ok"},  // a node whose log cannot be written stops

@@ -19,10 +19,10 @@ func savingSpecs() []*command.Spec {
 	}
 	return []*command.Spec{
 		command.ServerSpec("save", 1, command.SpecAdmin|command.SpecNoMulti, "", "1.0.0", "O(N)",
-			"Writes dump.rdb under katakv redis-server. Otherwise it returns OK and writes no file").
+			"Writes dump.rdb under katakv redis-server. Otherwise it is refused: use katakv backup or redis-cli --rdb").
 			With(command.Spec{Info: "noscript no_async_loading"}),
 		command.ServerSpec("lastsave", 1, command.SpecAdmin|connectionFlags, "", "1.0.0", "O(1)",
-			"Returns the time of the last snapshot under katakv redis-server, and otherwise the present time").
+			"Returns the time of the last snapshot under katakv redis-server. Otherwise it is refused").
 			With(command.Spec{Tips: "nondeterministic_output", Info: "-admin"}),
 		{
 			Name: "bgsave", Arity: -1, Flags: command.SpecAdmin, Info: "noscript no_async_loading", Refusal: saved,

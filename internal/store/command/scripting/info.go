@@ -50,6 +50,17 @@ func (r *scriptRun) info(args [][]byte) command.Reply {
 	return command.BulkReply([]byte(strings.Join(sections, "\r\n")))
 }
 
+// lastSave rejects LASTSAVE in a script. Snapshots belong to a node, and a script may run on any.
+func (r *scriptRun) lastSave([][]byte) command.Reply {
+	level := r.tx.FeatureLevel()
+	legacy := level != 0 && level < feature.NoScriptLastSave // reads have no level
+	if legacy {
+		return command.IntReply(r.tx.Present() / 1000)
+	}
+	return command.ErrorReply(katakv.Errorf(katakv.CodeUnsupported,
+		"LASTSAVE is not supported in a script: send it outside the script, or use TIME"))
+}
+
 // role returns the field role of INFO.
 func (r *scriptRun) role() string {
 	tx, ok := r.tx.(Replicated)

@@ -22,7 +22,7 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 		now := r.tx.Present()
 		return command.TextsReply([][]byte{syntax.Number(uint64(now / 1000)), syntax.Number(uint64(now % 1000 * 1000))})
 	},
-	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Present() / 1000) },
+	"lastsave": (*scriptRun).lastSave,
 	"info":     (*scriptRun).info,
 	"ft.info":  (*scriptRun).indexInfo,
 	"select":   (*scriptRun).selectDatabase,
