@@ -195,19 +195,43 @@ func TestEntrypoint(t *testing.T) {
 	server.stop()
 }
 
-// TestSetupsOfOtherImages has Redis Stack's variable, Bitnami's volume, a log elsewhere, and data in memory.
+// TestSetupsOfOtherImages has Redis Stack's variable, a log elsewhere, and data in memory.
 func TestSetupsOfOtherImages(t *testing.T) {
 	m, logs := newMachine(t), newDirectory(t, 0, 0o755)
 	c := m.run(redisImage, append(capabilities("CHOWN,SETGID,SETUID"), "--memory", "256m", "--tmpfs", "/cache:mode=1777",
 		"--env", "REDIS_ARGS=--requirepass secret --port 7000", "--volume", logs+":/logs",
-		"--volume", newDirectory(t, 1001, 0o755)+":/bitnami/redis/data",
 	), "--dir", "/cache", "--logfile", "/logs/log", "--maxmemory", "128mb")
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
 	harness.WantTold(t, "a client without the password", c.exec("redis-cli", "ping"), "NOAUTH")
 	c.stop()
-	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "on a tmpfs", "move --port", "--dir /bitnami/redis/data")
+	harness.WantTold(t, "the log", readFile(t, logs+"/log"), "on a tmpfs", "move --port")
 	c.start()
 	wantReply(t, m.dial(client.Options{Password: "secret"}), "OK", "SET", "key", "value")
+}
+
+// TestServiceOfBitnami changes only the image of a service with Bitnami's variables, and its volume of user 1001.
+func TestServiceOfBitnami(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"redis", "valkey"} {
+		t.Run(name, func(t *testing.T) {
+			m, dir, prefix := newMachine(t), newDirectory(t, 1001, 0o755), strings.ToUpper(name)
+			original := m.run(officialImage, []string{"--volume", dir + ":/data", "--user", "1001"},
+				"--appendonly", "yes", "--save", "", "--requirepass", "secret")
+			original.fill("secret")
+			original.stop()
+			volume := []string{"--volume", dir + ":/bitnami/" + name + "/data"}
+			c := m.run(redisImage,
+				append(volume, "--env", prefix+"_PASSWORD=secret", "--env", prefix+"_DISABLE_COMMANDS=FLUSHDB,FLUSHALL"))
+			wantReply(t, m.dial(client.Options{Password: "secret"}), "value", "GET", "session")
+			harness.WantTold(t, "a client without the password", c.exec("redis-cli", "ping"), "NOAUTH")
+			harness.WantTold(t, "FLUSHALL", c.exec("env", "REDISCLI_AUTH=secret", "redis-cli", "flushall"), "unknown command")
+			c.stop()
+
+			c = m.run(redisImage, volume) // the variable was lost
+			c.await("redis-cli", "-e", "get", "session")
+			harness.WantTold(t, "protected mode", c.exec("redis-cli", "config", "get", "protected-mode"), "yes")
+		})
+	}
 }
 
 // TestServicesOfRedisStack starts each command of Redis Stack, and that of valkey-bundle, on an AOF.

@@ -91,9 +91,6 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	if redis.Accounts.Password != "" && !r.needsPassword() {
 		logger.Warn("requirepass has no effect, because a user line defines the default user without a password")
 	}
-	if cfg.InRedisImage {
-		r.warnOfBitnami()
-	}
 	r.warnOfOtherServer()
 	return r, nil
 }
@@ -110,22 +107,6 @@ func (r *redisServer) warnOfOtherServer() {
 		r.logger.Warn("a server with another dbfilename and port has its data in this dir, so this one gets a new "+
 			"directory. If it is the same server, set "+variable+" to its subdirectory katakv",
 			"other", owner.Neighbor, "data", r.dataPath)
-	}
-}
-
-// warnOfBitnami warns about a volume or password that is meant for Bitnami's images, and has no effect here.
-func (r *redisServer) warnOfBitnami() {
-	for _, name := range []string{"redis", "valkey"} {
-		dir := "/bitnami/" + name + "/data"
-		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(r.cfg.Redis.Dir, dir) {
-			r.logger.Warn(fmt.Sprintf("the data in %s is not loaded, and new data goes to %s: to use that volume, "+
-				"add '--dir %[1]s --appendonly yes' to the container's command, or only --dir if the AOF was disabled",
-				dir, r.cfg.Redis.Dir))
-		}
-		variable := strings.ToUpper(name) + "_PASSWORD"
-		if os.Getenv(variable)+os.Getenv(variable+"_FILE") != "" && !r.needsPassword() {
-			r.logger.Warn(variable + " has no effect: set KATAKV_PASSWORD or KATAKV_PASSWORD_FILE instead")
-		}
 	}
 }
 

@@ -144,7 +144,11 @@ func Load(args []string, stdin io.Reader, env Environment) (*Config, error) {
 	}
 	c.hasPeers = env.HasPeers
 	c.tolerated = strings.Fields(strings.ToLower(strings.ReplaceAll(env.IgnoreDirectives, ",", " ")))
-	if err := c.readSources(args, stdin, env.Stack); err != nil {
+	read := c.readSources
+	if env.Stack != nil && !env.Stack.IsLauncher {
+		read = c.readAsImage
+	}
+	if err := read(args, stdin, env.Stack); err != nil {
 		return nil, err
 	}
 	if err := c.finish(); err != nil {

@@ -6,6 +6,6 @@ type Environment struct {
 	HasPeers bool
 	// IgnoreDirectives names unknown directives that do not stop the start, separated by commas or spaces.
 	IgnoreDirectives string
-	// Stack is nil unless the server may replace Redis Stack.
+	// Stack is nil unless the server may replace Redis Stack, or one of Bitnami's images.
 	Stack *Stack
 }

@@ -40,7 +40,7 @@ var moduleVariables = []struct{ name, file string }{
 	{"REDISGEARS_ARGS", "redisgears.so"},
 }
 
-// Stack gives access to the files and variables of a service that was written for Redis Stack.
+// Stack gives access to the files and variables of a service that was written for Redis Stack or Bitnami.
 type Stack struct {
 	// IsLauncher is set if the program runs as redis-stack-server.
 	IsLauncher bool
