@@ -228,6 +228,7 @@ func TestSnapshotMemory(t *testing.T) {
 			c.exec("redis-cli", "-e", "save")
 			wantReply(t, conn, "PONG", "PING")
 			c.kill()
+			harness.AcceptOutdatedFiles(t, dir)
 			m.run(officialImage, volume, "--protected-mode", "no")
 			wantReply(t, m.dial(client.Options{}), fmt.Sprint(test.count), test.read...)
 		})

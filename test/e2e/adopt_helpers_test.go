@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,6 +166,7 @@ func loadedBy(t *testing.T, start startServer, dir string, args ...string) (addr
 		check(t, err)
 		writeFiles(t, own, map[string]string{name: string(data)})
 	}
+	harness.AcceptOutdatedFiles(t, own)
 	return startIn(t, start, own, args...)
 }
 
@@ -213,6 +215,13 @@ func redisFiles(t *testing.T, dir string) map[string]string {
 			return err
 		}
 		data, err := os.ReadFile(filepath.Join(dir, name))
+		if strings.HasSuffix(name, ".manifest") { // KataKV adds its guard, and may create the file for that
+			listed := regexp.MustCompile(`(?m)^.*KataKV.*\n`).ReplaceAll(data, nil)
+			if len(listed) > 0 || len(data) == 0 {
+				files[name] = string(listed)
+			}
+			return err
+		}
 		info, _ := entry.Info()
 		files[name] = fmt.Sprintf("%x %v %v", sha256.Sum256(data), info.Mode(), info.ModTime())
 		return err

@@ -116,6 +116,7 @@ func TestRedisHasRunMeanwhile(t *testing.T) {
 		redisRuns("ours 2", "PING")
 		v.serves("ours 2", "ours 3", syscall.SIGTERM)
 		v.serves("ours 3", "ours 4", os.Kill)
+		harness.AcceptOutdatedFiles(v.t, v.dir)
 		redisRuns("ours 3", "SET", "k", "stale")
 		v.serves("ours 4", "ours 5", syscall.SIGTERM, choiceIn(v.t, v.refuses("may have later writes"), "keep"))
 	})

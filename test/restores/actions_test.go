@@ -316,6 +316,7 @@ func (o *operator) touch() {
 
 // runRedis lets Redis use the volume. Its next start must find what it has left.
 func (o *operator) runRedis() {
+	harness.AcceptOutdatedFiles(o.t, o.dir)
 	redis := startRedis(o.t, o.config)
 	if !o.chance(4) {
 		redis.write(o.nextElement())

@@ -270,6 +270,7 @@ func TestCompression(t *testing.T) {
 		t.Errorf("got %d and %d bytes for %d, where Redis needs %d", plain, compressed, value.Len(), ofRedis)
 	}
 	s.stop(kill)
+	harness.AcceptOutdatedFiles(t, c.dir)
 	if startRedis(t, c).do("GET", "k").Text() != value.String() {
 		t.Error("Redis loads another value")
 	}

@@ -163,6 +163,7 @@ func (o *operator) start() {
 
 	twin := o.config
 	twin.dir, twin.port = o.twin, o.twinPort
+	harness.AcceptOutdatedFiles(o.t, o.twin) // it gets copies of KataKV's files
 	o.redis = startRedis(o.t, twin)
 	if o.redis.data() != served {
 		o.redis.do("DEL", listKey)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/testbed/require"
+	"github.com/katakv/katakv/test/harness"
 )
 
 const aofDir = "appendonlydir"
@@ -27,7 +28,7 @@ func newReference(t *testing.T) *reference {
 	return &reference{t: t, port: require.FreePort(t), known: map[string]dataSet{}}
 }
 
-// loads returns what Redis would serve with a configuration.
+// loads returns what Redis would serve with a configuration, once the operator has accepted outdated files.
 func (r *reference) loads(c config) dataSet {
 	r.t.Helper()
 	if c.appendOnly {
@@ -50,6 +51,7 @@ func (r *reference) read(path string) dataSet {
 	c := config{dir: r.t.TempDir(), port: r.port, dbFilename: "dump.rdb", appendOnly: filepath.Base(path) == aofDir}
 	if c.appendOnly {
 		must(r.t, os.CopyFS(filepath.Join(c.dir, aofDir), os.DirFS(path)))
+		harness.AcceptOutdatedFiles(r.t, c.dir)
 	} else {
 		must(r.t, os.Symlink(path, filepath.Join(c.dir, c.dbFilename)))
 	}

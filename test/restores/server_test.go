@@ -93,9 +93,14 @@ func startKatakv(t *testing.T, c config, choice string, args ...string) *server 
 	return tryKatakv(t, c, choice, args...).mustServe()
 }
 
+func tryRedis(t *testing.T, c config) *server {
+	t.Helper()
+	return launch(t, exec.Command(require.Tool(t, "redis-server"), c.args()...), c.port)
+}
+
 func startRedis(t *testing.T, c config) *server {
 	t.Helper()
-	return launch(t, exec.Command(require.Tool(t, "redis-server"), c.args()...), c.port).mustServe()
+	return tryRedis(t, c).mustServe()
 }
 
 func launch(t *testing.T, cmd *exec.Cmd, port string) *server {

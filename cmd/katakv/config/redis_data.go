@@ -37,6 +37,9 @@ func (o DataOwner) IsTaken(recorded redisfiles.Server) bool {
 	return o.unclaimed && recorded.DBFilename != "" && recorded.DBFilename != o.Server.DBFilename
 }
 
+// IsFurther reports whether another server has the usual data directory in Redis's dir.
+func (o DataOwner) IsFurther() bool { return strings.HasPrefix(o.Server.Directory, furtherPrefix) }
+
 // chooseData sets the data directory of `katakv redis-server`: by default a subdirectory of Redis's dir, apart from
 // Redis's files. The setting data takes precedence, unless it names dir itself.
 func (c *Config) chooseData() {

@@ -23,11 +23,19 @@ var errStalled = errors.New("it needs other nodes, which have stopped or are unr
 func (r *redisServer) saveAsMember(n *node.Node, how saving.Shutdown) (err error) {
 	r.host.leavesCluster.Store(true)
 	r.logger.Info("this node is one of several, so its files lack the writes that other nodes accept after its stop. " +
-		"Before you go back to Redis, run 'katakv shrink': each volume would otherwise become a separate server")
+		"Before you go back to Redis, run 'katakv shrink'")
 	n.Backups.StopTogether(
 		func() []katakv.NodeID { return n.Health().Leaving },
 		func() { _, err = r.saver.Stop(how) })
 	return err
+}
+
+// Release implements [saving.Host]. The files of a member stay guarded, since the others go on accepting writes.
+func (h *snapshotHost) Release() error {
+	if h.leavesCluster.Load() {
+		return nil
+	}
+	return h.Publisher.Release()
 }
 
 // writeUnlessStalled writes a snapshot, but gives up a final one that waits for other nodes: they may never return.

@@ -73,15 +73,20 @@ func (r *redisServer) beginServing(ctx context.Context, n *node.Node) {
 			}
 			return datadir.MarkRun(r.cfg.Data)
 		},
-		OnKept: func(kept redisfiles.Kept) { r.logKept(kept, n.Topology().Map) },
+		OnKept:      func(kept redisfiles.Kept) { r.logKept(kept, n.Topology().Map) },
+		HasNeighbor: r.cfg.DataOwner.IsFurther(),
 	}}
 	r.host.written, r.host.savers = new(atomic.Int64), r.directives.Savers
 	r.host.Discard(nil)
+	err := r.host.Guard()
+	if err != nil {
+		r.logger.Warn("after a crash, nothing keeps Redis from starting here without the latest writes", "error", err)
+	}
 	// The writes that the node replays from its log are no changes, so they must be counted before the saver starts.
 	current, saved := r.found.current, clock.Wall()
 	trusted := (current.RDB || current.AOF) && len(n.Topology().Map.Nodes) == 1
 	if trusted {
-		_, err := n.Backups.HasKeys(ctx)
+		_, err = n.Backups.HasKeys(ctx)
 		trusted = err == nil
 	}
 	if !trusted {

@@ -30,7 +30,7 @@ type stagedAOF struct {
 // hasSingleAOF reports whether the AOF is the single file of a Redis before 7.0. It stays one, so that this Redis can
 // return.
 func (p *Publisher) hasSingleAOF() bool {
-	return exists(p.Settings.SingleAOFPath()) && !exists(p.Settings.ManifestPath())
+	return exists(p.Settings.SingleAOFPath()) && !hasManifest(p.Settings.ManifestPath())
 }
 
 // temporaryBase returns the path of [stagedAOF.temporary].
@@ -127,7 +127,7 @@ func (p *Publisher) commitAOF(s stagedAOF, old []string) error {
 	err = p.createFile(s.increment, s.mode, func(*os.File) error { return nil })
 	if err == nil { // replacing the manifest commits the new AOF
 		manifest := aof.ManifestOf(filepath.Base(s.base), filepath.Base(s.increment), s.number)
-		err = p.replaceFile(p.Settings.ManifestPath(), s.mode, bytes.NewReader(manifest))
+		err = p.replaceFile(p.Settings.ManifestPath(), s.mode, bytes.NewReader(append(manifest, p.guard...)))
 	}
 	if err != nil {
 		m, _ := readManifest(p.Settings.ManifestPath())

@@ -81,13 +81,17 @@ func (p *Publisher) keep(ctx context.Context, old found, originals string) error
 		return nil
 	}
 	paths := old.paths
-	if old.aof && exists(p.Settings.ManifestPath()) {
+	if old.aof && hasManifest(p.Settings.ManifestPath()) {
 		paths = append(slices.Clone(paths), p.Settings.ManifestPath())
 	}
 	for _, path := range paths { // the last one names the whole
 		relative, _ := filepath.Rel(p.Settings.Dir, path) // it is below Dir
 		kept.Path = filepath.Join(originals, relative)
-		err := p.link(path, kept.Location(p.Settings.Dir))
+		save := p.link
+		if path == p.Settings.ManifestPath() {
+			save = p.keepManifest
+		}
+		err := save(path, kept.Location(p.Settings.Dir))
 		if err != nil {
 			return fmt.Errorf("keep %s, which may be a backup: %w", path, err)
 		}

@@ -31,6 +31,11 @@ type Publisher struct {
 	Mode fs.FileMode
 	// OnKept is called for each RDB file or AOF that was kept.
 	OnKept func(Kept)
+	// HasNeighbor is set if another KataKV server has come to the directory first.
+	HasNeighbor bool
+
+	// guard ends each manifest. See [Publisher.Guard].
+	guard string
 }
 
 // Create returns an empty temporary file for a snapshot. The caller passes it to Publish or to Discard.

@@ -71,7 +71,10 @@ func Choose(s Settings) (*Set, error) {
 		set.ignore("appendonly is yes", snapshot)
 		err = set.addAOF(s.ManifestPath(), single)
 	} else {
-		set.ignore("appendonly is no", single, dir)
+		set.ignore("appendonly is no", single)
+		if !hasOnlyGuard(s.ManifestPath()) {
+			set.ignore("appendonly is no", dir)
+		}
 		if err = set.add(snapshot); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
@@ -93,10 +96,11 @@ func Choose(s Settings) (*Set, error) {
 func (s *Set) addAOF(manifestPath, single string) error {
 	dir := filepath.Dir(manifestPath)
 	m, err := readManifest(manifestPath)
-	if errors.Is(err, fs.ErrNotExist) {
-		s.ignore("it has no "+filepath.Base(manifestPath), dir)
-	} else if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	if err != nil && !hasOnlyGuard(manifestPath) {
+		s.ignore("it has no "+filepath.Base(manifestPath), dir)
 	}
 	// Redis 7 upgrades a single file in two steps: it writes a manifest that names it, and moves it there.
 	upgrading := m.Base == filepath.Base(single) && len(m.Increments) == 0 && !exists(filepath.Join(dir, m.Base))
@@ -165,7 +169,9 @@ func findAOFs(dir string) (found []string) {
 		for _, name := range names {
 			path := filepath.Join(dir, name)
 			// Redis writes a new manifest under a temporary name.
-			if !strings.HasPrefix(filepath.Base(name), "temp-") && Identify(path) == AOF {
+			isTemporary := strings.HasPrefix(filepath.Base(name), "temp-")
+			isOnlyGuard := strings.HasSuffix(name, manifestSuffix) && !hasManifest(path)
+			if !isTemporary && !isOnlyGuard && Identify(path) == AOF {
 				found = append(found, path)
 			}
 		}
@@ -176,18 +182,32 @@ func findAOFs(dir string) (found []string) {
 	return found
 }
 
-// readManifest reads the manifest that lists the files of a Redis AOF. It refuses an implausibly large file before
-// reading it into memory.
-func readManifest(path string) (aof.Manifest, error) {
+// readLimited reads a manifest as it is. It refuses an implausibly large file before reading it into memory.
+func readLimited(path string) ([]byte, error) {
 	f, err := open(path)
 	if err != nil {
-		return aof.Manifest{}, err
+		return nil, err
 	}
 	defer f.close()
 	if f.Size > maxManifestBytes {
-		return aof.Manifest{}, fmt.Errorf("%s is too large for an AOF manifest", path)
+		return nil, fmt.Errorf("%s is too large for an AOF manifest", path)
 	}
-	text, err := io.ReadAll(f.Reader())
+	return io.ReadAll(f.Reader())
+}
+
+// readManifestText reads a manifest without its guard. One that has nothing else counts as absent.
+func readManifestText(path string) ([]byte, error) {
+	guarded, err := readLimited(path)
+	text := withoutGuard(guarded)
+	if len(text) == 0 && len(guarded) > 0 {
+		return nil, fmt.Errorf("the AOF manifest %s lists no files: %w", path, fs.ErrNotExist)
+	}
+	return text, err
+}
+
+// readManifest reads the manifest that lists the files of a Redis AOF.
+func readManifest(path string) (aof.Manifest, error) {
+	text, err := readManifestText(path)
 	if err != nil {
 		return aof.Manifest{}, err
 	}

@@ -39,6 +39,8 @@ type Host interface {
 	Snapshot(ctx context.Context, files redisfiles.Selection, insist bool) (keys, bytes int64, err error)
 	// InPlace reports whether the selected files hold the last snapshot.
 	InPlace(files redisfiles.Selection) bool
+	// Release lets Redis start with the files. It is called at a stop that leaves all data in them.
+	Release() error
 }
 
 // Saver takes snapshots one at a time. A request during a snapshot gets the next one, because that one lacks the latest
@@ -371,9 +373,16 @@ func (s *Saver) Stop(how Shutdown) (current bool, err error) {
 		loaded, lacking = redisfiles.Selection{AOF: true}, changes.Latest
 	}
 	if lacking > 0 {
-		s.logger.Warn("Redis's files are outdated: a Redis that starts here would lack the latest writes. "+
-			"KataKV keeps them. To update the files, start KataKV and run SHUTDOWN SAVE", "saved", s.Status().Saved)
-	} else if !final && s.host.InPlace(loaded) {
+		s.logger.Warn("Redis's files are outdated: only KataKV has the latest writes. Before you go back to Redis, "+
+			"start KataKV and run SHUTDOWN SAVE", "saved", s.Status().Saved)
+		return changes.Latest == 0, err
+	}
+	releaseErr := s.host.Release()
+	if releaseErr != nil {
+		s.logger.Warn("Redis will refuse to start here, although its files have all data: delete KataKV's lines from "+
+			"the AOF manifest", "error", releaseErr)
+	}
+	if !final && s.host.InPlace(loaded) {
 		s.logger.Info("the snapshot is complete: nothing has changed since it was written")
 	}
 	return changes.Latest == 0, err

@@ -20,6 +20,7 @@ type fakeHost struct {
 	files         atomic.Pointer[redisfiles.Selection] // of the last snapshot
 	results       chan error
 	log           strings.Builder
+	released      bool
 }
 
 func (h *fakeHost) KeyWrites() (uint64, bool) { return h.writes.Load(), true }
@@ -27,6 +28,11 @@ func (h *fakeHost) KeyWrites() (uint64, bool) { return h.writes.Load(), true }
 func (h *fakeHost) Recount(context.Context, bool) {}
 
 func (h *fakeHost) InPlace(redisfiles.Selection) bool { return true }
+
+func (h *fakeHost) Release() error {
+	h.released = true
+	return nil
+}
 
 func (h *fakeHost) Snapshot(ctx context.Context, files redisfiles.Selection, _ bool) (keys, bytes int64, err error) {
 	h.files.Store(&files)
@@ -124,6 +130,9 @@ func TestStop(t *testing.T) {
 		if current != test.current || !errors.Is(err, test.result) || host.begun.Load() != test.begun ||
 			strings.Contains(log, "outdated") == current || strings.Contains(log, "is complete") != current {
 			t.Errorf("%s: got %t, %v after %d snapshots:\n%s", name, current, err, host.begun.Load(), log)
+		}
+		if host.released != current {
+			t.Errorf("%s: Redis may start: %t", name, host.released)
 		}
 		if err := alone(s).Save(t.Context()); !errors.Is(err, errStopping) {
 			t.Errorf("%s: a later SAVE got %v", name, err)

@@ -34,11 +34,17 @@ func Valkey(t testing.TB, args ...string) (addr string) {
 // installed starts a server that .ci/run has installed in .bin/servers, above the test's directory.
 func installed(t testing.TB, name string, args []string) (addr string) {
 	t.Helper()
+	return redis(t, InstalledServer(t, name), FreePort(t), args)
+}
+
+// InstalledServer returns the path of the program of [LatestRedis] or [Valkey], for the name "redis" or "valkey".
+func InstalledServer(t testing.TB, name string) (path string) {
+	t.Helper()
 	Integration(t)
 	server := filepath.Join(".bin", "servers", name, "bin", name+"-server")
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if path, err := exec.LookPath(filepath.Join(dir, server)); err == nil {
-			return redis(t, path, FreePort(t), args)
+			return path
 		}
 	}
 	missing(t, server+" is not installed: run .ci/install")
