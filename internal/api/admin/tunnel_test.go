@@ -75,7 +75,7 @@ func TestTunnelPermissions(t *testing.T) {
 			request.SetBasicAuth(test.user, "right")
 		}
 		s := admin.New(admin.Config{
-			Listener: &net.TCPListener{}, Backend: backend, KV: kvOf(backend), Logger: slog.New(slog.DiscardHandler),
+			Listener: disguisedListener{}, Backend: backend, KV: kvOf(backend), Logger: slog.New(slog.DiscardHandler),
 			Protected: true, RedisServer: test.redisServer,
 		})
 		conn, other := net.Pipe() // counts as remote
