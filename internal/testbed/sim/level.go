@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	// risingShare is the share of clusters with controllers that start at feature level 0, that of the release before
-	// there were feature levels.
+	// risingShare is the share of clusters with controllers that start at the previous release's feature level.
 	risingShare = 0.25
 	// reportInterval is how long a node waits before it reports its feature level again.
 	reportInterval = time.Second
@@ -19,7 +18,7 @@ const (
 // firstLevel returns the feature level of the nodes in the first cluster map.
 func (c *Cluster) firstLevel() katakv.FeatureLevel {
 	if c.opts.Controlled && !c.grows() && chance(newRand(c.opts.Seed, "feature level"), risingShare) {
-		return 0
+		return katakv.MinFeatureLevel
 	}
 	return katakv.MaxFeatureLevel
 }
