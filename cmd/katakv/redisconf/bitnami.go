@@ -174,7 +174,7 @@ func (c *Config) checkBitnamiDir(b *bitnami, dirs []string, workDir string) erro
 	others := slices.DeleteFunc(slices.Clone(dirs), isChosenOrUnused)
 	switch {
 	case len(others) > 0 && !c.Given("dir"):
-		return fmt.Errorf("both %s and %s have data: choose one with --dir in the container's command", c.Dir, others[0])
+		return fmt.Errorf("both %s and %s have data: choose one with --dir in the command", c.Dir, others[0])
 	case len(others) > 0:
 		c.warnf("the data in %s is not loaded, because dir is %s", others[0], c.Dir)
 	case c.Dir == workDir && len(dirs) > 1 && !c.Given("dir"):
@@ -240,7 +240,8 @@ func (c *Config) readBitnamiLayers(b *bitnami) error {
 func (b *bitnami) checkStandalone() error {
 	switch mode := b.get("REPLICATION_MODE"); {
 	case mode == "slave", mode == "replica":
-		return fmt.Errorf("%s: a replica is not supported: %s", b.variable("REPLICATION_MODE"), lookup("replicaof").note)
+		return fmt.Errorf("%s: a replica is not supported: %s", b.variable("REPLICATION_MODE"),
+			lookup("replicaof").note)
 	case b.present && b.get("NODES") != "":
 		return fmt.Errorf("%s: a node of a Redis Cluster is not supported: copy the cluster with 'katakv import'",
 			b.variable("NODES"))

@@ -67,8 +67,11 @@ func startMembers(t *testing.T, count int) []*fakeMember {
 	return all
 }
 
-// settle lets all polls and their timeouts pass, in virtual time.
-func settle() { time.Sleep(2 * memberPatience) }
+// settle lets all polls and their timeouts pass.
+func settle() {
+	time.Sleep(2 * memberPatience)
+	synctest.Wait()
+}
 
 func TestSaveWaitsForAllMembers(t *testing.T) {
 	for name, test := range map[string]struct {

@@ -176,7 +176,8 @@ func (s *Saver) Answer(request Request) Report {
 	status := s.statusLocked()
 	report := Report{
 		Role: roleWriter, Run: s.runID, Ended: s.ended, Hold: s.hold, Saved: status.Saved,
-		Saving: status.Saving, Rewriting: status.Rewriting, Err: textOf(status.Err), RewriteErr: textOf(status.RewriteErr),
+		Saving: status.Saving, Rewriting: status.Rewriting,
+		Err: textOf(status.Err), RewriteErr: textOf(status.RewriteErr),
 	}
 	if j != nil {
 		report.Ticket = j.number
