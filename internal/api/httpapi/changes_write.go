@@ -159,7 +159,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	defer held.shrink(0)
 	f.exchange.database = c.Database
 	var problem *Problem
-	if read, ok := kata.GetText(c.Type, c.Key, f.exchange.topology.Map.FeatureLevel); ok {
+	if read, ok := kata.GetText(c.Type, c.Key); ok {
 		problem = f.writeValue(out, c, read, &held)
 	} else {
 		problem = f.writeElements(out, c, &held)

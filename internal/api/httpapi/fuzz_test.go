@@ -108,7 +108,7 @@ func FuzzTransactionBody(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		transaction, steps, refusal := parseTransaction(body, katakv.MaxFeatureLevel)
+		transaction, steps, refusal := parseTransaction(body)
 		if refusal != nil {
 			if refusal.Message == "" {
 				t.Fatal("refused without a word")

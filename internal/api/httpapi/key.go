@@ -15,7 +15,7 @@ func (x *exchange) get(key []byte) *Problem {
 	if values := x.r.URL.Query(); values.Has(paramItems) || values.Has(paramStart) {
 		return x.items(key)
 	}
-	problem := x.sendRecord(kata.GetRecord(key, x.topology.Map.FeatureLevel), "application/octet-stream")
+	problem := x.sendRecord(kata.GetRecord(key), "application/octet-stream")
 	if problem != nil && problem.Code == katakv.CodeWrongType.String() {
 		problem.Message += "; ask for its items, as in ?" + paramItems + "=100, or for a document at " + DocumentsPath
 	}

@@ -59,7 +59,7 @@ func (x *exchange) list() *Problem {
 	ask, err := listingOf(x.r.URL.RawQuery)
 	if err == nil && x.database != 0 {
 		// Other databases can be listed since the feature level of this operation.
-		err = x.checkFeatureLevel(kata.GetRecord(nil, katakv.MaxFeatureLevel))
+		err = x.checkFeatureLevel(kata.GetRecord(nil))
 	}
 	if err != nil {
 		return problemOf(err)
@@ -138,7 +138,7 @@ func (s *scan) read() *Problem {
 		return problemOf(err)
 	}
 	ask := internode.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
-	call := s.exchange.execute(ask.Operation(s.exchange.topology.Map.FeatureLevel))
+	call := s.exchange.execute(ask.Operation())
 	reply := &call.Reply
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)

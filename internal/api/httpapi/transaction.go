@@ -45,7 +45,7 @@ func (x *exchange) transact() *Problem {
 	if len(body) > chunkBytes && !held.grow(x.r.Context(), 2*len(body)) {
 		return problemOf(errNoMemory)
 	}
-	t, steps, err := parseTransaction(body, x.topology.Map.FeatureLevel)
+	t, steps, err := parseTransaction(body)
 	if err == nil {
 		t.DB = x.database
 		err = x.checkTransaction(t)

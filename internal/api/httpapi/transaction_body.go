@@ -41,7 +41,7 @@ type step struct {
 // parseTransaction parses the JSON body of POST /v1/kv. Its conditions ("if") become watched keys, and its operations
 // ("do") the commands. Each step says how to write the result of one command. level is the feature level of the
 // cluster.
-func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction, []step, *katakv.Error) {
+func parseTransaction(data []byte) (*txn.Transaction, []step, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid,
 			"the body is not valid UTF-8: send binary data as keyBase64 and valueBase64")
@@ -63,7 +63,7 @@ func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction,
 	}
 	for i := range body.Do {
 		var err *katakv.Error
-		if steps[i], err = parseStep(body.Do[i], level); err != nil {
+		if steps[i], err = parseStep(body.Do[i]); err != nil {
 			return nil, nil, katakv.Errorf(err.Code, "operation %d: %s", i+1, err.Message)
 		}
 		body.Do[i] = nil // to free its memory
@@ -89,7 +89,7 @@ func (c *conditionBody) watched() (w txn.Watched, err *katakv.Error) {
 
 // parseStep parses one operation of an HTTP transaction, such as {"get": {"key": "a"}}. The object must have exactly
 // one member, whose name is the verb.
-func parseStep(body map[string]json.RawMessage, level katakv.FeatureLevel) (step, *katakv.Error) {
+func parseStep(body map[string]json.RawMessage) (step, *katakv.Error) {
 	// Some programs write null for what they leave out.
 	maps.DeleteFunc(body, func(_ string, fields json.RawMessage) bool { return string(fields) == "null" })
 	for name, fields := range body {
@@ -97,7 +97,7 @@ func parseStep(body map[string]json.RawMessage, level katakv.FeatureLevel) (step
 		if i < 0 || len(body) > 1 {
 			break
 		}
-		op, err := verbs[i].parse(fields, level)
+		op, err := verbs[i].parse(fields)
 		return step{op, verbs[i].writeResult}, err
 	}
 	return step{}, errVerb

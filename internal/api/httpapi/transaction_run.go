@@ -46,7 +46,7 @@ func (a *argument) UnmarshalJSON(data []byte) error {
 
 // runCommand builds the operation for the verb "run" of an HTTP transaction, from a Redis command and its arguments. It
 // accepts only commands that have keys and are allowed in a transaction.
-func runCommand(words *[]argument, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func runCommand(words *[]argument) (command.Operation, *katakv.Error) {
 	if len(*words) == 0 {
 		return command.Operation{}, katakv.Errorf(katakv.CodeInvalid,
 			`run takes a command and its arguments, as in ["HSET", "cart", "apples", 3]`)

@@ -19,7 +19,7 @@ import (
 type verb struct {
 	name string
 	// parse returns the operation for the fields of the verb, in a cluster with this feature level.
-	parse       func(fields []byte, level katakv.FeatureLevel) (command.Operation, *katakv.Error)
+	parse       func(fields []byte) (command.Operation, *katakv.Error)
 	writeResult resultWriter
 }
 
@@ -50,14 +50,14 @@ var errVerb = func() *katakv.Error {
 // fieldsOf returns the parser for one verb of an HTTP transaction. The parser decodes the verb's JSON fields into an F,
 // rejects unknown fields, and calls build to make the operation.
 func fieldsOf[F any](
-	build func(*F, katakv.FeatureLevel) (command.Operation, *katakv.Error),
-) func([]byte, katakv.FeatureLevel) (command.Operation, *katakv.Error) {
-	return func(data []byte, level katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+	build func(*F) (command.Operation, *katakv.Error),
+) func([]byte) (command.Operation, *katakv.Error) {
+	return func(data []byte) (command.Operation, *katakv.Error) {
 		var fields F
 		if err := strictjson.Decode(data, &fields); err != nil {
 			return command.Operation{}, katakv.Errorf(katakv.CodeInvalid, "%.200v", err)
 		}
-		return build(&fields, level)
+		return build(&fields)
 	}
 }
 
@@ -113,14 +113,14 @@ func (e *expiryBody) expiry() (kata.Expiry, *katakv.Error) {
 	return parseExpiry(e.TTL, e.Expires)
 }
 
-func getRecord(f *keyBody, level katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func getRecord(f *keyBody) (command.Operation, *katakv.Error) {
 	key, err := f.keyBytes()
-	return kata.GetRecord(key, level), err
+	return kata.GetRecord(key), err
 }
 
 // onKey returns a function for a command that has no argument but a key.
-func onKey(name string) func(*keyBody, katakv.FeatureLevel) (command.Operation, *katakv.Error) {
-	return func(f *keyBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func onKey(name string) func(*keyBody) (command.Operation, *katakv.Error) {
+	return func(f *keyBody) (command.Operation, *katakv.Error) {
 		key, err := f.keyBytes()
 		return command.New(name, key), err
 	}
@@ -132,7 +132,7 @@ type putBody struct {
 	expiryBody
 }
 
-func putRecord(f *putBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func putRecord(f *putBody) (command.Operation, *katakv.Error) {
 	key, keyErr := f.keyBytes()
 	value, valueErr := f.valueBytes()
 	expiry, expiryErr := f.expiry()
@@ -144,7 +144,7 @@ type appendBody struct {
 	valueBody
 }
 
-func appendValue(f *appendBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func appendValue(f *appendBody) (command.Operation, *katakv.Error) {
 	key, keyErr := f.keyBytes()
 	value, valueErr := f.valueBytes()
 	return command.New("append", key, value), cmp.Or(keyErr, valueErr)
@@ -156,7 +156,7 @@ type addBody struct {
 }
 
 // addNumber builds the operation for the verb "add" of an HTTP transaction: INCRBY, by 1 unless "by" is given.
-func addNumber(f *addBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func addNumber(f *addBody) (command.Operation, *katakv.Error) {
 	key, err := f.keyBytes()
 	by := int64(1)
 	if f.By != nil {
@@ -172,7 +172,7 @@ type expireBody struct {
 
 // expireKey builds the operation for the verb "expire" of an HTTP transaction: PEXPIRE for a TTL, or PEXPIREAT for a
 // time.
-func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
+func expireKey(f *expireBody) (command.Operation, *katakv.Error) {
 	key, keyErr := f.keyBytes()
 	expiry, expiryErr := f.expiry()
 	if err := cmp.Or(keyErr, expiryErr); err != nil {

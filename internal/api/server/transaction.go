@@ -209,7 +209,7 @@ func (r *request) watch() {
 		r.Fail("WATCH inside MULTI is not allowed")
 		return
 	}
-	op := txn.BeginWatch(r.Args[1:], r.Topology.Map.FeatureLevel)
+	op := txn.BeginWatch(r.Args[1:])
 	op.DB = r.db.current()
 	err := r.limits.checkOperation(&op, r.Topology)
 	if err == nil && len(op.Args) > katakv.MaxCommandArgs {

@@ -4,7 +4,7 @@ import "github.com/katakv/katakv"
 
 const shift = 6
 
-// The subcodes. Nodes send them from feature level 12 on. None of these operations was applied.
+// The subcodes. None of these operations was applied.
 const (
 	// Overdue is a write that the leader could not propose before its deadline.
 	Overdue = katakv.CodeClusterDown | 1<<shift

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/definitions"
@@ -48,32 +47,17 @@ func (s *Service) Create(ctx context.Context, ix *schema.Index) *katakv.Error {
 	case existing != nil:
 		return definitions.ErrExists
 	}
-	return s.store(ctx, ix, func(e *definitions.Edit) *katakv.Error { return e.Create(ix) })
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Create(ix) })
 }
 
 // Alter replaces a definition from Lookup. Like Drop and SetAlias, it returns [definitions.ErrChanged] if that is
 // outdated.
 func (s *Service) Alter(ctx context.Context, old, next *schema.Index) *katakv.Error {
-	return s.store(ctx, next, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
-}
-
-// store applies a change that writes the definition of a search index. It refuses a definition with an option above the
-// cluster's feature level, which older nodes could not read.
-func (s *Service) store(
-	ctx context.Context, ix *schema.Index, change func(*definitions.Edit) *katakv.Error,
-) *katakv.Error {
-	level := s.cfg.Topology().Map.FeatureLevel
-	if needed, option := ix.FeatureLevel(); level < needed {
-		return command.FeatureLevelError(option, needed, level)
-	}
-	return s.update(ctx, change)
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
 }
 
 // Import defines the indexes of a backup with their aliases, and replaces those of the same names.
 func (s *Service) Import(ctx context.Context, all []definitions.Exported) *katakv.Error {
-	if needed, level := definitions.FeatureLevel(all), s.cfg.Topology().Map.FeatureLevel; level < needed {
-		return command.FeatureLevelError("a search index", needed, level)
-	}
 	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Import(all) })
 }
 
@@ -92,17 +76,6 @@ func (s *Service) DeleteAlias(ctx context.Context, database uint8, alias string)
 	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.DeleteAlias(database, alias) })
 }
 
-// checkLevel returns an error unless this node is in a cluster whose feature level allows search indexes.
-func (s *Service) checkLevel() *katakv.Error {
-	switch m := s.cfg.Topology().Map; {
-	case m == nil:
-		return router.ErrNoCluster
-	case m.FeatureLevel < feature.Search:
-		return command.FeatureLevelError("search", feature.Search, m.FeatureLevel)
-	}
-	return nil
-}
-
 func (s *Service) asker(ctx context.Context) definitions.Ask {
 	return func(op command.Operation) command.Reply {
 		calls := []router.Call{{Operation: op}}
@@ -114,8 +87,8 @@ func (s *Service) asker(ctx context.Context) definitions.Ask {
 // Catalog returns the search index definitions of all databases, with every change that was acknowledged before the
 // call. It checks the cached copy with one strong read, and reloads it only if it is outdated or has never been loaded.
 func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
-	if err := s.checkLevel(); err != nil {
-		return nil, err
+	if s.cfg.Topology().Map == nil {
+		return nil, router.ErrNoCluster
 	}
 	c := s.catalog.Load()
 	if current, err := c.IsCurrent(s.asker(ctx)); err != nil || current && s.loaded.Load() {

@@ -26,7 +26,7 @@ var flushesKey = []byte("flushes")
 // the indexes that were created after the first attempt had ended. So the sorted set flushesKey records each finished
 // drop for as long as request ids are retained.
 func (s *Service) DropAll(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error {
-	if s.checkLevel() != nil {
+	if s.cfg.Topology().Map == nil {
 		return nil
 	}
 	if id == nil || !s.definitionsHaveLeader() {

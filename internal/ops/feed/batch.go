@@ -40,7 +40,7 @@ func (b *batch) add(fields ...string) {
 // advances the batch's position past them, and returns the pages that are left. A transaction here is the changes of
 // one log entry. Its entries must be adjacent in the stream, so one that the previous batch has left unfinished is
 // continued before any other shard's changes.
-func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLevel) (rest []Page, err error) {
+func (s *Stream) fill(b *batch, pages []Page, c Cluster) (rest []Page, err error) {
 	if b.begun != (begun{}) {
 		at := slices.IndexFunc(pages, func(p Page) bool { return p.Shard == b.begun.shard })
 		if at < 0 || pages[at].Next == b.position[b.begun.shard].Next {
@@ -64,7 +64,7 @@ func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLev
 			}
 			b.position[page.Shard] = page.place(index)
 			b.begun = begun{}
-			if whole, err := s.addTransaction(b, page.Shard, changes, delivered, c, level); err != nil || !whole {
+			if whole, err := s.addTransaction(b, page.Shard, changes, delivered, c); err != nil || !whole {
 				return pages, err
 			}
 			b.position[page.Shard] = page.place(index + 1)
@@ -94,7 +94,7 @@ func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.Key
 // which the stream has already. whole is false if the batch fills up before the last change. Then the batch records
 // where the next one continues.
 func (s *Stream) addTransaction(
-	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, delivered int, c Cluster, level katakv.FeatureLevel,
+	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, delivered int, c Cluster,
 ) (whole bool, err error) {
 	transaction := fmt.Sprintf("%d-%d", shard, changes[0].Index)
 	for i := range changes {
@@ -113,7 +113,7 @@ func (s *Stream) addTransaction(
 			return false, nil
 		}
 		part := strconv.Itoa(delivered+1) + "/" + strconv.Itoa(len(changes))
-		if err := s.addChange(b, &changes[delivered], transaction, part, c, level); err != nil {
+		if err := s.addChange(b, &changes[delivered], transaction, part, c); err != nil {
 			return false, err
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Stream) addTransaction(
 // transaction identifies the change's log entry, and part is its place in that entry, such as "2/3". The internal
 // database slot.Single, the plain port's own database 0, appears as database 0 with the field single.
 func (s *Stream) addChange(
-	b *batch, change *cdc.KeyChange, transaction, part string, c Cluster, level katakv.FeatureLevel,
+	b *batch, change *cdc.KeyChange, transaction, part string, c Cluster,
 ) error {
 	fields := []string{
 		"event", change.Effect.Event(), "key", string(change.Key),
@@ -150,7 +150,7 @@ func (s *Stream) addChange(
 		if change.ExpireAt != 0 {
 			fields = append(fields, "expires", strconv.FormatInt(change.ExpireAt, 10))
 		}
-		value, found, err := s.valueOf(change, c, level)
+		value, found, err := s.valueOf(change, c)
 		if err != nil {
 			return err
 		}
@@ -165,14 +165,14 @@ func (s *Stream) addChange(
 // valueOf returns the value that a change has given to a key, for its entry in a CDC stream, and whether the value is
 // available. If the change does not carry the value and the stream wants values, it reads the key. That result counts
 // only if the key still has the change's revision: otherwise it is the value of a later write.
-func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster, level katakv.FeatureLevel) (string, bool, error) {
+func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster) (string, bool, error) {
 	switch {
 	case change.HasValue:
 		return string(change.Value), true, nil
 	case !s.definition.Query.Values, change.Size > maxValueBytes, !s.reader.HasLatest(change):
 		return "", false, nil
 	}
-	op, ok := kata.GetText(change.Type, change.Key, level)
+	op, ok := kata.GetText(change.Type, change.Key)
 	if !ok {
 		return "", false, nil
 	}

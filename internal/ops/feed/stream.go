@@ -93,7 +93,7 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 		s.rest = s.reader.Pages
 	}
 	b := batch{position: maps.Clone(s.reader.Position), begun: s.begun}
-	if s.rest, err = s.fill(&b, s.rest, c, m.FeatureLevel); err != nil {
+	if s.rest, err = s.fill(&b, s.rest, c); err != nil {
 		s.known = false
 		return false, err
 	}

@@ -81,7 +81,7 @@ func ReadFence() command.Operation { return get(fenceKey) }
 
 // ReadFenceRecord is [ReadFence] with a reply that is a [kata.Record], for [WasOpenAt].
 func ReadFenceRecord() command.Operation {
-	op := kata.GetRecord(fenceKey, 0)
+	op := command.New("kata|get", fenceKey)
 	op.DB = slot.Followed
 	return op
 }

@@ -19,10 +19,9 @@ import (
 //	| 1 B      | see request_id.go         | 1..3 B          | uvarint + bytes |
 //	+----------+---------------------------+-----------------+-----------------+
 //
-// From feature level 10 on, an operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read
-// with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and one
-// that may use any slot of its shard the byte anySlot. From level 14 on, the byte encodedMark precedes the byte of an
-// [Operation.Encoding]. They come in this order.
+// An operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read with the byte dated. One
+// that reports the reads of its scripts has the byte reportsReads, and one that may use any slot of its shard the byte
+// anySlot. The byte encodedMark precedes the byte of an [Operation.Encoding]. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
@@ -44,7 +43,7 @@ var ErrMalformed = errors.New("malformed encoding")
 var ErrInvalidOperation = errors.New("invalid operation")
 
 // AppendOperation appends the binary form in which op is forwarded to another node, and returns the extended slice,
-// which does not alias op. Options from later feature levels are optional prefix bytes, whose values are not database
+// which does not alias op. Some options are optional prefix bytes, whose values are not database
 // numbers. The others are flags in the high bits of the database byte.
 func AppendOperation(dst []byte, op *Operation) []byte {
 	if op.NoTouch {

@@ -33,10 +33,6 @@ const (
 	// MaxReplyDepth limits how deeply arrays are nested, because decoding is recursive. JSON.RESP returns the 128
 	// levels of a document, a transaction adds one, and scripts put them into tables of their own.
 	MaxReplyDepth = 144
-	// StreamReplyDepth is the limit of nodes below feature level 12. Replies about streams have up to seven levels.
-	StreamReplyDepth = 16
-	// OldReplyDepth is the limit of nodes below feature level 8.
-	OldReplyDepth = 8
 
 	// maxMessageBytes limits the message of an error; a longer one is cut when it is encoded.
 	maxMessageBytes = 4 << 10
@@ -53,14 +49,14 @@ const (
 )
 
 // AppendReply appends the binary form of r to dst and returns the extended slice, which does not alias r.
-// Errors get their public codes, which every release can decode.
+// Errors get their public codes, as in stored replies.
 func AppendReply(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, false) }
 
-// AppendReplyWithSubcodes is [AppendReply] for a node at feature level 12.
+// AppendReplyWithSubcodes is [AppendReply] for a message to another node, in which errors keep their subcodes.
 func AppendReplyWithSubcodes(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, true) }
 
 // appendReply appends the binary form in which a node answers a forwarded request. depth is the number of arrays around
-// r. Unless subcodes is set, an error's internal subcode is replaced by its public code, which older nodes can decode.
+// r. Unless subcodes is set, an error's internal subcode is replaced by its public code.
 func appendReply(dst []byte, r *Reply, depth int, subcodes bool) []byte {
 	checkEncodable(depth <= MaxReplyDepth, "nested too deeply")
 	dst = append(dst, byte(r.Kind))
@@ -184,7 +180,7 @@ func decodeError(r *Reply, data []byte) ([]byte, error) {
 		return nil, Malformed("error leader")
 	}
 	r.Err = &katakv.Error{Message: string(message), Slot: katakv.Slot(slot), Leader: katakv.NodeID(leader)}
-	// Below feature level 12 only the public code is sent, so the subcode is recovered from the message.
-	r.Err.Code = subcode.FromLegacy(code, r.Err.Message)
+	// A stored reply has only the public code, so the subcode is recovered from the message.
+	r.Err.Code = subcode.FromMessage(code, r.Err.Message)
 	return data, nil
 }

@@ -1,15 +1,12 @@
 package command
 
-import "github.com/katakv/katakv"
-
 // ModuleVersion is the version of the modules that are bundled with Redis 8.8.0.
 const ModuleVersion = 80800
 
-// Modules returns the names of the Redis modules whose commands work at a feature level. Clients detect features by
-// them.
-func Modules(level katakv.FeatureLevel) (names []string) {
+// Modules returns the names of the Redis modules whose commands exist. Clients detect features by them.
+func Modules() (names []string) {
 	for _, f := range families {
-		if f.Module != "" && f.FeatureLevel <= level {
+		if f.Module != "" {
 			names = append(names, f.Module)
 		}
 	}

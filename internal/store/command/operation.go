@@ -29,19 +29,19 @@ type Operation struct {
 	// Internal is set for the cluster's own writes, which are accepted even while those of clients are refused.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
-	// script that is allowed there. It reaches other nodes only within a [txn.Participant], from feature level 11 on.
+	// script that is allowed there. It reaches other nodes only within a [txn.Participant].
 	AllowOOM bool
 	// NoTouch keeps the operation from updating the access statistics of its keys, unless it is a TOUCH.
 	NoTouch bool
 	// Dated is set for a read whose reply also says since which shard version its keys are unchanged; see [DatedReply].
 	Dated bool
 	// ReportsReads is set if the replies of scripts also name the undeclared keys that they have read; see
-	// [scripting.Reads]. It needs feature level 11.
+	// [scripting.Reads].
 	ReportsReads bool
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
-	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs feature level 11.
+	// A key of another shard refuses it as a whole with [ErrLacksSlots].
 	AnySlot bool
-	// Encoding lets the node that executes a read or script return a [Spooled] reply. It needs feature level 14.
+	// Encoding lets the node that executes a read or script return a [Spooled] reply.
 	Encoding Encoding
 	// PerShard is set by KATA EACH: each shard may execute its fragment independently, without atomicity. It is not
 	// sent to other nodes.
@@ -59,7 +59,7 @@ func Parse(args [][]byte) (Operation, *katakv.Error) {
 
 // Operation checks the options in args and returns the operation for a shard, which aliases args. args must have passed
 // [Resolve]. A prefix such as KATA ONCE gives the operation of its inner command. An alias gives that of the command it
-// stands for, which nodes of every release understand. A command that the server answers without a shard is an error.
+// stands for. A command that the server answers without a shard is an error.
 // One that asks for what only a shard's leader knows is valid without an Exec.
 func (s *Spec) Operation(args [][]byte) (Operation, *katakv.Error) {
 	if s.ParseInner != nil {

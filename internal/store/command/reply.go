@@ -30,7 +30,7 @@ const (
 	// [scripting.Reads].
 	ReplyPublishing
 	ReplyPairMap // Array holds keys and values in turn; RESP2 gets an array of pairs, RESP3 a map
-	// ReplyByProtocol holds the reply for RESP2 and that for RESP3 in Array. It needs feature level 12.
+	// ReplyByProtocol holds the reply for RESP2 and that for RESP3 in Array.
 	ReplyByProtocol
 	// ReplySpooled is a [Spooled] reply. Only callers that have named an [Encoding] get one.
 	ReplySpooled

@@ -108,8 +108,7 @@ type Spec struct {
 	HasCommands, IsTransaction bool
 	// ParseInner returns the operation of the inner command of a command such as KATA ONCE; see CommandAt.
 	ParseInner func(args [][]byte) (Operation, *katakv.Error)
-	// AliasOf names the command that is executed and forwarded in place of this one, so that nodes of every release
-	// understand it.
+	// AliasOf names the command that is executed and forwarded in place of this one.
 	AliasOf string
 
 	parent *Spec

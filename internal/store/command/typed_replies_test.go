@@ -55,8 +55,8 @@ func (a *asked) Page(s internode.Scan) command.Reply {
 }
 
 func TestScanOperation(t *testing.T) {
-	want := internode.Scan{Slot: 16383, Start: []byte("s"), Prefix: []byte("p"), Expiry: true}
-	op := want.Operation(katakv.MaxFeatureLevel)
+	want := internode.Scan{Slot: 16383, Start: []byte("s"), Prefix: []byte("p")}
+	op := want.Operation()
 	var tx asked
 	op.Spec.Exec(&tx, op.Args)
 	if op.Slot() != want.Slot || !reflect.DeepEqual(tx.scan, want) {

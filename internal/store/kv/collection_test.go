@@ -497,7 +497,7 @@ func TestPagesTellOfCollections(t *testing.T) {
 		data, _ := l.propose(t, noon, in(database, fill(7)), in(database, set("{t}text", "v")))
 		l.apply(t, data)
 		scan := internode.Scan{Slot: slot.In(database, []byte("{t}"))}
-		reply := read(l.machine, l.engine, in(database, scan.Operation(katakv.MaxFeatureLevel)))
+		reply := read(l.machine, l.engine, in(database, scan.Operation()))
 		page, err := internode.DecodePage(&reply)
 		told := map[string]string{}
 		for _, r := range page.Records {

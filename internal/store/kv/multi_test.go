@@ -124,8 +124,8 @@ func TestIdempotentTransaction(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	revision := func() katakv.Revision {
-		got := read(m, e, txn.Revisions([][]byte{[]byte("n")}))
-		return katakv.Revision(got.Array[0].Int)
+		got := read(m, e, txn.BeginWatch([][]byte{[]byte("n")}))
+		return txn.WatchedAs(nil, got.Array[0].Int).Revision
 	}
 	attempt := func(id string, delta int64) string {
 		op := transaction(0, []txn.Watched{{Key: []byte("n"), Revision: revision()}}, incrBy("n", delta), get("n"))

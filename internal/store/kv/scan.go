@@ -60,7 +60,7 @@ func (t *tx) Page(scan internode.Scan) command.Reply {
 		s.slot, s.start = last+1, nil
 	}
 	t.meter.own += s.bytes
-	s.page.Next, s.page.Start, s.page.Expiry = int(s.slot), s.start, scan.Expiry
+	s.page.Next, s.page.Start = int(s.slot), s.start
 	return s.page.Reply()
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 func scanFrom(s katakv.Slot, prefix, start string) command.Operation {
-	return (&internode.Scan{Slot: s, Prefix: []byte(prefix), Start: []byte(start)}).Operation(katakv.MaxFeatureLevel)
+	return (&internode.Scan{Slot: s, Prefix: []byte(prefix), Start: []byte(start)}).Operation()
 }
 
 // scanAll reads pages from a place to the end of m's slots. It checks that each is bounded and that they go on.

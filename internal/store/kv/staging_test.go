@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
@@ -24,7 +23,7 @@ func TestStagingKeyIsHidden(t *testing.T) {
 	m := &mirror{t: t, next: s.Meta().Applied + 1, keys: map[modelKey]cdc.KeyChange{}}
 	listings := []command.Operation{
 		keyspace.ListRange(slot.All, []byte("*"), 1000, 10),
-		(&internode.Scan{Slot: slot.Of([]byte(name))}).Operation(katakv.MaxFeatureLevel),
+		(&internode.Scan{Slot: slot.Of([]byte(name))}).Operation(),
 	}
 	for _, step := range []struct {
 		write command.Operation

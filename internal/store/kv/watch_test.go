@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -82,7 +81,7 @@ func TestWatchEndsWithNextLiveField(t *testing.T) {
 		want := p.clock + 5000
 		p.clock += 10
 		key := []byte("k")
-		_, replies := evaluateAndApply(p, txn.BeginWatch([][]byte{key}, katakv.MaxFeatureLevel))
+		_, replies := evaluateAndApply(p, txn.BeginWatch([][]byte{key}))
 		w := txn.Began(key, &replies[0].Array[0])
 		if w.Revision == 0 || w.Until != want {
 			t.Errorf("values of %d bytes: got %+v, want a revision until %d", len(value), w, want)

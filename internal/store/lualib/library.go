@@ -15,9 +15,7 @@ type Library struct {
 	// Source is the whole text. Its first line has the engine and the name: "#!lua name=mylib".
 	Source    string
 	Functions []Function // sorted by name
-	// UsesServer is set if the library needs Valkey's variable server in order to load.
-	UsesServer bool
-	chunk      *lua.Chunk
+	chunk     *lua.Chunk
 }
 
 // Function is a function of a library.
@@ -86,7 +84,7 @@ func load(source string) (*Library, error) {
 		return nil, fmt.Errorf("Error compiling function: %w", err)
 	}
 	registered, err := l.register(lua.New(loadLimits, nil, nil))
-	l.Functions, l.UsesServer = registered.functions, registered.usesServer
+	l.Functions = registered.functions
 	switch {
 	case errors.Is(err, lua.ErrSteps):
 		return nil, errors.New("Error registering functions: FUNCTION LOAD timeout")

@@ -10,8 +10,6 @@ import (
 // registration is the host of a run in which a library registers its functions.
 type registration struct {
 	functions []Function
-	// usesServer is set if the library has read the global variable server.
-	usesServer bool
 }
 
 // Register runs the library's top-level code in s, and returns the functions that it registers. [Function.Call] can
@@ -54,12 +52,7 @@ func newLibraryGlobals() *lua.Table {
 	})
 	AddConstants(redis)
 	redis.SetMeta(UnknownNames())
-	globals.SetMeta(ValkeyNames(redis, func(s *lua.State) {
-		r, loading := s.Host.(*registration)
-		if loading {
-			r.usesServer = true
-		}
-	}))
+	globals.SetMeta(ValkeyNames(redis, func(*lua.State) {}))
 	globals.Freeze()
 	return globals
 }

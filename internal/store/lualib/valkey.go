@@ -9,7 +9,7 @@ const valkeyVersion, valkeyVersionNumber = "9.1.0", 0x00090100
 // constants. onUse is called at each access, and may raise an error.
 //
 // server is not a field of the globals, so that a script which does not use it sees the same tables, and is charged the
-// same memory, on a node of an earlier release.
+// same memory, as in a stored trial from before that variable.
 func ValkeyNames(redis *lua.Table, onUse func(*lua.State)) *lua.Table {
 	server := redis.Clone()
 	server.SetField("SERVER_NAME", lua.String("valkey"))

@@ -57,11 +57,6 @@ func templatedListpack(d *decoder) [][]byte {
 	return d.pairFields(d.templates[uint64(number)], values[1:])
 }
 
-// HoldsTemplateHash reports whether a DUMP payload is a hash that includes its template.
-func HoldsTemplateHash(payload []byte) bool {
-	return len(payload) > 0 && (payload[0] == formInlineTemplateListpack || payload[0] == formInlineTemplateValues)
-}
-
 // inlineTemplateListpack reads a hash of Redis 8.10 that is stored as its field names (the template) and a listpack of
 // values, as in a DUMP payload. It returns fields and values in turn. The listpack begins with a template number, which
 // means nothing here.

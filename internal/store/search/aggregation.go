@@ -22,9 +22,8 @@ type aggregation struct {
 // whole result at once.
 func parseAggregation(r *Request) (task, error) {
 	p, sortKeys := newParser(r), false
-	// This internal option is present once all nodes support the current plan. Without it, every shard must derive the
-	// plan of feature level 12.
-	steps := aggregate.Steps{LegacyColumns: !p.accept(currentPlanOption)}
+	p.accept(aggregatePlanOption)
+	var steps aggregate.Steps
 	for p.more() {
 		if rest, isStep, err := steps.Take(p.rest); isStep || err != nil {
 			p.rest, p.err = rest, err

@@ -48,7 +48,8 @@ func parseHybrid(r *Request) (task, error) {
 	}
 	// Unlike FT.SEARCH, the command has no query after the index name.
 	p.rest = r.args[2:]
-	r.match.UnscoredTags = p.accept(unscoredTagsOption)
+	p.accept(hybridPlanOption)
+	r.match.UnscoredTags = true
 	if p.acceptOption("dialect") { // the cluster's default, which the server inserts
 		p.commonOption()
 	}

@@ -8,27 +8,22 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/search"
 )
 
 func TestHybridTagsOnlyFilter(t *testing.T) {
 	c := new(cluster).fill([]int{1, 12, 23, 34, 2}, 2, func(i int) int { return i % 2 }) // g2 is rare
 	for _, scorer := range []string{"BM25STD", "BM25STD.NORM", "BM25", "TFIDF", "DISMAX"} {
-		rows := func(text string, level katakv.FeatureLevel) []string {
+		rows := func(text string) []string {
 			args := words("FT.HYBRID;i;DIALECT;2;SEARCH;" + text + ";SCORER;" + scorer +
 				";YIELD_SCORE_AS;s;VSIM;@v;$p" + zeroVector)
-			_, rows := hybridRows(must(c.run(string(bytes.Join(search.ForFeatureLevel(args, level), []byte(";"))), 2)))
+			_, rows := hybridRows(must(c.run(string(bytes.Join(search.WithPlanOption(args), []byte(";"))), 2)))
 			return rows
 		}
-		want := rows("word @g:{g1|g2}=>{$weight:0}", feature.SearchScores-1)
+		want := rows("word @g:{g1|g2}=>{$weight:0}")
 		for _, text := range []string{"word @g:{g1|g2}", "word @g:{g*}", "word ~@g:{g2}", "word @g:{g1|g2}=>{$weight:9}"} {
-			if got := rows(text, feature.SearchScores); !slices.Equal(got, want) {
+			if got := rows(text); !slices.Equal(got, want) {
 				t.Errorf("%s by %s: got %q, want %q", text, scorer, got, want)
-			}
-			if slices.Equal(rows(text, feature.SearchScores-1), want) {
-				t.Errorf("%s by %s: tags have no score, unlike on older nodes", text, scorer)
 			}
 		}
 	}
@@ -70,20 +65,6 @@ func TestScaledScorers(t *testing.T) {
 					}
 				}
 			}
-		}
-	}
-}
-
-func TestScaledScorersNeedTheirFeatureLevel(t *testing.T) {
-	for line, needs := range map[string]bool{
-		"FT.SEARCH;i;*;SCORER;BM25STD.TANH":                     true,
-		"FT.AGGREGATE;i;*;SCORER;BM25STD.NORM":                  true,
-		"FT.HYBRID;i;SEARCH;*;SCORER;BM25STD.NORM;VSIM;@v;AAAA": false,
-	} {
-		r := must(search.Parse(words(line), index, 1, always))
-		before, after := r.CheckFeatureLevel(feature.SearchScores-1), r.CheckFeatureLevel(feature.SearchScores)
-		if (before != nil) != needs || after != nil {
-			t.Errorf("%s: got %v, then %v", line, before, after)
 		}
 	}
 }

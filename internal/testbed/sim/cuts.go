@@ -81,7 +81,7 @@ func (s *carrier) step() {
 		s.send(maxPatience, command.New("incr", key), s.wrote)
 		return
 	}
-	s.send(maxPatience, kata.GetRecord(key, 0), s.read)
+	s.send(maxPatience, command.New("kata|get", key), s.read)
 }
 
 func (s *carrier) wrote(a requestResult) {

@@ -36,7 +36,7 @@ func revisionCommand(op *check.Operation) (command.Operation, bool) {
 	key := toKey(op.Keys[0])
 	switch {
 	case op.Kind == check.Get && strings.HasPrefix(name, "register:"):
-		return kata.GetRecord(key, 0), true
+		return command.New("kata|get", key), true
 	case op.Kind == check.CompareAndSet:
 		return kata.SetRecord(key, []byte(op.Values[1]), kata.Condition{Revision: katakv.Revision(op.Delta)},
 			kata.Expiry{}), true

@@ -66,7 +66,7 @@ func (s *searchNode) command(database uint8, args [][]byte) command.Reply {
 	var change func(*definitions.Edit) *katakv.Error
 	switch name, ix := string(args[0]), s.catalog.Lookup(database, string(args[1])); {
 	case name == "ft.create":
-		created, err := schema.ParseNew(args[1:], s.node.router.Topology().Map.FeatureLevel)
+		created, err := schema.ParseNew(args[1:])
 		if err != nil {
 			return errorReply(err)
 		}
@@ -104,7 +104,7 @@ func errorReply(err error) command.Reply {
 func (s *searchNode) query(ix *schema.Index, args [][]byte) command.Reply {
 	n := s.node
 	begun, limit := n.now(), s.limit(searchTimeout)
-	args = search.ForFeatureLevel(args, n.router.Topology().Map.FeatureLevel)
+	args = search.WithPlanOption(args)
 	r, err := search.Parse(args, ix, len(gather.Ranges(n.router.Topology().Map, uint8(ix.Database))), limit.GoOn)
 	if err != nil {
 		return errorReply(err)

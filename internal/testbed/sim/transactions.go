@@ -83,7 +83,7 @@ func transactionCommand(op *check.Operation) (command.Operation, bool) {
 	switch {
 	case op.Kind == check.MGet && op.Delta == asRecords:
 		for _, key := range op.Keys {
-			t.Commands = append(t.Commands, kata.GetRecord(toKey(key), 0))
+			t.Commands = append(t.Commands, command.New("kata|get", toKey(key)))
 		}
 	case op.Kind == check.Transaction:
 		for _, w := range op.Multi.Watched {

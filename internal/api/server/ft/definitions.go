@@ -19,11 +19,10 @@ import (
 // create answers FT.CREATE. It validates the index definition and adds it to the replicated catalog. The user needs
 // read access to all key prefixes of the index, because searches will return the values of those keys.
 func (x execution) create() (command.Reply, error) {
-	m := x.node.Topology().Map
-	if m == nil {
+	if x.node.Topology().Map == nil {
 		return command.Reply{}, router.ErrNoCluster
 	}
-	ix, err := schema.ParseNew(x.Args[1:], m.FeatureLevel)
+	ix, err := schema.ParseNew(x.Args[1:])
 	if err == nil {
 		// The FILTER expression is compiled only to reject an invalid one before the definition is stored.
 		_, err = aggregate.NewFilter(ix)

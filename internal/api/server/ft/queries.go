@@ -53,9 +53,6 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
 			break
 		}
-		if err := r.CheckFeatureLevel(x.node.Topology().Map.FeatureLevel); err != nil {
-			return nil, err
-		}
 		if x.cursor != nil {
 			r.Continue(x.cursor.scan)
 		}

@@ -124,10 +124,7 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	}
 	// Each shard parses the arguments itself. The dialect and the version of the plan are written into them
 	// here, so that all shards use the same ones.
-	c.Args = s.withDialect(c)
-	if m := s.node.Topology().Map; m != nil {
-		c.Args = search.ForFeatureLevel(c.Args, m.FeatureLevel)
-	}
+	c.Args = search.WithPlanOption(s.withDialect(c))
 	for attempt := 1; ; attempt++ {
 		reply, err := handlers[c.Spec.FullName()](execution{Service: s, Call: c, ctx: ctx})
 		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {

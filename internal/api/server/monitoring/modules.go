@@ -7,11 +7,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// modules returns the names of the Redis modules whose commands are built in and allowed by the cluster's feature
-// level.
+// modules returns the names of the Redis modules whose commands are built in, once the node is in a cluster.
 func (s *Info) modules() []string {
-	if m := s.Backend.Topology().Map; m != nil {
-		return command.Modules(m.FeatureLevel)
+	if s.Backend.Topology().Map != nil {
+		return command.Modules()
 	}
 	return nil
 }

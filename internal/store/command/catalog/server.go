@@ -3,7 +3,6 @@ package catalog
 import (
 	"slices"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -85,12 +84,12 @@ func configSpecs() []*command.Spec {
 // The commands that work on two databases.
 var _ = serverCommands.Add(&command.Spec{
 	Name: "move", Syntax: "key db", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Group: command.GroupKeyspace,
-	Since: "1.0.0", FeatureLevel: feature.CrossShardTransactions, FirstKey: 1, LastKey: 1, Step: 1,
+	Since: "1.0.0", FirstKey: 1, LastKey: 1, Step: 1,
 	Complexity: "O(N) for a value of N bytes",
 	Summary:    "Moves a key to another database, unless it exists there",
 }, &command.Spec{
 	Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Since: "4.0.0",
-	FeatureLevel: feature.CrossShardTransactions, Complexity: "O(N) for N bytes in both databases",
-	ACL:     "@keyspace @write @fast @dangerous",
-	Summary: "Exchanges the keys of two databases from 1 to 15",
+	Complexity: "O(N) for N bytes in both databases",
+	ACL:        "@keyspace @write @fast @dangerous",
+	Summary:    "Exchanges the keys of two databases from 1 to 15",
 })

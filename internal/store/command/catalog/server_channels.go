@@ -1,9 +1,6 @@
 package catalog
 
-import (
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
-)
+import "github.com/katakv/katakv/internal/store/command"
 
 var _ = serverCommands.Add(channelSpecs()...)
 
@@ -15,7 +12,7 @@ func channelSpecs() []*command.Spec {
 	const unsubscribes = command.SpecWhileSubscribed | command.SpecEndsBatch
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.PubSub,
+			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub,
 			Syntax: syntax, Since: since, Complexity: complexity, Summary: summary,
 		}
 	}

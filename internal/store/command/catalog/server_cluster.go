@@ -1,9 +1,6 @@
 package catalog
 
-import (
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
-)
+import "github.com/katakv/katakv/internal/store/command"
 
 // The commands that describe the cluster to its clients.
 var _ = clusterCommands.Add(
@@ -51,10 +48,9 @@ func clusterSubcommands() []*command.Spec {
 			"Returns keys of a slot, wherever it is led").With(command.Spec{Tips: "nondeterministic_output"}),
 		{
 			Name: "slot-stats", Arity: -4, Flags: command.SpecStale | command.SpecEndsBatch,
-			FeatureLevel: feature.KeyCounts,
-			Syntax:       "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>",
-			Since:        "8.2.0",
-			Complexity:   "O(N) for N keys in the slots", Tips: "nondeterministic_output request_policy:all_shards",
+			Syntax:     "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>",
+			Since:      "8.2.0",
+			Complexity: "O(N) for N keys in the slots", Tips: "nondeterministic_output request_policy:all_shards",
 			Summary: "Counts the keys of each slot that this node leads",
 		},
 		{

@@ -1,13 +1,10 @@
 package catalog
 
-import (
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
-)
+import "github.com/katakv/katakv/internal/store/command"
 
 // searchCommands name no keys, so any node answers them for the whole cluster.
 var searchCommands = command.Family{
-	Group: command.GroupSearch, Category: "@search", Module: "search", FeatureLevel: feature.Search,
+	Group: command.GroupSearch, Category: "@search", Module: "search",
 }
 
 const (
@@ -67,13 +64,10 @@ var _ = searchCommands.Add(
 	command.ServerSpec("ft.config|help", -2, 0, "", "1.0.0", "O(1)", "Lists the subcommands"),
 )
 
-// hybridSpec returns the row of FT.HYBRID, which the server answers by querying the shards. It needs the feature level
-// of hybrid searches.
+// hybridSpec returns the row of FT.HYBRID, which the server answers by querying the shards.
 func hybridSpec() *command.Spec {
-	s := command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly|command.SpecReadsIndex,
+	return command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly|command.SpecReadsIndex,
 		"index SEARCH query [option ...] VSIM field vector [option ...] [COMBINE method count [option ...]] "+
 			"[step ...] [PARAMS count name value [name value ...]] [TIMEOUT milliseconds]",
 		"8.4.0", perMatch, "Ranks documents by both a text query and a vector query").With(command.Spec{DialectAt: 2})
-	s.FeatureLevel = feature.HybridSearch
-	return s
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
@@ -72,7 +71,7 @@ var errFeedKeyTaken = katakv.Errorf(katakv.CodeKeyExists,
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "appendfeed", Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.ChangeLog, ValueOverhead: katakv.MaxValueBytes,
+	ValueOverhead: katakv.MaxValueBytes,
 	Options: func(args [][]byte) *katakv.Error {
 		if n, ok := syntax.ParseInt(args[4]); !ok || n < 0 || !FeedEntries(args[5]).Each(func([][]byte) {}) {
 			return syntax.Invalidf("malformed CDC stream entries")

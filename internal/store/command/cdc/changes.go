@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -93,7 +92,7 @@ type Query struct {
 	Shard katakv.ShardID
 	// From is the first log index that is wanted. Zero returns no changes, only the index that the next one will have.
 	From katakv.Index
-	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs feature level 11.
+	// Timelines makes the shard check Timeline, and end the page with the timeline of From.
 	Timelines bool
 	// Timeline is the one on which the reader has come to From; zero: not known.
 	Timeline katakv.TimelineID
@@ -115,8 +114,8 @@ type Query struct {
 	Dumps bool
 	// Applied asks for the changes with the effect ParticipantApplied, whatever keys are wanted.
 	Applied bool
-	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
-	// feature level 11. The page's Changes then hold what history.EachEntry reads.
+	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster.
+	// The page's Changes then hold what history.EachEntry reads.
 	Entries bool
 }
 
@@ -148,7 +147,7 @@ const (
 )
 
 // Operation encodes the CDC query as an internal command for the shard, with the boolean options in one bit mask. A
-// query with Timelines uses a command of its own, which nodes below feature level 11 do not know.
+// query with Timelines uses a command of its own.
 func (q *Query) Operation() command.Operation {
 	values := uint64(0)
 	for flag, wanted := range map[uint64]bool{
@@ -175,10 +174,10 @@ const argTimeline = 8
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "readchanges", Arity: 8, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
-	FeatureLevel: feature.ChangeLog, Options: checkChangesQuery, Exec: readChanges,
+	Options: checkChangesQuery, Exec: readChanges,
 }, &command.Spec{
 	Name: "readtimeline", Arity: 9, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
-	FeatureLevel: feature.Timelines, Options: checkChangesQuery, Exec: readChanges,
+	Options: checkChangesQuery, Exec: readChanges,
 })
 
 // checkChangesQuery validates the arguments of a [Query.Operation]. The first six are numbers of at least zero, and the

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -49,8 +48,7 @@ func HoldsKeys(database uint8, from katakv.Slot) command.Operation {
 }
 
 // ChangeMap returns the operation that applies a change to the cluster map. change is an encoded placement.Change. The
-// operation is for the meta shard. Its reply is the epoch of a map that contains the change. Releases up to feature
-// level 11 reply OK instead, and check only whether the reply is an error.
+// operation is for the meta shard. Its reply is the epoch of a map that contains the change.
 func ChangeMap(change []byte) command.Operation { return command.New("changemap", change) }
 
 // Commands are the rows of this package.
@@ -78,8 +76,8 @@ func Fetch(key, query []byte) command.Operation { return command.New("fetch", ke
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.KeyPatches, ValueOverhead: command.MaxValueOverhead,
-	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
+	ValueOverhead: command.MaxValueOverhead,
+	Exec:          func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
 })
 
 // LastChange returns the operation that asks the shard of a slot for [Shard.LastChange]. The reply is an array of the
@@ -88,7 +86,6 @@ func LastChange(s katakv.Slot) command.Operation { return command.New("lastchang
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "lastchange", Arity: 2, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
-	FeatureLevel: feature.Touches,
 	Exec: func(tx command.Tx, _ [][]byte) command.Reply {
 		changed, applied := tx.(Shard).LastChange()
 		return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
@@ -102,7 +99,6 @@ var _ = Commands.AddInternal(&command.Spec{
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "awaitelements", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.CrossShardBlocking,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		if of, _ := syntax.ParseInt(args[2]); tx.Find(args[1]).Type == command.Type(of) {
 			return command.IntReply(1)

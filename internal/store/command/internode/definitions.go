@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -45,10 +44,10 @@ func WriteDefinitions(stamp, next []byte, pairs [][]byte) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "readdefinitions", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Search, Exec: readDefinitions,
+	Exec: readDefinitions,
 }, &command.Spec{
 	Name: "writedefinitions", Arity: -6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Search, Exec: writeDefinitions,
+	Exec: writeDefinitions,
 })
 
 // readDefinitions executes [ReadDefinitions], with which a node refreshes its copy of the search index definitions.

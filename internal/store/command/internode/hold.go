@@ -2,7 +2,6 @@ package internode
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -29,12 +28,12 @@ func ResumesWrites(op *command.Operation) bool { return op.Spec == resumeSpec }
 
 var holdSpec = &command.Spec{
 	Name: "holdwrites", Arity: 2, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkShard, FeatureLevel: feature.RestorePoints,
+	Options: checkShard,
 }
 
 var resumeSpec = &command.Spec{
 	Name: "resumewrites", Arity: 2, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkShard, FeatureLevel: feature.RestorePoints,
+	Options: checkShard,
 }
 
 var _ = Commands.AddInternal(holdSpec, resumeSpec)

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -19,23 +18,17 @@ type Scan struct {
 	// Start must be a result of [StartAfter].
 	Start  []byte
 	Prefix []byte
-	// Expiry asks for the expiry of each record.
-	Expiry bool
 }
 
-// Operation returns the scan as an operation, which keeps its slices. If the cluster's feature level is too low for
-// expiry, pages lack it, and only database 0 can be read.
-func (s *Scan) Operation(level katakv.FeatureLevel) command.Operation {
-	if level < feature.RecordExpiry {
-		return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start)
-	}
+// Operation returns the scan as an operation, which keeps its slices.
+func (s *Scan) Operation() command.Operation {
 	return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start, []byte("expiry"))
 }
 
 // scanOf parses the arguments of a page operation.
 func scanOf(args [][]byte) Scan {
 	slot, _ := syntax.ParseInt(args[1])
-	return Scan{Slot: katakv.Slot(slot), Prefix: args[2], Start: args[3], Expiry: len(args) > 4}
+	return Scan{Slot: katakv.Slot(slot), Prefix: args[2], Start: args[3]}
 }
 
 // Page is the result of a [Scan]: as many records as a shard reads at a time, perhaps none.
@@ -45,8 +38,6 @@ type Page struct {
 	// records, Next is the slot after its last one, which may be katakv.SlotCount.
 	Next  int
 	Start []byte
-	// Expiry says that the records have an ExpireAt.
-	Expiry bool
 }
 
 // pageHeader is the number of elements before the records of a page. Each record has three elements.
@@ -54,9 +45,9 @@ const pageHeader = 2
 
 // Reply returns the page as a reply, which keeps its slices. It is an array of the next slot and start, then key,
 // revision and value of each record. For a collection, the value is an array of the number of its type and its number
-// of elements. If Expiry is set, the last element holds the expiry of each record in eight bytes.
+// of elements. The last element holds the expiry of each record in eight bytes.
 func (p *Page) Reply() command.Reply {
-	array := make([]command.Reply, 0, pageHeader+3*len(p.Records))
+	array := make([]command.Reply, 0, pageHeader+3*len(p.Records)+1)
 	array = append(array, command.IntReply(int64(p.Next)), command.BulkReply(p.Start))
 	for i := range p.Records {
 		r := &p.Records[i]
@@ -69,33 +60,29 @@ func (p *Page) Reply() command.Reply {
 		}
 		array = append(array, command.BulkReply(r.Key), command.RevisionReply(r.Revision), value)
 	}
-	if p.Expiry {
-		times := make([]byte, 0, 8*len(p.Records))
-		for i := range p.Records {
-			times = binary.BigEndian.AppendUint64(times, uint64(p.Records[i].ExpireAt))
-		}
-		array = append(array, command.BulkReply(times))
+	times := make([]byte, 0, 8*len(p.Records))
+	for i := range p.Records {
+		times = binary.BigEndian.AppendUint64(times, uint64(p.Records[i].ExpireAt))
 	}
+	array = append(array, command.BulkReply(times))
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
 // DecodePage decodes a shard's reply to a [Scan], one page of a key listing. After the header come three elements for
-// each record. One further element, if present, holds the expiry times of all records, in eight bytes each. Any other
+// each record. One further element holds the expiry times of all records, in eight bytes each. Any other
 // reply is an error that wraps [command.ErrMalformed].
 func DecodePage(r *command.Reply) (Page, error) {
 	a := r.Array
-	if r.Kind != command.ReplyArray || len(a) < pageHeader || (len(a)-pageHeader)%3 > 1 ||
+	if r.Kind != command.ReplyArray || len(a) < pageHeader || (len(a)-pageHeader)%3 != 1 ||
 		a[0].Kind != command.ReplyInt || a[0].Int < 0 || a[0].Int > katakv.SlotCount || a[1].Kind != command.ReplyBulk {
 		return Page{}, command.Malformed("reply of kind %d is no page", r.Kind)
 	}
 	page := Page{Next: int(a[0].Int), Start: a[1].Bulk, Records: make([]kata.Record, 0, len(a)/3)}
-	var times []byte
-	if a = a[pageHeader:]; len(a)%3 == 1 {
-		last := &a[len(a)-1]
-		if a = a[:len(a)-1]; last.Kind != command.ReplyBulk || len(last.Bulk) != 8*(len(a)/3) {
-			return Page{}, command.Malformed("times of a page")
-		}
-		page.Expiry, times = true, last.Bulk
+	last := &a[len(a)-1]
+	a = a[pageHeader : len(a)-1]
+	times := last.Bulk
+	if last.Kind != command.ReplyBulk || len(times) != 8*(len(a)/3) {
+		return Page{}, command.Malformed("times of a page")
 	}
 	for ; len(a) > 0; a = a[3:] {
 		revision, err := a[1].Revision()
@@ -103,9 +90,7 @@ func DecodePage(r *command.Reply) (Page, error) {
 		if err != nil || a[0].Kind != command.ReplyBulk || !decodeValue(&a[2], &record) {
 			return Page{}, command.Malformed("record of a page")
 		}
-		if page.Expiry {
-			record.ExpireAt, times = int64(binary.BigEndian.Uint64(times)), times[8:]
-		}
+		record.ExpireAt, times = int64(binary.BigEndian.Uint64(times)), times[8:]
 		page.Records = append(page.Records, record)
 	}
 	return page, nil

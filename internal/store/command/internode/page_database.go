@@ -51,7 +51,7 @@ func databasePage(tx command.Tx, s Scan) command.Reply {
 		w.Brief, p.brief = false, false
 		next = tx.Walk(w, p.visit)
 	}
-	page := Page{Next: next, Records: p.records, Expiry: s.Expiry}
+	page := Page{Next: next, Records: p.records}
 	// The walk has stopped before the end of the slot.
 	if next == 0 {
 		page.Next, page.Start = int(home), s.Start

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -25,7 +24,7 @@ type Search struct {
 
 var searchSpec = &command.Spec{
 	Name: "searchindex", Arity: 4, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.Search, Options: syntax.CheckSlot(1),
+	Options: syntax.CheckSlot(1),
 	Exec: func(command.Tx, [][]byte) command.Reply {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "a search cannot be batched with other commands"))
 	},
@@ -33,7 +32,7 @@ var searchSpec = &command.Spec{
 
 var barrierSpec = &command.Spec{
 	Name: "searchbarrier", Arity: -2, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetSlot,
-	FeatureLevel: feature.Search, Options: syntax.CheckSlot(1),
+	Options: syntax.CheckSlot(1),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		for _, arg := range args[2:] {
 			at, _ := syntax.ParseInt(arg)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -90,7 +89,7 @@ func checkSnapshotStep(args [][]byte) *katakv.Error {
 
 var snapshotSpec = &command.Spec{
 	Name: "snapshotstep", Arity: 6, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkSnapshotStep, FeatureLevel: feature.ConsistentSnapshots,
+	Options: checkSnapshotStep,
 }
 
 var _ = Commands.AddInternal(snapshotSpec)

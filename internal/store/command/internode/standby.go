@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -231,10 +230,9 @@ func standbyStore(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "standbyapply", Arity: -5, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.PatchStandby, Options: checkStandbyApply, Exec: standbyApply,
+	Options: checkStandbyApply, Exec: standbyApply,
 }, &command.Spec{
 	Name: "standbystore", Arity: -3, Flags: command.SpecWrite, Target: command.TargetDatabase,
-	FeatureLevel: feature.PatchStandby,
 	Options: func(args [][]byte) *katakv.Error {
 		if len(args)%2 == 0 {
 			return syntax.ErrSyntax

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
@@ -25,11 +24,11 @@ func GetDocument(key []byte, path string) command.Operation {
 }
 
 // GetText returns the operation that reads a whole string or document, or false for another type.
-func GetText(t command.Type, key []byte, level katakv.FeatureLevel) (command.Operation, bool) {
+func GetText(t command.Type, key []byte) (command.Operation, bool) {
 	if t == json.ID {
 		return GetDocument(key, RootPath), true
 	}
-	return GetRecord(key, level), t == command.TypeString
+	return GetRecord(key), t == command.TypeString
 }
 
 // SetDocument returns the operation that sets a path under a condition; see [DecodeChange].
@@ -72,7 +71,7 @@ func callDocument(tx command.Tx, v command.KeyInfo, args [][]byte) command.Reply
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.get", Syntax: "key path", Arity: 4, Flags: command.SpecReadOnly, Since: sinceRedis,
-	FeatureLevel: feature.JSON, Complexity: "that of JSON.GET", PermissionOf: "json.get", Exec: getDocument,
+	Complexity: "that of JSON.GET", PermissionOf: "json.get", Exec: getDocument,
 	Summary: "Returns the revision of a document, and what JSON.GET and PEXPIRETIME return",
 })
 
@@ -98,7 +97,7 @@ func writeDocumentSpec(name string) *command.Spec {
 		Name: "kata|" + name, PermissionOf: name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
 		Syntax: "key path value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax +
 			" | KEEPTTL | PERSIST]",
-		Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of " + strings.ToUpper(name),
+		Since: sinceRedis, Complexity: "that of " + strings.ToUpper(name),
 		Exec: writeDocument, Options: syntax.Check(parseWriteDocument),
 		Summary: "Runs " + strings.ToUpper(name) + " if the condition holds, and optionally changes the TTL; returns " +
 			"whether it wrote, and the document's revision",
@@ -155,7 +154,7 @@ func writeDocument(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.del", Syntax: "key path [IF revision | IF PRESENT]", Arity: -4, Flags: command.SpecWrite,
-	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.DEL", PermissionOf: "json.del",
+	Since: sinceRedis, Complexity: "that of JSON.DEL", PermissionOf: "json.del",
 	Exec: deleteDocument, Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
 	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
 })

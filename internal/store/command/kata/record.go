@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -128,12 +127,8 @@ func checkDeleteRecord(args [][]byte) *katakv.Error {
 	return err
 }
 
-// GetRecord returns the operation that reads a key's record; see [DecodeRecord]. The record contains the expiry only if
-// the cluster's feature level is high enough.
-func GetRecord(key []byte, level katakv.FeatureLevel) command.Operation {
-	if level < feature.RecordExpiry {
-		return command.New("kata|get", key)
-	}
+// GetRecord returns the operation that reads a key's record with its expiry; see [DecodeRecord].
+func GetRecord(key []byte) command.Operation {
 	return command.New("kata|get", key, []byte("PEXPIRETIME"))
 }
 
@@ -173,12 +168,6 @@ func DeleteRecord(key []byte, c Condition) command.Operation {
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|get", Syntax: "key [PEXPIRETIME]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
 	Since: sinceRedis, Complexity: "O(1)", PermissionOf: "get", Exec: getRecord, Options: checkGetRecord,
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		if len(args) > 3 {
-			return feature.RecordExpiry
-		}
-		return 0
-	},
 	Summary: "Returns the revision of a key's record, its value and, optionally, what PEXPIRETIME returns",
 })
 
@@ -216,12 +205,6 @@ var _ = Commands.Add(&command.Spec{
 	Overwrites: func(args [][]byte) bool {
 		o, _ := parseSetRecord(args)
 		return !o.needsOld()
-	},
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		if o, _ := parseSetRecord(args); o.keepTTL || o.expiry.Option != nil {
-			return feature.RecordExpiry
-		}
-		return 0
 	},
 	Summary: "Sets the value of a key, and when it expires, if the condition holds; returns whether it did, and the " +
 		"revision that the record has now",

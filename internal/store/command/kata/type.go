@@ -2,7 +2,6 @@ package kata
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -13,7 +12,7 @@ func Describe(key []byte) command.Operation { return command.New("kata|type", ke
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|type", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast | command.SpecNoTouch,
-	Group: command.GroupKata, Since: sinceRedis, FeatureLevel: feature.DescribeKey, Complexity: "O(1)",
+	Group: command.GroupKata, Since: sinceRedis, Complexity: "O(1)",
 	PermissionOf: "type", Exec: describe,
 	Summary: "Returns what TYPE returns, the revision of a key's record, how many elements it has, or bytes if it is " +
 		"a string, and what PEXPIRETIME returns",

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -74,15 +73,14 @@ var _ = Commands.Add(
 		"Like RESTORE: the MIGRATE of a Redis Cluster sends it").With(command.Spec{Info: "asking"}),
 )
 
-// restoreSpec returns the row of RESTORE or RESTORE-ASKING. The feature level that a call needs depends on the type in
-// its payload.
+// restoreSpec returns the row of RESTORE or RESTORE-ASKING.
 func restoreSpec(name, since, aliasOf string, group command.Group, summary string) *command.Spec {
 	return &command.Spec{
 		Name: name, AliasOf: aliasOf, Arity: -4, Flags: command.SpecWrite | command.SpecDenyOOM, Group: group,
 		Syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Since: since,
 		Complexity: "O(N) for a value of N bytes", Access: "OW update", ACL: "@keyspace @write @dangerous @slow",
 		Exec: restore, Options: syntax.Check(parseRestore), ValueOverhead: command.MaxValueOverhead,
-		Summary: summary, OptionsFeatureLevel: payloadLevel,
+		Summary: summary,
 	}
 }
 
@@ -94,14 +92,6 @@ func restoredType(of rdb.Type, module string) *command.DataType {
 		}
 	}
 	return nil
-}
-
-// payloadLevel returns the feature level that a RESTORE needs: that of the data type in its payload.
-func payloadLevel(args [][]byte) katakv.FeatureLevel {
-	if d := restoredType(rdb.TypeOf(args[3])); d != nil {
-		return d.FeatureLevel()
-	}
-	return feature.Collections // a Valkey hash with expiring fields, or a type that RESTORE refuses
 }
 
 // parsePayload decodes a value that has a [restoredType].
@@ -132,11 +122,6 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 	}
 	if err != nil {
 		return command.ErrorReply(err)
-	}
-	// This command may be part of a prepared transaction, which a leader of an older release may have to apply. That
-	// leader could not decode the payload.
-	if level := tx.FeatureLevel(); level < feature.TemplateHashes && rdb.HoldsTemplateHash(args[3]) {
-		return command.ErrorReply(command.FeatureLevelError("a template hash", feature.TemplateHashes, level))
 	}
 	expireAt, _ := syntax.ParseInt(args[2])
 	if expireAt != 0 && !o.absolute {

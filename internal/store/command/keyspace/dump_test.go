@@ -87,13 +87,8 @@ func TestRestore(t *testing.T) {
 	if got := s.Call("PTTL", "k"); got != "500" {
 		t.Errorf("it has %s ms to live, want 500", got)
 	}
-	for payload, want := range map[string]katakv.FeatureLevel{good: 0, aList: 4} {
-		if op := command.New("restore", []byte("k"), []byte("0"), []byte(payload)); op.FeatureLevel() != want {
-			t.Errorf("%q needs feature level %d, want %d: older nodes do not know what it writes", payload, op.FeatureLevel(), want)
-		}
-	}
 	if op, err := command.Parse(commandtest.List("RESTORE-ASKING", "k", "400", good, "REPLACE")); err != nil || string(op.Args[0]) != "restore" {
-		t.Errorf("what MIGRATE sends is forwarded to older nodes as %q, %v", op.Args, err)
+		t.Errorf("what MIGRATE sends is forwarded as %q, %v", op.Args, err)
 	}
 	if got := s.Call("RESTORE-ASKING", "k", "400", good, "REPLACE") + s.Call("PTTL", "k"); got != "OK400" {
 		t.Errorf("what MIGRATE sends: got %s", got)

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/keycounts"
@@ -37,11 +36,11 @@ const briefCountFlags = command.SpecReadOnly | command.SpecCountsKeys | command.
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "census", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2),
-	Exec: func(tx command.Tx, args [][]byte) command.Reply { return execKeyCounts(tx, walkOf(args)) },
+	Options: checkNumbers(1, 2),
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return execKeyCounts(tx, walkOf(args)) },
 }, &command.Spec{
 	Name: "estimatekeys", Arity: 3, Flags: briefCountFlags, Target: command.TargetSlot,
-	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2),
+	Options: checkNumbers(1, 2),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		w := walkOf(args)
 		w.Brief = true
@@ -123,7 +122,7 @@ func SampleRange(r slot.Range) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "samplekey", Arity: 3, Flags: briefCountFlags, Target: command.TargetSlot,
-	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2), Exec: sampleKey,
+	Options: checkNumbers(1, 2), Exec: sampleKey,
 })
 
 // sampleKey executes [SampleRange]. The reply is an array of the key or nil, the number of keys, and 1 if outdated.
@@ -158,7 +157,7 @@ func CountSlots(r slot.Range) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "countslots", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2), Exec: countSlots,
+	Options: checkNumbers(1, 2), Exec: countSlots,
 })
 
 // slotCountBytes is the length of a slot (u16) with its number of keys (u64). A page lists these in place of keys.

@@ -4,14 +4,13 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 var _ = Commands.Add(&command.Spec{
 	Name: "migrate", Arity: -6, Flags: command.SpecWrite | command.SpecDangerous | command.SpecAfterSync,
-	Since: "2.6.0", FeatureLevel: feature.Migrate,
+	Since: "2.6.0",
 	Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 		"[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
 	FirstKey: migrateKey, LastKey: migrateKey, Step: 1, FindKeys: migrateKeys,

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -66,12 +65,12 @@ var errNoAccessStats = &katakv.Error{Code: subcode.NoAccessHistory, Message: sub
 
 var _ = Commands.Add(&command.Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects,
-	Since: "2.2.3", Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Access: "RO",
+	Since: "2.2.3", Complexity: "O(1)", Access: "RO",
 	Tips: "nondeterministic_output", Exec: objectIdleTime,
 	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &command.Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly | command.SpecInspects, Since: "4.0.0",
-	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Access: "RO", Tips: "nondeterministic_output",
+	Complexity: "O(1)", Access: "RO", Tips: "nondeterministic_output",
 	Exec:    objectFrequency,
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })

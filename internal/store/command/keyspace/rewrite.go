@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -24,7 +23,7 @@ func Rewrite(key, payload []byte, expireAt int64, events []keyevent.Event) comma
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "rewrite", Arity: -4, Flags: command.SpecWrite | command.SpecDenyOOM, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.CrossShardTransactions, ValueOverhead: command.MaxValueOverhead, Exec: rewrite,
+	ValueOverhead: command.MaxValueOverhead, Exec: rewrite,
 	Options: func(args [][]byte) *katakv.Error {
 		_, ok := syntax.ParseInt(args[2])
 		for i := 4; i < len(args); i += 2 {

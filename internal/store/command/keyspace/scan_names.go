@@ -5,7 +5,6 @@ import (
 	"hash/crc64"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -50,7 +49,7 @@ func (o *ScanOptions) ScanNames(last katakv.Slot, from []byte) command.Operation
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "scannames", Arity: 8, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.BriefListings, Options: checkNumbers(1, 2, 3, 4), Exec: scanNames,
+	Options: checkNumbers(1, 2, 3, 4), Exec: scanNames,
 })
 
 // scanNames executes [ScanOptions.ScanNames]. The reply is an array of a [KeyPage] and the key of its next cursor,

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -113,8 +112,7 @@ func AddChunk(key, chunk []byte, expireAt int64) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "addpiece", Arity: 4, FirstKey: 1, LastKey: 1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM,
-	FeatureLevel: feature.Collections, ValueOverhead: katakv.MaxCommandBytes, Exec: addChunk, Options: checkChunk,
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { return ChunkLevel(args[2]) },
+	ValueOverhead: katakv.MaxCommandBytes, Exec: addChunk, Options: checkChunk,
 })
 
 func addChunk(tx command.Tx, args [][]byte) command.Reply {

@@ -132,7 +132,7 @@ var (
 
 func newPatchSpec(name string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.KeyPatches,
+		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1,
 		ValueOverhead: katakv.MaxCommandBytes, Exec: applyPatch,
 	}
 }

@@ -12,7 +12,7 @@ import (
 const maxDenials, maxDeniedBytes = 16, 256
 
 // Denial is a call that a script's user was not permitted to make. It travels to the ACL log of the client's node as a
-// pair of a [command.ReplyPublishing]: the reason, and an array with the object. Older nodes ignore such a pair.
+// pair of a [command.ReplyPublishing]: the reason, and an array with the object.
 type Denial struct {
 	// Reason is a number of package access; zero if nothing was denied. Object is the command, key or channel.
 	Reason uint8

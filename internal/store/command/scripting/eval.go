@@ -2,7 +2,6 @@ package scripting
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
@@ -32,17 +31,16 @@ var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the com
 	},
 })
 
-// scriptSubcommands returns the rows for the subcommands of SCRIPT, which the server answers itself. HELP works at
-// every feature level.
+// scriptSubcommands returns the rows for the subcommands of SCRIPT, which the server answers itself.
 func scriptSubcommands() []*command.Spec {
 	row := func(name string, arity int, syntax, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Syntax: syntax, Since: "2.6.0", Complexity: complexity,
-			Summary: summary, FeatureLevel: feature.Scripts,
+			Summary: summary,
 		}
 	}
 	help := row("help", 2, "", "O(1)", "Lists the subcommands")
-	help.Flags, help.Since, help.FeatureLevel = command.SpecLoading|command.SpecStale, "5.0.0", 0
+	help.Flags, help.Since = command.SpecLoading|command.SpecStale, "5.0.0"
 	show := row("show", 3, "sha1", "O(N) for N bytes", "Returns the source of a script that EVALSHA would find")
 	show.Since = "8.0.0"
 	return []*command.Spec{
@@ -96,26 +94,15 @@ func scriptSpec(name, source, since, summary string, flags command.SpecFlags, ch
 ) *command.Spec {
 	s := &command.Spec{
 		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
-		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Scripts,
+		Flags: flags | command.SpecScript | command.SpecStale, Since: since,
 		Complexity: "that of the script", ACL: "@slow @scripting",
 		Info: "-write noscript skip_monitor no_mandatory_keys", Exec: exec, Options: check,
-		Summary: summary, OptionsFeatureLevel: keysLevel,
+		Summary: summary,
 	}
 	if source == "script" { // a hash or a function's name is replaced by the source before a shard looks at flags
 		s.Declares = declaredFlags
 	}
 	return s
-}
-
-// keysLevel returns the feature level that a script's KEYS need.
-func keysLevel(args [][]byte) katakv.FeatureLevel {
-	n, _ := syntax.ParseInt(args[scriptCount])
-	for _, key := range args[scriptKeys:][:min(max(n, 0), int64(len(args)-scriptKeys))] {
-		if len(key) > katakv.MaxKeyBytes {
-			return feature.LongScriptKeys
-		}
-	}
-	return 0
 }
 
 // declaredFlags returns the flags that the script or function of an EVAL declares, or none if it does not compile.

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
@@ -26,11 +25,9 @@ var _ = Commands.Add(
 // functionSpec returns the row of FCALL or FCALL_RO. The client's node turns a call of a known function into an EVAL
 // with the library's source, so Exec only ever reports an unknown function.
 func functionSpec(name, summary string, flags command.SpecFlags) *command.Spec {
-	s := scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
+	return scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
 		// nodes replace the name by the library
 		func(command.Tx, [][]byte) command.Reply { return command.ErrorReply(errNoFunction) })
-	s.FeatureLevel = feature.Functions
-	return s
 }
 
 func checkFunctionCall(args [][]byte) *katakv.Error {

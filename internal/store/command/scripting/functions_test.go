@@ -1,11 +1,8 @@
 package scripting_test
 
 import (
-	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
@@ -52,25 +49,5 @@ func TestFunctions(t *testing.T) {
 	}
 	if got := run(command.New("get", []byte("k"))); got != `"v"` {
 		t.Errorf("the function wrote %s", got)
-	}
-}
-
-// TestValkeysNamesNeedTheirFeatureLevel writes nothing that a node of the last release could not execute again.
-func TestValkeysNamesNeedTheirFeatureLevel(t *testing.T) {
-	library := []byte("#!lua name=a\nserver.register_function('f', function() return 1 end)")
-	for _, op := range []command.Operation{
-		command.New("eval", []byte("return server.call('SET', KEYS[1], 1)"), []byte("1"), []byte("k")),
-		scripting.StoredFunctions("function|load", library),
-	} {
-		s := commandtest.NewStore(t)
-		s.MaxBytes = 1 << 20
-		for _, level := range []katakv.FeatureLevel{feature.ValkeyScripts - 1, feature.ValkeyScripts} {
-			s.Level = level
-			reply := s.Run(&op)
-			allowed, refused := len(s.Records) > 0, strings.Contains(commandtest.Show(&reply), "feature level 15")
-			if allowed != (level == feature.ValkeyScripts) || refused == allowed {
-				t.Errorf("at level %d: got %s", level, commandtest.Show(&reply))
-			}
-		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/search/schema"
@@ -27,8 +26,8 @@ const maxAllIndexesBytes = 64 << 10
 const indexInfoCommand = "ft.info"
 
 var (
-	errIndexesNotAttached = syntax.Invalidf("FT.INFO in a script needs feature level %d, "+
-		"and the command's name spelled out in the source or in an argument", feature.ScriptIndexes)
+	errIndexesNotAttached = syntax.Invalidf("FT.INFO in a script needs " +
+		"the command's name spelled out in the source or in an argument")
 	errIndexNotNamed = syntax.Invalidf("with over %d KiB of index definitions, "+
 		"FT.INFO in a script needs the index name as a key, an argument or a quoted string", maxAllIndexesBytes>>10)
 )
@@ -134,7 +133,7 @@ func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
 			return command.ErrorReply(err)
 		}
 	}
-	r.replyDepth = command.MaxReplyDepth // an attachment needs a feature level at which nodes decode deep replies
+	r.replyDepth = command.MaxReplyDepth
 	return ix.DefinitionReply(r.protocol)
 }
 

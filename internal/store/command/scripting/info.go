@@ -21,8 +21,7 @@ type Replicated interface {
 // info answers INFO in a script with redis_version and role, by which scripts choose their commands. All other fields
 // describe one node, and a script may run on any. So other sections are rejected, rather than left empty.
 func (r *scriptRun) info(args [][]byte) command.Reply {
-	level := r.tx.FeatureLevel()
-	legacy := level != 0 && level < feature.ScriptRole // reads have no level
+	hasRole := !runsBelow(r.tx, trialWithRole)
 	server, replication := len(args) == 1, len(args) == 1
 	for _, name := range args[1:] {
 		switch strings.ToLower(string(name)) {
@@ -33,7 +32,7 @@ func (r *scriptRun) info(args [][]byte) command.Reply {
 		case "default", "all", "everything":
 			server, replication = true, true
 		default:
-			if !legacy {
+			if hasRole {
 				return command.ErrorReply(katakv.Errorf(katakv.CodeUnsupported,
 					"INFO in a script has only the sections server and replication: send INFO %s outside the script",
 					syntax.Printable(name)))
@@ -44,7 +43,7 @@ func (r *scriptRun) info(args [][]byte) command.Reply {
 	if server {
 		sections = append(sections, "# Server\r\nredis_version:"+lualib.RedisVersion+"\r\n")
 	}
-	if replication && !legacy {
+	if replication && hasRole {
 		sections = append(sections, "# Replication\r\nrole:"+r.role()+"\r\n")
 	}
 	return command.BulkReply([]byte(strings.Join(sections, "\r\n")))
@@ -52,9 +51,7 @@ func (r *scriptRun) info(args [][]byte) command.Reply {
 
 // lastSave rejects LASTSAVE in a script. Snapshots belong to a node, and a script may run on any.
 func (r *scriptRun) lastSave([][]byte) command.Reply {
-	level := r.tx.FeatureLevel()
-	legacy := level != 0 && level < feature.NoScriptLastSave // reads have no level
-	if legacy {
+	if runsBelow(r.tx, feature.NoScriptLastSave) {
 		return command.IntReply(r.tx.Present() / 1000)
 	}
 	return command.ErrorReply(katakv.Errorf(katakv.CodeUnsupported,

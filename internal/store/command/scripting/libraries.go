@@ -3,10 +3,8 @@ package scripting
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -42,7 +40,7 @@ func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summar
 ) *command.Spec {
 	return &command.Spec{
 		Name: "function|" + name, Syntax: syntax, Arity: arity, Flags: flags, Since: "7.0.0",
-		FeatureLevel: feature.Functions, Target: command.TargetFunctions, Complexity: "O(N) for N functions",
+		Target: command.TargetFunctions, Complexity: "O(N) for N functions",
 		Summary: summary, Options: check, Exec: func(tx command.Tx, args [][]byte) command.Reply {
 			all, err := readLibraries(tx)
 			if err != nil {
@@ -89,10 +87,6 @@ func readLibraries(tx command.Tx) (lualib.Libraries, *katakv.Error) {
 // writeLibraries stores all function libraries as one FUNCTION DUMP payload under LibrariesKey, for the subcommands of
 // FUNCTION that change them. It returns the reply ok, or an error if the payload is too large.
 func writeLibraries(tx command.Tx, all lualib.Libraries, ok command.Reply) command.Reply {
-	usesServer := slices.ContainsFunc(all, func(l *lualib.Library) bool { return l.UsesServer })
-	if usesServer && tx.FeatureLevel() < feature.ValkeyScripts {
-		return command.ErrorReply(command.FeatureLevelError(serverVariable, feature.ValkeyScripts, tx.FeatureLevel()))
-	}
 	dump := dumpLibraries(all)
 	if len(dump) > min(maxLibrariesBytes, tx.MaxValueBytes()) {
 		return command.ErrorReply(errManyLibraries)

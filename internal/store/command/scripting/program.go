@@ -176,7 +176,7 @@ func (p *program) error(state *lua.State, err error) *katakv.Error {
 	} {
 		if message, ok := strings.CutPrefix(text, (&katakv.Error{Code: code}).Prefix()+" "); ok {
 			// Lua keeps only the text of an error, so the subcode is restored from it too.
-			return &katakv.Error{Code: subcode.FromLegacy(code, message), Message: oneLine(message)}
+			return &katakv.Error{Code: subcode.FromMessage(code, message), Message: oneLine(message)}
 		}
 	}
 	return &katakv.Error{Code: katakv.CodeScript, Message: oneLine(text)}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
@@ -63,21 +62,12 @@ const secondsPerStep = 10e-9
 // osClock is os.clock. It estimates the script's CPU time from its steps, because a prepared participant is executed
 // again and must get the same results.
 func osClock(s *lua.State, _ []lua.Value) []lua.Value {
-	requireLevel(s, "os.clock", feature.ScriptClock)
+	requireLevel(s, "os.clock", trialWithClock)
 	return s.Return(lua.Number(float64(s.Steps()) * secondsPerStep))
 }
 
-// serverVariable names Valkey's global variable in errors.
-const serverVariable = "the Lua variable server"
-
-func checkValkeyScripts(s *lua.State) { requireLevel(s, serverVariable, feature.ValkeyScripts) }
-
-// requireLevel raises an error if the cluster is below the feature level that a part of the Lua API needs.
-func requireLevel(s *lua.State, what string, needed katakv.FeatureLevel) {
-	level := s.Host.(*scriptRun).tx.FeatureLevel()
-	if level != 0 && level < needed { // reads have none
-		raise(s, command.FeatureLevelError(what, needed, level).Error())
-	}
+func checkValkeyScripts(s *lua.State) {
+	requireLevel(s, "the Lua variable server", trialWithValkeyNames)
 }
 
 var redisFunctions = map[string]lua.Native{

@@ -20,26 +20,32 @@ var (
 // envelopeDepth is how many levels of a reply may surround the result of a script, as in a transaction.
 const envelopeDepth = 3
 
+// Below [feature.DeepScriptResults], these depths of replies limit the result of a script.
+const (
+	shallowReplyDepth = 8
+	streamReplyDepth  = 16 // replies about streams have up to seven levels
+)
+
 // initialReplyDepth returns the nesting depth of replies that limits the result of a script before its first command.
 func initialReplyDepth(tx command.Tx) int {
 	cluster, ok := tx.(Replicated)
 	if ok && cluster.LimitsResultDepth() {
-		return command.OldReplyDepth
+		return shallowReplyDepth
 	}
 	return command.MaxReplyDepth
 }
 
-// decodableDepth returns the nesting depth to which the reply to one command of a script raises that limit. A reply
-// with the content of a stream or JSON document proves that the cluster has the level of that type.
+// decodableDepth returns the nesting depth to which the reply to one command of a script raises that limit. A script
+// can always return the content of a stream or JSON document that it has read.
 func decodableDepth(group command.Group, reply *command.Reply) int {
 	switch {
 	case group == command.GroupStream && len(reply.Array) > 0:
-		return command.StreamReplyDepth
+		return streamReplyDepth
 	case group == command.GroupJSON &&
 		slices.ContainsFunc(reply.Array, func(r command.Reply) bool { return len(r.Array) > 0 }):
 		return command.MaxReplyDepth
 	}
-	return command.OldReplyDepth
+	return shallowReplyDepth
 }
 
 var errDeepReply = &katakv.Error{Code: katakv.CodeScript, Message: "ERR reached lua stack limit"}
@@ -86,8 +92,7 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	return reply
 }
 
-// tooDeep reports whether a table inside depth others cannot be part of the result. The reply may be forwarded, so it
-// must not be nested deeper than the oldest node can decode.
+// tooDeep reports whether a table inside depth others cannot be part of the result.
 func (r *scriptRun) tooDeep(depth int) bool { return depth+envelopeDepth >= r.replyDepth }
 
 // replyCost is the memory that an element of a reply takes, including the spare capacity of its array.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
@@ -13,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// scriptLimits apply to a script that has no [command.ScriptGovernor], as below [feature.LongScripts]. An older leader
-// may have to execute the script again, and has the same limits. They end a script within 0.4 s.
+// scriptLimits apply to a script that has no [command.ScriptGovernor], such as that of a stored participant from
+// before scripts could run long. They end a script within 0.4 s.
 var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
 
 var scriptStates = lualib.States[scriptRun]{Limits: scriptLimits}
@@ -93,8 +92,7 @@ type scriptMemory struct {
 var errTransactionRefused = errors.New("the transaction was refused")
 
 // runScript executes EVAL, or EVAL_RO if readOnly is set; EVALSHA and FCALL arrive in that form too. It runs the script
-// atomically in a pooled Lua state, under the user's ACL rules. If the script fails, its writes are rolled back. Below
-// the feature level of linear JSON decoding, LegacyCosts charges cjson.decode to the script's limits as older nodes do.
+// atomically in a pooled Lua state, under the user's ACL rules. If the script fails, its writes are rolled back.
 func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	p, err := newProgram(args[scriptSource])
 	if err != nil {
@@ -123,7 +121,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	if r.attempt == nil {
 		r.attempt, r.random = r.execute, func() uint64 { return r.tx.Random() }
 	}
-	r.state.LegacyCosts = tx.FeatureLevel() < feature.LinearJSONDecode
+	r.state.LegacyCosts = runsBelow(tx, trialWithLinearJSON)
 	reply := tx.Attempt(r.attempt)
 	reply = attach(reply, r.denials)
 	r.end()
@@ -165,7 +163,7 @@ func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) 
 	r.run = run
 	if r.governor = r.tx.GovernScript(p); r.governor != nil {
 		state.Govern(r.governor)
-		// The slot of a participant only names its shard. Older leaders confine the script to that slot all the same.
+		// The slot of a participant only names its shard. Without a governor, the script is confined to that slot.
 		if len(r.keys) > 0 && r.tx.Reach() == command.OneSlot {
 			r.slot = slot.In(r.database, r.keys[0])
 		}

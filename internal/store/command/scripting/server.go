@@ -2,7 +2,6 @@ package scripting
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -95,8 +94,8 @@ func (r *scriptRun) publish(args [][]byte) command.Reply {
 		return command.ErrorReply(errManyPublished)
 	case len(args[1]) > katakv.MaxKeyBytes || len(args[2]) > katakv.MaxValueBytes: // other nodes could not decode it
 		return command.ErrorReply(errLargeMessage)
-	case sharded && r.tx.FeatureLevel() < feature.ScriptShardChannels: // an older node would drop the message
-		return command.ErrorReply(command.FeatureLevelError("SPUBLISH in a script", feature.ScriptShardChannels,
+	case sharded && runsBelow(r.tx, trialWithShardChannels):
+		return command.ErrorReply(command.FeatureLevelError("SPUBLISH in a script", trialWithShardChannels,
 			r.tx.FeatureLevel()))
 	case sharded:
 		// In the reply, this kind marks a shard channel.

@@ -10,7 +10,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -47,7 +46,7 @@ type Participant struct {
 	Primary katakv.Slot
 	Slots   []katakv.Slot
 	// Writers is the number of participants with write commands. Each of them carries it if change feeds are to link
-	// their changes; otherwise it is zero. It needs feature level 11.
+	// their changes; otherwise it is zero.
 	Writers int
 	// Idempotent is the request id of the whole transaction, or nil. With a request id, the keys of each command are in
 	// one slot, which stores that command's reply for retries.
@@ -319,7 +318,7 @@ type ParticipantAnswer struct {
 	// DB and Key name the locked key of a ParticipantConflict, if there is one.
 	DB  uint8
 	Key []byte
-	// Priority is the [Participant.Repeats] of the transaction that has locked the key, from feature level 11 on.
+	// Priority is the [Participant.Repeats] of the transaction that has locked the key.
 	Priority    uint64
 	HasPriority bool
 }
@@ -361,7 +360,7 @@ func DecodeParticipantAnswer(r *command.Reply) (ParticipantAnswer, error) {
 
 var prepareSpec = &command.Spec{
 	Name: "transactionpart", Arity: -4, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.CrossShardTransactions, HasCommands: true,
+	HasCommands: true,
 	Options: func(args [][]byte) *katakv.Error {
 		if err := syntax.CheckSlot(1)(args); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -37,7 +36,6 @@ func Recall(key []byte, r *Remembered) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "rememberreply", Bookkeeping: true, Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.CrossShardTransactions,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseRemembered(args)
 		tx.(Shard).Remember(args[1], r)
@@ -66,7 +64,6 @@ func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "recallreply", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.CrossShardTransactions,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
 		return tx.(Shard).Recall(args[1], args[2], sum)

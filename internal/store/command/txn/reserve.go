@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/store/command"
@@ -21,7 +20,7 @@ const (
 )
 
 // ShardKey returns a key of database 0 whose reservation covers all keys of the shard with some slots, in all
-// databases. It needs feature level 14.
+// databases.
 func ShardKey(slots slot.Range) string { return slots.Key(shardPrefix) }
 
 // IsShardKey reports whether key is a [ShardKey].
@@ -123,7 +122,7 @@ func checkReservation(args [][]byte) *katakv.Error {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: reserveName, Arity: 5, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.KeyReservations, Options: checkReservation,
+	Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		revision := tx.(Shard).Reserve(args[1], r)
@@ -134,7 +133,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 }, &command.Spec{
 	Name: unreserveName, Bookkeeping: true, Arity: unreserveArity, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1,
-	Step: 1, FeatureLevel: feature.KeyReservations, Options: checkReservation,
+	Step: 1, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		tx.(Shard).Unreserve(args[1], r.Holder)

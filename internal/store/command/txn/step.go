@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -44,7 +43,7 @@ const (
 	StepForgetOld
 	// StepApplyEarly is StepApply for a coordinator that has seen all participants logged within AnswerTime, and does
 	// not wait for the primary. The shard keeps an applied record, and answers StepAsk with Committed, until another
-	// step implies that the primary has decided. It needs feature level 12.
+	// step implies that the primary has decided.
 	StepApplyEarly
 
 	lastStep = StepApplyEarly
@@ -132,7 +131,6 @@ func DecodeState(r *command.Reply) (s State, err error) {
 
 var stepSpec = &command.Spec{
 	Name: "transactionstep", Bookkeeping: true, Arity: 5, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.CrossShardTransactions,
 	Options: func(args [][]byte) *katakv.Error {
 		_, _, _, err := ParseStep(args)
 		return err

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -28,9 +27,9 @@ type Watched struct {
 	// a later entry has written it, even if it is absent again. With zero it only has to be absent.
 	AbsentSince katakv.Index
 	// From and Until limit the shard's time, in milliseconds since 1970; zero means no limit. The key counts as changed
-	// before From, and from Until on: fields of a hash expire without a new revision. They need feature level 11.
+	// before From, and from Until on: fields of a hash expire without a new revision.
 	From, Until int64
-	// OnlyTime leaves out the comparison of the key, which then only names the shard. It needs feature level 13.
+	// OnlyTime leaves out the comparison of the key, which then only names the shard.
 	OnlyTime bool
 }
 
@@ -116,20 +115,11 @@ func WatchedAs(key []byte, state int64) Watched {
 }
 
 var _ = Commands.AddInternal(&command.Spec{
-	Name: "revisions", Arity: -2, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -1, Step: 1,
-	Exec: func(tx command.Tx, args [][]byte) command.Reply {
-		revisions := make([]command.Reply, len(args)-1)
-		for i, key := range args[1:] {
-			revisions[i] = command.RevisionReply(tx.Find(key).Revision)
-		}
-		return command.Reply{Kind: command.ReplyArray, Array: revisions}
-	},
-}, &command.Spec{
 	Name: "beginwatch", Arity: -2, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -1, Step: 1,
-	FeatureLevel: feature.WatchedFields, Exec: beginWatch,
+	Exec: beginWatch,
 }, &command.Spec{
 	Name: "watchkeys", Arity: -3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2,
-	FeatureLevel: feature.WatchLimits, Exec: watchKeys,
+	Exec: watchKeys,
 	Options: func(args [][]byte) *katakv.Error {
 		for i := 1; i < len(args); i += 2 {
 			if i+1 == len(args) {
@@ -142,10 +132,6 @@ var _ = Commands.AddInternal(&command.Spec{
 		return nil
 	},
 })
-
-// Revisions returns the operation that reads the revisions of keys, as an array. The revision of an absent key is zero.
-// It is for clusters below feature level 11.
-func Revisions(keys [][]byte) command.Operation { return command.New("revisions", keys...) }
 
 // Watch returns the operation that reads the current state of keys, to check or renew a WATCH. Its reply has an integer
 // for each key, which [WatchedAs] decodes. The element is nil instead if the key has an AbsentSince and may have
@@ -182,21 +168,8 @@ func stateReply(tx command.Tx, key []byte, revision katakv.Revision) command.Rep
 	return command.IntReply(now.state())
 }
 
-// BeginWatch returns the operation that begins a client's WATCH in a cluster with a feature level. [Began] decodes the
-// elements of its reply.
-func BeginWatch(keys [][]byte, level katakv.FeatureLevel) command.Operation {
-	if level >= feature.WatchedFields {
-		return command.New("beginwatch", keys...)
-	}
-	if level < feature.WatchLimits {
-		return Revisions(keys)
-	}
-	watched := make([]Watched, len(keys))
-	for i := range watched {
-		watched[i].Key = keys[i]
-	}
-	return Watch(watched)
-}
+// BeginWatch returns the operation that begins a client's WATCH. [Began] decodes the elements of its reply.
+func BeginWatch(keys [][]byte) command.Operation { return command.New("beginwatch", keys...) }
 
 // beginWatch returns the state of each key, as watchKeys does. For a hash with fields that will expire, it returns a
 // pair instead: the state, and when the next field expires.

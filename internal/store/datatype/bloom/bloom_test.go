@@ -121,7 +121,7 @@ func TestOptionsAreReadAsInRedisBloom(t *testing.T) {
 		"BF.INSERT k NOC ITEMS a":                       "BF.INSERT k NOCREATE ITEMS a",
 	} {
 		var dumps [2]string
-		for i, level := range []katakv.FeatureLevel{feature.LenientBloomOptions, feature.BloomFilters} {
+		for i, level := range []katakv.FeatureLevel{feature.LenientBloomOptions, 0} {
 			op, err := command.Parse(commandtest.Split([]string{line, same}[i]))
 			if err != nil || op.FeatureLevel() != level {
 				t.Fatalf("%s: got %v, want a command of feature level %d", line, err, level)

@@ -2,7 +2,6 @@ package hash
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -12,7 +11,7 @@ import (
 var _ = commands.Add(&command.Spec{
 	Name: "hgetdel", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
 	Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "8.0.0",
-	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Access: "RW access delete",
+	Complexity: "O(N) for N fields", Access: "RW access delete",
 	Exec:    hashGetDelete,
 	Summary: "Returns the values of fields of a hash, and deletes them",
 })
@@ -42,7 +41,7 @@ func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "hgetex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST] FIELDS numfields field [field ...]",
 	Arity: -5, Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues, Since: "8.0.0",
-	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
+	Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
 	Summary: "Returns the values of fields of a hash, and changes when they expire",
 })
 
@@ -90,14 +89,10 @@ func checkHashSetExpire(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetex", Arity: -6, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.0.0",
-	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Access: "RW update", Exec: hashSetExpire,
+	Complexity: "O(N) for N fields", Access: "RW update", Exec: hashSetExpire,
 	Options: checkHashSetExpire,
 	Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
 		" | KEEPTTL] FIELDS numfields field value [field value ...]",
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		o, _ := parseFieldOptions(nil, args, true)
-		return command.LevelIf(o.trailing || o.keyAbsent || o.keyPresent, feature.Redis8Commands)
-	},
 	Summary: "Sets fields of a hash and when they expire, optionally only if none exists (FNX) or all do (FXX). NX " +
 		"and XX apply to the key",
 })

@@ -74,12 +74,11 @@ type fieldOptions struct {
 	expires               bool // the fields expire at the time at
 	at                    int64
 	fields                [][]byte // for HSETEX, fields and values in turn
-	trailing              bool     // an option follows the fields
 }
 
 // parseFieldOptions parses the arguments of HSETEX if sets is true, and otherwise those of HGETEX. Options may precede
 // or follow the list of fields. tx gives the time from which a relative TTL counts; with a nil tx the arguments are
-// only validated. o.trailing records that an option follows the fields, for which HSETEX needs a higher feature level.
+// only validated.
 func parseFieldOptions(tx command.Tx, args [][]byte, sets bool) (o fieldOptions, err *katakv.Error) {
 	words, untimed := int64(1), "PERSIST"
 	if sets {
@@ -88,8 +87,8 @@ func parseFieldOptions(tx command.Tx, args [][]byte, sets bool) (o fieldOptions,
 	for i := 2; i < len(args) && err == nil; i++ {
 		word, option := args[i], datatype.ExpiryOptionOf(args[i])
 		keep, persist := sets && syntax.EqualFold(word, "keepttl"), !sets && syntax.EqualFold(word, "persist")
-		switch o.trailing = o.fields != nil; {
-		case syntax.EqualFold(word, "fields") && o.trailing:
+		switch {
+		case syntax.EqualFold(word, "fields") && o.fields != nil:
 			err = errFieldsTwice
 		case syntax.EqualFold(word, "fields") && i+1 == len(args):
 			err = syntax.ErrArguments(args[0])

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -159,7 +158,7 @@ var _ = commands.Add(
 // and the shard's leader makes the client wait.
 func waitingPopSpec(name, which string, from End) *command.Spec {
 	return command.BlockingSpec(command.TypeList, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecReturnsValues, FeatureLevel: feature.Collections,
+		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecReturnsValues,
 		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0",
 		Complexity: "O(N) for N keys", Access: "RW access delete",
 		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -132,7 +131,7 @@ var _ = commands.Add(
 func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern, Since: since,
-		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, FeatureLevel: feature.Collections,
+		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace,
 		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: syntax.Check(parseSort),
 		Summary: summary,
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -291,7 +290,6 @@ type bitOperation struct {
 	// exclusive clears the bits that are set in more than one source.
 	exclusive  bool
 	minSources int
-	level      katakv.FeatureLevel
 }
 
 func andBits(a, b uint64) uint64 { return a & b }
@@ -305,10 +303,10 @@ var bitOperations = map[string]bitOperation{
 	"or":    {fold: orBits, result: orBits},
 	"xor":   {fold: xorBits, result: xorBits},
 	"not":   {},
-	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: feature.Redis8Commands},
-	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: feature.Redis8Commands},
-	"andor": {fold: orBits, result: andBits, minSources: 2, level: feature.Redis8Commands},
-	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Redis8Commands},
+	"diff":  {fold: orBits, result: onlyInA, minSources: 2},
+	"diff1": {fold: orBits, result: onlyInB, minSources: 2},
+	"andor": {fold: orBits, result: andBits, minSources: 2},
+	"one":   {fold: orBits, result: xorBits, exclusive: true},
 }
 
 // checkBitOp validates the operation of BITOP and its number of source keys: NOT takes exactly one, and DIFF, DIFF1 and
@@ -330,9 +328,6 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Name: "bitop", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]", Arity: -4,
 	FirstKey: 2, LastKey: -1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "2.6.0",
 	Complexity: "O(N) for N bytes of all values", Access: "OW update;RO access", Exec: bitOp, Options: checkBitOp,
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		return bitOperations[string(syntax.Lower(nil, args[1]))].level
-	},
 	Summary: "Combines the bits of keys, stores the result and returns its length",
 })
 

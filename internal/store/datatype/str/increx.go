@@ -5,7 +5,6 @@ import (
 	"math/big"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -110,7 +109,7 @@ var _ = commands.Add(&command.Spec{
 	Syntax: "key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [" +
 		datatype.ExpirySyntax + " | PERSIST] [ENX]",
 	Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast | command.SpecChangesExpiry,
-	Since: "8.8.0", FeatureLevel: feature.Redis8Commands, Complexity: "O(1)", Exec: requireString(incrEx),
+	Since: "8.8.0", Complexity: "O(1)", Exec: requireString(incrEx),
 	Options: checkIncrEx,
 	Summary: "Increments a number within bounds, sets its expiry, and returns the new value and the applied " +
 		"increment. A result out of bounds changes nothing, or is capped with SATURATE",

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
@@ -40,7 +39,7 @@ var _ = commands.Add(&command.Spec{
 	Name: "msetex", Syntax: "numkeys key value [key value ...] [NX | XX] [" + datatype.ExpirySyntax + " | KEEPTTL]",
 	Arity: -4, CountAt: 1, CountsPairs: true,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecChangesExpiry, Since: "8.4.0",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for N keys", Access: "OW update",
+	Complexity: "O(N) for N keys", Access: "OW update",
 	Tips: "request_policy:multi_shard response_policy:all_succeeded", Exec: msetEx, Options: checkMSetEx,
 	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
 })

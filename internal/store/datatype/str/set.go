@@ -2,7 +2,6 @@ package str
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -234,9 +233,6 @@ var _ = commands.Add(&command.Spec{
 	Flags: command.SpecWrite | command.SpecFast | command.SpecChangesExpiry, Since: "8.4.0",
 	Complexity: "O(1); O(N) to compare a value of N bytes", Access: "RW delete variable_flags", Exec: delEx,
 	Options: checkDelEx, VariableAccess: delExAccess,
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { // older nodes cannot decode an unknown condition
-		return command.LevelIf(len(args) > 2 && !new(comparison).take(args[2:]), feature.Redis8Commands)
-	},
 	Summary: "Deletes a key if its value passes a comparison",
 })
 
@@ -259,7 +255,7 @@ func delEx(tx command.Tx, args [][]byte) command.Reply {
 var _ = commands.Add(&command.Spec{
 	Name: "delifeq", Syntax: "key value", Arity: 3,
 	Flags: command.SpecWrite | command.SpecFast | command.SpecChangesExpiry, Since: "9.0.0",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for a value of N bytes", Access: "RM delete",
+	Complexity: "O(N) for a value of N bytes", Access: "RM delete",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return deleteIf(tx, args[1], comparison{by: compareEqual, operand: args[2]})
 	},

@@ -9,7 +9,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -108,7 +107,7 @@ func openOrFail(absent *katakv.Error) datatype.Opener[*Stream] {
 var _ = commands.Add(&command.Spec{
 	Name: "xidmprecord", Syntax: "key pid iid id", Arity: 5,
 	Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.6.2",
-	FeatureLevel: feature.Redis8Commands, Complexity: "O(1)", Access: "RW update", Exec: recordIdempotencyID,
+	Complexity: "O(1)", Access: "RW update", Exec: recordIdempotencyID,
 	Summary: "Records the idempotency id of an existing entry, for tools that copy streams",
 })
 
@@ -144,7 +143,7 @@ func recordIdempotencyID(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xcfgset", Syntax: "key [IDMP-DURATION duration] [IDMP-MAXSIZE maxsize]", Arity: -2,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.6.0", FeatureLevel: feature.Redis8Commands,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.6.0",
 	Complexity: "O(1)", Access: "RW update", Exec: configureStream,
 	Summary: "Sets for how many seconds, and how many for each producer, idempotency ids are kept; a change drops all",
 })

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -59,7 +58,7 @@ func parseNack(args [][]byte) (o nackOptions, err *katakv.Error) {
 
 var _ = commands.Add(&command.Spec{
 	Name: "xnack", Syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
-	Arity: -7, Flags: command.SpecWrite | command.SpecFast, Since: "8.8.0", FeatureLevel: feature.Redis8Commands,
+	Arity: -7, Flags: command.SpecWrite | command.SpecFast, Since: "8.8.0",
 	Complexity: "O(1) for each id", Access: "RW update", Exec: onGroup(nack),
 	Summary: "Releases pending entries so that any consumer can claim them at once. The delivery count decreases " +
 		"(SILENT), stays (FAIL) or becomes the maximum (FATAL)",

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -46,10 +45,6 @@ var _ = commands.Add(&command.Spec{
 	Arity: -7, Flags: command.SpecWrite | command.SpecReturnsValues, Since: "5.0.0", StreamsAt: 4,
 	FindKeys: streamReadKeys, Wait: streamWait, Complexity: "O(N) for N entries returned", Access: "RO access",
 	Exec: readGroups, Options: syntax.Check(syntax.ParseXRead),
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		o, _ := syntax.ParseXRead(args)
-		return command.LevelIf(o.Claims, feature.Redis8Commands)
-	},
 	Summary: "Delivers new entries of streams, for the id >, to a consumer of a group, or returns its pending " +
 		"entries after an id. With CLAIM, idle pending entries come before new ones",
 })

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -24,7 +23,7 @@ type SpreadRead struct {
 // fails as a whole. So this command comes first. It returns the last id of the stream.
 var _ = commands.AddInternal(&command.Spec{
 	Name: "xreadgroupcheck", Arity: -7, Flags: command.SpecReadOnly, StreamsAt: 4, FindKeys: streamReadKeys,
-	Wait: streamWait, FeatureLevel: feature.CrossShardBlocking, Options: syntax.Check(syntax.ParseXRead),
+	Wait: streamWait, Options: syntax.Check(syntax.ParseXRead),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		o, _ := syntax.ParseXRead(args)
 		r := groupRead{delivery: &delivery{XRead: o}, key: args[o.KeysAt]}

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
@@ -68,10 +67,6 @@ var _ = commands.Add(&command.Spec{
 	Name: "xadd", Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "5.0.0",
 	Syntax: "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] " +
 		"[KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] <* | id> field value [field value ...]",
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
-		o, _ := parseStreamAdd(args)
-		return command.LevelIf(o.producer != nil, feature.Redis8Commands)
-	},
 	Complexity: "O(1), and O(N) for N entries that are removed", Access: "RW update", Tips: "nondeterministic_output",
 	Evidence: command.EvidenceElement, Exec: OpenKey.Then(streamAdd), Options: checkStreamAdd,
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",

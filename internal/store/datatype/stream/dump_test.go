@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
@@ -54,16 +53,5 @@ func TestDumpOfStreams(t *testing.T) {
 		if got := s.Call("RESTORE", "k", "0", payload, "REPLACE") + s.Call(full...); got != "OK"+want {
 			t.Errorf("%s: restored from Redis: got %.2000s, want %.2000s", name, got, want)
 		}
-	}
-}
-
-// Older nodes would not understand a stream.
-func TestLevelOfRestoredStreams(t *testing.T) {
-	s := commandtest.NewStore(t)
-	s.Call("XADD", "k", "1-1", "f", "v")
-	dump := command.New("dump", []byte("k"))
-	restore := command.New("restore", []byte("k"), []byte("0"), s.Run(&dump).Bulk)
-	if level := restore.FeatureLevel(); level != katakv.FeatureLevel(8) {
-		t.Errorf("got feature level %d", level)
 	}
 }

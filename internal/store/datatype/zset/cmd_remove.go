@@ -3,7 +3,6 @@ package zset
 import (
 	"math"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
@@ -159,7 +158,7 @@ var _ = commands.Add(
 func waitingSortedPopSpec(name, which, end string) *command.Spec {
 	return command.BlockingSpec(command.TypeSortedSet, &command.Spec{
 		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast | command.SpecReturnsValues,
-		FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1,
+		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1,
 		Syntax: "key [key ...] timeout", Since: "5.0.0", Complexity: "O(K+log(N)) for K keys and N members",
 		Access: "RW access delete",
 		Summary: "Removes the member with the " + which + " score from the first non-empty sorted set, and returns " +

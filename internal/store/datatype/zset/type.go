@@ -27,7 +27,7 @@ var Type = &command.DataType{
 
 var commands = command.Family{Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections}
 
-var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Geo}
+var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo"}
 
 // dumpSortedSet encodes a sorted set in Redis's RDB format, as for DUMP. It writes the highest score first, because
 // Redis loads that order faster.

@@ -65,10 +65,7 @@ func withSortKeys(t testing.TB, ix *schema.Index, list []aggregate.Document) (ou
 }
 
 func newPlan(ix *schema.Index, o aggregate.Options, text string) (*aggregate.Plan, error) {
-	return planOf(aggregate.Steps{}, ix, o, text)
-}
-
-func planOf(steps aggregate.Steps, ix *schema.Index, o aggregate.Options, text string) (*aggregate.Plan, error) {
+	var steps aggregate.Steps
 	for args := words(text); len(args) > 0; {
 		rest, ok, err := steps.Take(args)
 		if !ok || err != nil {

@@ -75,8 +75,6 @@ type output struct {
 // client's node runs the others.
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
-	// Nodes at feature level 12 plan fewer columns, and all nodes must derive the same plan.
-	p.legacyColumns = s.LegacyColumns
 	p.plan.countsOnly = s.countsOnly
 	distances := make([]*binding, len(o.Distances))
 	for i, name := range o.Distances {
@@ -122,9 +120,8 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 
 // planner builds a plan step by step.
 type planner struct {
-	ix            *schema.Index
-	options       Options
-	legacyColumns bool // see [Steps.LegacyColumns]
+	ix      *schema.Index
+	options Options
 
 	plan       Plan
 	stage      stage
@@ -199,10 +196,10 @@ func (p *planner) apply(text, name string) {
 }
 
 // withReplyColumn returns the named property if the reply shows another value for it than the steps compute with, such
-// as the stored text of a number. Otherwise it returns nil, and always for the plan of feature level 12.
+// as the stored text of a number. Otherwise it returns nil.
 func (p *planner) withReplyColumn(name string) *property {
 	i, ok := p.positions[name]
-	if !ok || p.legacyColumns || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
+	if !ok || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
 		return nil
 	}
 	return &p.properties[i]
@@ -332,7 +329,7 @@ func (p *planner) column(name string) int {
 // field with the name of the alias takes precedence.
 func (p *planner) aliasAmongAllFields(name string) *binding {
 	number, known := p.ix.Field(name)
-	if !known || p.legacyColumns || p.ix.Fields[number].Path == name {
+	if !known || p.ix.Fields[number].Path == name {
 		return nil
 	}
 	aliased := textSource(p.ix.NewLoader(name, p.options.Dialect), false, nil)

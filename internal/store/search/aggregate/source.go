@@ -83,7 +83,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	}
 	used := &binding{source: textSource(loader, numeric, normalize)}
 	if p.ix.On == schema.JSON {
-		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.legacyColumns)
+		used.source = jsonSource(loader, p.options.Dialect >= 3)
 	}
 	// Where the sort key in the index is the wanted value, reading it saves loading the document.
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
@@ -91,11 +91,10 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	}
 	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, nil)
 	// From dialect 3 on, the reply has all matches of a JSON path. Otherwise it has the stored text of a number that
-	// formatting would round. The plan of feature level 12 has no column for that text.
+	// formatting would round.
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
-		loaded.shown, loaded.multiValued = &binding{source: stored}, !p.legacyColumns
-	case p.legacyColumns:
+		loaded.shown, loaded.multiValued = &binding{source: stored}, true
 	case p.ix.On == schema.JSON || numeric:
 		loaded.shown = &binding{source: exactSource(used, stored)}
 	}

@@ -10,10 +10,6 @@ import (
 
 // Steps collects the steps of one FT.AGGREGATE. The zero value has none.
 type Steps struct {
-	// LegacyColumns selects the plan of nodes at feature level 12, whose partial results have fewer columns. Set it
-	// before the first step.
-	LegacyColumns bool
-
 	list []func(*planner)
 	// window is that of the steps since the last GROUPBY. As in Redis, SORTBY and LIMIT combine into one step, in the
 	// place of whichever comes first.
@@ -109,7 +105,7 @@ func (s *Steps) sortBy(w *words) {
 		keys = append(keys, sortKey{name: list.markedProperty(), descending: list.descending()})
 	}
 	limited := w.take("max")
-	if keys == nil && !limited && !s.LegacyColumns { // it neither sorts nor limits
+	if keys == nil && !limited { // it neither sorts nor limits
 		return
 	}
 	if s.openWindow(); s.window.keys != nil {

@@ -24,8 +24,7 @@ import (
 //	state        first slot, last slot, position, horizon, backfill cursor, segments
 //	segment      file, offset, bytes, entries, has graphs, recheck, deleted entries (Roaring bitmap or empty)
 //
-// The release of feature level 12 has no revision: it ignores the number, and omits it in its own manifests. So it can
-// use all indexes after a rollback, and those with [schema.Index.ChangedSinceLevel12] are rebuilt if it has saved them.
+// A manifest from feature level 12 has no revision. Its indexes with [schema.Index.ChangedSinceLevel12] are rebuilt.
 const manifestVersion, manifestRevision = 1, 1
 
 var errManifest = errors.New("the manifest is damaged or has an unknown version")

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/search/text"
@@ -35,13 +34,8 @@ var (
 // TEXT_RULES, the index has the first version, as stored definitions of earlier releases do.
 func Parse(args [][]byte) (*Index, error) { return parse(args, text.ASCIIRules) }
 
-// ParseNew is [Parse] for a new index in a cluster. Its default is the latest text rules that the cluster supports.
-func ParseNew(args [][]byte, level katakv.FeatureLevel) (*Index, error) {
-	if level >= feature.TextRules {
-		return parse(args, text.UnicodeRules)
-	}
-	return Parse(args)
-}
+// ParseNew is [Parse] for a new index. Its default is the latest text rules.
+func ParseNew(args [][]byte) (*Index, error) { return parse(args, text.UnicodeRules) }
 
 // parse parses the arguments of FT.CREATE: the name, the options up to SCHEMA, and then the fields. rules is the
 // version of the text rules to use without TEXT_RULES. Stop words and JSON paths are processed after all options,

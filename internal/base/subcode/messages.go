@@ -6,8 +6,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Nodes below feature level 12 reject subcodes, and recognize these errors by their messages. Stored replies have no
-// subcodes either. So the texts must not change.
+// Stored replies and errors that pass through a script have no subcodes, and are recognized by these messages. So the
+// texts must not change.
 const (
 	OverdueSuffix       = " did not get to the write in time; nothing was changed: try again later"
 	ReservedText        = "a command on several shards has reserved the key; nothing was changed: try again"
@@ -16,10 +16,10 @@ const (
 		"shard: see CONFIG SET maxmemory, and read at level strong"
 )
 
-// FromLegacy restores the subcode of a decoded error: the internal refinement of its public code, on which nodes
-// branch. Older nodes and stored replies carry only the public code, so the subcode is recognized by the message. For
-// any other error it returns c.
-func FromLegacy(c katakv.Code, message string) katakv.Code {
+// FromMessage restores the subcode of a decoded error: the internal refinement of its public code, on which nodes
+// branch. A stored reply carries only the public code, so the subcode is recognized by the message. For any
+// other error it returns c.
+func FromMessage(c katakv.Code, message string) katakv.Code {
 	switch {
 	case c == Public(Overdue) && strings.HasSuffix(message, OverdueSuffix):
 		return Overdue
