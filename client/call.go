@@ -30,8 +30,6 @@ type call struct {
 
 	// setArgs are the arguments in the form that can be followed by an expiry; nil for commands that set no key.
 	setArgs [][]byte
-	// olderArgs are the arguments for nodes of earlier releases, which refuse args; nil if args suit all releases.
-	olderArgs [][]byte
 	// database is the number to send with KATA IN; "" uses the default of the port.
 	database string
 
@@ -72,7 +70,6 @@ type nextStep uint8
 
 const (
 	stepDone         nextStep = iota // the call has its result
-	stepOlderForm                    // send olderArgs at once
 	stepRedirect                     // send to another node at once
 	stepRetry                        // not applied: send again after a pause
 	stepRetryUnknown                 // perhaps applied: send again after a pause, if that is safe
@@ -90,9 +87,6 @@ var closingReplies = []string{
 
 // releasedReply begins the rejection of a request id that has been released. Every further attempt would get it too.
 const releasedReply = "UNKNOWN this request id was released"
-
-// unknownOptionReplies begin the errors with which a node or cluster of an earlier release rejects a newer option.
-var unknownOptionReplies = []string{"ERR wrong number of arguments for 'kata|get'", "ERR kata|get needs feature level"}
 
 // executionErrors begin the errors with prefix ERR that come from executing a command, in the order of the shard's log.
 var executionErrors = []string{
@@ -156,11 +150,6 @@ func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 	v := classify(err)
 	if v == stepRetry && k.isScriptError(err) {
 		v = stepRetryUnknown // the script itself may have returned an error such as BUSY, after writing
-	}
-	if k.olderArgs != nil && replyBeginsWith(err, unknownOptionReplies) {
-		// The node runs an earlier release. Fall back to the older syntax, only once.
-		k.args, k.olderArgs = k.olderArgs, nil
-		return stepOlderForm
 	}
 	// A command that was sent with the prefix KATA WITH gets its reply in an envelope, with log indexes and epoch.
 	if v == stepDone && err == nil && set.needsWith(k.writes) && k.onKeys {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 )
 
@@ -103,25 +102,9 @@ func TestDatabaseZeroOfPlainPorts(t *testing.T) {
 	}
 }
 
-// Older nodes do not tell when a record expires.
-func TestRecordsOfOlderNodes(t *testing.T) {
+func TestRecordHasItsExpiry(t *testing.T) {
 	f := startScripted(t, 1, false)
 	c := f.open(nil)
-	for _, refusal := range []string{
-		"-ERR wrong number of arguments for 'kata|get' command\r\n",
-		"-ERR kata|get needs feature level 2, but the cluster is at 1 until every node runs a katakv that knows it: see katakv status\r\n",
-	} {
-		f.on(func(_ int, command string) string {
-			if strings.HasSuffix(command, "PEXPIRETIME") {
-				return refusal
-			}
-			return "*2\r\n" + bulk("4-0") + bulk("v")
-		})
-		record, err := c.GetRecord(t.Context(), "k")
-		if err != nil || record.Revision != katakv.NewRevision(4, 0) || string(record.Value) != "v" || !record.ExpiresAt.IsZero() {
-			t.Errorf("got %+v, %v", record, err)
-		}
-	}
 	f.on(func(int, string) string { return "*3\r\n" + bulk("4-0") + bulk("v") + ":1893456000001\r\n" })
 	if record, err := c.GetRecord(t.Context(), "k"); err != nil || record.ExpiresAt.UnixMilli() != 1893456000001 {
 		t.Errorf("got %+v, %v", record, err)

@@ -281,7 +281,6 @@ func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 	case v == stepDone:
 		e.set.session.observe(k.served, k.epoch)
 		e.client.recordEpoch(k.epoch)
-	case v == stepOlderForm:
 	case v != stepRedirect:
 		b.outdated = true
 	case errors.As(err, &reply):
@@ -306,7 +305,7 @@ func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 		worst, stale = max(worst, b.worst), stale || b.outdated
 	}
 	switch worst {
-	case stepDone, stepOlderForm: // nothing failed: calls did not fit into the round, or use the older syntax
+	case stepDone: // nothing failed: calls did not fit into the round
 		e.redirects, e.pause = 0, retryDelays.First
 		return
 	case stepRedirect:

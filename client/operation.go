@@ -51,12 +51,9 @@ func get(key string) operation[[]byte]   { return readOperation(asBytes, key, "G
 func strlen(key string) operation[int64] { return readOperation(asInt, key, "STRLEN", key) }
 func exists(key string) operation[bool]  { return readOperation(asBool, key, "EXISTS", key) }
 
-// getRecord builds KATA GET, which returns a key's revision and value, and with PEXPIRETIME also its expiry. Earlier
-// releases reject that option, so the command without it is the fallback.
+// getRecord builds KATA GET, which returns a key's revision and value, and with PEXPIRETIME also its expiry.
 func getRecord(key string) operation[Record] {
-	o := readOperation(asRecord, key, "KATA", "GET", key, "PEXPIRETIME")
-	o.call.olderArgs = o.call.args[:3]
-	return o
+	return readOperation(asRecord, key, "KATA", "GET", key, "PEXPIRETIME")
 }
 
 func set(key string, value []byte) operation[struct{}] {
@@ -175,7 +172,7 @@ func asRecord(v Value) (Record, error) {
 	if v.IsNull() {
 		return Record{}, nil
 	}
-	if len(v.Elems) < 2 || len(v.Elems) > 3 {
+	if len(v.Elems) != 3 {
 		return Record{}, unexpected(v)
 	}
 	revision, err := asRevision(v.Elems[0])
@@ -183,14 +180,12 @@ func asRecord(v Value) (Record, error) {
 		return Record{}, err
 	}
 	record := Record{Revision: revision}
-	if len(v.Elems) == 3 { // nodes of earlier releases leave out the expiry
-		at, err := asInt(v.Elems[2])
-		if err != nil {
-			return Record{}, err
-		}
-		if at > 0 {
-			record.ExpiresAt = time.UnixMilli(at)
-		}
+	at, err := asInt(v.Elems[2])
+	if err != nil {
+		return Record{}, err
+	}
+	if at > 0 {
+		record.ExpiresAt = time.UnixMilli(at)
 	}
 	record.Value, err = asBytes(v.Elems[1])
 	return record, err

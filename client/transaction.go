@@ -27,8 +27,7 @@ var errChanged = errors.New("the transaction was not executed: a key on which it
 //	b.Append("user1:log", []byte("-3;"))
 //	done, err := c.Transact(ctx, &b, client.Unchanged{Key: "user1:credit", Revision: record.Revision})
 //
-// Any keys of one [Database] may be combined, but cost less with one hash tag, as in "{user1}:credit". Before feature
-// level 10 of the cluster, those of database 0 must have one, or else the transaction is refused.
+// Any keys of one [Database] may be combined, but cost less with one hash tag, as in "{user1}:credit".
 //
 // A command that returns an error, such as an Incr of a word, changes nothing, and the others are executed all the
 // same: each Result has its own error, and the returned error sums them up as in [Commands.Run].

@@ -47,7 +47,7 @@ func TestTransactionsThatAreNotExecuted(t *testing.T) {
 		want   error
 	}{
 		{"$-1\r\n", nil},
-		{"-CROSSSLOT no\r\n", client.ErrNotApplied}, // before feature level 10
+		{"-CROSSSLOT no\r\n", client.ErrNotApplied},
 		{"*2\r\n:1\r\n:2\r\n", client.ErrUnknown},
 		{"+OK\r\n", client.ErrUnknown},
 	} {

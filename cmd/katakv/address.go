@@ -193,7 +193,7 @@ func (a *nodeAddress) resolve(ctx context.Context) {
 }
 
 // choose picks one of several addresses in --addr: the first at which a node responds with its ports. Failing that, it
-// prefers one that accepts connections, as a node of an earlier release does. It probes beforehand because the
+// prefers one that accepts connections, as a proxy does. It probes beforehand because the
 // command's own request is sent only once: that request may not be safe to repeat on another node.
 func (a *nodeAddress) choose(ctx context.Context, given []string) string {
 	resolver := a.resolver

@@ -11,11 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
@@ -64,9 +62,6 @@ to start over.`,
 				}
 				return fmt.Errorf("backup: %w", err)
 			}
-			if !m.Consistent {
-				display.say("%s", inconsistentWarning(m.FeatureLevel))
-			}
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), m.Public())
 			}
@@ -93,13 +88,6 @@ func consistencyText(m *backup.Manifest) string {
 	}
 	return fmt.Sprintf("not a consistent snapshot (shards are up to %v apart)",
 		m.To.Sub(m.From).Round(time.Millisecond))
-}
-
-// inconsistentWarning warns of a backup from a cluster whose feature level is too low for consistent snapshots.
-func inconsistentWarning(level katakv.FeatureLevel) string {
-	return fmt.Sprintf("WARNING: the backup is not a consistent snapshot, and may have half of a cross-shard "+
-		"transaction: the cluster is at feature level %d. Upgrade all nodes to reach level %d, "+
-		"or stop the writers first", level, feature.ConsistentSnapshots)
 }
 
 // writeLeftOut names what a backup or restore has left out.

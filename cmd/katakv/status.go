@@ -73,9 +73,6 @@ indexes. If a dead node leaves a shard with a bare quorum, it also waits until t
 			if err != nil {
 				return err
 			}
-			if view.Problems == nil { // the node runs an earlier release
-				view.Problems = view.FindProblems(time.Now())
-			}
 			if out := cmd.OutOrStdout(); asJSON {
 				err = writeJSON(out, view)
 			} else {

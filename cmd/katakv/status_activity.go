@@ -21,8 +21,7 @@ const (
 )
 
 // notableKeys returns optional lines for 'katakv status': the hottest and the largest key that the user may see, and
-// advice if cross-shard commands dominate the load. It returns none if the request fails, as it does on nodes of
-// earlier releases.
+// advice if cross-shard commands dominate the load. It returns none if the request fails.
 func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView) (text string) {
 	ctx, cancel := context.WithTimeout(ctx, min(f.timeout, notableKeysTimeout))
 	defer cancel()

@@ -118,9 +118,6 @@ func (d *Decision) decideUsers(c *Configuration, m *placement.Map, last *Record,
 		if change.User == nil {
 			continue
 		}
-		if err := access.Compile(change.User).CheckFeatureLevel(m.FeatureLevel); err != nil {
-			return err
-		}
 		d.users = append(d.users, change)
 	}
 	return nil

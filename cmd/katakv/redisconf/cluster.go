@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/reconfig"
 	"github.com/katakv/katakv/internal/api/server/parameters"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -23,9 +22,6 @@ func (c *Config) ClusterDirectives(m *placement.Map) []reconfig.Directive {
 		Change: placement.Change{SetMaxValueBytes: raise},
 	}}
 	values := c.parameterValues()
-	if m.FeatureLevel < feature.LongScripts { // releases below that level started with this directive
-		delete(values, "busy-reply-threshold")
-	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if change, shared := parameters.ClusterChange(name, values[name]); shared {
 			all = append(all, reconfig.Directive{Name: name, Value: values[name], Change: change})

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -30,22 +28,4 @@ func isAbsent(name string) bool {
 		return false
 	}
 	return slices.Contains(absentCategories, name) || command.KnownElsewhere(container)
-}
-
-// CheckFeatureLevel returns an error if the user has an ACL rule that older nodes in a cluster at this feature level
-// would misread. Those nodes deny all commands to a user who is denied a category that they do not know.
-func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
-	if level >= feature.AbsentCategories {
-		return nil
-	}
-	for i := range u.selectors {
-		for _, rule := range u.selectors[i].commands.rules {
-			ofModule := rule == "-@json" || rule == "-@search" || rule == "-@bloom"
-			if ofModule || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
-				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
-					"omit it, or finish upgrading the cluster", rule, feature.AbsentCategories)
-			}
-		}
-	}
-	return nil
 }

@@ -27,9 +27,5 @@ func TestStoredRulesApplyToJSON(t *testing.T) {
 				t.Errorf("%s: %s gets %q", tt.rules, line, got)
 			}
 		}
-		// Older nodes deny everything to a user with -@json.
-		if err := u.CheckFeatureLevel(11); (err != nil) != strings.Contains(tt.rules, "-@json") {
-			t.Errorf("%s at level 11: got %v", tt.rules, err)
-		}
 	}
 }

@@ -38,8 +38,5 @@ func TestPrefixes(t *testing.T) {
 		if got := u.CheckPrefixes(spec, args, strings.Split(tt.prefixes, ","), command.NeedsRead); got.Reason != tt.want {
 			t.Errorf("%s for the prefixes %q: got %+v, want reason %d", tt.rules, tt.prefixes, got, tt.want)
 		}
-		if err := u.CheckFeatureLevel(11); (err != nil) != strings.Contains(tt.rules, "-@search") {
-			t.Errorf("%s at level 11: got %v", tt.rules, err)
-		}
 	}
 }

@@ -137,7 +137,7 @@ func maxBody(r *http.Request) int64 {
 
 // restore serves POST /v1/restore: it writes the keys in one frame of a backup, the request's body, to the cluster. To
 // bound memory, only a few frames are restored at a time, and only one large one. All operations are checked against
-// the cluster's limits and feature level before the first is written.
+// the cluster's limits before the first is written.
 func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	choice, err := parseChoice(r)
 	if err != nil {
@@ -182,9 +182,6 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 		if err := limits.Check(&operations[i]); err != nil {
 			return nil, err
-		}
-		if level := operations[i].FeatureLevel(); level > t.Map.FeatureLevel {
-			return nil, command.FeatureLevelError("what the backup holds", level, t.Map.FeatureLevel)
 		}
 	}
 	for _, batch := range backup.Batches(operations) {

@@ -37,7 +37,7 @@ func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, err
 	m := b.backend.Topology().Map
 	nodes := m.Nodes
 	for i := range nodes {
-		addresses[nodes[i].ID] = adminapi.BackupAddress(nodes[i].Addresses, m.FeatureLevel, entranceOf(r).redisPort)
+		addresses[nodes[i].ID] = adminapi.BackupAddress(nodes[i].Addresses, entranceOf(r).redisPort)
 	}
 	if len(nodes) == 1 && r.Host != "" { // a single node advertises a loopback address
 		addresses[nodes[0].ID] = r.Host

@@ -15,7 +15,6 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
@@ -53,10 +52,8 @@ func (b *backups) extras(_ http.ResponseWriter, r *http.Request) (any, error) {
 		extras.LeftOut = append(extras.LeftOut, "users: "+lacks(user, "acl|list"))
 	}
 	var err error
-	if m.FeatureLevel >= feature.Functions {
-		extras.Functions, err = b.functions(r.Context())
-	}
-	if err == nil && m.FeatureLevel >= feature.Scripts {
+	extras.Functions, err = b.functions(r.Context())
+	if err == nil {
 		extras.Scripts, err = b.scripts(r.Context())
 	}
 	if errors.Is(err, errManyScripts) || errors.Is(err, errSlowScripts) {
@@ -174,9 +171,6 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	}
 	switch {
 	case len(extras.Functions) == 0:
-	case t.Map.FeatureLevel < feature.Functions:
-		written.LeftOut = append(written.LeftOut, "functions: not supported at this feature level; "+
-			"upgrade all nodes first")
 	case !user.MayRun("function|restore"):
 		written.LeftOut = append(written.LeftOut, "functions: "+lacks(user, "function|restore"))
 	default:

@@ -18,7 +18,6 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
 // locateTimeout is how long a replica may take to answer for a key.
@@ -90,9 +89,7 @@ func (h *handler) queryReplicas(
 	if database != 0 {
 		query += fmt.Sprint("&database=", database)
 	}
-	if describe := kata.Describe([]byte(key)); describe.FeatureLevel() <= m.FeatureLevel {
-		query += "&items=1" // the only read that works for keys of all types
-	}
+	query += "&items=1" // the only read that works for keys of all types
 	var group sync.WaitGroup
 	for i, replica := range s.Replicas {
 		rows[i].Replica = replica

@@ -13,7 +13,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -40,10 +39,10 @@ type peer struct {
 }
 
 // peerOf returns how the console's queries reach a node: over the peer port, because the HTTP port may be closed or
-// listen only on loopback. Older nodes need their HTTP ports.
+// listen only on loopback.
 func (h *handler) peerOf(m *placement.Map, id katakv.NodeID) peer {
 	relay := h.authorizer.relay
-	if relay == nil || m.FeatureLevel < feature.AdminRelay {
+	if relay == nil {
 		return peer{peerClient, m.Node(id).Addresses.HTTP}
 	}
 	return peer{&http.Client{Transport: relayTransport{relay, id}}, id.String()}

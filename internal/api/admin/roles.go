@@ -43,8 +43,7 @@ func serveRole[Request, Answer any](
 	})
 }
 
-// withTimeout bounds a handler by the query parameter timeout. It is not a field of the body, because older nodes
-// reject unknown fields.
+// withTimeout bounds a handler by the query parameter timeout.
 func withTimeout(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.URL.Query().Get("timeout"); text != "" {

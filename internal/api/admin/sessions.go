@@ -17,7 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // A login session belongs to the node at which the browser has signed in, its owner. The cookie has a signed token,
@@ -100,8 +99,7 @@ func (a *authorizer) endSession(r *http.Request) error {
 // askOwner sends a request for loginPath with a session's cookie to its owner. It decodes the answer into view, unless
 // that is nil.
 func (a *authorizer) askOwner(ctx context.Context, s *session, method string, view *loginView) error {
-	m := a.backend.Topology().Map
-	if a.relay == nil || m.FeatureLevel < feature.AdminRelay {
+	if a.relay == nil {
 		return adminapi.ErrNoAnswer
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -65,8 +64,8 @@ const relayMark = ", for n"
 
 // BackupAddress returns the HTTP address at which a backup or restore reaches a node, or "" if it must go through the
 // node that it has asked first. tunneled says that it could not reach the HTTP port of even that node.
-func BackupAddress(node placement.Addresses, level katakv.FeatureLevel, tunneled bool) string {
-	if level >= feature.SnapshotRelay && (tunneled || isLoopback(node.HTTP) && !isLoopback(node.Peer)) {
+func BackupAddress(node placement.Addresses, tunneled bool) string {
+	if tunneled || isLoopback(node.HTTP) && !isLoopback(node.Peer) {
 		return ""
 	}
 	return node.HTTP
@@ -97,7 +96,7 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 	addresses, tunneled := make(map[katakv.NodeID]string), redisPortOf(ctx, c.Address) != ""
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
-		address := cmp.Or(BackupAddress(n.Addresses, view.FeatureLevel, tunneled), c.Address)
+		address := cmp.Or(BackupAddress(n.Addresses, tunneled), c.Address)
 		addresses[n.ID] = address
 		if !n.Silent && n.State == "active" && !slices.Contains(out.Addresses, address) {
 			out.Addresses = append(out.Addresses, address)
@@ -179,7 +178,7 @@ func openShards(ctx context.Context, url string, shards []katakv.ShardID, rate i
 	return response.Body, nil
 }
 
-// Extras fetches what a backup contains besides keys: users and scripts. If the node is too old or denies the
+// Extras fetches what a backup contains besides keys: users and scripts. If the node denies the
 // permission, the reason is returned in LeftOut instead of an error, so that the keys are still backed up. It
 // implements backup.Source.
 func (c BackupClient) Extras(ctx context.Context) (*backup.Extras, error) {
@@ -193,7 +192,7 @@ func (c BackupClient) Extras(ctx context.Context) (*backup.Extras, error) {
 	return extras, markFinal(err)
 }
 
-// WriteExtras restores the users and scripts of a backup. If the node is too old or denies the permission, the reason
+// WriteExtras restores the users and scripts of a backup. If the node denies the permission, the reason
 // is returned in LeftOut instead of an error, so that the keys are still restored. It implements backup.Target.
 func (c BackupClient) WriteExtras(
 	ctx context.Context, extras *backup.Extras,
@@ -215,14 +214,10 @@ func (c BackupClient) WriteExtras(
 }
 
 // extrasRefusal says why a node refused a request for users and scripts, if the keys can be saved or restored without
-// them; otherwise it is empty. To a user who may not change the cluster, older nodes answer 403 for a path that they do
-// not know, not 404.
+// them; otherwise it is empty.
 func extrasRefusal(err error) string {
 	refused, ok := errors.AsType[*refusedError](err)
-	switch {
-	case ok && refused.status == http.StatusNotFound:
-		return "users and scripts: not supported by the node's version; upgrade it"
-	case ok && refused.status == http.StatusForbidden:
+	if ok && refused.status == http.StatusForbidden {
 		return "users and scripts: " + refused.message
 	}
 	return ""

@@ -17,7 +17,6 @@ func TestExtrasRefused(t *testing.T) {
 		status int
 		want   string // what is left out, empty: the request fails
 	}{
-		{http.StatusNotFound, "users and scripts: not supported by the node's version; upgrade it"},
 		{http.StatusForbidden, "users and scripts: no permission"},
 		{http.StatusUnauthorized, ""},
 		{http.StatusServiceUnavailable, ""},

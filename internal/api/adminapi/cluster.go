@@ -28,12 +28,12 @@ type ClusterView struct {
 	// Problem says which shards take no writes.
 	Problem  string             `json:"problem,omitempty"`
 	Settings placement.Settings `json:"settings"`
-	// Problems is everything that needs attention, most urgent first. Nodes of earlier releases omit it.
+	// Problems is everything that needs attention, most urgent first.
 	Problems []problems.Problem `json:"problems"`
 	// FeatureLevel is that of the cluster. FeatureLevelNote explains why it is lower than what some nodes support.
 	FeatureLevel     katakv.FeatureLevel `json:"featureLevel"`
 	FeatureLevelNote string              `json:"featureLevelNote,omitempty"`
-	// Sync is about the node that answered. Nodes of earlier releases omit it, and always sync.
+	// Sync is about the node that answered.
 	Sync SyncView `json:"sync,omitzero"`
 	// Kept is about the node that answered. /v1/watch omits it.
 	Kept KeptData `json:"kept,omitempty"`

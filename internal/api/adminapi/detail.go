@@ -1,9 +1,6 @@
 package adminapi
 
-import (
-	"cmp"
-	"errors"
-)
+import "errors"
 
 // Detail is the field "detail" of an error response. It identifies a condition that clients handle specially.
 type Detail string
@@ -18,7 +15,7 @@ const (
 // DetailOf returns the detail of a node's error response, or "".
 func DetailOf(err error) Detail {
 	if e, ok := errors.AsType[*refusedError](err); ok {
-		return cmp.Or(e.detail, legacyDetail(e.message))
+		return e.detail
 	}
 	return ""
 }

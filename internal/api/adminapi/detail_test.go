@@ -12,10 +12,6 @@ func TestDetailOf(t *testing.T) {
 		`{"message":"any text","detail":"handoff-pending"}`: DetailHandOffPending,
 		`{"reason":"any text","detail":"drained"}`:          DetailDrained,
 		`{"code":"try-again","message":"no leader"}`:        "",
-
-		// Earlier releases send only the text.
-		`{"message":"node n4 is still handing off its clients: retry after its shutdown-delay"}`: DetailHandOffPending,
-		`{"reason":"this node is drained: remove it, or run katakv undrain"}`:                    DetailDrained,
 	} {
 		if got := DetailOf(ResponseError(&http.Response{Body: io.NopCloser(strings.NewReader(body))})); got != want {
 			t.Errorf("%s: got %q, want %q", body, got, want)

@@ -7,8 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// FindProblems derives the problems from the other fields of the view. Clients need it only for nodes of earlier
-// releases, whose views have no list of problems.
+// FindProblems derives the problems from the other fields of the view.
 func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 	facts := &problems.Facts{
 		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote, MissingPeers: v.MissingPeers,

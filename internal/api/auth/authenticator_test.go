@@ -15,7 +15,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -24,7 +23,7 @@ const long = "correct horse battery staple correct horse"
 // mapWith returns a map with users, given as name and rules in turn. The rest of it is empty.
 func mapWith(t *testing.T, epoch katakv.Epoch, users ...string) *placement.Map {
 	t.Helper()
-	m := &placement.Map{Epoch: epoch, FeatureLevel: feature.Users, TokenKey: bytes.Repeat([]byte{7}, placement.TokenKeyBytes)}
+	m := &placement.Map{Epoch: epoch, FeatureLevel: katakv.MinFeatureLevel, TokenKey: bytes.Repeat([]byte{7}, placement.TokenKeyBytes)}
 	for i := 0; i < len(users); i += 2 {
 		var words [][]byte
 		for word := range strings.SplitSeq(users[i+1], "|") {

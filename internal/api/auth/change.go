@@ -8,7 +8,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -61,9 +60,6 @@ func (a *Authenticator) ChangeWithSettings(
 		return errors.New("this node is not part of a cluster yet: create or join one before changing users")
 	}
 	return a.commit(ctx, cluster, by, func(m *placement.Map) (placement.Change, error) {
-		if err := m.RequireLevel("users", feature.Users); err != nil {
-			return placement.Change{}, err
-		}
 		users, err := plan(a.Users(m))
 		if err != nil {
 			return placement.Change{}, err
@@ -86,8 +82,8 @@ func (a *Authenticator) commit(ctx context.Context, cluster Cluster, by []any, p
 	return cluster.AwaitEpoch(ctx, result.Epoch)
 }
 
-// checkedChange builds one change of the cluster map from changes of users and settings. It returns an error if a user
-// needs a higher feature level, if the change is invalid, or if no user could manage users afterwards.
+// checkedChange builds one change of the cluster map from changes of users and settings. It returns an error if the
+// change is invalid, or if no user could manage users afterwards.
 func checkedChange(
 	m *placement.Map, users []placement.UserChange, settings []placement.Change,
 ) (placement.Change, error) {
@@ -98,11 +94,7 @@ func checkedChange(
 	dependsOnOthers := len(users) > 1 || len(m.Users) == 0
 	for _, u := range users {
 		old := m.User(u.Name)
-		if u.User != nil {
-			if err := access.Compile(u.User).CheckFeatureLevel(m.FeatureLevel); err != nil {
-				return placement.Change{}, err
-			}
-		} else if old == nil {
+		if u.User == nil && old == nil {
 			continue
 		}
 		step.Users = append(step.Users, u)

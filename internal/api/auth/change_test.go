@@ -12,7 +12,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -86,7 +85,7 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.Users
+	m.FeatureLevel = katakv.MinFeatureLevel
 	add := []placement.UserChange{{Name: "alice", User: &placement.User{Rules: [][]byte{[]byte("-@all")}}}}
 	late := katakv.Errorf(katakv.CodeUnknown, "n3 is late")
 	for _, test := range []struct {
@@ -150,7 +149,7 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.AbsentCategories - 1
+	m.FeatureLevel = katakv.MinFeatureLevel
 	c, a := &racingCluster{fakeCluster: fakeCluster{local: m}}, auth.New(slog.New(slog.DiscardHandler))
 	set := func(name, rules, refusal string) {
 		t.Helper()
@@ -159,8 +158,6 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 			t.Errorf("ACL SETUSER %s %s: got %v, want %q", name, rules, err, refusal)
 		}
 	}
-	set("admin", "on >secret +@all -@array", "needs feature level 12")
-	m.FeatureLevel = feature.AbsentCategories
 	set("admin", "on >secret +@all -@array", "")
 	c.rival = func() { set("default", "off", "") }
 	set("admin", "off", "no user who can manage users")

@@ -14,11 +14,6 @@ import (
 func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*access.User, by ...any) error {
 	return a.commit(ctx, cluster, by, func(m *placement.Map) (placement.Change, error) {
 		step := &placement.ChangeUsers{Users: replacements(m, users), TokenKey: NewTokenKey()}
-		for _, user := range users {
-			if err := user.CheckFeatureLevel(m.FeatureLevel); err != nil {
-				return placement.Change{}, err
-			}
-		}
 		return placement.Change{Epoch: m.Epoch, ChangeUsers: step}, nil
 	})
 }

@@ -5,14 +5,12 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
-// newFeed builds a change feed from the parameters of GET /v1/changes, and checks that the user's permissions and the
-// feature level allow them. The feed resumes at the position in "after", or else starts with the next change.
+// newFeed builds a change feed from the parameters of GET /v1/changes, and checks that the user's permissions allow
+// them. The feed resumes at the position in "after", or else starts with the next change.
 func (x *exchange) newFeed() (*feed, *Problem) {
 	f := &feed{exchange: x, held: share{memory: &x.api.memory}, positionSent: clock.Monotonic()}
 	// The reader's periodic check that its replicas are not stale is timed from now.
@@ -35,12 +33,6 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 			"User %s has no permissions to run the 'dump' command", x.user.Name()))
 	}
 	x.consistency = katakv.Consistency{} // values must be as new as their changes
-	if err := x.checkFeatureLevel(f.Query.Operation()); err != nil {
-		return nil, problemOf(err)
-	}
-	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < feature.Annotations {
-		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", feature.Annotations, level))
-	}
 	after := values.Get("after")
 	if after == "" {
 		return f, f.retryBegin()

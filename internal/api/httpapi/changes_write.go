@@ -86,10 +86,6 @@ func (f *feed) writePosition(out *bufio.Writer) {
 // writeChange writes one CDC event as a line of JSON. Its field "transaction" is the shard and the log index, which
 // changes that took effect together have in common.
 func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyChange) (problem *Problem) {
-	// A standby or export of a release without JSON would silently skip the document, so its feed must fail.
-	if c.Effect == cdc.KeySet && c.Type == json.ID && isOldKeyCopy(f.exchange.r) {
-		return problemOf(errOldKeyCopy)
-	}
 	start := append(append(out.AvailableBuffer(), `{"event":"`...), c.Effect.Event()...)
 	start = strconv.AppendUint(append(start, `","transaction":"`...), uint64(shard), 10)
 	start = strconv.AppendUint(append(start, '-'), uint64(c.Index), 10)

@@ -84,7 +84,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-func TestDocumentsNeedPermissionAndLevel(t *testing.T) {
+func TestDocumentsNeedPermission(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	for method, name := range map[string]string{"GET": "json.get", "PUT": "json.set", "PATCH": "json.merge", "DELETE": "json.del"} {
 		for rules, allowed := range map[string]bool{"~k +" + name: true, "~* +@all -" + name: false, "~other +@all": false, "%R~k +@all": method == "GET"} {
@@ -98,22 +98,5 @@ func TestDocumentsNeedPermissionAndLevel(t *testing.T) {
 				t.Errorf("%s with %s: got %d", method, rules, w.Code)
 			}
 		}
-		old := open(t, httpapi.Config{})
-		old.node.topology.Map.FeatureLevel = 11
-		old.ask(method, "/v1/json/k", "1").want(t, method, 501, "feature level 12")
 	}
-}
-
-func TestOldStandbysStopAtADocument(t *testing.T) {
-	const oldQuery, oldAgent = "&dumps=true&elements=true&follow=false", "Go-http-client/1.1"
-	d := openWithFeed(t)
-	f := d.follow("")
-	f.want()
-	url := "/v1/changes?after=" + f.position
-	d.run(`["SET","string","1"]`)
-	d.ask("GET", url+oldQuery, "", "User-Agent", oldAgent).want(t, "without documents", 200, `"position"`)
-	d.run(`["JSON.SET","document","$","1"]`)
-	d.ask("GET", url+oldQuery, "", "User-Agent", oldAgent).want(t, "an old standby", 200, "upgrade the standby")
-	d.ask("GET", url+oldQuery, "", "User-Agent", "katakv").want(t, "another client", 200, `"key":"document"`)
-	d.ask("GET", url+"&follow=false", "", "User-Agent", oldAgent).want(t, "another query", 200, `"key":"document"`)
 }

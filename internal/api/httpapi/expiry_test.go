@@ -38,11 +38,6 @@ func TestExpiry(t *testing.T) {
 	}
 	d.ask("GET", "/v1/kv/k?ttl=30s", "").want(t, "GET with a ttl", 400, "accepts only consistency, database")
 	d.ask("GET", "/v1/kv/k", "").want(t, "GET in the end", 200, "v")
-
-	d.node.topology.Map.FeatureLevel = 1
-	d.ask("PUT", "/v1/kv/k?ttl=30s", "v").want(t, "PUT while there are older nodes", 501, "needs feature level 2")
-	d.ask("PUT", "/v1/kv/k", "v").want(t, "PUT without", 200, "")
-	d.ask("GET", "/v1/kv/k", "").want(t, "GET while there are older nodes", 200, "v")
 }
 
 func TestRetriesLetNothingLiveLonger(t *testing.T) {

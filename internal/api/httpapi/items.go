@@ -65,9 +65,6 @@ func (x *exchange) items(key []byte) *Problem {
 	}
 	ask, err := itemsOf(x.r.URL.Query())
 	describe := kata.Describe(key)
-	if err == nil {
-		err = x.checkFeatureLevel(describe)
-	}
 	if err == nil && !x.user.MayRead(key) { // a user who may read the value may also read this
 		err = x.checkAccess(describe)
 	}

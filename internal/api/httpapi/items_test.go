@@ -108,8 +108,6 @@ func TestItemsAreRefused(t *testing.T) {
 		return nil
 	}
 	d.ask("GET", "/v1/kv/k?items=1", "").want(t, "another type meanwhile", 503, "type changed")
-	d.node.topology.Map.FeatureLevel = 4
-	d.ask("GET", "/v1/kv/k?items=1", "").want(t, "an older cluster", 501, "needs feature level 5")
 }
 
 // TestPagesOfItems reads collections with many and with long elements to their ends.

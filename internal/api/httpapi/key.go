@@ -25,7 +25,7 @@ func (x *exchange) get(key []byte) *Problem {
 // sendRecord executes a read of a key and responds with its value, with the revision as ETag. It answers 412 if
 // If-Match fails, 404 if the key is absent, and 304 if If-None-Match matches.
 func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem {
-	if err := cmp.Or(x.checkAccess(op), x.checkFeatureLevel(op)); err != nil {
+	if err := x.checkAccess(op); err != nil {
 		return problemOf(err)
 	}
 	w, r, reply := x.w, x.r, x.executeAndDescribe(op)
@@ -112,10 +112,7 @@ func (x *exchange) storeBody(
 	// Check the write without its value first, so that a forbidden request is rejected before its body is read.
 	expiry, err := expiryOf(x.r.URL.Query())
 	if err == nil {
-		op := operation(nil, condition, expiry)
-		if err = x.checkAccess(op); err == nil {
-			err = x.checkFeatureLevel(op)
-		}
+		err = x.checkAccess(operation(nil, condition, expiry))
 	}
 	if err != nil {
 		return problemOf(err)
@@ -175,7 +172,7 @@ func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Pro
 		return problem
 	}
 	op := operation(condition)
-	if err := cmp.Or(x.checkAccess(op), x.checkFeatureLevel(op)); err != nil {
+	if err := x.checkAccess(op); err != nil {
 		return problemOf(err)
 	}
 	change, problem := x.write(op, idempotent)
@@ -208,14 +205,6 @@ func (x *exchange) limits() command.Limits {
 	limits := command.DefaultLimits()
 	limits.MaxValueBytes = cmp.Or(x.topology.Map.Settings.MaxValueBytes, limits.MaxValueBytes)
 	return limits
-}
-
-// checkFeatureLevel returns an error if some nodes of the cluster do not support the operation yet.
-func (x *exchange) checkFeatureLevel(op command.Operation) *katakv.Error {
-	if level := x.topology.Map.FeatureLevel; op.FeatureLevel() > level {
-		return command.FeatureLevelError("this", op.FeatureLevel(), level)
-	}
-	return nil
 }
 
 // write executes a write under the request id idempotent, which may be nil, and decodes the result. An error says

@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -57,10 +56,6 @@ func (x *exchange) list() *Problem {
 		return problemOf(err)
 	}
 	ask, err := listingOf(x.r.URL.RawQuery)
-	if err == nil && x.database != 0 {
-		// Other databases can be listed since the feature level of this operation.
-		err = x.checkFeatureLevel(kata.GetRecord(nil))
-	}
 	if err != nil {
 		return problemOf(err)
 	}

@@ -342,8 +342,6 @@ func TestListingOfADatabase(t *testing.T) {
 	if page := d.list("/v1/kv?database=3&prefix=user:1"); len(page.values) != 11 || !*page.last.End {
 		t.Errorf("found %d with the prefix", len(page.values))
 	}
-	d.node.topology.Map.FeatureLevel = 1
-	d.ask("GET", "/v1/kv?database=3", "").want(t, "with older nodes", 501, "needs feature level 2")
 }
 
 func TestListingByPattern(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -20,9 +19,6 @@ var (
 	errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
 		"the transaction exceeds %d MiB of JSON: "+
 			"write large values with separate PUT requests", maxTransactionBytes>>20)
-	errKeysInSeveralSlots = katakv.Errorf(katakv.CodeInvalid,
-		"the keys are in different slots: give all of them one hash tag, as in {user1}:name and {user1}:mail, "+
-			"or use the single-slot %s=1", paramDatabase)
 )
 
 // transact answers POST /v1/kv: it executes the operations in the JSON body as one transaction, if the body's
@@ -111,17 +107,15 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 		if err := limits.Check(&t.Commands[i]); err != nil {
 			return err
 		}
-		if err := x.checkFeatureLevel(t.Commands[i]); err != nil {
-			return err
+		op, level := &t.Commands[i], x.topology.Map.FeatureLevel
+		if op.FeatureLevel() > level {
+			return command.FeatureLevelError("this", op.FeatureLevel(), level)
 		}
 	}
 	for _, w := range t.Watched {
 		if err := limits.CheckKey(w.Key); err != nil {
 			return err
 		}
-	}
-	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.CrossShardTransactions {
-		return errKeysInSeveralSlots
 	}
 	return nil
 }

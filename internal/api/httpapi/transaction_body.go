@@ -39,8 +39,7 @@ type step struct {
 }
 
 // parseTransaction parses the JSON body of POST /v1/kv. Its conditions ("if") become watched keys, and its operations
-// ("do") the commands. Each step says how to write the result of one command. level is the feature level of the
-// cluster.
+// ("do") the commands. Each step says how to write the result of one command.
 func parseTransaction(data []byte) (*txn.Transaction, []step, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid,

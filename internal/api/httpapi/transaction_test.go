@@ -121,10 +121,8 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d.ask("POST", "/v1/kv?ttl=1s", "").want(t, "a parameter", 400, "takes no parameter")
 	d.ask("POST", "/v1/kv", "", "If-Match", "*").want(t, "a header", 400, `under \"if\"`)
 
-	d.node.topology.Map.FeatureLevel = feature.CrossShardTransactions - 1
-	for _, body := range []string{`{"do":[{"get":{"key":"a"}},{"get":{"key":"b"}}]}`, `{"if":[{"key":"b","absent":true}],"do":[{"get":{"key":"a"}}]}`} {
-		d.ask("POST", "/v1/kv", body).want(t, body, 400, "the keys are in different slots")
-	}
+	d.node.topology.Map.FeatureLevel = feature.LenientBloomOptions - 1
+	d.ask("POST", "/v1/kv", `{"do":[{"run":["BF.INSERT","a","ITEM","x"]}]}`).want(t, "a newer option", 501, "needs feature level 17")
 
 	const write = `{"do":[{"put":{"key":"a","value":"1"}}]}`
 	for _, err := range []*katakv.Error{{Code: katakv.CodeUnknown, Message: "lost"}, {Code: katakv.CodeTryAgain, Message: "full"}} {

@@ -18,7 +18,7 @@ import (
 // the arguments and the results of a few.
 type verb struct {
 	name string
-	// parse returns the operation for the fields of the verb, in a cluster with this feature level.
+	// parse returns the operation for the fields of the verb.
 	parse       func(fields []byte) (command.Operation, *katakv.Error)
 	writeResult resultWriter
 }

@@ -71,7 +71,7 @@ func (c *conn) info(args []string) {
 	s, v := c.server, c.server.view()
 	_, port, _ := net.SplitHostPort(c.net.LocalAddr().String())
 	status := "ok"
-	if v.master.down || v.abstains() || v.unavailable != nil {
+	if v.master.down || v.abstains() {
 		status = "odown"
 	}
 	var sections []string

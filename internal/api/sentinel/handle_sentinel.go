@@ -14,19 +14,16 @@ import (
 )
 
 // currentView returns the cluster's state for a reply about the master, and records that the cluster has Sentinel
-// clients. It returns nil if this sentinel cannot name a master. It has then written an error, or marked the connection
-// for closing so that the client tries another sentinel.
+// clients. It returns nil if this sentinel cannot name a master. It has then marked the connection for closing,
+// so that the client tries another sentinel.
 func (c *conn) currentView() *view {
-	switch v := c.server.view(); {
-	case v.abstains():
+	v := c.server.view()
+	if v.abstains() {
 		c.closing = true
-	case v.unavailable != nil:
-		c.fail("%v", v.unavailable)
-	default:
-		c.server.config.Backend.MarkSentinelUsed()
-		return v
+		return nil
 	}
-	return nil
+	c.server.config.Backend.MarkSentinelUsed()
+	return v
 }
 
 // checkName writes an error and returns false unless name is the master's.
@@ -94,8 +91,6 @@ func (c *conn) checkQuorum(args []string) {
 		c.w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. A failover needs %d nodes", v.reachable, v.quorum))
 	case v.standby:
 		c.fail("this cluster is a standby and has no master: ask the primary's sentinels, or run 'katakv promote'")
-	case v.unavailable != nil:
-		c.fail("%v", v.unavailable)
 	default:
 		c.w.SimpleString(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
 			v.reachable))

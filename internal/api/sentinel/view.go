@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -31,8 +30,6 @@ type view struct {
 	standby bool
 	// leaving says that this node is shutting down.
 	leaving bool
-	// unavailable says why the cluster has no master at all; nil: it has one.
-	unavailable error
 }
 
 // instance is a master or a sentinel.
@@ -52,7 +49,6 @@ func (s *Server) view() *view {
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
 	v := &view{
 		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, standby: m.Settings.Follow != "",
-		unavailable: m.RequireLevel("sentinels", feature.Sentinel),
 	}
 	for i := range reports {
 		r := &reports[i]

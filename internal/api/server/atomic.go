@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -21,24 +20,19 @@ import (
 // acceptsSeveralSlots reports whether the client expects to use keys of several slots in one command.
 func (r *routing) acceptsSeveralSlots() bool { return !r.clustered || r.crossSlotOn }
 
-// allowsCrossSlot reports whether the connection's transactions may use keys of several slots.
-func (r *routing) allowsCrossSlot(topology *router.Topology) bool {
-	return r.acceptsSeveralSlots() && topology.Map.FeatureLevel >= feature.CrossShardTransactions
-}
-
 var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
 	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
 // checkSlots returns a CROSSSLOT error if an operation has keys in several slots, and this connection has no way to
 // execute it.
-func (r *routing) checkSlots(op *command.Operation, topology *router.Topology) *katakv.Error {
+func (r *routing) checkSlots(op *command.Operation) *katakv.Error {
 	runsInFragments := isDivisible(op) && r.acceptsSeveralSlots()
 	switch {
 	case runsInFragments, op.OneSlot():
 		return nil
-	case isCrossSlotTxn(op): // allowed on both ports; [commandLimits.checkTransaction] checks the feature level
+	case isCrossSlotTxn(op): // allowed on both ports
 		return nil
-	case !r.allowsCrossSlot(topology):
+	case !r.acceptsSeveralSlots():
 		return crossSlotError(r.clustered)
 	case pipeline.NeedsTransaction(op): // most commands, such as LMOVE and EVAL
 		return nil
@@ -59,9 +53,6 @@ func (r *request) kataCrossSlot() {
 	switch word := strings.ToLower(string(r.Args[2])); {
 	case word != "on" && word != "off":
 		r.Fail("syntax error")
-	case word == "on" && r.Topology.Map.FeatureLevel < feature.CrossShardTransactions:
-		level := r.Topology.Map.FeatureLevel
-		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, level))
 	default:
 		r.routing.crossSlotOn = word == "on"
 		r.OK()

@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
 func startAtomic(t *testing.T, mode router.Mode) fakeNode {
-	return startNode(t, mode, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.CrossShardTransactions })
+	return startNode(t, mode, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = katakv.MinFeatureLevel })
 }
 
 func TestTransactionOverSlots(t *testing.T) {
@@ -107,11 +106,6 @@ func TestWholeTransactionOverSlots(t *testing.T) {
 			t.Errorf("%d transactions over several slots", got)
 		}
 	}
-	n := startNode(t, router.Redirect, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.CrossShardTransactions - 1 })
-	runSteps(t, connect(t, n.address()), []step{
-		{"KATA TRANSACTION a 0 2 INCR a 2 INCR b", "-CROSSSLOT Keys in request don't hash to the same slot"},
-		{"KATA TRANSACTION a 1 b ABSENT 2 INCR a", "-CROSSSLOT Keys in request don't hash to the same slot"},
-	})
 }
 
 func TestClusterPortKeepsToSlots(t *testing.T) {

@@ -33,7 +33,7 @@ func testWithBudget(t *testing.T, budgetBytes int64, test func(t *testing.T, n *
 		n := &budgetedNode{t: t}
 		n.budget = pubsub.NewBudget(budgetBytes, slog.New(slog.NewTextHandler(&n.log, nil)))
 		n.fakeNode = startNodeOn(t, memnet.Listen(), router.Forward, func(c *server.Config, b *fakeBackend) {
-			c.Pushes, b.topo.Map.FeatureLevel = n.budget, 15
+			c.Pushes = n.budget
 		})
 		n.admin = connect(t, n.address())
 		test(t, n)

@@ -11,7 +11,7 @@ import (
 
 func startPublishing(t *testing.T) fakeNode {
 	t.Helper()
-	return startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = 4 })
+	return startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = katakv.MinFeatureLevel })
 }
 
 func TestPublishAndSubscribe(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -98,11 +97,8 @@ func (f *clientFilter) parseNode(value []byte, t *router.Topology) (refusal stri
 	}
 	id, err := strconv.ParseUint(strings.TrimPrefix(string(value), "n"), 10, 64)
 	f.Node = katakv.NodeID(id)
-	switch {
-	case err != nil || t.Map == nil || t.Map.Node(f.Node) == nil:
+	if err != nil || t.Map == nil || t.Map.Node(f.Node) == nil {
 		return "No such node '" + control.Printable(value) + "': use MYSELF, or an id from `katakv status`"
-	case f.Node != t.Self && t.Map.FeatureLevel < feature.ClusterClients:
-		return "the clients of other nodes are not available at this feature level: upgrade all nodes, or ask that node"
 	}
 	return ""
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -195,10 +194,9 @@ func (r *request) onClients(action clientAction, f *clientFilter) *clientReport 
 // one Redis server.
 func (s *Server) sharesClients() bool { return s.config.Directives != nil && !s.clustered() }
 
-// clientPeers returns the other nodes that seem to be up, if they can be asked for their clients.
+// clientPeers returns the other nodes that seem to be up.
 func (s *Server) clientPeers() (ids []katakv.NodeID) {
-	m := s.config.Backend.Topology().Map
-	if m == nil || m.FeatureLevel < feature.ClusterClients {
+	if s.config.Backend.Topology().Map == nil {
 		return nil
 	}
 	for _, peer := range s.config.Backend.Peers() {

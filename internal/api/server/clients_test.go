@@ -13,7 +13,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -36,15 +35,11 @@ type linkedBackend struct {
 
 func (b linkedBackend) Peers() []clusterinfo.Peer { return []clusterinfo.Peer{{Node: b.peer}} }
 
-func startLinked(t *testing.T, level katakv.FeatureLevel, asRedisServer bool) *linkedNodes {
+func startLinked(t *testing.T, asRedisServer bool) *linkedNodes {
 	l, m := &linkedNodes{t: t}, fakeMap([]string{"a:1", "b:1"}, 1)
-	m.FeatureLevel = level
 	for i := range l.nodes {
 		self, peer := katakv.NodeID(i+1), katakv.NodeID(2-i)
 		send := func(to katakv.NodeID, message wire.Message) bool {
-			if level < feature.ClusterClients {
-				t.Errorf("%v has sent a query at level %d", self, level)
-			}
 			if !l.cut.Load() {
 				l.hubs[to-1].Receive(self, message.(*wire.Activity))
 			}
@@ -98,7 +93,7 @@ func (c *testClient) wantClosed() {
 
 func TestClientsOfAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, feature.ClusterClients, true)
+		l := startLinked(t, true)
 		a, idA := l.connect(1, "a")
 		b, idB := l.connect(2, "b")
 		c, _ := l.connect(2, "c")
@@ -129,7 +124,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 
 func TestOnlyIDsAndAddressesReachOtherNodesUnderServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, feature.ClusterClients, false)
+		l := startLinked(t, false)
 		a, _ := l.connect(1, "a")
 		b, idB := l.connect(2, "b")
 		wantNames(t, a, "", "a")
@@ -137,19 +132,6 @@ func TestOnlyIDsAndAddressesReachOtherNodesUnderServe(t *testing.T) {
 		wantNames(t, a, "ID "+idB, "b")
 		runSteps(t, a, []step{{"CLIENT KILL TYPE normal", ":0"}, {"CLIENT KILL " + b.conn.LocalAddr().String(), "+OK"}})
 		b.wantClosed()
-	})
-}
-
-func TestOlderNodesAreNotAskedForClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, feature.ClusterClients-1, true)
-		a, _ := l.connect(1, "a")
-		_, idB := l.connect(2, "b")
-		wantNames(t, a, "", "a")
-		runSteps(t, a, []step{
-			{"CLIENT KILL ID " + idB, ":0"},
-			{"CLIENT TRACKING ON REDIRECT " + idB, "-ERR The client ID you want redirect to does not exist"},
-		})
 	})
 }
 
@@ -205,7 +187,7 @@ func TestRedirectToAnotherNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := startLinked(t, feature.ClusterClients, false)
+				l := startLinked(t, false)
 				reader, target, targetID := l.redirected()
 				test(t, l, reader, target, targetID)
 			})

@@ -206,7 +206,7 @@ func (c *collector) addCall(w *workspace, q queuedCommand) bool {
 	if isDivisible(&op) && w.topology.Map.Settings.MultiKeyCommands == placement.MultiKeyPerShard {
 		op.PerShard = op.PerShard || !op.OneSlot()
 	}
-	if mayBlock(&op) || c.copiesElsewhere(&op, w.topology) {
+	if mayBlock(&op) || c.copiesElsewhere(&op) {
 		w.unbatched = &unbatched{op, e}
 		return false
 	}
@@ -224,7 +224,7 @@ func (c *collector) check(op *command.Operation, topology *router.Topology) *kat
 	if err != nil {
 		return err
 	}
-	return c.routing.checkSlots(op, topology)
+	return c.routing.checkSlots(op)
 }
 
 // reject adds an error to the batch, in the place of a command.

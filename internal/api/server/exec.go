@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/ft"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -164,11 +163,8 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 	}
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
-	crossSlot := r.routing.allowsCrossSlot(r.Topology)
+	crossSlot := r.routing.acceptsSeveralSlots()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
-	case flushes && r.Topology.Map.FeatureLevel < feature.CrossShardFlush:
-		return failedCall(command.FeatureLevelError("a transaction that flushes several shards",
-			feature.CrossShardFlush, r.Topology.Map.FeatureLevel))
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && options.idempotent == nil && crossSlot && pipeline.Packable(t.Commands):
 		call := all.call(op)
@@ -194,8 +190,7 @@ func (r *request) retryLargeReads(refused *router.Call) *router.Call {
 	unfit := func(op command.Operation) bool {
 		return op.Writes() || op.MayHaveScripts() || op.Spec.Group == command.GroupKata
 	}
-	if receiver == nil || r.Topology.Map.FeatureLevel < feature.LongScripts || len(all.commands) == 0 ||
-		slices.ContainsFunc(all.commands, unfit) {
+	if receiver == nil || len(all.commands) == 0 || slices.ContainsFunc(all.commands, unfit) {
 		return refused
 	}
 	all.encoding = receiver.Encoding()

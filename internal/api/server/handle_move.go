@@ -2,22 +2,19 @@ package server
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
-	"multiple databases require the plain port and feature level %d", feature.CrossShardTransactions)
+var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported, "multiple databases require the plain port")
 
 // move answers MOVE key db. Databases are in different slots, so the key moves by a cross-shard transaction. That needs
-// the plain port and a sufficient feature level.
+// the plain port.
 func (r *request) move() {
 	selected, err := r.db.parseSelect(r.Args[1:])
 	target := r.db.internal(selected)
 	switch {
-	case !r.routing.allowsCrossSlot(r.Topology):
+	case !r.routing.acceptsSeveralSlots():
 		err = errOneDatabase
 	case err == nil && target == r.db.current():
 		err = katakv.Errorf(katakv.CodeInvalid, "source and destination objects are the same")
@@ -32,8 +29,8 @@ func (r *request) move() {
 }
 
 // copiesElsewhere reports whether an operation is a COPY to another database that the connection can reach.
-func (c *collector) copiesElsewhere(op *command.Operation, topology *router.Topology) bool {
-	if op.Spec.Name != "copy" || !c.routing.allowsCrossSlot(topology) {
+func (c *collector) copiesElsewhere(op *command.Operation) bool {
+	if op.Spec.Name != "copy" || !c.routing.acceptsSeveralSlots() {
 		return false
 	}
 	to, _ := keyspace.CopyOptions(op.Args)
@@ -90,7 +87,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
 	case min(a, b) < 0 || max(a, b) >= int64(r.db.count):
 		err = command.ErrNoDatabase
-	case !r.routing.allowsCrossSlot(r.Topology):
+	case !r.routing.acceptsSeveralSlots():
 		err = errOneDatabase
 	case first != second && min(first, second) == 0:
 		err = errSwapSpread

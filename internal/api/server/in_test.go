@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -93,15 +92,11 @@ func TestTransactionAsOneCommand(t *testing.T) {
 
 // Options that older nodes do not know wait until there are none.
 func TestOptionsHaveLevels(t *testing.T) {
-	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = 1 })
+	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = 16 })
 	c := connect(t, n.address())
-	for _, line := range []string{"KATA GET a PEXPIRETIME", "KATA SET a 1 EX 5", "KATA SET a 1 IF ABSENT KEEPTTL", "KATA TRANSACTION a 0 4 KATA GET a PEXPIRETIME"} {
-		if got := c.do(strings.Fields(line)...); !strings.Contains(got, "needs feature level 2, but the cluster is at 1") {
+	for _, line := range []string{"BF.INSERT a ITEM x", "KATA TRANSACTION a 0 4 BF.INSERT a ITEM x"} {
+		if got := c.do(strings.Fields(line)...); !strings.Contains(got, "needs feature level 17, but the cluster is at 16") {
 			t.Errorf("%s: got %s", line, got)
 		}
-	}
-	runSteps(t, c, []step{{"KATA SET a 1", `[:1 "11-0"]`}, {"KATA GET a", `["11-0" "1"]`}})
-	if katakv.MaxFeatureLevel < 2 {
-		t.Error("this program does not know them itself")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -21,7 +20,7 @@ type parser struct {
 }
 
 func newParser(s *Server) *parser {
-	p := &parser{limits: commandLimits{s.config.Limits, s.clustered()}, maxCommandBytes: s.config.MaxCommandBytes}
+	p := &parser{limits: commandLimits{s.config.Limits}, maxCommandBytes: s.config.MaxCommandBytes}
 	p.dropBuffer()
 	return p
 }
@@ -82,7 +81,6 @@ func (p *parser) tooLarge(err *resp.TooLargeError) *katakv.Error {
 // commandLimits are the size limits for the parsed commands of a connection.
 type commandLimits struct {
 	command.Limits
-	clustered bool // chooses the text of a CROSSSLOT error
 }
 
 // checkOperation returns an error if the operation exceeds a limit or needs a higher feature level than the cluster
@@ -93,9 +91,6 @@ func (l *commandLimits) checkOperation(op *command.Operation, topology *router.T
 	}
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
-	}
-	if have := topology.Map.FeatureLevel; have < feature.CrossShardTransactions && op.KeylessIdempotent() {
-		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, have)
 	}
 	return l.Check(op)
 }
@@ -112,9 +107,6 @@ func (l *commandLimits) checkTransaction(t *txn.Transaction, topology *router.To
 		if err := l.CheckKey(w.Key); err != nil {
 			return err
 		}
-	}
-	if !t.OneSlot() && topology.Map.FeatureLevel < feature.CrossShardTransactions {
-		return crossSlotError(l.clustered)
 	}
 	return nil
 }

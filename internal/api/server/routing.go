@@ -3,7 +3,6 @@ package server
 import (
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -29,7 +28,7 @@ func (r *routing) options(
 ) dispatch.Options {
 	o := dispatch.Options{
 		Mode: mode, Read: r.consistency(topology), Order: order, Journey: e.trace, User: r.identity.user,
-		NoTouch: r.noTouch && topology.Map.FeatureLevel >= feature.NoTouch,
+		NoTouch: r.noTouch,
 	}
 	switch {
 	case e.options != nil:
@@ -49,7 +48,7 @@ func (r *routing) options(
 // transactions, and applies only on the plain port, by the setting pipeline-order.
 func (r *routing) order(topology *router.Topology) router.Order {
 	switch setting := topology.Map.Settings.PipelineOrder; {
-	case !r.allowsCrossSlot(topology):
+	case !r.acceptsSeveralSlots():
 		return router.Unordered
 	case r.clustered, setting == placement.PipelinePerShard:
 		return router.OrderPerShard

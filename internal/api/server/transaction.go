@@ -217,7 +217,7 @@ func (r *request) watch() {
 	}
 	calls := []router.Call{{Operation: op}}
 	if err == nil && !op.OneSlot() {
-		if calls = revisionsBySlot(&op); !r.routing.allowsCrossSlot(r.Topology) {
+		if calls = revisionsBySlot(&op); !r.routing.acceptsSeveralSlots() {
 			err = crossSlotError(r.server.clustered())
 		}
 	}

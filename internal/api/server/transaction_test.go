@@ -6,53 +6,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 // What a transaction answers as Redis does is compared with it in test/e2e.
-
-func TestTransactionKeysGoTogether(t *testing.T) {
-	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
-		b.topo.Map.FeatureLevel = feature.CrossShardTransactions - 1
-	})
-	c := connect(t, n.address())
-	const apart = "-CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, " +
-		"as in {user1}:name and {user1}:mail, or SELECT 1, a database with all keys in one slot"
-	const databases = "-CROSSSLOT the commands and the watched keys of a transaction must be in one database: SELECT it before WATCH and MULTI"
-	runSteps(t, c, []step{
-		{"WATCH a b", apart},
-		{"WATCH a", "+OK"},
-		{"MULTI", "+OK"},
-		{"SET b 1", "+QUEUED"},
-		{"EXEC", apart},
-		{"GET b", "nil"},
-		{"MULTI", "+OK"},
-		{"SET {t}a 1", "+QUEUED"},
-		{"MGET {t}a {t}b", "+QUEUED"},
-		{"EXEC", `[+OK ["1" nil]]`},
-		{"SELECT 1", "+OK"},
-		{"WATCH a b", "+OK"},
-		{"MULTI", "+OK"},
-		{"MSET a 1 b 2", "+QUEUED"},
-		{"CLIENT GETNAME", "+QUEUED"},
-		{"GET b", "+QUEUED"},
-		{"EXEC", `[+OK nil "2"]`},
-		{"MULTI", "+OK"},
-		{"SET a 3", "+QUEUED"},
-		{"SELECT 2", "+QUEUED"},
-		{"SET a 4", "+QUEUED"},
-		{"EXEC", databases},
-		{"GET a", `"1"`},
-		{"WATCH a", "+OK"},
-		{"SELECT 2", "+OK"},
-		{"MULTI", "+OK"},
-		{"SET a 4", "+QUEUED"},
-		{"EXEC", databases},
-		{"GET a", "nil"},
-	})
-}
 
 func TestTransactionRefusesWhatIsNoPartOfIt(t *testing.T) {
 	n := startNode(t, router.Forward, func(c *server.Config, b *fakeBackend) {

@@ -143,8 +143,8 @@ func Check(ctx context.Context, host Host, text string) error {
 		if streams[i].Query.Applied && m.FeatureLevel < feature.Annotations {
 			return command.FeatureLevelError("applied=true", feature.Annotations, m.FeatureLevel)
 		}
-		if d := streams[i].Query.Type.DataType(); d != nil && d.FeatureLevel() > m.FeatureLevel {
-			return command.FeatureLevelError("type="+d.Name, d.FeatureLevel(), m.FeatureLevel)
+		if d := streams[i].Query.Type.DataType(); d != nil && d.FormatLevel > m.FeatureLevel {
+			return command.FeatureLevelError("type="+d.Name, d.FormatLevel, m.FeatureLevel)
 		}
 		// An append without a position writes nothing, but fails if the key holds other data.
 		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}

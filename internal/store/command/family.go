@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 )
 
@@ -17,8 +16,6 @@ type Family struct {
 	Category string
 	// Module is the name of the Redis module that has the commands, if any.
 	Module string
-	// FeatureLevel is the lowest level of the commands for clients.
-	FeatureLevel katakv.FeatureLevel
 
 	public, internal []*Spec
 }
@@ -31,7 +28,7 @@ type Family struct {
 // A command that says nothing about its keys has one: the first argument after its name.
 func (f *Family) Add(specs ...*Spec) struct{} {
 	for _, s := range specs {
-		s.Group, s.FeatureLevel = cmp.Or(s.Group, f.Group), max(s.FeatureLevel, f.FeatureLevel)
+		s.Group = cmp.Or(s.Group, f.Group)
 		for _, sub := range s.Subcommands {
 			sub.Group = s.Group
 		}

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -37,7 +36,7 @@ type DataType struct {
 	Name string
 	// Noun, such as "a hash", and ReadCommand, which returns a whole value, are for error messages.
 	Noun, ReadCommand string
-	// Commands must not be empty. The feature level of the first family is that of the type.
+	// Commands must not be empty.
 	Commands []*Family
 	// RDB is the type of its DUMP payloads. With [rdb.ModuleType], Module is the name of the module's type.
 	RDB    rdb.Type
@@ -55,8 +54,10 @@ type DataType struct {
 
 	// Valid reports whether Restore can store a value that a client has sent. It may normalize the value.
 	Valid func(v *rdb.Value) bool
-	// HeadLevel returns the feature level that a value needs, if it may use features that are newer than the type.
-	HeadLevel func(head []byte) katakv.FeatureLevel
+	// FormatLevel is the feature level that log entries with a value of the type record; zero for the first
+	// collections. HeadLevel returns a higher one if the head of a value has a newer format.
+	FormatLevel katakv.FeatureLevel
+	HeadLevel   func(head []byte) katakv.FeatureLevel
 	// Items lets the HTTP API and the CLI page through the elements.
 	Items *Items
 	// Elements lets CDC report the changed elements of a large value, and needs Items. Alternatively, Journaled says
@@ -92,9 +93,6 @@ func (d *DataType) install() {
 	}
 	dataTypes[d.ID] = d
 }
-
-// FeatureLevel returns the level that introduced the type.
-func (d *DataType) FeatureLevel() katakv.FeatureLevel { return d.Commands[0].FeatureLevel }
 
 // DataTypes yields all data types, ordered by number.
 func DataTypes(yield func(*DataType) bool) {
@@ -145,13 +143,13 @@ func IsCollection(number int64) bool {
 
 // HeadLevel returns the feature level that a cluster needs to store a value of a type with this head: that of the type,
 // or a higher one if the head uses newer features. It returns zero if every level with collections will do.
-func HeadLevel(of Type, head []byte) (level katakv.FeatureLevel) {
+func HeadLevel(of Type, head []byte) katakv.FeatureLevel {
 	d := of.DataType()
-	if d != nil && d.FeatureLevel() > feature.Collections {
-		level = d.FeatureLevel()
+	if d == nil {
+		return 0
 	}
-	if d != nil && d.HeadLevel != nil {
-		level = max(level, d.HeadLevel(head))
+	if d.HeadLevel == nil {
+		return d.FormatLevel
 	}
-	return level
+	return max(d.FormatLevel, d.HeadLevel(head))
 }

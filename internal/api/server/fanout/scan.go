@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -49,10 +48,6 @@ func (c *cursorKeys) get(cursor uint64) []byte {
 		key = c.older[cursor]
 	}
 	return []byte(key)
-}
-
-func (d Database) hasBriefListings() bool {
-	return d.Topology.Map.FeatureLevel >= feature.BriefListings
 }
 
 // scan answers SCAN cursor [option ...] with the next cursor and a page of keys. A cursor stays valid on every node.
@@ -114,7 +109,7 @@ func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 
 // scanShard reads the next keys of a scan from one shard, up to the slot last.
 func (d Database) scanShard(o *keyspace.ScanOptions, last katakv.Slot) (keyspace.KeyPage, *katakv.Error) {
-	if o.NameCursor != 0 && d.hasBriefListings() {
+	if o.NameCursor != 0 {
 		return d.scanNames(o, last)
 	}
 	page, err := d.forwardPage(o.ScanRange(last, true))
@@ -122,7 +117,7 @@ func (d Database) scanShard(o *keyspace.ScanOptions, last katakv.Slot) (keyspace
 		return page, err
 	}
 	// The cursor has not moved, because the keys that must be read together exceed the limit of a brief request.
-	if atSlotStart := uint32(o.Cursor) == 0; atSlotStart && d.Number == 0 && d.hasBriefListings() {
+	if atSlotStart := uint32(o.Cursor) == 0; atSlotStart && d.Number == 0 {
 		return d.scanNames(o, last)
 	}
 	return d.forwardPage(o.ScanRange(last, false))
@@ -164,7 +159,7 @@ func (d Database) randomKey(r *control.Request) {
 // sampleKey has some shards draw a key each by their cached key counts, and chooses among those by the shards' numbers
 // of keys. found is false if the chosen shard could draw none.
 func (d Database) sampleKey(random *rand.Rand) (key []byte, found bool) {
-	if d.Number != 0 || !d.hasBriefListings() { // other databases are ordered by hash, so a scan is random enough
+	if d.Number != 0 { // other databases are ordered by hash, so a scan is random enough
 		return nil, false
 	}
 	ranges := d.shardRanges(slot.All, true)

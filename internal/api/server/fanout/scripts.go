@@ -6,7 +6,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/supervisor"
@@ -125,16 +124,6 @@ func (d Database) function(r *control.Request) {
 	op, err := r.Spec.Operation(r.Args)
 	if r.Failed(err) {
 		return
-	}
-	if r.Topology.Map.FeatureLevel < feature.Functions { // no function can exist yet, so these two need not fail
-		switch r.Spec.Name {
-		case "flush":
-			r.OK()
-			return
-		case "list":
-			r.W.ArrayHeader(0)
-			return
-		}
 	}
 	if op.Writes() && r.Topology.Map.Settings.ReadOnly {
 		r.Error(errFunctionsReadOnly)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -60,8 +59,7 @@ func (c *Client) Run(ctx context.Context, batch router.Batch) {
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		// A script may read keys that it has not declared, so the shard must report them.
-		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts() &&
-			topology.Map.FeatureLevel >= feature.AnySlotScripts
+		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts()
 		// With NOLOOP, the client's own writes must not cause invalidations. A blocking command is exempt, because the
 		// invalidations of its keys would be suspended for as long as it blocks.
 		if t.skipOwnWrite && !batch.Waits() {

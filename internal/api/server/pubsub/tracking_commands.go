@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // clientTracking answers CLIENT TRACKING <ON | OFF> [option ...], which switches the invalidation messages for
-// client-side caching on or off. ON needs a feature level at which all leaders report the keys that they write.
+// client-side caching on or off.
 func (c *Client) clientTracking(r *control.Request) {
 	t, problem := c.parseTracking(r)
 	choice := strings.ToLower(string(r.Args[2]))
@@ -22,9 +22,9 @@ func (c *Client) clientTracking(r *control.Request) {
 		return
 	case choice != "on":
 		problem = "syntax error"
-	case r.Topology.Map == nil || r.Topology.Map.FeatureLevel < feature.ClientTracking:
-		problem = "CLIENT TRACKING is not supported at this feature level: upgrade all nodes, " +
-			"or disable the cache in the client"
+	case r.Topology.Map == nil:
+		r.Error(router.ErrNoCluster)
+		return
 	default:
 		problem = c.checkTracking(t)
 	}

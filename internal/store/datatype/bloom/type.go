@@ -1,7 +1,7 @@
 package bloom
 
 import (
-	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -10,17 +10,21 @@ import (
 // ID is the stored number of the type.
 const ID command.Type = 8
 
+// formatLevel is the feature level that log entries record for a filter.
+const formatLevel katakv.FeatureLevel = 16
+
 // Type defines the data type. The size of a value is the number of its items.
 var Type = &command.DataType{
 	ID: ID, Name: rdb.FilterModule, Noun: "a Bloom filter", ReadCommand: "BF.INFO",
 	Commands: []*command.Family{&commands}, PacksElements: true, MayBeEmpty: true,
 	RDB: rdb.ModuleType, Module: rdb.FilterModule, Dump: dump, Restore: restore,
-	Encoding: func(collection.Store) string { return "raw" },
-	Bytes:    storedBytes,
+	Encoding:    func(collection.Store) string { return "raw" },
+	Bytes:       storedBytes,
+	FormatLevel: formatLevel,
 }
 
 var commands = command.Family{
-	Group: command.GroupBloom, Category: "@bloom", Module: "bf", FeatureLevel: feature.BloomFilters,
+	Group: command.GroupBloom, Category: "@bloom", Module: "bf",
 }
 
 // storedBytes estimates the space that a filter takes: each probe of an item may have created a page.

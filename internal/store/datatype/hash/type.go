@@ -2,11 +2,13 @@ package hash
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
+
+// timeOffsetLevel is the feature level that log entries record for a head with an offset to its expiry times.
+const timeOffsetLevel katakv.FeatureLevel = 13
 
 // Type defines the data type.
 var Type = &command.DataType{
@@ -17,11 +19,11 @@ var Type = &command.DataType{
 	Encoding: func(s collection.Store) string { return collection.OpenMap(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(collection.TimeOffset(head) != 0, feature.ClockSteps)
+		return command.LevelIf(collection.TimeOffset(head) != 0, timeOffsetLevel)
 	},
 }
 
-var commands = command.Family{Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Collections}
+var commands = command.Family{Group: command.GroupHash, Category: "@hash"}
 
 // dumpHash encodes a hash in Redis's RDB format, as DUMP returns it. A hash in which any field has a TTL needs another
 // RDB type, which begins with the earliest expiry time and has a time for each field.

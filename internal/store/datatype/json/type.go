@@ -2,7 +2,6 @@ package json
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype/json/document"
@@ -13,18 +12,22 @@ import (
 // ID is the stored number of the type.
 const ID command.Type = 7
 
+// formatLevel is the feature level that log entries record for a document.
+const formatLevel katakv.FeatureLevel = 12
+
 // Type defines the data type. The size of a value is the length of its canonical text.
 var Type = &command.DataType{
 	ID: ID, Name: rdb.DocumentModule, Noun: "a JSON document", ReadCommand: "JSON.GET",
 	Commands: []*command.Family{&commands}, PacksElements: true,
 	RDB: rdb.ModuleType, Module: rdb.DocumentModule, Dump: dump, Valid: validDump, Restore: restore,
-	Text:     document.Inline,
-	Encoding: func(collection.Store) string { return "raw" },
-	Bytes:    func(s collection.Store, _ int) int { return s.Size() },
+	Text:        document.Inline,
+	Encoding:    func(collection.Store) string { return "raw" },
+	Bytes:       func(s collection.Store, _ int) int { return s.Size() },
+	FormatLevel: formatLevel,
 }
 
 var commands = command.Family{
-	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.JSON,
+	Group: command.GroupJSON, Category: "@json", Module: "ReJSON",
 }
 
 func dump(s collection.Store, e *rdb.Encoder) { e.Document(document.Text(s)) }

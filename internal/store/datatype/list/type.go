@@ -1,7 +1,6 @@
 package list
 
 import (
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -18,7 +17,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{Group: command.GroupList, Category: "@list", FeatureLevel: feature.Collections}
+var commands = command.Family{Group: command.GroupList, Category: "@list"}
 
 // maxListpackBytes is the largest size of a list that Redis stores as one listpack.
 const maxListpackBytes = 8 << 10

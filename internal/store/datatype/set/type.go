@@ -1,7 +1,6 @@
 package set
 
 import (
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -17,7 +16,7 @@ var Type = &command.DataType{
 	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
 }
 
-var commands = command.Family{Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Collections}
+var commands = command.Family{Group: command.GroupSet, Category: "@set"}
 
 // dumpSet encodes a set in Redis's RDB format, as DUMP returns it.
 func dumpSet(s collection.Store, e *rdb.Encoder) {

@@ -2,11 +2,13 @@ package stream
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
+
+// The feature levels that log entries record for a stream, and for one in the extended format.
+const formatLevel, extendedFormatLevel katakv.FeatureLevel = 8, 11
 
 // Type defines the data type.
 var Type = &command.DataType{
@@ -17,7 +19,7 @@ var Type = &command.DataType{
 	Bytes:    func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
 	Encoding: func(collection.Store) string { return "stream" },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(IsExtended(head), feature.Redis8Commands)
+		return command.LevelIf(IsExtended(head), extendedFormatLevel)
 	},
 	Grew: func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
 	Items: &command.Items{
@@ -27,9 +29,10 @@ var Type = &command.DataType{
 			return ok
 		},
 	},
+	FormatLevel: formatLevel,
 }
 
-var commands = command.Family{Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Streams}
+var commands = command.Family{Group: command.GroupStream, Category: "@stream"}
 
 // NextPageStart returns the cursor of the page that follows an entry when a stream is paged from newest to oldest: the
 // next lower id. It returns "" if there is no lower id.

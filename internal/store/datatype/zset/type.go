@@ -2,12 +2,14 @@ package zset
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
+
+// staleMembersLevel is the feature level that log entries record for a sorted set with stale members in its index.
+const staleMembersLevel katakv.FeatureLevel = 12
 
 // Type defines the data type.
 var Type = &command.DataType{
@@ -17,7 +19,7 @@ var Type = &command.DataType{
 	Bytes: collection.Bytes, Elements: elementSubkeys{},
 	Encoding: func(s collection.Store) string { return Open(s).Encoding() },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(HasStaleMembers(head), feature.RangeDeletions)
+		return command.LevelIf(HasStaleMembers(head), staleMembersLevel)
 	},
 	Items: &command.Items{
 		SizeCommand: "zcard", ReadCommand: "zrange", Options: []string{"WITHSCORES"}, Start: command.AtIndex,
@@ -25,7 +27,7 @@ var Type = &command.DataType{
 	},
 }
 
-var commands = command.Family{Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections}
+var commands = command.Family{Group: command.GroupSortedSet, Category: "@sortedset"}
 
 var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo"}
 
