@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv/workspace"
@@ -21,7 +20,7 @@ const maxShardSkew = 5000
 //
 // While the nodes' clocks differ, the shards' times do not converge, so the check could never succeed.
 func (l *Lane) requireOneClock(o *workspace.Outcome) {
-	if !o.UsedTime && !o.WritesExpiry || l.limits.FeatureLevel < feature.ClockSteps {
+	if !o.UsedTime && !o.WritesExpiry {
 		return
 	}
 	if _, agreed := l.host.ClusterTime(); !agreed {

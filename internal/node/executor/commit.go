@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -56,9 +55,9 @@ func (l *Lane) finish(o *workspace.Outcome) {
 		switch {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
-		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.WatchLimits || l.schedule.lead > 0):
-			// Reads cannot validate here: older leaders lack txn.Watch, and only a prepare waits for a scheduled time.
-			// So the group commits a transaction that writes nothing.
+		case len(o.Watched) > 0 && l.schedule.lead > 0:
+			// Reads cannot validate here: only a prepare waits for a scheduled time. So the group commits a
+			// transaction that writes nothing.
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:
@@ -86,15 +85,9 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 
 // limitTime makes the commit fail if the group's time, from which the commands have computed expiry times and stream
 // ids, was more than maxTimeError from a shard's time. As in Redis, the time stands still while a script runs. It
-// attaches that range to one watched key. After a mismatch, the next attempt takes its time from the shards. Below
-// feature.WatchLimits it removes all time ranges instead, because older leaders do not support them.
+// attaches that range to one watched key. After a mismatch, the next attempt takes its time from the shards.
 func (l *Lane) limitTime(o *workspace.Outcome) {
-	switch {
-	case l.limits.FeatureLevel < feature.WatchLimits:
-		for i := range o.Watched {
-			o.Watched[i].From, o.Watched[i].Until = 0, 0
-		}
-	case o.UsedTime && l.reservation.time == 0 && len(o.Writes) > 0 && len(o.Watched) > 0:
+	if o.UsedTime && l.reservation.time == 0 && len(o.Writes) > 0 && len(o.Watched) > 0 {
 		w, elapsed := &o.Watched[0], l.host.Monotonic()-l.progress.began
 		until := o.Time + elapsed.Milliseconds() + commitTime(o) + maxTimeError
 		w.From, w.Until = max(w.From, o.Time-maxTimeError), min(cmp.Or(w.Until, until), until)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/router"
@@ -109,13 +108,10 @@ func writesKey(b *router.Batch, key string) bool {
 }
 
 func TestGroupDropsTheWritesOfAFailedScript(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{feature.CrossShardTransactions, katakv.MaxFeatureLevel} {
-		f := newFixture(t)
-		f.View.Map.FeatureLevel = level
-		f.submit(script(incrementBoth, "a", "b"), script("redis.call('incr', 'a') error('no')", "a", "b"),
-			script(incrementBoth, "a", "c"))
-		f.expect("1 ERR 2", 1)
-	}
+	f := newFixture(t)
+	f.submit(script(incrementBoth, "a", "b"), script("redis.call('incr', 'a') error('no')", "a", "b"),
+		script(incrementBoth, "a", "c"))
+	f.expect("1 ERR 2", 1)
 }
 
 func TestUndeclaredKeysJoinALane(t *testing.T) {

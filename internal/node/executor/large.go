@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
@@ -30,8 +29,7 @@ const (
 
 // large reports whether the group reserves shards instead of keys.
 func (l *Lane) large() bool {
-	return l.limits.FeatureLevel >= feature.ShardReservations &&
-		slices.ContainsFunc(l.members, func(m *member) bool { return len(m.keys) > largeKeys })
+	return slices.ContainsFunc(l.members, func(m *member) bool { return len(m.keys) > largeKeys })
 }
 
 // commitTime returns by how many milliseconds the size of a commit may delay its validation.

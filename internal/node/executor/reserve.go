@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
@@ -87,7 +86,7 @@ func (l *Lane) reserve(then func()) {
 			keys = append(keys, m.keys...)
 		}
 	}
-	if len(keys) == 0 || l.limits.FeatureLevel < feature.KeyReservations {
+	if len(keys) == 0 {
 		c.rivals, l.step = false, then
 		return
 	}
@@ -117,10 +116,7 @@ func (l *Lane) reserve(then func()) {
 // would invalidate.
 func (l *Lane) reserveForLong(then func()) {
 	r := &l.reservation
-	if r.long = true; l.limits.FeatureLevel < feature.KeyReservations {
-		l.step = then
-		return
-	}
+	r.long = true
 	if len(r.keys) == 0 {
 		r.Holder = l.newHolder()
 	}

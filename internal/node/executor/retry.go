@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -42,8 +41,8 @@ func (l *Lane) dropStopped() {
 }
 
 // conflicted retries a group of requests that has read outdated data. watched is what it has read, if that is known. A
-// request fails instead if its timeout is over and more retries are unlikely to help: it has had too many conflicts, an
-// earlier commit has an unknown outcome, or the cluster does not support key reservations.
+// request fails instead if its timeout is over and more retries are unlikely to help: it has had too many conflicts, or
+// an earlier commit has an unknown outcome.
 func (l *Lane) conflicted(watched []txn.WatchedIn) {
 	if !l.large() {
 		l.contention.conflicted(watched, len(l.reservation.keys) > 0)
@@ -54,8 +53,7 @@ func (l *Lane) conflicted(watched []txn.WatchedIn) {
 		m.conflicts++
 		// A request that has outlasted its reservations takes long ones next time.
 		m.slow = m.slow || l.slow() || l.reservation.lapsed(l.host.Monotonic())
-		hopeless := l.age(m) > l.executor.cfg.Timeout &&
-			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.KeyReservations)
+		hopeless := l.age(m) > l.executor.cfg.Timeout && (m.conflicts > maxConflicts || m.doubt != nil)
 		if hopeless {
 			m.fail(errContended)
 		}

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -70,7 +69,7 @@ func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 // transactions that do nothing.
 func (l *Lane) awaitSchedule(watched []txn.WatchedIn, then func()) {
 	s := &l.schedule
-	if s.lead == 0 || l.limits.FeatureLevel < feature.ClockSteps {
+	if s.lead == 0 {
 		then()
 		return
 	}
@@ -99,13 +98,10 @@ func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()
 	expired, clocksAgree := s.expiry != 0 && s.expiry <= now, now-earliest <= maxCommitLead
-	if !expired || !clocksAgree || l.limits.FeatureLevel < feature.ScheduledParticipants {
+	if !expired || !clocksAgree {
 		return
 	}
-	run := s.sealedAt - s.ranAt
-	if l.limits.FeatureLevel >= feature.ClockSteps { // a run that ends early can wait
-		run += l.progress.computed.Milliseconds()
-	}
+	run := s.sealedAt - s.ranAt + l.progress.computed.Milliseconds() // a run that ends early can wait
 	lead := max(min(2*(now-s.ranAt), run+s.commitLead), minLead)
 	if l.large() { // it may have noticed the expiry without trying to commit
 		lead = run + s.commitLead

@@ -97,7 +97,7 @@ func (c *clocks) record(meta *layout.Meta, term katakv.Term, now Time) {
 	stamped := now
 	// An entry of an earlier term may have waited long for a majority. Counted from now, the expiry time would seem to
 	// be behind by that delay, and a clock step would add the delay to every TTL.
-	if c.keys.steps && meta.AppliedTerm < term && meta.Step.Index == c.stepIndex {
+	if meta.AppliedTerm < term && meta.Step.Index == c.stepIndex {
 		stamped.Monotonic = c.keys.stampedBy(meta.Time, now.Monotonic)
 	}
 	c.stepIndex = meta.Step.Index
@@ -143,7 +143,7 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 // earlier entry than twice the time since that entry.
 //
 // The clock by which keys expire may leap, if the wall clocks of a majority of nodes agree: they are right then, and a
-// cluster that was down for a weekend must not keep its keys for two days more. From feature level 13 on, a leap
+// cluster that was down for a weekend must not keep its keys for two days more. A leap
 // beyond [StepTolerance] takes an entry of its own: see clock_step.go. The clock by which request ids are forgotten
 // never leaps.
 //
@@ -153,8 +153,8 @@ func (c *clocks) stamp(now Time) layout.Stamp {
 // other leaders may have committed. Measured from an earlier entry, its stamps could leap ahead of a clock that others
 // have moved slowly since.
 type stampClock struct {
-	leaps bool // may follow the wall clock at once where a majority agrees
-	steps bool // leaves leaps beyond StepTolerance to clock steps
+	// leaps lets the clock follow the wall clock at once where a majority agrees, up to StepTolerance.
+	leaps bool
 	// seen is the shard's clock after the last entry that was applied.
 	seen clockReading
 	// last is what the next stamp is measured from: seen or, if own is set, the last stamp of this leadership. Stamps
@@ -214,14 +214,14 @@ func (p *stampClock) next(now Time) int64 {
 	slowest := p.last.clock + (elapsed / clockRate).Milliseconds()
 	fastest := p.last.clock + (elapsed * clockRate).Milliseconds()
 	switch current := p.current(now); {
-	case p.steps && !now.Agreement.trusted() && isStep(now.Wall-current):
+	case p.leaps && !now.Agreement.trusted() && isStep(now.Wall-current):
 		// Nodes follow a step of their clocks at slightly different moments. If an entry in between counted all the
 		// time for which the shard has been idle, keys would lose that much of their TTLs.
 		adjustable := min(elapsed, maxDisputedIdle).Milliseconds()
 		return min(max(now.Wall, current-adjustable+adjustable/clockRate), current+adjustable*(clockRate-1))
 	case !p.leaps || !now.Agreement.trusted():
 		return min(max(now.Wall, slowest), fastest)
-	case p.steps && isStep(now.Wall-current):
+	case isStep(now.Wall - current):
 		// A large jump is left to a clock step, an entry of its own that can preserve TTLs. Until then the time runs at
 		// normal speed: slowing down towards a wall clock that has stepped back would make keys expire late.
 		return current

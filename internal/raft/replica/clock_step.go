@@ -88,8 +88,8 @@ type proposedStep struct {
 // true if the two differ by more than StepTolerance, and the wall clock is trusted and not implausibly early.
 func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 	keys := &w.clocks.keys
-	// Only the leader of a data shard steps, once the feature level allows it (steps) and the clock has started.
-	if !w.evaluable || !keys.steps || keys.last.clock == 0 || w.raft.slots() == nil {
+	// Only the leader of a data shard steps, once the clock has started.
+	if !w.evaluable || keys.last.clock == 0 || w.raft.slots() == nil {
 		return step, false
 	}
 	now := w.cfg.now()

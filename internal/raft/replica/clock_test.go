@@ -140,7 +140,7 @@ func TestPaceCountsFromTheLastEntry(t *testing.T) {
 
 func TestPaceOfIdleShardWhileClocksDiffer(t *testing.T) {
 	for wall, want := range map[float64]int64{3660: 1_061_000, -3540: 1_059_500} {
-		p := stampClock{leaps: true, steps: true}
+		p := stampClock{leaps: true}
 		p.stamp(at(0, 0))
 		if got := p.stamp(at(60, wall).Judged(ClocksDiffer, at(60, wall).WallAhead())); got != want {
 			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want %d", wall, got, want)
@@ -162,7 +162,7 @@ func TestExpiryTimeAfterALateEntry(t *testing.T) {
 		{"of the current term", 1, 0, 99, 99},
 		{"after a clock step", 2, 7, 99, 99},
 	} {
-		c := clocks{keys: stampClock{leaps: true, steps: true}}
+		c := clocks{keys: stampClock{leaps: true}}
 		meta := layout.Meta{AppliedTerm: 1}
 		meta.Time = start
 		c.record(&meta, 1, at(0, 0))
@@ -176,7 +176,7 @@ func TestExpiryTimeAfterALateEntry(t *testing.T) {
 
 func TestExpiryTimeRunsEvenlyUntilAStep(t *testing.T) {
 	for _, wall := range []float64{3660, -3540} {
-		p := stampClock{leaps: true, steps: true}
+		p := stampClock{leaps: true}
 		p.stamp(at(0, 0))
 		if got := p.stamp(at(60, wall).Judged(ClocksAgree, at(60, wall).WallAhead())); got != 1_060_000 {
 			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want a minute more", wall, got)
@@ -186,7 +186,7 @@ func TestExpiryTimeRunsEvenlyUntilAStep(t *testing.T) {
 
 // A follower gets a shard's first entries in one batch, while the nodes hold back a leap. All of them must be shifted.
 func TestHeldLeapCoversTheFirstEntriesOfAShard(t *testing.T) {
-	c, now := clocks{keys: stampClock{leaps: true, steps: true}}, at(0, 0)
+	c, now := clocks{keys: stampClock{leaps: true}}, at(0, 0)
 	now.Holding = true
 	c.recordHold(3, now)
 	meta := layout.Meta{Applied: 9, AppliedTerm: 1}

@@ -4,7 +4,6 @@ import (
 	"math/bits"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
@@ -38,7 +37,7 @@ type History struct {
 // wantsTimeline reports whether the shard is to have a history, and this leader has yet to start a timeline for it.
 func (h *History) wantsTimeline() bool {
 	target := h.target
-	return h.raft.leads && target.HistoryBytes > 0 && target.FeatureLevel >= feature.Timelines &&
+	return h.raft.leads && target.HistoryBytes > 0 &&
 		(h.started != h.raft.term || !h.raft.state.Meta().History.On())
 }
 

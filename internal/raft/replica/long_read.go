@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -79,9 +78,7 @@ func (r *readPath) longRead(q read, done Completion) *LongRead {
 func counts(op command.Operation) bool { return op.CountsKeys() }
 
 // HasUnsavedKeyCounts reports whether the next pass should save the result of a count of keys.
-func (r *Replica) HasUnsavedKeyCounts() bool {
-	return r.raft.state.HasUnsavedKeyCounts() && r.writes.target.FeatureLevel >= feature.SavedKeyCounts
-}
+func (r *Replica) HasUnsavedKeyCounts() bool { return r.raft.state.HasUnsavedKeyCounts() }
 
 // Reads reports whether the request reads keys that it names, which takes some seconds at most.
 func (c *LongRead) Reads() bool { return c.reads }

@@ -92,8 +92,6 @@ type membership struct {
 // has to propose something for them. The replica keeps the slices in m.
 func (r *Replica) SetMembers(m Members) {
 	r.target = m
-	// From this level on, a large jump of the expiry clock takes an entry of its own, which can preserve TTLs.
-	r.clocks.keys.steps = m.FeatureLevel >= feature.ClockSteps
 	r.configureReads()
 	if !r.members.settled() || r.split.wanted() || r.History.wantsChange() {
 		r.quiescence.wake()

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -71,9 +70,6 @@ func FeedDatabase(m *placement.Map) uint8 {
 // FeedStreams returns the Redis streams that the cluster fills with CDC events, as its setting feed-streams defines
 // them.
 func FeedStreams(m *placement.Map) []cdc.FeedStream {
-	if m.FeatureLevel < feature.ChangeLog {
-		return nil
-	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.
 	streams, _ := cdc.StoredFeedStreams(m.Settings.FeedStreams, FeedDatabase(m))
 	return streams

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command/cdc"
@@ -43,14 +42,10 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 	d.annotations.Participants = append(d.annotations.Participants, a)
 }
 
-func (e *Evaluator) journals() bool {
-	return e.settings.Journals && e.settings.FeatureLevel >= feature.Annotations
-}
-
 // wantsEdits reports whether changes of a record's elements are journaled for CDC. A value that the pending entry has
 // created needs no journal, because CDC reads it whole.
 func (e *Evaluator) wantsEdits(r *layout.Record) bool {
-	return e.journals() && r.HasEdits() && r.Creation.Index() != e.pending.index
+	return e.settings.Journals && r.HasEdits() && r.Creation.Index() != e.pending.index
 }
 
 // Journal implements [collection.Journaled].
@@ -84,7 +79,7 @@ func (e *Evaluator) finalAnnotations() logical.Annotations {
 	for i := range a.Edits {
 		size += overhead + len(a.Edits[i].Edits)
 	}
-	if a.Journaled = e.journals() && size <= maxEditsBytes && e.pending.bytes <= largeEntryBytes; !a.Journaled {
+	if a.Journaled = e.settings.Journals && size <= maxEditsBytes && e.pending.bytes <= largeEntryBytes; !a.Journaled {
 		a.Edits = nil
 	}
 	return a

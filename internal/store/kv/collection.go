@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -160,11 +159,10 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 // expiry marker.
 func (c *elements) Set(size int, head []byte) { c.set(size, head, false) }
 
-// Touch implements [collection.Store]. Below feature.Touches, it counts as a change.
+// Touch implements [collection.Store].
 func (c *elements) Touch() {
 	c.Journal() // without one, CDC would read the whole value
-	marked := c.tx.FeatureLevel() >= feature.Touches
-	c.set(c.Size(), bytes.Clone(c.Head()), marked)
+	c.set(c.Size(), bytes.Clone(c.Head()), true)
 }
 
 // set is Set with a choice of [layout.Write.Touch].
@@ -201,7 +199,7 @@ func (c *elements) set(size int, head []byte, touch bool) {
 		return
 	}
 	if touch {
-		t.eval.pending.raiseLevel(feature.Touches)
+		t.eval.pending.raiseLevel(layout.LevelTouches)
 	}
 	t.eval.pending.putRecord(t.database, c.key, &r, touch)
 	// The expiry marker tells the expiry sweep whether it must also delete subkeys, so it has to be kept current.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -145,7 +144,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if r.IsCollection() && r.MayHaveSubkeys() {
 		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.eval.settings.FeatureLevel >= feature.KeyPatches || t.sandbox != nil) {
+	if r.Kind != layout.KindString {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
 		d.delete(d.subkeyKey(t.database, s, layout.RenameMarkCreation, name))
 	}

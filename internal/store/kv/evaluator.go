@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
@@ -79,7 +78,7 @@ type pendingEntry struct {
 // the cluster has not reached that level. The server's own check is not enough: it sees only the command, not what a
 // script calls or what the payload of a RESTORE contains.
 func (t *tx) requireLevel(r *layout.Record) (ok bool) {
-	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
+	level := max(layout.LevelCollections, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.eval.settings.FeatureLevel {
 		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.settings.FeatureLevel))
 		return false
@@ -228,7 +227,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if d.state.Memory != d.before.Memory {
 		head.Flags |= layout.EntryMemory
 		if head.Memory.Remembered > layout.MaxMemoryBytes {
-			head.Level = max(head.Level, byte(feature.ShardsOnDemand))
+			head.Level = max(head.Level, byte(layout.LevelLargeMemory))
 		}
 	}
 	d.state.locks = d.locks
@@ -246,7 +245,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		}
 	}
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
-		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Annotations))
+		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(layout.LevelAnnotations))
 	}
 	size := len(head.Annotations) + d.bytes + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)

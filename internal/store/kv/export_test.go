@@ -3,7 +3,9 @@ package kv
 import (
 	"testing"
 
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // Engine returns the engine that the writer commits to.
@@ -20,4 +22,9 @@ func SetRemovalBudget(t *testing.T, budget int) {
 	before := removalBudget
 	removalBudget = budget
 	t.Cleanup(func() { removalBudget = before })
+}
+
+// RememberOrdinary adds an ordinary request record for an operation to the pending entry, whatever its id is.
+func (e *Evaluator) RememberOrdinary(op *command.Operation, id *command.Idempotent, reply command.Reply) {
+	e.requests.rememberReply(layout.RequestID{Slot: op.Slot(), ID: id.ID}, id, layout.Fingerprint(op), &reply)
 }

@@ -130,7 +130,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 // pending and proposed entries, so it also finds a first attempt that is not committed yet.
 func (t *tx) lookUpRequest(op *command.Operation, id layout.RequestID) (seq sequence, r layout.Request, found bool) {
 	lookUp := func() {
-		seq = t.sequenceOf(id.ID)
+		seq = t.view.sequenceOf(id.ID)
 		r, found = t.view.recall(&seq, id)
 	}
 	if t.readsCached(op) {
@@ -172,7 +172,7 @@ func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply)
 		return
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
-	seq := e.tx.sequenceOf(id.ID)
+	seq := e.tx.view.sequenceOf(id.ID)
 	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), reply))
 }
 
@@ -206,7 +206,7 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
 		return command.Reply{}
 	}
-	seq := t.sequenceOf(id)
+	seq := t.view.sequenceOf(id)
 	known, found := t.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: id})
 	switch {
 	case seq.released():
@@ -229,7 +229,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	}
 	e := t.eval
 	d, id := &e.pending, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
-	seq := t.sequenceOf(id.ID)
+	seq := t.view.sequenceOf(id.ID)
 	known, found := t.view.recall(&seq, id)
 	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,
 	// even if the table has filled up since.

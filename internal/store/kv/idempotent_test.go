@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -284,8 +283,7 @@ func TestIdempotentRefuses(t *testing.T) {
 	}
 }
 
-// The limit applies to the reply, not to what a command reads. Below its feature level, a participant of a transaction
-// is limited as an older leader would limit it.
+// The limit applies to the reply, not to what a command reads.
 func TestIdempotentReadsLargeValues(t *testing.T) {
 	s := newSequenceShard(t)
 	large := strings.Repeat("v", 100_000)
@@ -298,12 +296,8 @@ func TestIdempotentReadsLargeValues(t *testing.T) {
 		t.Errorf("a part with a large reply: got %.100s", text(reply))
 	}
 	_, commit := s.prepare("part", do("bitop", "or", "{k}d", "{k}a", "{k}b"))
-	s.level = feature.ParticipantReplyLimit - 1 // a new leader with an older map
 	s.apply(commit)
 	s.expect("100000; ", do("strlen", "{k}d"))
-	if reply, _ := s.prepare("older", union); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge {
-		t.Errorf("a part below the level: got %.100s", text(reply))
-	}
 }
 
 // requestKeys counts what lies under the prefixes of requests.

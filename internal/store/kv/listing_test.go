@@ -40,7 +40,7 @@ func TestScanLoopTakesLinearWork(t *testing.T) {
 		prefix   string
 		passes   int // over the keys
 	}{{0, "wp:", 2}, {0, "{wp}:", 4}, {3, "wp:", 2}} {
-		h := newHost(t, katakv.MaxFeatureLevel)
+		h := newHost(t)
 		h.do(numberedKeys(c.database, c.prefix, keys)...)
 		flush := in(c.database, keylessScript(flushPrefix, c.prefix+"*"))
 
@@ -99,7 +99,7 @@ func TestListingsSeeOwnWrites(t *testing.T) {
 		want = fmt.Sprintf(`"%s %[1]s %[1]s"`, want)
 		for _, database := range []uint8{0, 3} {
 			script, keys := in(database, keylessScript(scanAll+source+" return counts()")), numberedKeys(database, "k", 300)
-			h := newHost(t, katakv.MaxFeatureLevel)
+			h := newHost(t)
 			h.do(keys[:100]...)
 
 			// On the shard, a third of the keys is applied, a third proposed, and a third pending.
@@ -120,7 +120,7 @@ func TestListingsSeeOwnWrites(t *testing.T) {
 }
 
 func TestKeysInAScriptExceedsOneResponse(t *testing.T) {
-	h, script := newHost(t, katakv.MaxFeatureLevel), keylessScript("return #redis.call('keys', '*')")
+	h, script := newHost(t), keylessScript("return #redis.call('keys', '*')")
 	for i := range 10 {
 		h.do(numberedKeys(0, strings.Repeat(fmt.Sprint(i), katakv.MaxReplyBytes/9000), 1000)...)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -92,8 +91,9 @@ func (t *tx) checkString(key []byte, damage error) {
 	}
 }
 
-// usesPages reports whether the cluster can store paged strings.
-func (e *Evaluator) usesPages() bool { return e.settings.FeatureLevel >= feature.PagedStrings }
+// usesPages reports whether strings may be paged. It is false only for a stored participant from before that format,
+// which must make as many changes as its trial run did: see levelOfTrial.
+func (e *Evaluator) usesPages() bool { return e.settings.FeatureLevel >= layout.LevelPagedStrings }
 
 // needsInRecord reports whether a string of a size must be logged whole, in its record. The change feed guarantees that
 // its events have such values.
@@ -114,7 +114,7 @@ func (t *tx) storeLong(s katakv.Slot, revision, creation katakv.Revision, value 
 	if !omitted {
 		return r
 	}
-	t.eval.pending.raiseLevel(feature.PagedStrings)
+	t.eval.pending.raiseLevel(layout.LevelPagedStrings)
 	return layout.PagedRecord(revision, creation, len(value), len(value), 0)
 }
 
@@ -218,7 +218,7 @@ func (t *tx) writePaged(key []byte, old *layout.Record, at int, data []byte) {
 	pages := min(int(base.Written)+t.writePages(key, s, &base, at, data), layout.ManySubkeys)
 	next := layout.PagedRecord(revision, base.Creation, max(old.Size, at+len(data)), base.ChunkedBytes(), byte(pages))
 	next.ExpireAt = old.ExpireAt
-	e.pending.raiseLevel(feature.PagedStrings)
+	e.pending.raiseLevel(layout.LevelPagedStrings)
 	e.limits.sizes.NoteGrowth(t.database, s, &base, &next)
 	t.last = found{}
 	if old.Kind == layout.KindLong {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -17,8 +16,7 @@ const MaxHeldBytes = 512 << 20
 type CommandMemory struct {
 	// HeldBytes limits one command or transaction; zero means MaxHeldBytes.
 	HeldBytes int
-	// ShareBytes, unless zero, is a lower limit for a command that has read more than older releases allow. The others
-	// keep HeldBytes, so that an upgrade refuses none of them.
+	// ShareBytes, unless zero, is a lower limit for a command that has read very much: see readCounter.
 	ShareBytes int
 	// BriefBytes is what the reads of one request may hold on a core. Larger ones wait for their turn as long reads.
 	// Zero means no limit.
@@ -88,7 +86,7 @@ type work struct {
 	budget  collection.Budget
 	// passing is set while the command does not keep what it reads.
 	passing bool
-	reads   legacyReads
+	reads   readCounter
 }
 
 // removalBudget is a variable so that tests can lower it.
@@ -123,12 +121,9 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
 }
 
 // restart begins a new count for a command of a script: with its reply, the command may hold most bytes, and is
-// otherwise refused with tooMuch. It does nothing below feature level 14, where all commands of a script count
-// together.
+// otherwise refused with tooMuch.
 func (m *meter) restart(most int, tooMuch *katakv.Error) {
-	if !m.limitsReads() {
-		m.replySize = replySize{most: most, tooMuch: tooMuch, mostHeld: most}
-	}
+	m.replySize = replySize{most: most, tooMuch: tooMuch, mostHeld: most}
 }
 
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
@@ -229,9 +224,6 @@ func (c *elements) Hold(bytes int) bool { return c.tx.meter.hold(bytes) }
 func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
 
 func (m *meter) canRead(subkeys int) bool {
-	if m.limitsReads() && m.reads.subkeys+subkeys > maxVisitedSubkeys {
-		m.refuse(errManySubkeys)
-	}
 	if m.passing {
 		return m.refusal == nil
 	}
@@ -257,7 +249,7 @@ func (c *elements) Pass(on bool) (before bool) {
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.eval; e == nil || e.settings.FeatureLevel < feature.RangeDeletions {
+	if e := c.tx.eval; e == nil || e.settings.FeatureLevel < trialRemovalBudget {
 		return nil
 	}
 	return &c.tx.meter.budget
@@ -288,7 +280,7 @@ func (m *meter) mayReadMore(n int) bool { return m.mayPass(n) && (m.passing || m
 // that would delay other requests for too long, was canceled, or reads a state that has changed meanwhile.
 func (m *meter) mayPass(n int) bool { return m.mayPassSubkeys(1, n) }
 
-// mayPassSubkeys is mayPass for subkeys that have n bytes together. Each is a step, but the read limits count only
+// mayPassSubkeys is mayPass for subkeys that have n bytes together. Each is a step, but readCounter counts only
 // their bytes.
 func (m *meter) mayPassSubkeys(subkeys, n int) bool {
 	round := m.steps / visitedAtOnce
@@ -300,8 +292,8 @@ func (m *meter) mayPassSubkeys(subkeys, n int) bool {
 		// measure progress. Zero means no limit, so 1 stands for an exhausted budget.
 		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
-	excess := m.reads.count(n)
-	if excess != nil && m.share > 0 { // older releases refuse such a command, so the lower limit breaks nothing
+	m.reads.count(n)
+	if m.share > 0 && m.reads.veryLarge() {
 		m.mostHeld = min(m.mostHeld, m.share)
 	}
 	switch {
@@ -310,8 +302,6 @@ func (m *meter) mayPassSubkeys(subkeys, n int) bool {
 		m.refuse(errChanged)
 	case m.subkeysLeft == 1:
 		m.refuse(errTakesTooLong)
-	case excess != nil && m.limitsReads():
-		m.refuse(excess)
 	case m.steps/visitedAtOnce != round && m.goOn != nil && !m.goOn():
 		m.fail(errUnwanted, "read a collection")
 	}

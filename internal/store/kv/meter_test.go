@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -87,16 +85,13 @@ func TestCommittedParticipantIgnoresNodeMemory(t *testing.T) {
 	p.want("the copy", "2", do("scard", "{a}copy"))
 }
 
-func TestReadLimitsOfOlderLevels(t *testing.T) {
+func TestReadsAreNotLimited(t *testing.T) {
 	l := withLargeValues(t)
 	for _, line := range []string{
 		"sintercard 71 few" + strings.Repeat(" s", 70), "bitop or out" + strings.Repeat(" bits", 70),
 	} {
-		for level, refused := range map[katakv.FeatureLevel]bool{feature.HeldMemory - 1: true, feature.HeldMemory: false} {
-			l.evaluator.Settings().FeatureLevel = level
-			if _, replies := evaluate(t, l.evaluator, l.next, noon, words(line)); (replies[0].Err != nil) != refused {
-				t.Errorf("%.20s at level %d: got %s", line, level, text(replies[0]))
-			}
+		if _, replies := evaluate(t, l.evaluator, l.next, noon, words(line)); replies[0].Err != nil {
+			t.Errorf("%.20s: got %s", line, text(replies[0]))
 		}
 	}
 }

@@ -193,7 +193,7 @@ func overheadBytes(r *command.Reply) int {
 // CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
-	case t.FeatureLevel() < feature.SubscriberCounts || t.shard.Subscribers == nil:
+	case t.FeatureLevel() < trialSubscriberCounts || t.shard.Subscribers == nil:
 		return 0
 	case t.locks.inParticipant:
 		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
@@ -213,9 +213,7 @@ var (
 
 // Subscriptions implements [scripting.Subscribed].
 func (t *tx) Subscriptions() (command.Subscriptions, *katakv.Error) {
-	switch level := t.FeatureLevel(); {
-	case t.eval != nil && level < feature.ScriptPubSub:
-		return nil, command.FeatureLevelError("PUBSUB in a script", feature.ScriptPubSub, level)
+	switch {
 	case t.locks.inParticipant: // it runs twice, and must get the same replies both times
 		return nil, errPubSubRepeats
 	case t.shard.Subscribers == nil:

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -67,7 +66,7 @@ func (m *stringModel) next() (command.Operation, string) {
 // A string has the same value in every form, while entries are unapplied, on a standby, and in a backup.
 func TestStringsInAllForms(t *testing.T) {
 	m, l, standby := stringModel{rng: rand.New(rand.NewPCG(require.Seed(t), 0))}, newLeader(t), newLeader(t)
-	l.evaluator.Settings().FeatureLevel = feature.PagedStrings - 1
+	l.evaluator.Settings().FeatureLevel = layout.LevelPagedStrings - 1
 	var unapplied [][]byte
 	for round := range 1500 {
 		if round == 100 {

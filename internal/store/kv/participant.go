@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -29,8 +28,6 @@ type participantExecutor interface {
 	// ownsSlot refuses the current operation if it returns false.
 	ownsSlot(s katakv.Slot) bool
 	replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply
-	sequenceOf(id []byte) sequence
-	FeatureLevel() katakv.FeatureLevel
 }
 
 var errNotPrimary = &katakv.Error{
@@ -177,7 +174,7 @@ func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, log
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
 	if p.Writers > 1 {
-		d.level = max(d.level, byte(feature.Annotations))
+		d.raiseLevel(layout.LevelAnnotations)
 	}
 	// A committed participant cannot be refused, so its effects must be known now to fit into one entry.
 	if changed+commitReserve > maxChangeBytes {
@@ -188,7 +185,7 @@ func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, log
 	d.set(locks.TransactionKey(locks.SubPrepared, p.Slot, p.Transaction), logged.Encode(op))
 	d.locks = d.locks.With(logged.Lock)
 	d.transactions++
-	d.level = max(d.level, byte(feature.CrossShardTransactions))
+	d.raiseLevel(layout.LevelTransactions)
 }
 
 // endPrepared applies a prepared participant if commit is set, and drops it otherwise. Either way it releases the
@@ -264,13 +261,13 @@ func sharesOf(p *txn.Participant, wholeFlushes bool) []slotShare {
 // participant's answer from the replies that each slot has stored. It refuses the operation if the id was used for
 // other commands or is superseded, or if the request is new and the table of request ids is full.
 func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
-	seq := x.executor.sequenceOf(p.Idempotent.ID)
+	seq := x.sequenceOf(p.Idempotent.ID)
 	if seq.released() {
 		x.refuse(command.ErrReleasedRequest)
 		return answer, false
 	}
 	answer, recalled, reused := x.recallShares(p, &seq, sharesOf(p, true))
-	if !recalled && slices.ContainsFunc(p.Commands, isFlush) { // it may have been executed at an older feature level
+	if !recalled && slices.ContainsFunc(p.Commands, isFlush) { // replies stored below level 14 are by fragment
 		answer, recalled, _ = x.recallShares(p, &seq, sharesOf(p, false))
 	}
 	switch {
@@ -323,7 +320,7 @@ func (x *participant) recallShares(
 // the replies to its own commands, so that they follow the slot in a shard split. Nil replies record that a watched key
 // has changed.
 func (x *participant) rememberReplies(p *txn.Participant, replies []command.Reply) {
-	shares := sharesOf(p, x.executor.FeatureLevel() >= feature.FlushReplies)
+	shares := sharesOf(p, true)
 	if len(shares) == 0 {
 		return
 	}
@@ -340,6 +337,6 @@ func (x *participant) rememberReplies(p *txn.Participant, replies []command.Repl
 		x.requests.discard(id) // store requires that the id has no ordinary record
 		kept = append(kept, slotReply(id, share.fingerprint, &reply))
 	}
-	seq := x.executor.sequenceOf(p.Idempotent.ID)
+	seq := x.sequenceOf(p.Idempotent.ID)
 	x.requests.store(&seq, p.Idempotent, kept...)
 }

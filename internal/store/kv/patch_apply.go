@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -107,7 +106,7 @@ func (t *tx) completeLong(p *patch.Patch, was, r *layout.Record) bool {
 	}
 	next.ExpireAt = r.ExpireAt
 	if next.IsPaged() {
-		t.eval.pending.raiseLevel(feature.PagedStrings)
+		t.eval.pending.raiseLevel(layout.LevelPagedStrings)
 	}
 	if p.Kind == patch.KindUpdate {
 		t.eval.limits.sizes.NoteGrowth(t.database, slot.In(t.database, p.Key), was, &next)

@@ -1,6 +1,8 @@
 package kv_test
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -19,6 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
@@ -193,12 +195,15 @@ func TestMismatchedPatchRefusesItsTransaction(t *testing.T) {
 	}
 }
 
-func TestRenameBeforePatchLevelHasNoSource(t *testing.T) {
+// An entry from before feature level 11 lacks the mark that names the source of a rename.
+func TestRenameWithoutMarkHasNoSource(t *testing.T) {
 	l := newLeader(t)
-	l.evaluator.Settings().FeatureLevel = feature.KeyPatches - 1
 	data, _ := l.propose(t, noon, manyElements("sadd", "{k}a", 0, 1000))
 	l.apply(t, data)
 	data, _ = l.propose(t, noon, do("rename", "{k}a", "{k}b"))
+	source := append(binary.BigEndian.AppendUint64(nil, uint64(katakv.NewRevision(l.next-2, 0))), "{k}a"...)
+	markKey := append(layout.AppendSubkeyPrefix(nil, 0, slot.Of([]byte("k")), layout.RenameMarkCreation), source...)
+	data = bytes.Replace(data, layout.AppendEffect(nil, layout.EffectDelete, markKey, nil), nil, 1)
 	if _, err := logical.Patches(l.next-1, data); !errors.Is(err, logical.ErrUnknownSource) {
 		t.Errorf("got %v", err)
 	}

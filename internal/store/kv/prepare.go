@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -32,11 +31,6 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	if e.settings.FeatureLevel < feature.CrossShardTransactions {
-		// The coordinator has a newer map, which is about to arrive here.
-		later := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
-		return later.Reply()
-	}
 	t.allowRollback()
 	answer := t.prepare(p)
 	switch {
@@ -48,7 +42,7 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 		if e.request.RefusesParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 			answer.DB, answer.Key = t.locks.key.DB, []byte(t.locks.key.Key)
-			if !e.request.RefusesParticipants && e.settings.FeatureLevel >= feature.KeyReservations {
+			if !e.request.RefusesParticipants {
 				answer.HasPriority = true
 				if t.locks.blocker != reservedLock {
 					answer.Priority = t.locks.blocker.Repeats
@@ -102,9 +96,6 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.acquiring = logged.Lock
 	mark, changes := e.pending.beginSavepoint(), t.changes
-	if p.Idempotent != nil && e.settings.FeatureLevel < feature.ParticipantReplyLimit {
-		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
-	}
 	replies, unchanged := t.executeParticipant(p)
 	all := command.Reply{Kind: command.ReplyArray, Array: replies}
 	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsStoredReply(&all)) {
@@ -249,7 +240,7 @@ func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	if _, reserved := t.eval.reservations.byKey[wholeShard]; reserved {
 		latest = now + maxReservedScheduleWait
 	}
-	if at <= now || at > latest || t.eval.settings.FeatureLevel < feature.ScheduledParticipants {
+	if at <= now || at > latest {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -290,11 +289,9 @@ func TestFlushOfOlderLevelIsRecalled(t *testing.T) {
 	p := newPlace(t)
 	flush := participantOf(attempt(1), "a", keyspace.FlushRange(slot.Range{Last: 99}, true))
 	flush.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
-	p.prepare(flush)
-	older := kv.NewEvaluator(p.e, p.m)
-	older.Settings().FeatureLevel = feature.FlushReplies - 1
-	data, _ := evaluate(t, older, p.m.Meta().Applied+1, p.clock, txn.StepOf(attempt(1), flush.Slot, txn.StepCommit))
-	applyEntry(t, p.w, p.m, data)
+	storeOrdinary(t, p.w, p.m, &flush.Commands[0], flush.Idempotent, command.Reply{
+		Kind: command.ReplyArray, Array: []command.Reply{command.IntReply(0)},
+	})
 	flush.Transaction = attempt(2)
 	if got := p.prepare(flush); got.Outcome != txn.ParticipantRecalled {
 		t.Errorf("got %+v, want the stored replies", got)
@@ -519,18 +516,6 @@ func TestDatedReads(t *testing.T) {
 	expect("later", known, true, "a", "b", "c", "brief", "never")
 }
 
-// TestParticipantBeforeFeatureLevel sends a participant to a leader that has not heard yet that the cluster allows
-// them. The coordinator must repeat it: the MSET that it is for has worked until then.
-func TestParticipantBeforeFeatureLevel(t *testing.T) {
-	p := newPlace(t)
-	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.Settings().FeatureLevel = feature.CrossShardTransactions - 1
-	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardParticipant(attempt(1), set("a", "1")).Operation())
-	if got, err := txn.DecodeParticipantAnswer(&replies[0]); err != nil || got.Outcome != txn.ParticipantConflict || data != nil {
-		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
-	}
-}
-
 // TestParticipantThatOnlyRemembers has a participant whose trial writes nothing, though the participant does when it is
 // applied.
 func TestParticipantThatOnlyRemembers(t *testing.T) {
@@ -555,12 +540,11 @@ func TestFailedRewrite(t *testing.T) {
 	p.want("afterwards", `"0"`, get("a"))
 }
 
-// A large SPOP chooses other members from feature level 12 on. The level may rise before a participant is applied, or a
-// new leader may not know yet that it has risen.
+// A large SPOP chooses other members from feature level 12 on. The level may rise before a participant is applied.
 func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
-	const older, newer = feature.TrialLevel - 1, feature.TrialLevel
-	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
+	const older, newer = 11, katakv.MinFeatureLevel
+	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, katakv.MaxFeatureLevel}} {
 		p, id, members := newPlace(t), attempt(1), []string{"a"}
 		for i := range 2000 {
 			members = append(members, fmt.Sprint(i))

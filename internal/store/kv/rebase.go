@@ -3,7 +3,6 @@ package kv
 import (
 	"bytes"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -104,7 +103,7 @@ func (w *recordWriter) rebase(database uint8, key []byte) {
 	w.deleteExpiryMarker(database, key, stored.ExpireAt)
 	w.deleteFieldsMarker(database, key, &stored)
 	w.put(database, key, converted)
-	w.pending.raiseLevel(feature.ClockSteps)
+	w.pending.raiseLevel(layout.LevelClockSteps)
 }
 
 // dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -57,8 +55,8 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	limits, ranges := limit(1<<60, placement.NoEviction, 0), 0
 	for seed := range uint64(2) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
-		h := newHost(t, katakv.MaxFeatureLevel)
-		old.evaluator.Settings().FeatureLevel = feature.RangeDeletions - 1
+		h := newHost(t)
+		old.evaluator.Settings().FeatureLevel = 11
 		l.evaluator.Limits().Set(limits)
 		l.measure(t)
 		var waiting [][]byte
@@ -108,7 +106,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.RangeDeletions }
+func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == 12 }
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {

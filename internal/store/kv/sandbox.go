@@ -52,7 +52,7 @@ type SandboxHost interface {
 type SandboxLimits struct {
 	MaxValueBytes int
 	Bloom         placement.BloomDefaults
-	// FeatureLevel is that of the cluster. Below feature level 11, keys are read and written whole.
+	// FeatureLevel is that of the cluster.
 	FeatureLevel katakv.FeatureLevel
 	// Journals is [Settings.Journals].
 	Journals bool

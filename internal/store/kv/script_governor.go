@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -39,12 +38,12 @@ type scriptGovernor struct {
 func (t *tx) GovernScript(p command.ScriptProgram) command.ScriptGovernor {
 	g := scriptGovernor{tx: t, supervisor: t.supervisor, run: command.ScriptRun{Program: p}}
 	switch e := t.eval; {
-	case e != nil && e.pending.trial != nil && e.pending.trial.Levels.Newest >= feature.LongScripts:
+	case e != nil && e.pending.trial != nil && e.pending.trial.Levels.Newest >= trialLongScripts:
 		// The trial run has ended within the limits of its node, and this run takes the same steps.
 		g.run.Committed, g.memory.HeldBytes = true, math.MaxInt
 	case t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil:
 		g.brief, g.supervisor, g.memory.HeldBytes = true, nil, maxBriefScriptBytes
-	case g.supervisor == nil, e != nil && e.settings.FeatureLevel < feature.LongScripts:
+	case g.supervisor == nil, t.meter.committed(): // such a participant had fixed limits in its trial run
 		return nil
 	default:
 		g.memory = g.supervisor.Memory()

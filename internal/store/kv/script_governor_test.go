@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -49,21 +48,16 @@ func (p *place) wantError(words string, op command.Operation) {
 	}
 }
 
-func TestScriptsRunLongFromTheirFeatureLevel(t *testing.T) {
+func TestScriptsRunLong(t *testing.T) {
 	p, s := supervisedPlace(t, 1<<20)
-	for level, want := range map[katakv.FeatureLevel]string{
-		feature.LongScripts - 1: "too many steps", feature.LongScripts: "90001",
-	} {
-		e, reports := kv.NewEvaluator(p.e, p.m), 0
-		e.Settings().FeatureLevel = level
-		e.Attach(kv.Host{Scripts: s, Busy: func() { reports++ }})
-		_, replies := evaluate(t, e, p.m.Meta().Applied+1, noon, scriptOnA(beyondFixedLimits+`return redis.call('incr', 'a')`))
-		if got := text(replies[0]); !strings.Contains(got, want) {
-			t.Errorf("level %d: got %s, want %s", level, got, want)
-		}
-		if level == feature.LongScripts && (reports == 0 || !e.Exhausted()) {
-			t.Errorf("%d reports of progress; the pass ends: %t", reports, e.Exhausted())
-		}
+	e, reports := kv.NewEvaluator(p.e, p.m), 0
+	e.Attach(kv.Host{Scripts: s, Busy: func() { reports++ }})
+	_, replies := evaluate(t, e, p.m.Meta().Applied+1, noon, scriptOnA(beyondFixedLimits+`return redis.call('incr', 'a')`))
+	if got := text(replies[0]); got != "90001" {
+		t.Errorf("got %s, want 90001", got)
+	}
+	if reports == 0 || !e.Exhausted() {
+		t.Errorf("%d reports of progress; the pass ends: %t", reports, e.Exhausted())
 	}
 }
 

@@ -15,13 +15,14 @@ func TestInfoInScripts(t *testing.T) {
 		standby       bool
 		section, want string
 	}{
-		{feature.ScriptRole, false, "replication", "role:master"},
-		{feature.ScriptRole, true, "replication", "role:slave"},
-		{feature.ScriptRole, false, "everything", "role:master"},
-		{feature.ScriptRole, false, "memory", "send INFO memory outside the script"},
-		{feature.ScriptRole - 1, false, "replication", `""`},
-		{feature.ScriptRole - 1, false, "memory", `""`},
-		{feature.ScriptRole - 1, false, "server", "redis_version:"},
+		{katakv.MinFeatureLevel, false, "replication", "role:master"},
+		{katakv.MinFeatureLevel, true, "replication", "role:slave"},
+		{katakv.MinFeatureLevel, false, "everything", "role:master"},
+		{katakv.MinFeatureLevel, false, "memory", "send INFO memory outside the script"},
+		// A stored participant may have had its trial run at this level.
+		{15, false, "replication", `""`},
+		{15, false, "memory", `""`},
+		{15, false, "server", "redis_version:"},
 	} {
 		p := newPlace(t)
 		p.m.Standby = c.standby

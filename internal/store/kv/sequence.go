@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/requestid"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -28,9 +27,9 @@ type sequence struct {
 	number uint64           // of the request
 	id     layout.RequestID // of the record
 	key    []byte           // id.Key()
-	// record is the stored record, if found is set. Otherwise mayCreate says whether the feature level allows one.
-	record           layout.Sequence
-	found, mayCreate bool
+	// record is the stored record, if found is set.
+	record layout.Sequence
+	found  bool
 	// replies are those of the record if they belong to this request.
 	replies map[replyPlace]layout.SlotReply
 }
@@ -43,16 +42,14 @@ type replyPlace struct {
 
 // sequenceOf parses a request id of the form that the Go client uses, a sequence name and a number, and reads the
 // stored record of that sequence. The record has the number of the latest request, the watermark, and that request's
-// replies. Any other id yields the zero value. It reads the record at any feature level, because a new leader may have
-// an older cluster map than the one that has written it.
-func (t *tx) sequenceOf(id []byte) sequence {
-	v := &t.view
+// replies. Any other id yields the zero value.
+func (v *view) sequenceOf(id []byte) sequence {
 	name, number, ok := requestid.Parse(id)
 	if !ok || v.meta.Slots == nil {
 		return sequence{}
 	}
 	s := sequence{number: number, id: layout.SequenceID(v.meta.Slots.First, name)}
-	s.key, s.mayCreate = s.id.Key(), t.FeatureLevel() >= feature.RequestSequences
+	s.key = s.id.Key()
 	data, found := v.raw(s.key)
 	if !found {
 		return s
@@ -78,7 +75,7 @@ func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found
 	if kept, ok := s.replies[replyPlace{id.Database, id.Slot}]; ok {
 		return layout.Request{Until: s.record.Until, Fingerprint: kept.Fingerprint, Reply: kept.Reply}, true
 	}
-	// A request of a sequence also has an ordinary record if it was executed below the feature level.
+	// A request of a sequence also has an ordinary record if its reply was stored before level 13, or did not fit.
 	return v.remembered(id)
 }
 
@@ -105,7 +102,7 @@ func (q *requestTable) store(s *sequence, idempotent *command.Idempotent, replie
 func (s *sequence) accepts(replies []layout.SlotReply) bool {
 	switch {
 	case !s.found:
-		return s.mayCreate
+		return s.key != nil
 	case s.number > s.record.Number || s.record.Bytes() <= maxExtendedBytes:
 		return true
 	}
@@ -144,5 +141,5 @@ func (q *requestTable) advance(s *sequence, retention time.Duration, replies []l
 		d.set(s.id.ForgetKey(next.Until), layout.EncodeCost(cost))
 	}
 	d.state.Remembered += cost - oldCost
-	d.level = max(d.level, byte(feature.RequestSequences))
+	d.raiseLevel(layout.LevelSequences)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -27,26 +26,24 @@ func sequenced(name string, number int, op command.Operation) command.Operation 
 	return idempotent(sequenceID(name, number), time.Minute, op)
 }
 
-// sequenceShard is a shard with a clock and a feature level that the test sets.
+// sequenceShard is a shard with a clock that the test sets.
 type sequenceShard struct {
 	*testing.T
 	w     *kv.Writer
 	m     *kv.ShardState
 	clock int64
-	level katakv.FeatureLevel
 }
 
 func newSequenceShard(t *testing.T) *sequenceShard {
 	t.Helper()
 	e := engine.NewMemory()
-	return &sequenceShard{t, kv.NewWriter(e), makeReplica(t, e, 1, every()), noon, katakv.MaxFeatureLevel}
+	return &sequenceShard{t, kv.NewWriter(e), makeReplica(t, e, 1, every()), noon}
 }
 
 // apply executes ops in one entry.
 func (s *sequenceShard) apply(ops ...command.Operation) []command.Reply {
 	s.Helper()
 	e := kv.NewEvaluator(s.w.Engine(), s.m)
-	e.Settings().FeatureLevel = s.level
 	data, replies := evaluate(s, e, s.m.Meta().Applied+1, s.clock, ops...)
 	applyEntry(s, s.w, s.m, data)
 	return replies
@@ -118,18 +115,26 @@ func TestSequencesTakeConstantSpace(t *testing.T) {
 	}
 }
 
-func TestSequenceAcrossFeatureLevels(t *testing.T) {
+// storeOrdinary stores the reply to an operation in an ordinary request record.
+func storeOrdinary(
+	t *testing.T, w *kv.Writer, m *kv.ShardState, op *command.Operation, id *command.Idempotent, reply command.Reply,
+) {
+	t.Helper()
+	e := kv.NewEvaluator(w.Engine(), m)
+	e.Begin(m.Meta().Applied+1, layout.Stamp{Clock: noon, Time: noon})
+	e.RememberOrdinary(op, id, reply)
+	data, err := e.Entry()
+	must(t, err)
+	applyEntry(t, w, m, data)
+}
+
+// Before feature level 13, the requests of a sequence were stored in ordinary records.
+func TestSequenceFindsOrdinaryRecords(t *testing.T) {
 	s := newSequenceShard(t)
 	request := func(number int) command.Operation { return sequenced("a", number, incrBy("n", 1)) }
-	s.level = feature.RequestSequences - 1
-	s.expect("1; 2; 1; ", request(1), request(2), request(1))
-	if level := katakv.FeatureLevel(s.m.Meta().Level); level >= feature.RequestSequences {
-		t.Errorf("the shard needs level %d", level)
-	}
-	s.level = feature.RequestSequences
-	s.expect("2; 3; ", request(2), request(3))
-	s.level = feature.RequestSequences - 1 // a new leader with an older map
-	s.expect("3; 4; "+released, request(3), request(4), request(3))
+	first := request(1)
+	storeOrdinary(t, s.w, s.m, &first, first.Idempotent, command.IntReply(7))
+	s.expect("7; 1; 1; ", request(1), request(2), request(2))
 }
 
 func TestSequencesFollowTheirSlots(t *testing.T) {

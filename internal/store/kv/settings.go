@@ -52,7 +52,7 @@ type Settings struct {
 	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
 	// there on.
 	SplitAt katakv.Slot
-	// Requests bounds the stored request ids. More than one share needs the feature level of shards on demand.
+	// Requests bounds the stored request ids.
 	Requests RequestBudget
 	// Shortage, unless nil, admits only commands that free disk space.
 	Shortage *Shortage

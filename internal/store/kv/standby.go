@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
@@ -67,10 +66,6 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	if e.settings.FeatureLevel < feature.PatchStandby {
-		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
-			"the shard's leader has an old cluster map: retry"))
-	}
 	t.allowRollback()
 	if a.Batch > s.position.Batch {
 		s.following, s.position, s.sweep = !a.Promote, internode.StandbyPosition{Batch: a.Batch}, nil
@@ -92,7 +87,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		}
 	}
 	e.pending.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
-	e.pending.level = max(e.pending.level, byte(feature.PatchStandby))
+	e.pending.raiseLevel(layout.LevelStandbyState)
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 

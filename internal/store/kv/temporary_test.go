@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -61,7 +60,7 @@ func TestRollbackRestoresTemporaryValues(t *testing.T) {
 }
 
 func TestWorkspaceDropsTemporaryValues(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	var commands []command.Operation
 	for i := range 3 {
 		commands = append(commands, addMembers("temp", i*60, 60, 400<<10))

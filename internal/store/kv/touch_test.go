@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -89,19 +88,12 @@ func TestTouchStoresTheSeenTime(t *testing.T) {
 	}
 }
 
-func TestTouchNeedsItsFeatureLevel(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{feature.Touches - 1, feature.Touches} {
-		p := newIdlePlace(t, 0)
-		e := kv.NewEvaluator(p.e, p.m)
-		e.Settings().FeatureLevel = level
-		data, _ := evaluate(t, e, p.m.Meta().Applied+1, p.clock, do("ltrim", "l", "0", "-1"))
-		entry, err := layout.DecodeEntry(data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want := level == feature.Touches
-		if layout.IsTouch(entry.Data) != want || (entry.Level == byte(feature.Touches)) != want {
-			t.Errorf("at level %d: got an entry of level %d with effect %d", level, entry.Level, entry.Data[0])
-		}
+func TestTouchHasItsLevel(t *testing.T) {
+	p := newIdlePlace(t, 0)
+	data, _ := evaluate(t, kv.NewEvaluator(p.e, p.m), p.m.Meta().Applied+1, p.clock, do("ltrim", "l", "0", "-1"))
+	entry, err := layout.DecodeEntry(data)
+	must(t, err)
+	if !layout.IsTouch(entry.Data) || entry.Level != byte(layout.LevelTouches) {
+		t.Errorf("got an entry of level %d with effect %d", entry.Level, entry.Data[0])
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -51,6 +50,9 @@ func (p *place) commitAtLevel(level katakv.FeatureLevel) {
 	p.doAtLevel(level, txn.StepOf(attempt(1), slot.Of([]byte("a")), txn.StepCommit))
 }
 
+// firstMarkedLevel is the level from which a stored participant has a mark of its level.
+const firstMarkedLevel katakv.FeatureLevel = 12
+
 // levelSensitive is Lua code that ends its script at some feature levels only.
 var levelSensitive = []string{
 	"redis.call('info', 'memory')",
@@ -63,8 +65,8 @@ var levelSensitive = []string{
 // The level may rise before a participant is applied, or a new leader may not know yet that it has risen.
 func TestScriptIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	for _, code := range levelSensitive {
-		for trial := feature.TrialLevel; trial <= katakv.MaxFeatureLevel; trial++ {
-			for _, commit := range []katakv.FeatureLevel{trial - 1, katakv.MaxFeatureLevel} {
+		for trial := firstMarkedLevel; trial <= katakv.MaxFeatureLevel; trial++ {
+			for _, commit := range []katakv.FeatureLevel{katakv.MinFeatureLevel, katakv.MaxFeatureLevel} {
 				p := newPlace(t)
 				promised := p.prepareScript(trial, code)
 				p.commitAtLevel(commit)
@@ -87,7 +89,7 @@ func TestScriptOfAnEarlierReleaseIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	const lastLevel = 16
 	key := locks.TransactionKey(locks.SubPrepared, slot.Of([]byte("a")), attempt(1))
 	for _, code := range levelSensitive {
-		for trial := feature.TrialLevel; trial <= lastLevel; trial++ {
+		for trial := firstMarkedLevel; trial <= lastLevel; trial++ {
 			p := newPlace(t)
 			promised := p.prepareScript(trial, code)
 			data, err := p.e.Get(key)
@@ -96,7 +98,7 @@ func TestScriptOfAnEarlierReleaseIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 			must(t, err)
 			op, _, err := logged.Participant()
 			must(t, err)
-			logged.Levels = locks.Levels{Oldest: feature.TrialLevel, Newest: lastLevel}
+			logged.Levels = locks.Levels{Oldest: firstMarkedLevel, Newest: lastLevel}
 			batch := p.e.NewBatch()
 			batch.Set(key, logged.Encode(op))
 			must(t, p.e.Commit(batch))

@@ -349,9 +349,6 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 
 // Peek implements [command.Tx].
 func (t *tx) Peek(key []byte, from, to int) []byte {
-	if t.meter.limitsReads() {
-		return t.Read(key, from, to)
-	}
 	f := t.lookup(key)
 	if !t.meter.mayPass(to-from) || !t.meter.fits(to-from) {
 		return nil

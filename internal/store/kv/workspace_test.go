@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -32,8 +31,8 @@ type host struct {
 	afterRound func()
 }
 
-func newHost(t *testing.T, level katakv.FeatureLevel) *host {
-	limits := kv.SandboxLimits{MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: level}
+func newHost(t *testing.T) *host {
+	limits := kv.SandboxLimits{MaxValueBytes: katakv.MaxValueBytes, FeatureLevel: katakv.MaxFeatureLevel}
 	return &host{place: newPlace(t), ws: workspace.New(1, limits)}
 }
 
@@ -151,11 +150,7 @@ func sortedText(r command.Reply) string {
 func TestWorkspaceAgreesWithAShard(t *testing.T) {
 	conflicts, groups := 0, 0
 	for seed := range uint64(6) {
-		level := katakv.MaxFeatureLevel
-		if seed%6 == 5 {
-			level = feature.KeyPatches - 1
-		}
-		rng, h, single := rand.New(rand.NewPCG(seed, 2)), newHost(t, level), newHost(t, level)
+		rng, h, single := rand.New(rand.NewPCG(seed, 2)), newHost(t), newHost(t)
 		replica := h.e.NewSnapshot()
 		for step := range 100 {
 			h.clock += int64(rng.IntN(40))
@@ -260,7 +255,7 @@ func (r countingReader) ScanDown(span engine.Span, visit func(key, value []byte)
 }
 
 func TestWorkspaceCostDependsOnElementsTouched(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	const size = 50_000
 	h.do(manyElements("rpush", "list", 0, size))
 	h.do(manyElements("sadd", "set", 0, size), do("sadd", "few", "element-7", "element-4711", "other"))
@@ -287,7 +282,7 @@ func TestWorkspaceCostDependsOnElementsTouched(t *testing.T) {
 }
 
 func TestWorkspaceFindsUndeclaredKeysInOneRound(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	for i := range 50 {
 		h.do(set(fmt.Sprint("k", i), "2"))
 	}
@@ -298,7 +293,7 @@ func TestWorkspaceFindsUndeclaredKeysInOneRound(t *testing.T) {
 }
 
 func TestWorkspaceKeepsItsWritesWhileTheReplicaLags(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	h.do(manyElements("rpush", "queue", 0, 5000))
 	h.local = everywhere(h.e.NewSnapshot())
 	pop := workspace.Member{Commands: []command.Operation{do("lmove", "queue", "active", "left", "right")}}
@@ -324,7 +319,7 @@ func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 		"a field's TTL": {member: workspace.Member{Commands: []command.Operation{do("hget", "h", "a")}}, wait: 100},
 	} {
 		for _, changes := range []bool{false, true} {
-			h := newHost(t, katakv.MaxFeatureLevel)
+			h := newHost(t)
 			h.do(do("hset", "h", "a", "1", "b", "2"), do("hpexpire", "h", "100", "FIELDS", "1", "a"))
 			h.execute(c.member)
 			o := h.seal()
@@ -341,7 +336,7 @@ func TestWorkspaceValidatesEveryOutcome(t *testing.T) {
 }
 
 func TestWorkspaceWatchSeesEarlierMembers(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	watcher := workspace.Member{Watched: []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("k")}}}}
 	if h.execute(watcher).Changed {
 		t.Error("the absent key counts as changed")
@@ -357,7 +352,7 @@ func TestWorkspacePublishesEventsOfItsCommands(t *testing.T) {
 		do("rename", "list", "string"), do("rename", "string", "x"), do("copy", "list", "x"), set("x", "1"),
 		set("string", "2"), do("lmove", "list", "x", "left", "left"), do("rename", "list", "{list}2"),
 	} {
-		h, single := newHost(t, katakv.MaxFeatureLevel), newHost(t, katakv.MaxFeatureLevel)
+		h, single := newHost(t), newHost(t)
 		h.do(do("rpush", "list", "a"), set("string", "1"))
 		single.do(do("rpush", "list", "a"), set("string", "1"))
 		h.atomically(op)
@@ -371,7 +366,7 @@ func TestWorkspacePublishesEventsOfItsCommands(t *testing.T) {
 }
 
 func TestWorkspaceWritesInheritDenyOOM(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	h.do(do("rpush", "list", "a", "b"))
 	for _, op := range []command.Operation{do("lpop", "list"), do("rpush", "list", "c")} {
 		h.execute(workspace.Member{Commands: []command.Operation{op}})
@@ -382,7 +377,7 @@ func TestWorkspaceWritesInheritDenyOOM(t *testing.T) {
 }
 
 func TestWorkspaceTransfersBetweenDatabases(t *testing.T) {
-	h, key := newHost(t, katakv.MaxFeatureLevel), []byte("k")
+	h, key := newHost(t), []byte("k")
 	h.do(manyElements("hset", "k", 0, 1000), do("pexpire", "k", "5000"))
 	got := h.atomically(keyspace.Transfer(0, key, 3, key, false, false), keyspace.Transfer(0, key, 3, key, true, false),
 		keyspace.Transfer(0, key, 4, key, true, false), keyspace.Transfer(0, key, 5, key, true, true))
@@ -393,7 +388,7 @@ func TestWorkspaceTransfersBetweenDatabases(t *testing.T) {
 }
 
 func TestWorkspaceStagesLargeCollections(t *testing.T) {
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	const members = 60
 	for i := range members {
 		h.do(do("hset", "a", fmt.Sprint(i), strings.Repeat("v", 200<<10)))
@@ -447,7 +442,7 @@ func FuzzFetch(f *testing.F) {
 
 func TestWorkspaceKeepsFewLocalRecords(t *testing.T) {
 	const keys, size = 4000, 8000
-	h := newHost(t, katakv.MaxFeatureLevel)
+	h := newHost(t)
 	for i := range keys {
 		h.do(set(fmt.Sprint(i), strings.Repeat("v", size)))
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -33,13 +32,13 @@ var ErrTrimmed = errors.New("the requested changes were trimmed from the change 
 // history on if there is none; otherwise it deletes everything below from. Zero ends the history. epoch is that of the
 // leader's cluster map.
 func ControlEntry(slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {
-	return encodeChange(feature.ChangeLog, slots, from, epoch)
+	return encodeChange(layout.LevelHistory, slots, from, epoch)
 }
 
 // TimelineEntry returns the payload of the entry that starts a timeline, whose id must not be zero. It also switches
 // the history on if there is none.
 func TimelineEntry(slots *slot.Range, id katakv.TimelineID, epoch katakv.Epoch) []byte {
-	return binary.AppendUvarint(encodeChange(feature.Timelines, slots, 1, epoch), uint64(id))
+	return binary.AppendUvarint(encodeChange(layout.LevelTimelines, slots, 1, epoch), uint64(id))
 }
 
 func encodeChange(level katakv.FeatureLevel, slots *slot.Range, from katakv.Index, epoch katakv.Epoch) []byte {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -175,7 +174,7 @@ func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID)
 // entries after it never share a timeline with the undone ones. EndTimeline reports whether it has written to the
 // batch.
 func (w *Writer) EndTimeline(m *Log, term katakv.Term) (ended bool, err error) {
-	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < feature.Timelines {
+	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < layout.LevelTimelines {
 		return false, nil
 	}
 	t, found, err := w.timelinesOf(m)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
 )
@@ -71,7 +70,7 @@ func (s *ClockStep) rebase(r *Record) bool {
 // shard's time to time, unless that is zero.
 func (s *ClockStep) Entry(slots *slot.Range, time int64) []byte {
 	head := Entry{
-		Level: byte(feature.ClockSteps), Flags: EntrySlots | EntryClockStep, Slots: slots, Stamp: Stamp{Time: time},
+		Level: byte(LevelClockSteps), Flags: EntrySlots | EntryClockStep, Slots: slots, Stamp: Stamp{Time: time},
 	}
 	return s.appendTo(AppendEntryHead(nil, &head))
 }

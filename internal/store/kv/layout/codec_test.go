@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
@@ -17,7 +16,7 @@ func metas() []Meta {
 		{},
 		{Replica: 1 << 60, Applied: 7, AppliedTerm: 3, Clock: -1, Slots: &slot.Range{First: 0, Last: 16383}},
 		{Replica: 4, ConfState: &raftpb.ConfState{}},
-		{Remembered: 1 << 40, SweepAt: 1 << 41, SweepSlot: 16384, Configured: 1 << 50, Level: byte(feature.EffectEntries)},
+		{Remembered: 1 << 40, SweepAt: 1 << 41, SweepSlot: 16384, Configured: 1 << 50, Level: byte(LevelEffects)},
 		{History: History{From: 1 << 50, Total: 1 << 60, Since: 9}, Slots: &slot.Range{First: 5, Last: 5}, ConfState: &raftpb.ConfState{
 			Voters: []uint64{3, 1 << 40, 1}, Learners: []uint64{9}, VotersOutgoing: []uint64{1, 2},
 			LearnersNext: []uint64{2}, AutoLeave: new(true),

@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -54,7 +53,7 @@ const (
 	MaxStamp = 1 << 60
 	// sweepEnd is the end (exclusive) of the values of [Meta.SweepSlot].
 	sweepEnd = 2 * katakv.SlotCount
-	// MaxMemoryBytes is the highest value of [Meta.Remembered] that an entry below [feature.ShardsOnDemand] can hold.
+	// MaxMemoryBytes is the highest value of [Meta.Remembered] that an entry below [LevelLargeMemory] can hold.
 	// Later entries can hold that of all shards together, which a restore may put into one.
 	MaxMemoryBytes = katakv.MaxRememberedBytes * 2
 )
@@ -94,7 +93,7 @@ type Entry struct {
 // the effects. The header has the feature level that a replica needs to apply the entry, the shard's clocks, and the
 // optional fields that e.Flags selects. Time is stored as its difference from Clock, which takes fewer bytes.
 func AppendEntryHead(dst []byte, e *Entry) []byte {
-	dst = append(dst, EntryVersion, max(e.Level, byte(feature.EffectEntries)), e.Flags)
+	dst = append(dst, EntryVersion, max(e.Level, byte(LevelEffects)), e.Flags)
 	dst = binary.AppendUvarint(dst, uint64(e.Stamp.Clock))
 	dst = binary.AppendVarint(dst, e.Stamp.Time-e.Stamp.Clock)
 	if e.Flags&EntrySlots != 0 {
@@ -123,7 +122,7 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		return e, err
 	}
 	e.Level, e.Flags = data[1], data[2]
-	if e.Flags&EntryClockStep != 0 && katakv.FeatureLevel(e.Level) < feature.ClockSteps {
+	if e.Flags&EntryClockStep != 0 && katakv.FeatureLevel(e.Level) < LevelClockSteps {
 		return e, fmt.Errorf("log entry has unknown flags %#x", e.Flags)
 	}
 	r := codec.Decoder{Data: data[3:]}
@@ -138,7 +137,7 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		// Remembered is the size of the replies that are stored for retries. From this feature level on, a restore may
 		// put those of all shards into one.
 		most := uint64(MaxMemoryBytes)
-		if katakv.FeatureLevel(e.Level) >= feature.ShardsOnDemand {
+		if katakv.FeatureLevel(e.Level) >= LevelLargeMemory {
 			most *= katakv.MaxShards
 		}
 		e.Memory.Remembered = int64(r.Uvarint(most))

@@ -8,7 +8,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -71,8 +70,13 @@ type Trial struct {
 // Levels is a range of feature levels. A trial has one level, but releases up to 0.9.0 did not store which.
 type Levels struct{ Oldest, Newest katakv.FeatureLevel }
 
-// lastUnstoredLevel is the highest feature level of the releases that did not store the level of a trial.
-const lastUnstoredLevel katakv.FeatureLevel = 16
+// These levels bound that of a trial whose stored record does not name it.
+const (
+	// trialMarkLevel and bloomMarkLevel are the levels from which records have trialLevelMark and bloomMark.
+	trialMarkLevel, bloomMarkLevel katakv.FeatureLevel = 12, 16
+	// lastUnstoredLevel is the highest feature level of the releases that did not store the level of a trial.
+	lastUnstoredLevel katakv.FeatureLevel = 16
+)
 
 // UpTo returns the range without the levels above a leader's present one. It keeps at least the oldest, which the
 // cluster has reached even if that leader does not know it yet.
@@ -87,11 +91,11 @@ func levelsOf(changes uint64) Levels {
 	case level != 0:
 		return Levels{level, level}
 	case changes&bloomMark != 0:
-		return Levels{feature.BloomFilters, lastUnstoredLevel}
+		return Levels{bloomMarkLevel, lastUnstoredLevel}
 	case changes&trialLevelMark != 0:
-		return Levels{feature.TrialLevel, lastUnstoredLevel}
+		return Levels{trialMarkLevel, lastUnstoredLevel}
 	}
-	return Levels{feature.CrossShardTransactions, feature.TrialLevel - 1}
+	return Levels{layout.LevelTransactions, trialMarkLevel - 1}
 }
 
 // Prepared is the stored record of a prepared participant:
@@ -116,10 +120,9 @@ type Prepared struct {
 const (
 	preparedVersion = 1
 	// trialLevelMark is the bit of a nonzero stored count of changes which says that the trial had reached
-	// [feature.TrialLevel]. No count reaches it.
+	// trialMarkLevel. No count reaches it.
 	trialLevelMark = 1 << 34
-	// bloomMark is the bit of that count which says that [Trial.Bloom] is stored. Below [feature.BloomFilters]
-	// that is always zero, and is left out.
+	// bloomMark is the bit of that count which says that [Trial.Bloom] is stored. It is left out if it is zero.
 	bloomMark = 1 << 35
 	// levelShift is the position of the byte in a nonzero count that holds the feature level of the trial.
 	levelShift = 36
@@ -132,7 +135,7 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
 	// The level is in high bits of the count, which keeps the format readable for older programs. They only compare the
 	// count with zero, so zero must stay zero.
-	if changes > 0 && p.Levels.Oldest >= feature.TrialLevel {
+	if changes > 0 && p.Levels.Oldest >= trialMarkLevel {
 		changes |= trialLevelMark
 	}
 	if changes > 0 && p.Levels.Oldest == p.Levels.Newest {

@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -245,13 +243,9 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 }
 
 // fetchRequest returns the operation that reads the missing record or subkeys of a key from its leader, and the
-// function that caches the reply. Below feature level 11 the key is read whole, as a DUMP payload.
+// function that caches the reply.
 func (w *Workspace) fetchRequest(need *keyFetch) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
-	if w.limits.FeatureLevel < feature.KeyPatches {
-		return kata.DumpRecord(id.DB, []byte(id.Key)),
-			func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
-	}
 	ranges := need.ranges()
 	if k == nil {
 		return internode.Fetch([]byte(id.Key), kv.EncodeFetch(0, ranges)), func(reply *command.Reply) *katakv.Error {

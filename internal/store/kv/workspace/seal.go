@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/patch"
@@ -57,9 +56,6 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	defer w.beginGroup()
 	w.needs.copies = slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.done })
-	if w.limits.FeatureLevel < feature.KeyPatches {
-		return w.rewrites(o, patches[len(patches)-len(records):])
-	}
 	o.Writes = slices.Grow(o.Writes, len(patches))
 	for i := range patches {
 		patches[i].Key, patches[i].AllowOOM = bytes.Clone(patches[i].Key), !o.Demands.DenyOOM

@@ -8,7 +8,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -88,10 +87,10 @@ func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.
 // Staged implements [kv.SandboxHost]. A collection that would block the shard if one log entry copied it is first
 // copied to a temporary staging key in the slot of the target key to. Staged returns that key if a copy of the source's
 // current revision is complete, and otherwise nil. stageable is false if no copy can be made: the value is not stored
-// in a shard yet, or the cluster's feature level is too low.
+// in a shard yet.
 func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, stageable bool) {
 	source := w.cache.owners[of]
-	if source == nil || w.limits.FeatureLevel < feature.KeyPatches {
+	if source == nil {
 		return nil, false
 	}
 	for _, c := range w.needs.copies {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -183,9 +182,6 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 		g.time = now
 	case now-g.time > maxRetryAge<<g.retimed:
 		g.time, g.retimed = now, g.retimed+1
-	}
-	if w.limits.FeatureLevel < feature.KeyPatches {
-		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}
 	w.run.maxKeys = w.maxKeys(&m)

@@ -4,12 +4,9 @@ import (
 	"errors"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/command"
-	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
 // applyCommands applies a Raft entry that an older release has written. Such an entry holds commands, which every
@@ -69,31 +66,4 @@ func (w *Writer) changeMap(changes [][]byte) error {
 		}
 	}
 	return nil
-}
-
-// LegacyRestore converts a DUMP payload into the stored form of its key: patches with the subkeys, and the record.
-// Below feature level 11 a workspace can read remote keys only with DUMP, but its sandbox needs that form. restore is
-// the operation that writes the payload. index goes into the value's creation revision, and so into the engine keys of
-// its subkeys: no other value of the workspace may have the same index.
-func (s *Sandbox) LegacyRestore(
-	index katakv.Index, restore *command.Operation,
-) ([]patch.Patch, []logical.WrittenRecord, *katakv.Error) {
-	// The command runs in a throwaway evaluator on an empty engine, and its writes are only read back, never applied.
-	// In the sandbox's own evaluator they would count as changes of the transaction.
-	e := NewEvaluator(engine.NewMemory(), s.e.shard)
-	e.Begin(index, layout.Stamp{})
-	if reply := e.tx.execute(restore); reply.Kind == command.ReplyError {
-		return nil, nil, reply.Err
-	}
-	patches, records, err := logical.PendingPatches(index, e.pending.list, logical.Annotations{})
-	if err != nil {
-		return nil, nil, katakv.Errorf(katakv.CodeInternal, "convert a dumped key: %v", err)
-	}
-	return patches, records, nil
-}
-
-// LegacyDump executes a DUMP outside Run. Below feature level 11, changed keys are written whole.
-func (s *Sandbox) LegacyDump(dump *command.Operation) command.Reply {
-	s.e.tx.meter.used = 0
-	return s.e.tx.execute(dump)
 }

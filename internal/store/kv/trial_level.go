@@ -9,6 +9,17 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
+// A stored participant is applied at the feature level of its trial run, which may be below [katakv.MinFeatureLevel].
+// These are the levels from which its commands behave as they do today.
+const (
+	// trialRemovalBudget is the level from which removals have a budget. Without one, SPOP draws other members.
+	trialRemovalBudget katakv.FeatureLevel = 12
+	// trialSubscriberCounts is the level from which PUBLISH in a script returns more than zero.
+	trialSubscriberCounts katakv.FeatureLevel = 12
+	// trialLongScripts is the level from which scripts have no fixed limits.
+	trialLongScripts katakv.FeatureLevel = 14
+)
+
 // levelOfTrial returns the feature level at which a committed participant must be executed. If its record leaves
 // several, they differ only for scripts. The result is then the newest level at which the participant makes as many
 // changes as its trial did, or the newest of all if there is none.
