@@ -19,7 +19,7 @@ func (handingOffBackend) Change(context.Context, placement.Change) error {
 	return &affinity.HandOffError{Node: 2}
 }
 
-// TestDetails checks the field for current clients, and the texts that earlier releases match.
+// TestDetails checks the field detail, and the texts beside it.
 func TestDetails(t *testing.T) {
 	address := serve(t, handingOffBackend{&fakeBackend{clusterMap: testMap(t)}})
 	response, err := http.Post("http://"+address+"/v1/cluster/apply", "application/json", strings.NewReader(`{"setHold":{"hold":true}}`))

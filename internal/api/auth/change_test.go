@@ -20,15 +20,12 @@ import (
 // fakeCluster commits changes, and records the epochs that were awaited.
 type fakeCluster struct {
 	local       *placement.Map
-	stale       bool  // the local node never receives the new map
 	undone      bool  // another client reverts the change before the local node sees it
-	oldLeader   bool  // the reply has no epoch
 	unconfirmed error // the result of AwaitEpoch
 	awaited     []katakv.Epoch
 
 	failures []katakv.Code // of the first proposals
-	proposed bool
-	lost     bool // a proposal has failed with UNKNOWN
+	lost     bool          // a proposal has failed with UNKNOWN
 }
 
 func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map: c.local} }
@@ -36,14 +33,9 @@ func (c *fakeCluster) Topology() *router.Topology { return &router.Topology{Map:
 func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
 	change, err := placement.DecodeChange(batch.Calls[0].Operation.Args[1])
 	if change.RaiseFeatureLevel != nil { // a barrier
-		if !c.oldLeader {
-			batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch))
-		} else if c.stale && c.proposed && change.Epoch != 0 {
-			batch.Calls[0].Reply = command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "another epoch"))
-		}
+		batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch))
 		return
 	}
-	c.proposed = true
 	if c.lost && change.Epoch != c.local.Epoch {
 		panic("a change that may have been applied is repeated without its epoch")
 	}
@@ -56,12 +48,10 @@ func (c *fakeCluster) Run(_ context.Context, batch router.Batch) {
 		}
 		return
 	}
-	if !c.oldLeader {
-		batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch + 1))
-	}
+	batch.Calls[0].Reply = command.IntReply(int64(c.local.Epoch + 1))
 	if c.undone {
 		c.advance(2)
-	} else if err == nil && !c.stale {
+	} else if err == nil {
 		c.local, err = c.local.Apply(change)
 	}
 	if err != nil {
@@ -102,8 +92,6 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 		{"leader lost", fakeCluster{failures: []katakv.Code{katakv.CodeUnknown}}, add, []katakv.Epoch{m.Epoch + 1}, false},
 		{"leader lost, then refused", fakeCluster{failures: []katakv.Code{katakv.CodeUnknown, katakv.CodeClusterDown}}, add, nil, true},
 		{"contention", fakeCluster{failures: slices.Repeat([]katakv.Code{katakv.CodeOvertaken}, 25)}, add, []katakv.Epoch{m.Epoch + 26}, false},
-		{"old leader", fakeCluster{oldLeader: true}, add, []katakv.Epoch{m.Epoch + 1}, false},
-		{"old leader, and the local node is late", fakeCluster{oldLeader: true, stale: true}, add, nil, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node/router"
 )

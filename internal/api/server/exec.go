@@ -26,9 +26,6 @@ func isExec(args [][]byte) bool {
 	return spec == execSpec
 }
 
-var errDatabases = katakv.Errorf(katakv.CodeCrossSlot,
-	"the commands and the watched keys of a transaction must be in one database: SELECT it before WATCH and MULTI")
-
 var errStopping = katakv.Errorf(katakv.CodeClusterDown,
 	"this node is stopping, and nothing was changed: connect to another one")
 
@@ -172,8 +169,6 @@ func (r *request) runTransaction(options execOptions) *router.Call {
 		return r.runAtomically([]router.Call{call}, nil, options.envelope)
 	case oneDatabase && oneSlot, crossSlot:
 		return r.runCrossSlot(all, options.idempotent, options.envelope)
-	case !oneDatabase:
-		return failedCall(errDatabases)
 	default:
 		return failedCall(crossSlotError(r.server.clustered()))
 	}

@@ -103,8 +103,8 @@ func onClusterPort(answer func(*request)) func(*request) {
 	}
 }
 
-// clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of earlier
-// releases sends both KATA SESSION and CLUSTER INFO, and gives up if one is rejected.
+// clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client
+// sends both KATA SESSION and CLUSTER INFO, and gives up if one is rejected.
 func (r *request) clusterInfo() {
 	answer := func(r *request) { r.server.cluster.Info(&r.Request) }
 	if !r.routing.reads.usesSessions {

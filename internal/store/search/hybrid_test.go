@@ -50,7 +50,8 @@ func (c hybridCase) model(numbers []int, single *cluster) map[string]float64 {
 		}
 		scores[key] += weighted
 	}
-	line := fmt.Sprintf("FT.SEARCH;i;%s;SCORER;%s;WITHSCORES;NOCONTENT;DIALECT;2;LIMIT;0;%d", c.text, c.scorer, c.window)
+	text := strings.ReplaceAll(c.text, "}", "}=>{$weight:0}") // in FT.HYBRID, tags have no score
+	line := fmt.Sprintf("FT.SEARCH;i;%s;SCORER;%s;WITHSCORES;NOCONTENT;DIALECT;2;LIMIT;0;%d", text, c.scorer, c.window)
 	for i, hits := 0, must(single.run(line, 1)).Array[1:]; i < len(hits); i += 2 {
 		add(string(hits[i].Bulk), i/2+1, 0.25*must(strconv.ParseFloat(string(hits[i+1].Bulk), 64)))
 	}

@@ -25,8 +25,8 @@ type Lister interface {
 	WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool)
 	// ScanBuffer returns the buffer of the running script.
 	ScanBuffer() *ScanBuffer
-	// InParticipant reports whether the command belongs to a transaction participant. A leader of an older release
-	// may execute that again, and must get the same replies.
+	// InParticipant reports whether the command belongs to a transaction participant. Another leader may
+	// execute that again, and must get the same replies.
 	InParticipant() bool
 }
 
