@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -81,7 +80,7 @@ func (a *accessReports) deliver(accesses []keyAccess) {
 		report := &wire.AccessReport{Shard: shard.ID, Hashes: hashes[shard]}
 		if _, leader := t.ShardAt(shard.Slots.First); leader == t.Self {
 			a.record(report)
-		} else if leader != 0 && t.Map.FeatureLevel >= feature.AccessReports {
+		} else if leader != 0 {
 			a.host.Send(leader, report)
 		}
 	}

@@ -120,8 +120,7 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 		Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader, Peers: n.Activity,
 	})
 	n.Standby = standby.New(n.ctx, standby.Config{
-		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, RequestTimeout: n.cfg.RequestTimeout,
-		BytesPerSecond: rate, Source: n.Backups.Source,
+		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, Source: n.Backups.Source,
 	})
 	n.Archive = archiving.New(archiving.Config{
 		Host: h, Logger: log, Keys: archiveKeys, BytesPerSecond: rate, Consistent: n.Standby.BetweenCuts,

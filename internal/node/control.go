@@ -1,9 +1,9 @@
 package node
 
 import (
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/archiving"
 	"github.com/katakv/katakv/internal/node/machine"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -57,7 +57,7 @@ func (n *Node) logTask(e *machine.Task) {
 			n.cfg.Logger.Warn("cannot start an audit; retrying", "shard", call.Operation.Shard(), "error", err)
 		case len(e.Changes) == 0:
 			n.cfg.Logger.Debug("cannot query a shard's leader", "shard", call.Operation.Shard(), "error", err)
-		case err != nil && placement.IsOvertaken(err):
+		case err != nil && err.Code == katakv.CodeOvertaken:
 			n.cfg.Logger.Debug("a controller step was superseded", "step", e.Changes[i].String(), "error", err)
 		case err != nil:
 			n.cfg.Logger.Warn("a controller step failed; retrying", "step", e.Changes[i].String(), "error", err)

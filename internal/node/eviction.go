@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
@@ -87,7 +86,7 @@ type accessStats struct {
 	group *group.Group
 	peers interface {
 		Send(to katakv.NodeID, m wire.Message) bool
-		Broadcast(level katakv.FeatureLevel, m wire.Message) int
+		Broadcast(m wire.Message) int
 	}
 }
 
@@ -117,7 +116,7 @@ func (e *accessStats) track(reports []replica.DatabaseSizes) {
 				e.group.Start(func() { r.AccessStats.MergeTable(h.table) })
 			}
 			// Ask every peer, because the former leader's replica may have been moved away.
-			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.AccessStatsRequest{Shard: r.Shard})
+			e.peers.Broadcast(&wire.AccessStatsRequest{Shard: r.Shard})
 		case h.table != r.AccessStats:
 			place.Store(&shardAccessStats{table: r.AccessStats})
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -20,7 +19,7 @@ func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
 	disk, m := h.disk.status(), h.Topology().Map
 	pressure := engine.Pressure(0)
-	if m != nil && len(m.Nodes) > 1 && m.FeatureLevel >= feature.PressureGossip {
+	if m != nil && len(m.Nodes) > 1 {
 		pressure = h.enginePressure()
 	}
 	return wire.Gossip{

@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -45,11 +44,10 @@ func (h host) Time() replica.Time {
 // Send hands a message to the transport.
 func (h host) Send(to katakv.NodeID, message wire.Message) bool { return h.transport.Send(to, message) }
 
-// Broadcast sends a message to all other nodes, and returns for how many the transport has accepted it. It sends
-// nothing while the cluster's feature level is below level, because older nodes may not understand the message.
-func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
+// Broadcast sends a message to all other nodes, and returns for how many the transport has accepted it.
+func (h host) Broadcast(m wire.Message) (sent int) {
 	t := h.Topology()
-	if t.Map == nil || t.Map.FeatureLevel < level {
+	if t.Map == nil {
 		return 0
 	}
 	for i := range t.Map.Nodes {
@@ -60,19 +58,10 @@ func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
 	return sent
 }
 
-// FeatureLevel returns the cluster's feature level, or zero before the node has a cluster map.
-func (h host) FeatureLevel() katakv.FeatureLevel {
-	if m := h.Topology().Map; m != nil {
-		return m.FeatureLevel
-	}
-	return 0
-}
-
-// Peers implements [channels.Network]. It returns the other nodes, and those of them that are suspected to be down. It
-// returns none until the feature level allows the exchange of subscriber counts.
+// Peers implements [channels.Network]. It returns the other nodes, and those of them that are suspected to be down.
 func (h host) Peers() (all, suspects []katakv.NodeID) {
 	t := h.Topology()
-	if t.Map == nil || t.Map.FeatureLevel < feature.SubscriberCounts {
+	if t.Map == nil {
 		return nil, nil
 	}
 	suspects, _ = h.machine.PeerStates()

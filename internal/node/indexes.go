@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -59,5 +58,5 @@ func (n *Node) receiveIndexTransfer(from katakv.NodeID, m *wire.IndexTransfer) {
 // verifyIndexes verifies a replica's indexes for an audit, and reports whether the leader should learn of damage.
 func (n *Node) verifyIndexes(shard katakv.ShardID) bool {
 	damaged := n.backend.Load().indexes.VerifyAtRate(n.group.Stopped(), shard, auditBytesPerSecond)
-	return damaged > 0 && n.Topology().Map.FeatureLevel >= feature.IndexAudit
+	return damaged > 0
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/placement"
@@ -58,29 +57,24 @@ type syncState struct {
 	waiters  chan struct{} // has a token for each goroutine of AwaitSync
 }
 
-// syncObstacle is why a node must sync every write. The zero value means that it need not.
-type syncObstacle struct {
-	reason string
-	// lasting obstacles stay until a restart, because a reader of the node's writes may outlive its setting.
-	lasting bool
-}
+// syncObstacle is why a node must sync every write. The zero value means that it need not. An obstacle stays
+// until a restart, because a reader of the node's writes may outlive its setting.
+type syncObstacle string
 
 // findSyncObstacle returns what rules out SyncEverySecond. Losing the end of the log equals an earlier crash only if
 // there is one log, and nothing else holds the lost writes.
 func findSyncObstacle(m *placement.Map, standsAlone, oneLog bool) syncObstacle {
 	switch s := &m.Settings; {
 	case len(m.Nodes) > 1:
-		return syncObstacle{"the cluster has had several nodes since this node started", true}
+		return "the cluster has had several nodes since this node started"
 	case !standsAlone:
-		return syncObstacle{"this node is configured to have peers", true}
+		return "this node is configured to have peers"
 	case !oneLog:
-		return syncObstacle{"the data directory has several logs, from an earlier release", true}
+		return "the data directory has several logs, from an earlier release"
 	case m.KeptHistoryBytes() > 0 || s.Follow != "" || s.FollowSince != 0:
-		return syncObstacle{"an archive, a change feed or a standby has been in use since this node started", true}
-	case m.FeatureLevel < feature.DeferredSync:
-		return syncObstacle{"the cluster's feature level is too low", false}
+		return "an archive, a change feed or a standby has been in use since this node started"
 	}
-	return syncObstacle{}
+	return ""
 }
 
 // chooseSyncMode puts the mode in force that a cluster map allows. The map must be durable, and not yet in use: so all
@@ -88,19 +82,19 @@ func findSyncObstacle(m *placement.Map, standsAlone, oneLog bool) syncObstacle {
 func (n *Node) chooseSyncMode(m *placement.Map) error {
 	log, before := n.syncs.log.Load(), n.syncs.obstacle.Load()
 	obstacle := findSyncObstacle(m, n.cfg.StandsAlone, log != nil)
-	if before != nil && (before.lasting || *before == obstacle) {
+	if before != nil && (*before != "" || obstacle == "") {
 		return nil
 	}
 	if n.cfg.Sync == SyncEverySecond {
 		if log != nil {
-			if err := log.DeferSyncs(obstacle.reason == ""); err != nil {
+			if err := log.DeferSyncs(obstacle == ""); err != nil {
 				return err
 			}
 		}
-		if obstacle.reason == "" {
+		if obstacle == "" {
 			n.cfg.Logger.Info("syncing once a second: a power failure can lose the latest writes", "sync", n.cfg.Sync)
 		} else {
-			n.cfg.Logger.Warn("syncing every write although sync is everysec", "reason", obstacle.reason)
+			n.cfg.Logger.Warn("syncing every write although sync is everysec", "reason", string(obstacle))
 		}
 	}
 	n.syncs.obstacle.Store(&obstacle)
@@ -112,10 +106,10 @@ func (n *Node) SyncStatus() SyncStatus {
 	status := SyncStatus{Mode: SyncAlways}
 	switch obstacle := n.syncs.obstacle.Load(); {
 	case obstacle == nil:
-	case obstacle.reason == "":
+	case *obstacle == "":
 		status.Mode, status.SlowSync = n.cfg.Sync, time.Duration(n.syncs.slowSync.Load())
 	case n.cfg.Sync == SyncEverySecond:
-		status.Overruled = obstacle.reason
+		status.Overruled = string(*obstacle)
 	}
 	return status
 }

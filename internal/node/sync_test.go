@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -16,11 +15,11 @@ import (
 )
 
 func TestSyncObstacles(t *testing.T) {
-	lone := placement.Map{Nodes: make([]placement.Node, 1), FeatureLevel: feature.DeferredSync}
-	if got := findSyncObstacle(&lone, true, true); got.reason != "" {
+	lone := placement.Map{Nodes: make([]placement.Node, 1)}
+	if got := findSyncObstacle(&lone, true, true); got != "" {
 		t.Errorf("a lone node: got %+v", got)
 	}
-	if !findSyncObstacle(&lone, false, true).lasting || !findSyncObstacle(&lone, true, false).lasting {
+	if findSyncObstacle(&lone, false, true) == "" || findSyncObstacle(&lone, true, false) == "" {
 		t.Error("an open peer port or several logs are no obstacle")
 	}
 	for name, change := range map[string]func(*placement.Map){
@@ -30,11 +29,10 @@ func TestSyncObstacles(t *testing.T) {
 		"streams":   func(m *placement.Map) { m.Settings.FeedStreams = "x" },
 		"standby":   func(m *placement.Map) { m.Settings.Follow = "x" },
 		"promotion": func(m *placement.Map) { m.Settings.FollowSince = 1 },
-		"level":     func(m *placement.Map) { m.FeatureLevel-- },
 	} {
 		m := lone
 		change(&m)
-		if got := findSyncObstacle(&m, true, true); got.reason == "" || got.lasting != (name != "level") {
+		if got := findSyncObstacle(&m, true, true); got == "" {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}

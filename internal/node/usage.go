@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/snapshots"
@@ -180,11 +179,6 @@ func (n *Node) measure() {
 		now.Copies = n.copyLags()
 		now.CopyRate = n.sender.Progress(now.Copies)
 		catchUps.Update(clock.Monotonic(), now.Copies, n.isFollower)
-		if n.Topology().Map.FeatureLevel < feature.CopyEstimates {
-			for i := range now.Copies {
-				now.Copies[i].Node, now.Copies[i].LogBytes, now.Copies[i].Seconds = 0, 0, 0
-			}
-		}
 		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||
 			!slices.Equal(before.Copies, now.Copies) {
 			n.survey.own.Store(new(now))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // Affinity records the nodes that serve clients which know only one address. The id of a node that has left the map
@@ -64,7 +63,7 @@ func (s *SetMaster) apply(m *Map) (*Map, error) {
 	if s.Node == m.Master().ID {
 		return nil, ErrNoChange
 	}
-	if err := cmp.Or(m.RequireLevel("Sentinel failovers", feature.Sentinel), m.checkActive(s.Node)); err != nil {
+	if err := m.checkActive(s.Node); err != nil {
 		return nil, err
 	}
 	next := *m
@@ -92,8 +91,7 @@ func (s *SetPreferred) apply(m *Map) (*Map, error) {
 		return nil, ErrNoChange
 	}
 	if s.Node != 0 {
-		err := cmp.Or(m.RequireLevel("preferred nodes", feature.LeaderPlacement), m.checkActive(s.Node))
-		if err != nil {
+		if err := m.checkActive(s.Node); err != nil {
 			return nil, err
 		}
 	}

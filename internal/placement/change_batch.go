@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
-// Batch changes several settings and users in one epoch, or none of them. Nodes below feature level 12 cannot decode
-// it: propose what [Map.Proposals] returns.
+// Batch changes several settings and users in one epoch, or none of them.
 type Batch struct {
 	Steps []Change `json:"steps"`
 }
@@ -82,18 +79,4 @@ func combinable(s step) bool {
 		return true
 	}
 	return false
-}
-
-// Proposals checks a change against the map, and returns the changes to propose to the meta shard, in order, or the
-// error of [Map.Apply]. That is the change itself, except for a batch below feature level 12: older nodes cannot decode
-// a batch, so its steps are proposed one by one.
-func (m *Map) Proposals(c Change) ([]Change, error) {
-	next, err := m.Apply(c)
-	if err != nil {
-		return nil, err
-	}
-	if c.Batch == nil || m.FeatureLevel >= feature.BatchMapChanges {
-		return []Change{c}, nil
-	}
-	return legacySteps(c, m, next), nil
 }

@@ -68,7 +68,7 @@ func (n BloomExpansion) Value() int { return max(int(cmp.Or(n, defaultBloomExpan
 // String returns the effective factor.
 func (n BloomExpansion) String() string { return strconv.Itoa(n.Value()) }
 
-// The parsers store a default as zero. Setting it thus changes nothing, and needs no feature level.
+// The parsers store a default as zero. Setting it thus changes nothing.
 
 func parseBloomErrorRate(text string) (BloomErrorRate, error) {
 	rate, err := strconv.ParseFloat(text, 64)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // maxFollowBytes bounds the setting that names another cluster: every node holds it in memory.
@@ -84,9 +82,6 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 		return f.resync(m)
 	}
 	if f.Follow != "" {
-		if err := m.RequireLevel("standby clusters", feature.Standby); err != nil {
-			return nil, err
-		}
 		if _, err := ParseFollowed(f.Follow); err != nil {
 			return nil, fmt.Errorf("settings: follow: %w", err)
 		}
@@ -105,9 +100,6 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 func (f *SetFollow) resync(m *Map) (*Map, error) {
 	if m.Settings.Follow == "" || m.Settings.Follow != f.Follow {
 		return nil, errors.New("this cluster is not a standby of that primary: use 'katakv set follow=URL'")
-	}
-	if err := m.RequireLevel("resyncs of a standby", feature.PatchStandby); err != nil {
-		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.FollowResync = m.Epoch })
 }

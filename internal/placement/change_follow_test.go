@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 func TestParseFollowed(t *testing.T) {
@@ -28,7 +27,7 @@ func TestParseFollowed(t *testing.T) {
 }
 
 func TestClusterThatFollowsNoMoreStaysClosed(t *testing.T) {
-	m := &Map{FeatureLevel: feature.Standby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	follows, err := (&SetFollow{Follow: "katakv://a:1"}).apply(m)
 	if err != nil || !follows.Settings.Closed() {
 		t.Fatalf("got %+v, %v", follows, err)
@@ -42,7 +41,7 @@ func TestClusterThatFollowsNoMoreStaysClosed(t *testing.T) {
 // TestAClusterFollowsAnew checks that a cluster which has taken writes does not go on to follow where it was: it would
 // replace what clients have written.
 func TestAClusterFollowsAnew(t *testing.T) {
-	m := &Map{Epoch: 5, FeatureLevel: feature.Standby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{Epoch: 5, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	apply := func(s step) katakv.Epoch {
 		t.Helper()
 		next, err := s.apply(m)
@@ -67,10 +66,10 @@ func TestAClusterFollowsAnew(t *testing.T) {
 	}
 }
 
-func TestResyncNeedsAStandbyAndItsLevel(t *testing.T) {
+func TestResyncNeedsAStandby(t *testing.T) {
 	const url = "katakv://a:1"
 	resync := &SetFollow{Follow: url, Resync: true}
-	m := &Map{Epoch: 7, FeatureLevel: feature.PatchStandby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{Epoch: 7, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	if _, err := resync.apply(m); err == nil {
 		t.Error("a cluster that is not a standby is resynced")
 	}
@@ -78,9 +77,5 @@ func TestResyncNeedsAStandbyAndItsLevel(t *testing.T) {
 	next, err := resync.apply(m)
 	if err != nil || next.Settings.FollowResync != m.Epoch || next.Settings.FollowSince != 3 {
 		t.Fatalf("got %+v, %v", next, err)
-	}
-	m.FeatureLevel--
-	if _, err := resync.apply(m); err == nil {
-		t.Error("a standby is resynced although some nodes do not know how")
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
@@ -30,7 +28,7 @@ const (
 // KeptHistoryBytes returns how much of its history of changes each shard keeps for readers that fall behind, or zero if
 // nothing needs the history.
 func (m *Map) KeptHistoryBytes() uint64 {
-	if m.Settings.Archive == "" && !m.Settings.HasFeeds() || m.FeatureLevel < feature.ChangeLog {
+	if m.Settings.Archive == "" && !m.Settings.HasFeeds() {
 		return 0
 	}
 	return uint64(cmp.Or(m.Settings.HistoryBytes, DefaultHistoryBytes))
@@ -45,13 +43,8 @@ func (m *Map) HistoryBytesOf(s *Shard) uint64 {
 	return m.KeptHistoryBytes() * uint64(m.sharesOf(s))
 }
 
-// admitArchive refuses an archive URL that holds a secret. Setting the current value again needs no feature level.
-func admitArchive(m *Map, archive string) error {
-	if err := m.RequireLevel("archives", feature.RestorePoints); err != nil && archive != m.Settings.Archive {
-		return err
-	}
-	return checkArchive(archive)
-}
+// admitArchive refuses an archive URL that holds a secret.
+func admitArchive(_ *Map, archive string) error { return checkArchive(archive) }
 
 // describeRetention says what a change of archive-keep does.
 func describeRetention(keep time.Duration) string {

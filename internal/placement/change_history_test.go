@@ -4,21 +4,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
-func TestArchiveNeedsItsLevelAndHoldsNoSecret(t *testing.T) {
+func TestArchiveHoldsNoSecret(t *testing.T) {
 	m := newMap(t, 3, 3, 3)
 	set := func(url string) error {
 		_, err := m.Apply(placement.Change{SetArchive: &placement.SetArchive{Archive: url}})
 		return err
 	}
-	m.FeatureLevel = feature.ChangeLog - 1
-	if err := set("/archive"); err == nil || !strings.Contains(err.Error(), "feature level 9") {
-		t.Errorf("below the level: got %v", err)
-	}
-	m.FeatureLevel = feature.ChangeLog
 	for url, ok := range map[string]bool{
 		"/archive": true, "s3://bucket/prefix?region=eu-west-1&endpoint=localhost:9000": true,
 		"s3://id:hidden@bucket/prefix": false, "s3://bucket?secret_access_key=hidden": false, "s3://bucket?KEY=hidden": false,

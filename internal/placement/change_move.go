@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var errNoShard = errors.New("there is no such shard")
@@ -20,7 +19,7 @@ type BeginMove struct {
 	Source     katakv.NodeID  `json:"source,omitempty"`
 	Target     katakv.NodeID  `json:"target,omitempty"`
 	// SecondTarget takes a shard from one voter to three: it gets a replica too, which is promoted or cancelled
-	// together with that on Target. It needs [feature.PairedLearners].
+	// together with that on Target.
 	SecondTarget katakv.NodeID `json:"secondTarget,omitempty"`
 }
 
@@ -116,7 +115,7 @@ func (m *Map) checkSecondTarget(s *Shard, b *BeginMove) error {
 	case len(s.Replicas) != 1 || b.Source != 0 || b.SecondTarget == b.Target:
 		return errors.New("a second target needs a shard with one replica, no source, and two different nodes")
 	}
-	return cmp.Or(m.RequireLevel("moves with two targets", feature.PairedLearners), m.checkMove(s, 0, b.SecondTarget))
+	return m.checkMove(s, 0, b.SecondTarget)
 }
 
 // checkMove returns why a replica of the shard cannot move from the node source to the node target, or nil. A zero
@@ -197,8 +196,8 @@ func (f *FinishMove) apply(m *Map) (*Map, error) {
 	})
 }
 
-// ErrOvertaken says that a change was planned for replicas that the shard no longer has. Its text must not change,
-// since [IsOvertaken] looks for it. Look at the newest map and plan anew.
+// ErrOvertaken says that a change was planned for replicas that the shard no longer has.
+// Look at the newest map and plan anew.
 var ErrOvertaken = errors.New("its replicas have changed since the step was planned")
 
 // withShard returns the map with one shard changed. It refuses with [ErrOvertaken] unless configured is the shard's

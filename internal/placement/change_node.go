@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var errNoNode = errors.New("it is not in the map")
@@ -85,12 +84,9 @@ type UpdateNode struct {
 func (u *UpdateNode) String() string { return fmt.Sprintf("update node %v", u.ID) }
 
 // apply returns the map with the zone, addresses and feature level that a restarted node reports. It refuses a program
-// that is too old for the cluster, and a Sentinel address while older nodes could not decode that field.
+// that is too old for the cluster.
 func (u *UpdateNode) apply(m *Map) (*Map, error) {
 	if err := m.checkSupport(u.FeatureLevel); err != nil {
-		return nil, err
-	}
-	if err := m.RequireLevel("Sentinel addresses", feature.SentinelAddresses); err != nil && u.Sentinel != "" {
 		return nil, err
 	}
 	return m.withNode(u.ID, u.update)

@@ -1,7 +1,5 @@
 package placement
 
-import "github.com/katakv/katakv/internal/base/feature"
-
 // SetReadOnly makes the cluster reject clients' writes, or accept them again.
 type SetReadOnly struct {
 	ReadOnly bool `json:"readOnly"`
@@ -18,9 +16,6 @@ func (r *SetReadOnly) String() string {
 // apply returns the map with read-only mode set or cleared. Once the cluster accepts writes, its data can differ from a
 // former primary's. So FollowSince is cleared, and any later replication cannot continue from the old progress.
 func (r *SetReadOnly) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("read-only clusters", feature.Standby); err != nil && r.ReadOnly != m.Settings.ReadOnly {
-		return nil, err
-	}
 	return m.withSettings(func(s *Settings) {
 		if s.ReadOnly = r.ReadOnly; !s.Closed() {
 			s.FollowSince = 0

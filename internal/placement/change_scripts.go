@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"time"
-
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
@@ -80,8 +78,7 @@ func (b *SetBusyReplyThreshold) apply(m *Map) (*Map, error) {
 	if b.Threshold == m.Settings.BusyAfter() {
 		return nil, ErrNoChange
 	}
-	return m.withFeature("changes of busy-reply-threshold", feature.LongScripts,
-		func(s *Settings) { s.BusyReplyThreshold = cmp.Or(BusyThreshold(b.Threshold), neverBusy) })
+	return m.withSettings(func(s *Settings) { s.BusyReplyThreshold = cmp.Or(BusyThreshold(b.Threshold), neverBusy) })
 }
 
 // admitScriptTimeout refuses zero, which would be stored as the default. The limit in effect is no change.

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,17 +16,6 @@ func (m *Map) withSettings(change func(*Settings)) (*Map, error) {
 		return nil, ErrNoChange
 	}
 	return &next, next.Settings.validate()
-}
-
-// withFeature returns the map with changed settings, like withSettings, but fails if the cluster is below the feature
-// level that the setting needs. name is the feature's name for that error. A change without effect returns
-// [ErrNoChange] at any level.
-func (m *Map) withFeature(name string, level katakv.FeatureLevel, change func(*Settings)) (*Map, error) {
-	next, err := m.withSettings(change)
-	if errors.Is(err, ErrNoChange) {
-		return nil, err
-	}
-	return next, cmp.Or(m.RequireLevel(name, level), err)
 }
 
 // SetLeader chooses the node whose replica should lead a shard whenever it can.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // Shrink begins the return to one node: it sets the replication factor to 1, drains all other nodes, and restores
@@ -53,5 +52,5 @@ func (s *Shrink) check(m *Map) error {
 			return fmt.Errorf("the replicas of %v differ: see 'katakv audit %[1]v'", shard.ID)
 		}
 	}
-	return m.RequireLevel("returns to one node", feature.Shrink)
+	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -14,19 +13,9 @@ func shrink(keep katakv.NodeID) placement.Change {
 	return placement.Change{Shrink: &placement.Shrink{Keep: keep}}
 }
 
-func shrinkableMap(t *testing.T, nodes int) *placement.Map {
-	t.Helper()
-	m := newMap(t, nodes, 6, 3)
-	m.FeatureLevel = feature.Shrink
-	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = m.FeatureLevel
-	}
-	return m
-}
-
 func TestShrinkLeavesOneNodeThatGrowsAgain(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		m := apply(t, apply(t, shrinkableMap(t, nodes), setState(3, placement.NodeDead)), shrink(2))
+		m := apply(t, apply(t, newMap(t, nodes, 6, 3), setState(3, placement.NodeDead)), shrink(2))
 		if _, err := m.Apply(shrink(2)); !errors.Is(err, placement.ErrNoChange) {
 			t.Errorf("a repetition: got %v, want no change", err)
 		}
@@ -38,9 +27,7 @@ func TestShrinkLeavesOneNodeThatGrowsAgain(t *testing.T) {
 			}
 		}
 		for _, token := range []string{"a", "b"} {
-			change := join(token)
-			change.AddNode.FeatureLevel = m.FeatureLevel
-			m = apply(t, m, change)
+			m = apply(t, m, join(token))
 		}
 		if due := placement.PlanReplicas(m); due == nil || due.Replicas != 3 {
 			t.Errorf("from %d nodes: got %v, want 3 replicas", nodes, due)
@@ -50,14 +37,13 @@ func TestShrinkLeavesOneNodeThatGrowsAgain(t *testing.T) {
 
 func TestShrinkRefusals(t *testing.T) {
 	for want, prepare := range map[string]func(*placement.Map){
-		"on hold":       func(m *placement.Map) { m.Settings.Hold = true },
-		"feature level": func(m *placement.Map) { m.FeatureLevel-- },
-		"s1 differ":     func(m *placement.Map) { m.Shards[1].Replicas[0].Quarantined = true },
-		"s2 differ":     func(m *placement.Map) { m.Shards[2].Undecided = true },
+		"on hold":   func(m *placement.Map) { m.Settings.Hold = true },
+		"s1 differ": func(m *placement.Map) { m.Shards[1].Replicas[0].Quarantined = true },
+		"s2 differ": func(m *placement.Map) { m.Shards[2].Undecided = true },
 	} {
-		m := shrinkableMap(t, 3)
+		m := newMap(t, 3, 6, 3)
 		prepare(m)
 		refuse(t, m, shrink(m.Shards[1].Replicas[0].Node), want)
 	}
-	refuse(t, shrinkableMap(t, 3), shrink(4), "not in the map")
+	refuse(t, newMap(t, 3, 6, 3), shrink(4), "not in the map")
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/base/bytesize"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
@@ -57,20 +56,12 @@ func (l DatabaseLimit) Changes(database uint8) []Change {
 	}
 }
 
-// withLimit returns the map with the size limit or eviction policy of one database, or of [AllDatabases], changed. It
-// fails if the cluster's feature level does not support that limit.
+// withLimit returns the map with the size limit or eviction policy of one database, or of [AllDatabases], changed.
 func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, error) {
 	if int(database) >= len(m.Settings.Limits) {
 		return nil, fmt.Errorf("there is no database %d", database)
 	}
-	next, err := m.withSettings(func(s *Settings) { change(&s.Limits[database]) })
-	if err == nil {
-		err = m.RequireLevel("limits on databases", feature.DatabaseLimits)
-	}
-	if err == nil && database == AllDatabases {
-		err = m.RequireLevel("a limit for all databases", feature.SharedLimit)
-	}
-	return next, err
+	return m.withSettings(func(s *Settings) { change(&s.Limits[database]) })
 }
 
 // validate checks that every limit is large enough.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
@@ -17,7 +16,7 @@ type SplitShard struct {
 	Configured katakv.Epoch   `json:"configured,omitempty"`
 	// At is the first slot of the new shard.
 	At katakv.Slot `json:"at"`
-	// Reason says why a cluster with shards on demand is split. It needs [feature.ShardsOnDemand].
+	// Reason says why a cluster with shards on demand is split.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -59,9 +58,6 @@ func (s *SplitShard) apply(m *Map) (*Map, error) {
 		}
 		if len(s.Reason) > maxSplitReasonBytes {
 			return fmt.Errorf("the reason is longer than %d bytes", maxSplitReasonBytes)
-		}
-		if s.Reason != "" && m.FeatureLevel < feature.ShardsOnDemand {
-			return fmt.Errorf("a reason needs feature level %d", feature.ShardsOnDemand)
 		}
 		child.SplitReason = s.Reason
 		next.NextShard++

@@ -11,8 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 )
 
-// ErrUserChanged says that a user has been changed since the proposer read it. Its text must not change, since
-// [IsOvertaken] looks for it.
+// ErrUserChanged says that a user has been changed since the proposer read it.
 var ErrUserChanged = errors.New("the user was changed by somebody else at the same time: try again")
 
 // ChangeUsers adds, replaces and removes users: either all changes are applied or none.
@@ -54,9 +53,6 @@ func (c *ChangeUsers) String() string {
 // apply returns the map with all changes of users applied, or an error if any of them conflicts. The random key that
 // signs authentication tokens comes with the change, because apply must be deterministic. Only the first key is kept.
 func (c *ChangeUsers) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("users", feature.Users); err != nil {
-		return nil, err
-	}
 	next, changed := *m, false
 	next.Users = slices.Clone(m.Users)
 	for i := range c.Users {

@@ -78,7 +78,7 @@ func (l DatabaseLimit) EvictsMoreThan(other DatabaseLimit) bool {
 }
 
 // AllDatabases stands for the number of a database in the limit that all databases share, as Redis's maxmemory. While
-// that limit has a size, those of single databases do not apply. It needs [feature.SharedLimit].
+// that limit has a size, those of single databases do not apply.
 const AllDatabases = slot.Single + 1
 
 // DatabaseLimits are the limits by the internal number of the database, and that of [AllDatabases]. Their JSON lists
@@ -114,7 +114,7 @@ func (l *DatabaseLimits) Governing(database uint8) uint8 {
 // Of returns the limit that applies to a database.
 func (l *DatabaseLimits) Of(database uint8) DatabaseLimit { return l[l.Governing(database)] }
 
-// Portable returns the settings as backups and archives record them, in a form that earlier releases can read.
+// Portable returns the settings as backups and archives record them: with a limit for each database.
 func (s *Settings) Portable() Settings {
 	portable := *s
 	portable.Limits = s.Limits.perDatabase()

@@ -1,11 +1,8 @@
 package placement
 
-import (
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
-)
+import "github.com/katakv/katakv"
 
-// Growth is how a cluster grows as nodes join. The controller applies it. It is written from feature level 12 on.
+// Growth is how a cluster grows as nodes join. The controller applies it.
 type Growth struct {
 	// Shards means that the cluster gets shards on demand: see [Map.SplitsOnDemand].
 	Shards bool `json:"shards,omitempty"`
@@ -52,17 +49,16 @@ func (m *Map) sharesOf(s *Shard) int {
 // RequestShares returns how many times [katakv.MaxRememberedBytes] a shard may store. inherited is the most that it may
 // have got from the shard that was split, whose request ids may all have been in one slot.
 func (m *Map) RequestShares(s *Shard) (own, inherited int) {
-	if !m.Growth.Shards || m.FeatureLevel < feature.ShardsOnDemand {
+	if !m.Growth.Shards {
 		return 1, 1
 	}
 	return m.sharesOf(s), smallClusterShards
 }
 
-// newSplit returns the change that splits s at a slot. It includes the reason only in a cluster with shards on demand
-// whose nodes can all decode that field.
+// newSplit returns the change that splits s at a slot. It includes the reason only in a cluster with shards on demand.
 func (m *Map) newSplit(s *Shard, at katakv.Slot, reason string) SplitShard {
 	split := SplitShard{Shard: s.ID, Configured: s.Configured, At: at}
-	if m.Growth.Shards && m.FeatureLevel >= feature.ShardsOnDemand {
+	if m.Growth.Shards {
 		split.Reason = reason
 	}
 	return split

@@ -107,13 +107,11 @@ func TestNewerMapsAreRefused(t *testing.T) {
 	}
 }
 
-func TestSentinelAddressNeedsLevel12(t *testing.T) {
+func TestSentinelAddressIsRecorded(t *testing.T) {
 	m := newMap(t, 1, 1, 1)
 	change := report(m, 1, 12)
 	m = mustApply(t, m, change)
 	change.UpdateNode.Sentinel = "host:7500"
-	wantRefused(t, m, change, "feature level 12")
-	m.FeatureLevel = 12
 	if got := mustApply(t, m, change).Node(1).Sentinel; got != "host:7500" {
 		t.Errorf("got %q, want host:7500", got)
 	}

@@ -52,7 +52,7 @@ type Node struct {
 	Token string `json:"token,omitempty"`
 	// Addresses are where other nodes and clients reach this one ("host:port"). It may listen on other addresses.
 	Addresses Addresses `json:"addresses"`
-	// Sentinel is the advertised address of the Sentinel port, if any. It is recorded from feature level 12 on.
+	// Sentinel is the advertised address of the Sentinel port, if any.
 	Sentinel string `json:"sentinel,omitempty"`
 	// FeatureLevel is the highest that the node's program supports, as reported at its last start.
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel,omitempty"`

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // SplitLimits say when a shard should be split. Zero values mean the defaults.
@@ -81,9 +80,6 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 		total += usage[s.ID].operations()
 	}
 	busy := max(limits.Operations, unbalancedShare*total/float64(max(1, m.ActiveNodes())))
-	if m.SplitsOnDemand() && m.FeatureLevel < feature.ShardsOnDemand { // older nodes report a split point for any load
-		busy = math.Inf(1)
-	}
 	type urgent struct {
 		SplitShard
 		excess float64

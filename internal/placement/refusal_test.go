@@ -9,24 +9,17 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// TestRefusals has a change refused at a feature level whose nodes know no code for one that came too late, and at the next.
 func TestRefusals(t *testing.T) {
 	for _, tt := range []struct {
-		err       error
-		overtaken bool
+		err  error
+		code katakv.Code
 	}{
-		{fmt.Errorf("change shard 3: %w: at epoch 8", placement.ErrOvertaken), true},
-		{fmt.Errorf("change users: %w", placement.ErrUserChanged), true},
-		{errors.New("there is no such shard"), false},
+		{fmt.Errorf("change shard 3: %w: at epoch 8", placement.ErrOvertaken), katakv.CodeOvertaken},
+		{fmt.Errorf("change users: %w", placement.ErrUserChanged), katakv.CodeOvertaken},
+		{errors.New("there is no such shard"), katakv.CodeInvalid},
 	} {
-		for level, code := range map[katakv.FeatureLevel]katakv.Code{3: katakv.CodeInvalid, 4: katakv.CodeOvertaken} {
-			if !tt.overtaken {
-				code = katakv.CodeInvalid
-			}
-			got := (&placement.Map{FeatureLevel: level}).Refusal(tt.err)
-			if got.Code != code || got.Message != tt.err.Error() || placement.IsOvertaken(got) != tt.overtaken {
-				t.Errorf("%v at level %d: got %v (%v), overtaken %t", tt.err, level, got, got.Code, placement.IsOvertaken(got))
-			}
+		if got := new(placement.Map).Refusal(tt.err); got.Code != tt.code || got.Message != tt.err.Error() {
+			t.Errorf("%v: got %v (%v), want code %v", tt.err, got, got.Code, tt.code)
 		}
 	}
 }

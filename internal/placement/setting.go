@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-
-	"github.com/katakv/katakv"
 )
 
 // Setting is a row of [SettingTable]. Parsing, validation, help, events and CONFIG follow from it, and tests generate
@@ -44,7 +42,7 @@ type value interface {
 
 	storedAt(s *Settings, field any) bool
 	validate(name string, s *Settings) error
-	bind(name string, request any) step
+	bind(request any) step
 }
 
 // typed is a value of type T that the step S changes. Usually S is a struct with one field of type T, and no methods.
@@ -59,14 +57,11 @@ type typed[S any, T comparable] struct {
 
 	// admit may refuse a change before it is applied.
 	admit func(m *Map, v T) error
-	// level is the feature level that a change needs. feature replaces "changes of NAME" in the error.
-	level   katakv.FeatureLevel
-	feature string
 	// describe, or else format, says what a change does.
 	describe func(v T) string
 	format   string
 
-	// A step that does more than store a value has its own methods apply and String, which replace the five fields
+	// A step that does more than store a value has its own methods apply and String, which replace the three fields
 	// above. If it does not consist of one T, kind and parseStep replace syntax.
 	kind      string
 	parseStep func(text string) (S, error)
@@ -116,7 +111,7 @@ func (t *typed[S, T]) validate(name string, s *Settings) error {
 }
 
 // bind returns the step for a field of a [Change], or nil if that field does not change this setting.
-func (t *typed[S, T]) bind(name string, request any) step {
+func (t *typed[S, T]) bind(request any) step {
 	s, ok := request.(*S)
 	if !ok {
 		return nil
@@ -124,14 +119,13 @@ func (t *typed[S, T]) bind(name string, request any) step {
 	if own, ok := request.(step); ok {
 		return own
 	}
-	return assignment[S, T]{t, name, *t.argument(s)}
+	return assignment[S, T]{t, *t.argument(s)}
 }
 
 // assignment is a step that stores the value of a setting.
 type assignment[S any, T comparable] struct {
 	*typed[S, T]
-	name string
-	to   T
+	to T
 }
 
 // String says what the step does.
@@ -151,7 +145,7 @@ func (a assignment[S, T]) apply(m *Map) (*Map, error) {
 	if a.syntax.chosen(a.to) == a.syntax.chosen(*a.field(&m.Settings)) {
 		return nil, ErrNoChange
 	}
-	return m.withFeature(cmp.Or(a.feature, "changes of "+a.name), a.level, func(s *Settings) { *a.field(s) = a.to })
+	return m.withSettings(func(s *Settings) { *a.field(s) = a.to })
 }
 
 // settingStep is a step that changes a setting.
@@ -164,7 +158,7 @@ type settingStep struct {
 func stepOf(request any) step {
 	for i := range SettingTable {
 		setting := &SettingTable[i]
-		if s := setting.bind(setting.Name, request); s != nil {
+		if s := setting.bind(request); s != nil {
 			return settingStep{s, setting}
 		}
 	}

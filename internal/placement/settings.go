@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 )
 
@@ -184,7 +183,7 @@ var SettingTable = []Setting{{
 		" spread over all nodes",
 	value: &typed[SetLeaderPlacement, LeaderPlacement]{
 		field:  func(s *Settings) *LeaderPlacement { return &s.LeaderPlacement },
-		syntax: oneOf(LeadersFollowClients, LeadersEven), level: feature.LeaderPlacement,
+		syntax: oneOf(LeadersFollowClients, LeadersEven),
 		format: "set the placement of leaders to %s",
 	},
 }, {
@@ -193,7 +192,7 @@ var SettingTable = []Setting{{
 		" or more of one write command; strict: always as in Redis; per-shard: only within each shard",
 	value: &typed[SetPipelineOrder, PipelineOrder]{
 		field:  func(s *Settings) *PipelineOrder { return &s.PipelineOrder },
-		syntax: oneOf(PipelineExceptBulk, PipelineStrict, PipelinePerShard), level: feature.CommandSemantics,
+		syntax: oneOf(PipelineExceptBulk, PipelineStrict, PipelinePerShard),
 		format: "set the order of pipelines to %s",
 	},
 }, {
@@ -202,7 +201,7 @@ var SettingTable = []Setting{{
 		"faster but not atomic",
 	value: &typed[SetMultiKeyCommands, MultiKeyCommands]{
 		field:  func(s *Settings) *MultiKeyCommands { return &s.MultiKeyCommands },
-		syntax: oneOf(MultiKeyAtomic, MultiKeyPerShard), level: feature.CommandSemantics,
+		syntax: oneOf(MultiKeyAtomic, MultiKeyPerShard),
 		describe: either(MultiKeyPerShard, "execute MSET, DEL and MGET per shard",
 			"execute MSET, DEL and MGET atomically"),
 	},
@@ -211,7 +210,7 @@ var SettingTable = []Setting{{
 	Usage: "the syntax of search queries that have no DIALECT",
 	value: &typed[SetSearchDialect, SearchDialect]{
 		field:  func(s *Settings) *SearchDialect { return &s.SearchDefaultDialect },
-		syntax: dialects, check: checkDialect, level: feature.SearchDialect,
+		syntax: dialects, check: checkDialect,
 		format: "set the default search dialect to %v",
 	},
 }, {
@@ -220,7 +219,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetBloomErrorRate, BloomErrorRate]{
 		field:  func(s *Settings) *BloomErrorRate { return &s.BloomErrorRate },
 		syntax: syntax[BloomErrorRate]{kind: "RATE", parse: parseBloomErrorRate},
-		check:  parsable(parseBloomErrorRate), level: feature.BloomFilters,
+		check:  parsable(parseBloomErrorRate),
 		format: "set the default error rate of Bloom filters to %v",
 	},
 }, {
@@ -229,7 +228,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetBloomInitialSize, BloomInitialSize]{
 		field:  func(s *Settings) *BloomInitialSize { return &s.BloomInitialSize },
 		syntax: syntax[BloomInitialSize]{kind: "N", parse: parseBloomInitialSize},
-		check:  parsable(parseBloomInitialSize), level: feature.BloomFilters,
+		check:  parsable(parseBloomInitialSize),
 		format: "set the default capacity of Bloom filters to %v",
 	},
 }, {
@@ -238,7 +237,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetBloomExpansion, BloomExpansion]{
 		field:  func(s *Settings) *BloomExpansion { return &s.BloomExpansion },
 		syntax: syntax[BloomExpansion]{kind: "N", parse: parseBloomExpansion},
-		check:  parsable(parseBloomExpansion), level: feature.BloomFilters,
+		check:  parsable(parseBloomExpansion),
 		format: "set the default expansion of Bloom filters to %v",
 	},
 }, {
@@ -255,7 +254,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetScriptTimeout, time.Duration]{
 		field:  func(s *Settings) *time.Duration { return &s.ScriptTimeout },
 		syntax: duration, unset: DefaultScriptTimeout, check: checkScriptTimeout, admit: admitScriptTimeout,
-		level: feature.LongScripts, format: "end scripts that run for more than %v",
+		format: "end scripts that run for more than %v",
 	},
 }, {
 	Name: "notify-keyspace-events", Default: "none", Config: ConfigSet,
@@ -263,7 +262,6 @@ var SettingTable = []Setting{{
 	value: &typed[SetKeyspaceEvents, keyevent.Classes]{
 		field:  func(s *Settings) *keyevent.Classes { return &s.KeyspaceEvents },
 		syntax: syntax[keyevent.Classes]{kind: "CLASSES", parse: keyevent.Parse},
-		level:  feature.KeyspaceEvents, feature: "keyspace notifications",
 		describe: func(c keyevent.Classes) string {
 			return "publish these keyspace events: " + cmp.Or(c.String(), "none")
 		},
@@ -274,7 +272,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetMaxValueBytes, int]{
 		field:  func(s *Settings) *int { return &s.MaxValueBytes },
 		syntax: size[int](), check: between(1, katakv.MaxValueBytes, "value limit %d"), admit: admitValueLimit,
-		level: feature.RaiseValueLimit, format: "accept values of up to %d bytes",
+		format: "accept values of up to %d bytes",
 	},
 }, {
 	Name: "max-bytes", Default: "0",
@@ -297,13 +295,12 @@ var SettingTable = []Setting{{
 	value: &typed[SetArchiveKeep, time.Duration]{
 		field:  func(s *Settings) *time.Duration { return &s.ArchiveKeep },
 		syntax: days, check: atLeast(MinArchiveKeep), describe: describeRetention,
-		level: feature.RestorePoints, feature: "archives",
 	},
 }, {
 	Name: "feed", Default: "false", Usage: "enable the change feed (CDC) over HTTP",
 	value: &typed[SetFeed, bool]{
-		field:  func(s *Settings) *bool { return &s.Feed },
-		syntax: boolean, level: feature.ChangeLog, feature: "change feeds",
+		field:    func(s *Settings) *bool { return &s.Feed },
+		syntax:   boolean,
 		describe: either(true, "enable the change feed", "disable the change feed"),
 	},
 }, {
@@ -328,7 +325,6 @@ var SettingTable = []Setting{{
 	value: &typed[SetFeedStreams, string]{
 		field:  func(s *Settings) *string { return &s.FeedStreams },
 		syntax: textOrNone("STREAMS"), check: checkFeedStreams,
-		level: feature.ChangeLog, feature: "change feed streams",
 		describe: zeroOr[string]("stop writing changes to streams", "write changes to these streams: %s"),
 	},
 }, {
@@ -337,7 +333,7 @@ var SettingTable = []Setting{{
 	value: &typed[SetHistoryBytes, int64]{
 		field:  func(s *Settings) *int64 { return &s.HistoryBytes },
 		syntax: size[int64]().notZero("archive=none, feed=false and feed-streams=none disable the change history"),
-		check:  atLeast[int64](MinHistoryBytes), level: feature.ChangeLog, feature: "change histories",
+		check:  atLeast[int64](MinHistoryBytes),
 		format: "keep up to %d bytes of each shard's changes",
 	},
 }, {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -16,10 +15,6 @@ func grownMap(t *testing.T, joining ...string) *placement.Map {
 	m.Growth.Replicas = 3
 	for _, token := range joining {
 		m = apply(t, m, join(token))
-	}
-	m.FeatureLevel = feature.PairedLearners
-	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = m.FeatureLevel
 	}
 	return m
 }
@@ -59,9 +54,6 @@ func TestMoveWithTwoTargets(t *testing.T) {
 	refuse(t, m, pair(0, 2, 2), "two different nodes")
 	refuse(t, m, pair(0, 2, 1), "already on n1")
 	refuse(t, m, pair(0, 2, 4), "not in the map")
-	earlier := *m
-	earlier.FeatureLevel--
-	refuse(t, &earlier, pair(0, 2, 3), "need feature level")
 
 	m = apply(t, m, pair(0, 2, 3))
 	for want, step := range map[int]func(*placement.Shard) placement.Change{1: cancel, 3: promote} {

@@ -9,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 const (
@@ -78,14 +77,10 @@ func CheckUserName(name string) error {
 	return nil
 }
 
-// validateUsers checks that users are sorted, valid and not too many, and that the feature level allows them.
+// validateUsers checks that users are sorted, valid and not too many, and the size of the token key.
 func (m *Map) validateUsers() error {
-	if len(m.Users) > 0 && m.FeatureLevel < feature.Users {
-		return fmt.Errorf("there are users at feature level %d, want %d", m.FeatureLevel, feature.Users)
-	}
-	if n := len(m.TokenKey); n != 0 && (n != TokenKeyBytes || m.FeatureLevel < feature.Users) {
-		return fmt.Errorf("a token key of %d bytes at feature level %d, want %d from %d on",
-			n, m.FeatureLevel, TokenKeyBytes, feature.Users)
+	if n := len(m.TokenKey); n != 0 && n != TokenKeyBytes {
+		return fmt.Errorf("a token key of %d bytes, want %d", n, TokenKeyBytes)
 	}
 	if len(m.Users) > MaxUsers {
 		return fmt.Errorf("%d users, want %d at most", len(m.Users), MaxUsers)

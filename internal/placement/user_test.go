@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -20,11 +19,6 @@ func change(name string, seen katakv.Epoch, u *placement.User) placement.Change 
 
 func TestUsersChange(t *testing.T) {
 	m := newMap(t, 3, 4, 3)
-	wantRefused(t, m, change("bob", 0, &placement.User{}), "users need feature level 3")
-	for id := katakv.NodeID(1); id <= 3; id++ {
-		m = mustApply(t, m, report(m, id, feature.Users))
-	}
-	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: placement.PlanLevel(m)})
 	m = mustApply(t, m, change("bob", 0, &placement.User{}))
 	m = mustApply(t, m, change("alice", 0, &placement.User{Off: true}))
 	bob := m.User("bob")

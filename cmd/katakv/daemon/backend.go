@@ -79,7 +79,7 @@ type backend struct {
 }
 
 // Readiness implements admin.Backend.
-func (b *backend) Readiness() error { return b.Steering.Readiness(b.config.ShutdownQuorumWait > 0) }
+func (b *backend) Readiness() error { return b.Steering.Readiness() }
 
 // ExpectedPeers implements admin.Backend.
 func (b *backend) ExpectedPeers() []string {

@@ -120,11 +120,6 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 	return out, nil
 }
 
-// Open implements backup.Source.
-func (c BackupClient) Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error) {
-	return openShards(ctx, address+"/v1/backup?", shards, c.Rate)
-}
-
 // TakeSnapshot asks the node to take a consistent snapshot of all shards, which [BackupClient.OpenSnapshot] then reads.
 // It implements backup.SnapshotSource.
 func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -207,8 +206,11 @@ func (k *Keyspace) run(
 	ctx context.Context, t *router.Topology, c *counter, r *runningCount,
 	previous map[ShardRange]keycounts.Result, forced bool,
 ) {
-	brief := c == &k.brief
-	results, rest := k.askShards(ctx, t, countOperation(t.Map.FeatureLevel, brief), previous)
+	brief, operation := c == &k.brief, keyspace.KeyCountsRange
+	if brief {
+		operation = keyspace.EstimateRange
+	}
+	results, rest := k.askShards(ctx, t, operation, previous)
 	count := Count{started: r.started, known: true}
 	for shardRange, result := range results {
 		count.estimated = count.estimated || result.Estimated
@@ -238,17 +240,6 @@ func (k *Keyspace) run(
 	}
 	c.running = nil
 	close(r.done)
-}
-
-// countOperation returns the best request for a shard's key counts that a feature level has.
-func countOperation(level katakv.FeatureLevel, brief bool) func(slot.Range) command.Operation {
-	switch {
-	case level < feature.KeyCounts:
-		return keyspace.CountRange
-	case brief && level >= feature.BriefListings:
-		return keyspace.EstimateRange
-	}
-	return keyspace.KeyCountsRange
 }
 
 // askShards fetches the key counts of all ranges from their shards, rangesPerBatch at a time. A range whose shard fails

@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -39,21 +38,21 @@ const (
 	queryResetProfile
 	queryEvents
 	queryEndFeed
-	// QueryCursor reads a search cursor, from [feature.Search] on. Package ft defines its bodies.
+	// QueryCursor reads a search cursor. Package ft defines its bodies.
 	QueryCursor
-	// QuerySnapshot reads a pinned snapshot, from [feature.SnapshotRelay] on. Package backups defines its bodies.
+	// QuerySnapshot reads a pinned snapshot. Package backups defines its bodies.
 	QuerySnapshot
-	// QueryKillScripts kills scripts, from [feature.LongScripts] on. Package supervisor defines its bodies.
+	// QueryKillScripts kills scripts. Package supervisor defines its bodies.
 	QueryKillScripts
-	// QueryAdmin is a request of the admin API, from [feature.AdminRelay] on. Package admin defines its bodies.
+	// QueryAdmin is a request of the admin API. Package admin defines its bodies.
 	QueryAdmin
-	// QueryStopPhase asks for the progress of a final snapshot, from [feature.SnapshotRelay] on. See package backups.
+	// QueryStopPhase asks for the progress of a final snapshot. See package backups.
 	QueryStopPhase
-	// QueryClients executes a CLIENT command, from [feature.ClusterClients] on. Package server defines its bodies.
+	// QueryClients executes a CLIENT command. Package server defines its bodies.
 	QueryClients
-	// QueryRedirects carries invalidations, from [feature.ClusterClients] on. Package pubsub defines its bodies.
+	// QueryRedirects carries invalidations. Package pubsub defines its bodies.
 	QueryRedirects
-	// QueryScriptCache reads or empties a cache, from [feature.ScriptCacheQueries] on. See package scriptsource.
+	// QueryScriptCache reads or empties a cache. See package scriptsource.
 	QueryScriptCache
 	// QuerySaving asks for snapshots in Redis's files. It needs no feature level: the empty response of an older node
 	// is recognized. Package daemon defines its bodies.
@@ -168,8 +167,7 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 }
 
 func (h *Hub) send(to katakv.NodeID, id uint64, body []byte) bool {
-	return h.cfg.Send != nil && h.cfg.Shards.Topology().Map.FeatureLevel >= feature.ActivityQueries &&
-		h.cfg.Send(to, &wire.Activity{ID: id, Body: body})
+	return h.cfg.Send != nil && h.cfg.Send(to, &wire.Activity{ID: id, Body: body})
 }
 
 // Ask sends the query q to another node's hub and waits for the response. It returns nil if the query cannot be sent,

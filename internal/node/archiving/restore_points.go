@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archiver"
 	"github.com/katakv/katakv/internal/ops/cuts"
@@ -120,10 +119,9 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 	var asked []*archive.Position
 	for i, p := range cut.Shards {
 		located[i] = archive.Position{Shard: p.Shard, Index: p.Index, Slots: p.Slots}
-		switch {
-		case i < len(s.last.Shards) && s.last.Shards[i] == p:
+		if i < len(s.last.Shards) && s.last.Shards[i] == p {
 			located[i] = s.located[i]
-		case s.service.cfg.Host.Topology().Map.FeatureLevel >= feature.Timelines:
+		} else {
 			q := cdc.Query{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
 			queries, asked = append(queries, q.Operation()), append(asked, &located[i])
 		}

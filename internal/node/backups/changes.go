@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -39,11 +38,7 @@ func (s *Service) PollChanges(ctx context.Context, c *RemoteChanges) {
 	}
 	reads := make([]command.Operation, len(remote))
 	for i, id := range remote {
-		first := t.Map.Shard(id).Slots.First
-		reads[i] = internode.LastChange(first)
-		if t.Map.FeatureLevel < feature.Touches {
-			reads[i] = internode.HoldsKeys(0, first) // any strong read returns the shard's index
-		}
+		reads[i] = internode.LastChange(t.Map.Shard(id).Slots.First)
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()

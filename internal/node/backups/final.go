@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 )
 
@@ -56,9 +55,6 @@ func (s *Service) StopTogether(stopping func() []katakv.NodeID, save func()) {
 // awaitPhase waits until each stopping node has reached a phase or does not answer.
 func (s *Service) awaitPhase(stopping func() []katakv.NodeID, phase uint32, timeout time.Duration) {
 	t := s.cfg.Host.Topology()
-	if t.Map.FeatureLevel < feature.SnapshotRelay {
-		return
-	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	reached := map[katakv.NodeID]bool{t.Self: true}

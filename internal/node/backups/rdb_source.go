@@ -7,12 +7,10 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/cuts"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -38,11 +36,6 @@ func (s rdbSource) Look(context.Context) (*backup.Cluster, error) {
 	m := s.service.cfg.Host.Topology().Map
 	if m == nil {
 		return nil, &backup.FinalError{Err: router.ErrNoCluster}
-	}
-	if len(m.Nodes) > 1 && m.FeatureLevel < feature.SnapshotRelay {
-		return nil, &backup.FinalError{
-			Err: command.FeatureLevelError("a snapshot of several nodes", feature.SnapshotRelay, m.FeatureLevel),
-		}
 	}
 	return &backup.Cluster{FeatureLevel: m.FeatureLevel, Settings: m.Settings}, nil
 }

@@ -11,11 +11,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/ratelimit"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -116,11 +114,8 @@ func (all *relays) end(id internode.SnapshotID) {
 // sendRelayed is [Service.SendSnapshot] for shards that another node has pinned. That node limits the number of
 // streams.
 func (s *Service) sendRelayed(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error {
-	switch m := s.cfg.Host.Topology().Map; {
-	case m == nil || m.Node(request.Node) == nil:
+	if m := s.cfg.Host.Topology().Map; m == nil || m.Node(request.Node) == nil {
 		return katakv.Errorf(katakv.CodeTryAgain, "%v is not in the cluster: take another snapshot", request.Node)
-	case m.FeatureLevel < feature.SnapshotRelay:
-		return command.FeatureLevelError("a snapshot without HTTP ports", feature.SnapshotRelay, m.FeatureLevel)
 	}
 	in := &relayReader{
 		ctx: ctx, service: s, node: request.Node, id: request.ID, shards: request.Shards,

@@ -11,7 +11,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/cuts"
@@ -48,9 +47,6 @@ func (s *Service) takeCut(
 	m := s.cfg.Host.Topology().Map
 	if m == nil {
 		return 0, nil, router.ErrNoCluster
-	}
-	if m.FeatureLevel < feature.ConsistentSnapshots {
-		return 0, nil, command.FeatureLevelError("a consistent snapshot", feature.ConsistentSnapshots, m.FeatureLevel)
 	}
 	random := rand.New(rand.NewPCG(uint64(clock.Wall().UnixNano()), uint64(s.cfg.Host.Topology().Self)))
 	id := internode.SnapshotID(1 + random.Int64N(math.MaxInt64))

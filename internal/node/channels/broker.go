@@ -8,17 +8,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 // Host is the local node.
 type Host interface {
 	Network
-	// Broadcast sends to all other nodes if the cluster has a feature level, and returns to how many.
-	Broadcast(level katakv.FeatureLevel, m wire.Message) int
-	// FeatureLevel returns that of the cluster, or zero.
-	FeatureLevel() katakv.FeatureLevel
+	// Broadcast sends to all other nodes, and returns to how many.
+	Broadcast(m wire.Message) int
 }
 
 // Broker connects the subscriptions of this node's clients with those of the other nodes.
@@ -62,11 +59,9 @@ func (b *Broker) Maintain(stop <-chan struct{}, gate *doze.Gate) {
 	ticks := gate.NewTicker(tickInterval)
 	defer ticks.Stop()
 	for {
-		if b.host.FeatureLevel() >= feature.ReliablePublications {
-			all, suspects := b.host.Peers()
-			for _, p := range b.links.tick(clock.Monotonic(), all, suspects) {
-				b.links.sendThrough(p.relay, p.to, p.probe)
-			}
+		all, suspects := b.host.Peers()
+		for _, p := range b.links.tick(clock.Monotonic(), all, suspects) {
+			b.links.sendThrough(p.relay, p.to, p.probe)
 		}
 		select {
 		case <-stop:

@@ -115,7 +115,7 @@ func (c *Counts) Channels(sharded bool) (names []string) {
 	defer c.mu.RUnlock()
 	for _, t := range c.tables {
 		for hash, channel := range t.channels {
-			// The hash differs for the other kind of channel, and if an older node has omitted the name.
+			// The hash differs for the other kind of channel.
 			if hash == channelHash([]byte(channel.name), sharded) {
 				names = append(names, channel.name)
 			}

@@ -32,7 +32,6 @@ type mesh struct {
 	boots    katakv.BootID
 	suspects []katakv.NodeID
 	drop     func(to katakv.NodeID, m wire.Message) bool
-	level    katakv.FeatureLevel
 	// cutFromThird are the nodes that are partitioned from node 3. Both sides suspect each other.
 	cutFromThird []katakv.NodeID
 }
@@ -46,7 +45,7 @@ type meshNode struct {
 }
 
 func newMesh(t *testing.T) *mesh {
-	m := &mesh{t: t, level: katakv.MaxFeatureLevel}
+	m := &mesh{t: t}
 	for id := range katakv.NodeID(3) {
 		m.restart(id + 1)
 	}
@@ -100,12 +99,6 @@ func (n *meshNode) unreachableLocked() []katakv.NodeID {
 	return nil
 }
 
-func (n *meshNode) FeatureLevel() katakv.FeatureLevel {
-	n.mesh.mu.Lock()
-	defer n.mesh.mu.Unlock()
-	return n.mesh.level
-}
-
 func (n *meshNode) Send(to katakv.NodeID, message wire.Message) bool {
 	m := n.mesh
 	decoded, err := wire.Decode(wire.Append(nil, message))
@@ -122,7 +115,7 @@ func (n *meshNode) Send(to katakv.NodeID, message wire.Message) bool {
 	return true
 }
 
-func (n *meshNode) Broadcast(_ katakv.FeatureLevel, message wire.Message) int {
+func (n *meshNode) Broadcast(message wire.Message) int {
 	peers, _ := n.Peers()
 	for _, id := range peers {
 		n.Send(id, message)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -29,8 +28,7 @@ type links struct {
 	boot katakv.BootID
 
 	// mu is held while publications are sent, which keeps them in order.
-	mu sync.Mutex
-	// peers is empty below [feature.ReliablePublications].
+	mu    sync.Mutex
 	peers map[katakv.NodeID]*link
 	// relayed counts the peers that have a relay.
 	relayed  int
@@ -103,9 +101,6 @@ func (l *links) sendThrough(relay, to katakv.NodeID, m wire.Message) bool {
 // query sends a query to all other nodes, and returns to how many.
 func (l *links) query(m *wire.SubscriptionsRequest) (sent int) {
 	all, _ := l.host.Peers()
-	if len(all) == 0 {
-		return l.host.Broadcast(feature.PubSub, m)
-	}
 	for _, id := range all {
 		if l.Send(id, m) {
 			sent++
@@ -123,7 +118,7 @@ func (l *links) publish(m *wire.Publication) {
 		l.retained.add(m, l.now)
 	}
 	if l.relayed == 0 {
-		l.host.Broadcast(feature.PubSub, m) // this includes a node that has joined since the last tick
+		l.host.Broadcast(m) // this includes a node that has joined since the last tick
 		return
 	}
 	for id, p := range l.peers {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -215,34 +214,5 @@ func TestMessagesArriveOnceAndInOrderDespiteFaults(t *testing.T) {
 		time.Sleep(2 * ackTimeout) // virtual time
 		second.want(t, 0, rounds*burst)
 		third.want(t, 0, rounds*burst)
-	})
-}
-
-func TestOlderNodesGetOnlyMessagesThatTheyKnow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &mesh{t: t, level: feature.ReliablePublications - 1}
-		m.drop = func(_ katakv.NodeID, message wire.Message) bool {
-			switch message := message.(type) {
-			case *wire.SubscriberCounts, *wire.SubscriberCountsAck:
-			case *wire.Publication:
-				if message.Position != (wire.StreamPosition{}) {
-					t.Errorf("got a publication at %v", message.Position)
-				}
-			default:
-				t.Errorf("got %T", message)
-			}
-			return false
-		}
-		for id := range katakv.NodeID(3) {
-			m.restart(id + 1)
-		}
-		r := m.subscribe(2, Channel, "news")
-		m.cutOff(1)
-		m.send("news", 0, 5)
-		time.Sleep(ackTimeout) // virtual time
-		m.change(func() { m.level, m.drop = feature.ReliablePublications, nil })
-		time.Sleep(ackTimeout) // virtual time
-		m.send("news", 5, 10)
-		r.want(t, 0, 10)
 	})
 }

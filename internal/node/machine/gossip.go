@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -129,21 +128,7 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
-	if t.Map.FeatureLevel < feature.EarlyHandover {
-		next.Stopping = next.Leaves() // or older nodes would transfer leaderships back
-	}
-	// Fields that older nodes do not know stay empty until the feature level allows them.
-	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.BusyGossip
-	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.PostponedShutdown
-	if t.Map.FeatureLevel < feature.DiskReserve {
-		next.DiskReserve = space.Reserve{}
-	}
-	if t.Map.FeatureLevel < feature.RefusalGossip {
-		next.Refusals = nil
-	}
-	if t.Map.FeatureLevel < feature.HistoryBudget {
-		next.HistoryBudget = 0
-	}
+	next.Latency, next.Busy = g.latency, g.busy
 	newLatency := next.Latency != g.latest.Latency
 	g.latest = next
 	var only []katakv.NodeID
@@ -225,9 +210,8 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 	m.locks.Router.Unlock()
 	short := whole
 	short.Measured, short.SameMeasured = wire.Measured{}, true
-	mayShorten := m.host.Topology().Map.FeatureLevel >= feature.ShortGossip
 	for _, id := range nodes {
-		if mayShorten && m.watch.Confirmed(id) >= measuredSince {
+		if m.watch.Confirmed(id) >= measuredSince {
 			m.host.Send(id, &short)
 		} else {
 			m.host.Send(id, &whole)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -121,27 +120,6 @@ func TestStoppingNodeHasHandedOver(t *testing.T) {
 				t.Errorf("after gossip %d requests go to node %d, want %d", i, leader, c.leader)
 			}
 		})
-	}
-}
-
-// TestOlderNodesHearOfAShutdownEarly: they keep leaders off a node only if its gossip says Stopping.
-func TestOlderNodesHearOfAShutdownEarly(t *testing.T) {
-	for _, c := range []struct {
-		level   katakv.FeatureLevel
-		clients wire.Clients
-		want    bool
-	}{
-		{feature.EarlyHandover - 1, wire.Clients{Leaving: true}, true},
-		{feature.EarlyHandover - 1, wire.Clients{Leaving: true, Postponed: true}, false},
-		{feature.EarlyHandover, wire.Clients{Leaving: true}, false},
-	} {
-		m, h := start(t, 3)
-		h.topology.Map.FeatureLevel, h.own.Clients = c.level, c.clients
-		m.Receive(2, &wire.ProbeAnswer{Series: wire.GrantSeries{Boot: 1}, Boot: 1, Sent: time.Second})
-		m.Gossip()
-		if h.gossip == nil || h.gossip.Stopping != c.want {
-			t.Errorf("level %d, %+v: got %+v, want Stopping to be %v", c.level, c.clients, h.gossip, c.want)
-		}
 	}
 }
 

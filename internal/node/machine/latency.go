@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
@@ -31,8 +30,7 @@ func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Durat
 	var trips []liveness.RoundTrip
 	var outages liveness.Outages
 	m.Watch(func(w *liveness.Watch) { trips, outages = w.TakeRoundTrips(), w.Outages() })
-	// Older nodes report no latencies, and would hand the leaderships back.
-	if t.Map == nil || t.Map.FeatureLevel < feature.LatencyGossip || t.Map.Node(t.Self) == nil {
+	if t.Map == nil || t.Map.Node(t.Self) == nil {
 		return wire.Latency{}, false
 	}
 	if slices.ContainsFunc(m.host.Cores(), func(c Core) bool { return c.Stalled(StallLimit) }) {
@@ -46,11 +44,9 @@ func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Durat
 			})
 		}
 	}
-	if t.Map.FeatureLevel >= feature.ReliabilityGossip {
-		sample.Outages = outages
-		for i := range sample.Peers {
-			sample.Peers[i].Packets = l.Packets(sample.Peers[i].Node)
-		}
+	sample.Outages = outages
+	for i := range sample.Peers {
+		sample.Peers[i].Packets = l.Packets(sample.Peers[i].Node)
 	}
 	latency, probeDisk := l.detector.Step(sample)
 

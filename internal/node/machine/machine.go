@@ -103,7 +103,7 @@ func (m *Machine) carryRoutes(fx *router.Effects) {
 	}
 	var unsent []router.Frame
 	for _, f := range fx.Frames {
-		if !m.sendRouted(f) {
+		if !m.host.Send(f.To, f.Message) {
 			unsent = append(unsent, f)
 		}
 	}

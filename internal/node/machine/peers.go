@@ -2,7 +2,6 @@ package machine
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/liveness"
@@ -53,18 +52,9 @@ func (m *Machine) Forward(from katakv.NodeID, f *wire.Forward) {
 // Reply sends a peer an answer that was made without the router. If the transport's queue is full, the router keeps the
 // answer and sends it later.
 func (m *Machine) Reply(f router.Frame) {
-	if !m.sendRouted(f) {
+	if !m.host.Send(f.To, f.Message) {
 		m.Route(func(r *router.Router) { r.Unsent(f) })
 	}
-}
-
-// sendRouted sends a frame of the router in a form that all nodes understand.
-func (m *Machine) sendRouted(f router.Frame) bool {
-	if reply, ok := f.Message.(*wire.ForwardReply); ok {
-		cluster := m.host.Topology().Map
-		reply.LegacyCodes = cluster == nil || cluster.FeatureLevel < feature.ErrorSubcodes
-	}
-	return m.host.Send(f.To, f.Message)
 }
 
 // receiveRaft divides a peer's Raft messages among the cores that own their shards.

@@ -4,10 +4,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -30,15 +28,5 @@ func TestInvalidForwardIsOnlyAnswered(t *testing.T) {
 	machine.New(h, nil, machine.Locks{}).Receive(2, &wire.Forward{ID: 7, Invalid: err})
 	if reply, ok := h.sent.(*wire.ForwardReply); !ok || reply.ID != 7 || reply.Err != err {
 		t.Errorf("got %+v, want the error as the reply to forward 7", h.sent)
-	}
-}
-
-func TestSubcodesNeedLevel12(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{11: true, feature.ErrorSubcodes: false} {
-		h, reply := &replyingHost{topology: router.Topology{Map: &placement.Map{FeatureLevel: level}}}, &wire.ForwardReply{}
-		machine.New(h, nil, machine.Locks{}).Reply(router.Frame{To: 2, Message: reply})
-		if reply.LegacyCodes != want {
-			t.Errorf("level %d: got LegacyCodes %v, want %v", level, reply.LegacyCodes, want)
-		}
 	}
 }

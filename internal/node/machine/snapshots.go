@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -147,7 +146,7 @@ func (m *Machine) Received(from katakv.NodeID, in *Incoming) bool {
 func (m *Machine) IndexSources(shard katakv.ShardID) (nodes []katakv.NodeID) {
 	t := m.host.Topology()
 	s := t.Map.Shard(shard)
-	if s == nil || s.Slots == nil || t.Map.FeatureLevel < feature.IndexTransfer {
+	if s == nil || s.Slots == nil {
 		return nil
 	}
 	suspects, _ := m.PeerStates()

@@ -42,14 +42,16 @@ func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
 		if result.Change, err = plan(m); err != nil {
 			break
 		}
-		steps, refusal := m.Proposals(result.Change)
+		_, refusal := m.Apply(result.Change)
 		if errors.Is(refusal, placement.ErrNoChange) {
 			return result, nil
 		} else if refusal != nil {
 			return Result{}, m.Refusal(refusal)
 		}
-		var failure *katakv.Error
-		if result.Epoch, failure = proposeAll(ctx, n, steps, m.Epoch); failure == nil {
+		reply := propose(ctx, n, result.Change, m.Epoch)
+		failure := reply.Err
+		if failure == nil {
+			result.Epoch = katakv.Epoch(reply.Int)
 			return result, nil
 		}
 		if attempt == maxAttempts || failure.Code != katakv.CodeOvertaken && failure.Code != katakv.CodeInvalid {
@@ -61,37 +63,6 @@ func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
 		}
 	}
 	return Result{}, err
-}
-
-// proposeAll commits the steps of a cluster map change in order, and returns an epoch that includes them. planned is
-// the epoch of the map on which they were planned. If a step after the first fails, the change is partly applied, so
-// the error reports an unknown outcome.
-func proposeAll(
-	ctx context.Context, n Node, steps []placement.Change, planned katakv.Epoch,
-) (katakv.Epoch, *katakv.Error) {
-	var reply command.Reply
-	for i := range steps {
-		switch reply = propose(ctx, n, steps[i], planned); {
-		case reply.Err == nil:
-		case i == 0:
-			return 0, reply.Err
-		default:
-			return 0, katakv.Errorf(katakv.CodeUnknown, "the change was applied in part (%s): retry it",
-				reply.Err.Message)
-		}
-	}
-	if reply.Kind == command.ReplyInt {
-		return katakv.Epoch(reply.Int), nil
-	}
-	// A leader of an earlier release reports no epoch, and a removed node can no longer ask for it.
-	if removal := steps[0].RemoveNode; removal != nil && removal.ID == n.Topology().Self {
-		return planned + 1, nil
-	}
-	m, err := Current(ctx, n)
-	if err != nil {
-		return 0, ErrNotReceived
-	}
-	return m.Epoch, nil
 }
 
 // propose sends a change of the cluster map, planned at an epoch, to the meta shard. If the outcome is unknown because

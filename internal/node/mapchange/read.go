@@ -46,14 +46,8 @@ func Current(ctx context.Context, n Node) (*placement.Map, error) {
 		return nil, katakv.Errorf(katakv.CodeTryAgain, "the leader of the cluster map did not answer: retry")
 	case reply.Err != nil:
 		return nil, reply.Err
-	case reply.Kind == command.ReplyInt:
-		return Await(ctx, n, katakv.Epoch(reply.Int))
 	}
-	// A leader of an earlier release does not report its epoch, but refuses a change that names another one.
-	return poll(ctx, n, func(m *placement.Map) bool {
-		barrier.Epoch = m.Epoch
-		return send(ctx, n, barrier).Err == nil
-	})
+	return Await(ctx, n, katakv.Epoch(reply.Int))
 }
 
 // Latest is a best-effort [Current] for reads that must stay available. It gives this node's cluster map up to
@@ -72,16 +66,11 @@ func Latest(ctx context.Context, n Node, health machine.Health) *placement.Map {
 	return n.Topology().Map
 }
 
-// Await returns the node's map once it has reached an epoch. An error is a [*katakv.Error].
+// Await returns the node's map once it has reached an epoch. The node receives new maps in the background. After
+// receiveTimeout, or when ctx ends, it returns a retryable [*katakv.Error].
 func Await(ctx context.Context, n Node, epoch katakv.Epoch) (*placement.Map, error) {
-	return poll(ctx, n, func(m *placement.Map) bool { return m.Epoch >= epoch })
-}
-
-// poll waits until this node's copy of the cluster map satisfies wanted, and returns it. The node receives new maps in
-// the background. After receiveTimeout, or when ctx ends, it returns a retryable error.
-func poll(ctx context.Context, n Node, wanted func(*placement.Map) bool) (*placement.Map, error) {
 	for deadline := clock.Monotonic() + receiveTimeout; ; <-clock.After(pollInterval) {
-		if m := n.Topology().Map; wanted(m) {
+		if m := n.Topology().Map; m.Epoch >= epoch {
 			return m, nil
 		}
 		if ctx.Err() != nil || clock.Monotonic() >= deadline {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -112,12 +111,10 @@ func (p *planner) firstStep(calls []router.Call) step {
 }
 
 // isCrossShard reports whether a call needs a cross-shard transaction even if it is alone. Such calls are a script that
-// has failed on its shard for lack of other slots, a MULTI or atomic command over several slots, and a keyless script
-// with a request id that older nodes cannot decode.
+// has failed on its shard for lack of other slots, and a MULTI or atomic command over several slots.
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
 	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots && !p.fitsOneShard(op) ||
-		op.KeylessIdempotent() && p.topology.Map.FeatureLevel < feature.KeylessRequestIDs ||
 		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -85,13 +84,13 @@ func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, o
 
 // needsNoPlan reports whether the router gets the batch as it is.
 func (s *Sequence) needsNoPlan(t *router.Topology) bool {
-	return s.batch.Atomic != nil || s.batch.Meta || t.Map == nil || t.Map.FeatureLevel < feature.CrossShardTransactions
+	return s.batch.Atomic != nil || s.batch.Meta || t.Map == nil
 }
 
 func (s *Sequence) planner(topology *router.Topology) planner {
 	return planner{
 		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
-		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= feature.AnySlotScripts,
+		anySlot: s.batch.Mode == router.Forward,
 	}
 }
 
@@ -131,7 +130,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 			Operation: call.Operation, Tracked: call.Tracked, KeepsMessages: call.KeepsMessages, Multi: call.Multi,
 		}
 	}
-	spools := stage.Receiver != nil && p.topology.Map.FeatureLevel >= feature.SpooledReplies
+	spools := stage.Receiver != nil
 	for i := range stage.Calls {
 		op := &stage.Calls[i].Operation
 		// AnySlot lets an operation use all slots of its shard in one log entry, without a cross-shard transaction.

@@ -16,8 +16,8 @@ import (
 
 var ranges = slot.Split(3)
 
-func topologyAt(level katakv.FeatureLevel) *router.Topology {
-	m := &placement.Map{FeatureLevel: level, Shards: []placement.Shard{{ID: katakv.MetaShard}}}
+func sharded() *router.Topology {
+	m := &placement.Map{Shards: []placement.Shard{{ID: katakv.MetaShard}}}
 	for i := range ranges {
 		m.Shards = append(m.Shards, placement.Shard{ID: katakv.ShardID(i + 1), Slots: &ranges[i]})
 	}
@@ -109,24 +109,9 @@ func TestStages(t *testing.T) {
 		{router.OrderPerShard, "set A 1; lpush B 1; get C; del A B; set C 1", "parallel 3, joined 2"},
 		{router.Unordered, "del A B; mget A B; get C; set A 1", "parallel 3, parallel 1"},
 	} {
-		got := run(topologyAt(katakv.MaxFeatureLevel), router.Batch{Order: tt.order, Calls: parse(t, tt.text)}, nil)
+		got := run(sharded(), router.Batch{Order: tt.order, Calls: parse(t, tt.text)}, nil)
 		if got != tt.want {
 			t.Errorf("order %d, %s: got %s, want %s", tt.order, tt.text, got, tt.want)
-		}
-	}
-}
-
-// Nodes of earlier releases understand every stage.
-func TestLowerFeatureLevels(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]string{9: "parallel 3", 10: "joined 3"} {
-		batch := router.Batch{Order: router.OrderStrict, Calls: parse(t, "del A A2; eval x 1 A; get A")}
-		got := run(topologyAt(level), batch, func(_ int, stage *router.Batch) {
-			if stage.Calls[0].Operation.AnySlot || stage.Calls[1].Operation.AnySlot {
-				t.Errorf("level %d: an operation may use any slot", level)
-			}
-		})
-		if got != want {
-			t.Errorf("level %d: got %s, want %s", level, got, want)
 		}
 	}
 }
@@ -191,7 +176,7 @@ func TestRepetitionsAndFailures(t *testing.T) {
 		}, "parallel 1", "-nn"},
 	} {
 		batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, tt.text)}
-		got, errors := run(topologyAt(katakv.MaxFeatureLevel), batch, tt.spoil), ""
+		got, errors := run(sharded(), batch, tt.spoil), ""
 		for i := range batch.Calls {
 			switch err := batch.Calls[i].Reply.Err; err {
 			case nil:
@@ -214,7 +199,7 @@ func TestLocksAtOnceUnderContention(t *testing.T) {
 	count := func(spoil fault, want string) (n int) {
 		for range 100 {
 			batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, "mget A B"), TornReads: &memory}
-			if run(topologyAt(katakv.MaxFeatureLevel), batch, spoil) == want {
+			if run(sharded(), batch, spoil) == want {
 				n++
 			}
 		}
@@ -248,7 +233,7 @@ func TestTransactionsShareStages(t *testing.T) {
 				t.Fatalf("%s cannot share a stage", text)
 			}
 		}
-		if got := run(topologyAt(katakv.MaxFeatureLevel), batch, tt.spoil); got != tt.want {
+		if got := run(sharded(), batch, tt.spoil); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.text, got, tt.want)
 		}
 		for _, call := range batch.Calls {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/replica"
 )
 
@@ -139,7 +138,7 @@ func (d *deadlines) allowedOvertime() time.Duration {
 
 // scriptTime returns how long a script may hold up a request.
 func (d *deadlines) scriptTime() time.Duration {
-	if m := d.cluster.topology.Map; m != nil && m.FeatureLevel >= feature.LongScripts {
+	if m := d.cluster.topology.Map; m != nil {
 		return m.Settings.ScriptTimeLimit()
 	}
 	return 0

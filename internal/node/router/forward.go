@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -26,7 +25,7 @@ func (r *Router) send(g *group, node katakv.NodeID) {
 	r.out.Frames = append(r.out.Frames, Frame{To: node, Message: &wire.Forward{
 		ID: g.forward, Shard: g.request.Shard, Epoch: r.cluster.topology.Map.Epoch,
 		Read: g.request.Read, Index: cmp.Or(g.request.Index, r.deadlineAt(g, node)), Operations: g.request.Operations,
-		Journey: g.request.Leg != nil, UseScriptTable: r.cluster.topology.Map.FeatureLevel >= feature.ScriptTable,
+		Journey: g.request.Leg != nil,
 	}})
 }
 

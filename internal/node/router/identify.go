@@ -1,10 +1,6 @@
 package router
 
-import (
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
-)
+import "github.com/katakv/katakv/internal/store/command"
 
 // Redis clients send no request ids, and many applications cannot handle the error -UNKNOWN: they lose a job, do it
 // twice, or exit. So the router gives request ids of its own to the commands of which queues are made, when it forwards
@@ -29,43 +25,38 @@ const (
 // router can retry them if that leader fails, instead of reporting an unknown outcome. Ids cost CPU time, so only
 // blocking commands and the operations that mayIdentify selects get them.
 func (r *Router) addRequestIDs(g *group) {
-	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
-	switch {
-	case !g.writes || g.batch.Mode != Forward || len(ops) > maxIdentified:
-	case level >= feature.NodeRequestIDs: // leaders give such ids higher limits than those of clients
-		// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
-		// them: with new ones, the shard would not recognize the retry.
-		for i := range ops {
-			if ops[i].Idempotent != nil || !g.waits() && !mayIdentify(&ops[i], g, level) {
-				return
-			}
-		}
-		for i := range ops {
-			ops[i].Idempotent = command.NodeIdempotent(r.cluster.self, r.nextForward)
-			r.nextForward++ // ids are unique, and the forward has a number of its own
-			// The shard must also remember what changes nothing: executed later, it might undo the writes after it.
-			if len(ops) > 1 {
-				ops[i].Idempotent = ops[i].Idempotent.Repeated()
-			}
-		}
-		g.ids = routerIDs
-	case g.waits() && ops[0].Idempotent == nil:
-		ops[0].Idempotent, g.ids = legacyWaitID(r.cluster.self, r.nextForward), routerIDs
+	ops := g.request.Operations
+	if !g.writes || g.batch.Mode != Forward || len(ops) > maxIdentified {
+		return
 	}
+	// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
+	// them: with new ones, the shard would not recognize the retry.
+	for i := range ops {
+		if ops[i].Idempotent != nil || !g.waits() && !mayIdentify(&ops[i], g) {
+			return
+		}
+	}
+	for i := range ops {
+		ops[i].Idempotent = command.NodeIdempotent(r.cluster.self, r.nextForward)
+		r.nextForward++ // ids are unique, and the forward has a number of its own
+		// The shard must also remember what changes nothing: executed later, it might undo the writes after it.
+		if len(ops) > 1 {
+			ops[i].Idempotent = ops[i].Idempotent.Repeated()
+		}
+	}
+	g.ids = routerIDs
 }
 
 // mayIdentify reports whether the router gives a forwarded write a request id, which makes a retry safe but costs CPU
 // time. Scripts and transactions get one, because their own cost is higher. So do the commands of which job queues are
 // made, alone or in a short pipeline. With [Batch.RetryWrites], all writes get ids. Reads never do: a repeated one
 // would see the writes after it.
-func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
+func mayIdentify(op *command.Operation, g *group) bool {
 	length := len(g.request.Operations)
-	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
-	case length > 1 && level < feature.RetryWithoutReply, !op.TakesRequestID(), !op.OneSlot() && !op.AnySlot,
-		op.NumKeys() == 0 && level < feature.KeylessRequestIDs:
+	case !op.TakesRequestID(), !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
+	case op.MayHaveScripts(), op.AnySlot, g.batch.RetryWrites:
 		return true
 	case length == 1: // Sidekiq's SADD may arrive before its LPUSH, or belong to another shard
 		return makesQueues(op) || op.Spec.Flags.Has(command.SpecAddsJob)

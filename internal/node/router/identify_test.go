@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -114,16 +113,6 @@ func TestWhatGetsNoID(t *testing.T) {
 			h.router.Start(h.now, b)
 			return b
 		},
-		"an older node in the cluster": func(h *harness) *router.Batch {
-			h.setLevel(5)
-			return h.start(router.Forward, push(h, 0))
-		},
-		"a worker's value that an older node may not remember": func(h *harness) *router.Batch {
-			h.setLevel(8)
-			b := &router.Batch{Mode: router.Forward, RetryWrites: true, Calls: []router.Call{{Operation: command.New("getdel", h.key(2, 0))}}}
-			h.router.Start(h.now, b)
-			return b
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
@@ -213,23 +202,12 @@ func TestWaitsAreInDoubtForSomeTime(t *testing.T) {
 	wantError(t, b, 0, katakv.CodeUnknown)
 }
 
-// setLevel gives the cluster another feature level.
-func (h *harness) setLevel(level katakv.FeatureLevel) {
-	next := *h.m
-	next.FeatureLevel, next.Epoch = level, h.m.Epoch+1
-	h.router.SetMap(1, &next)
-	h.m = &next
-}
-
 func TestScriptsWithoutKeysGetIDs(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{feature.KeylessRequestIDs - 1: false, feature.KeylessRequestIDs: true} {
-		h := newHarness(t)
-		h.m.FeatureLevel = level
-		h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
-		h.lead(1, 2, 6)
-		h.start(router.Forward, command.New("eval", []byte("return 1"), []byte("0")))
-		if got := h.forwarded().Operations[0].Idempotent != nil; got != want {
-			t.Errorf("level %d: it has a request id: %v, want %v", level, got, want)
-		}
+	h := newHarness(t)
+	h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
+	h.lead(1, 2, 6)
+	h.start(router.Forward, command.New("eval", []byte("return 1"), []byte("0")))
+	if h.forwarded().Operations[0].Idempotent == nil {
+		t.Error("it has no request id")
 	}
 }

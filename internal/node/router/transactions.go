@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -16,8 +15,7 @@ import (
 // The router owns the coordinator of transactions over several slots. It carries out the coordinator's requests as
 // batches of its own, whose operations each name their slot. The coordinator repeats what may be repeated.
 
-// Atomic makes the calls of a batch one transaction, whose keys may be in any slots and databases. The cluster must
-// have reached feature level 10.
+// Atomic makes the calls of a batch one transaction, whose keys may be in any slots and databases.
 type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
@@ -68,7 +66,7 @@ func (r *Router) Transactions() coordinator.Stats { return r.transactions.coordi
 func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coordinator.Conflicts() }
 
 // beginTransaction hands a client's atomic batch to the coordinator, which runs it as a two-phase commit across shards.
-// It sets the transaction's deadlines, and enables the protocol features that the cluster's feature level allows.
+// It sets the transaction's deadlines.
 func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	// The coordinator also needs the time by the clock that runs during suspend. The arrival may advance it.
@@ -80,9 +78,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
-		op := b.Calls[i].Operation
-		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.CrossShardAllowOOM
-		t.Commands = append(t.Commands, op)
+		t.Commands = append(t.Commands, b.Calls[i].Operation)
 	}
 	if t.Idempotent == nil { // no attempt may start after the client could have timed out and retried
 		t.RepeatUntil = r.now + ProposeTimeout(r.deadlines.timeout)
@@ -92,8 +88,8 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
 	// With a change log, prepares carry the number of writing shards, by which CDC links a transaction's changes.
-	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Annotations && m.KeptHistoryBytes() > 0
-	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.EarlyApply
+	r.transactions.coordinator.CountsWriters = m.KeptHistoryBytes() > 0
+	r.transactions.coordinator.AppliesEarly = true
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 

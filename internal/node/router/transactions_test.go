@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -97,7 +96,6 @@ func (h *harness) startAtomic(from router.Client, ops ...command.Operation) *rou
 
 func TestTransactionOverShards(t *testing.T) {
 	h := newHarness(t)
-	h.setLevel(11)
 	mset := command.New("mset", h.key(1, 0), []byte("v"), h.key(2, 0), []byte("v"))
 	b := h.startAtomic(&client{}, mset)
 	fx := h.router.Effects()
@@ -130,7 +128,6 @@ func TestTransactionOverShards(t *testing.T) {
 func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	const chain = 5
 	h := newHarness(t)
-	h.setLevel(feature.EarlyApply)
 	shards := &burst{harness: h, attempts: make(map[txn.ID]bool)}
 	var fx router.Effects
 	for i := range chain {
@@ -159,18 +156,14 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	}
 }
 
-// TestAllowOOMNeedsItsLevel: older nodes cannot parse a prepare that carries the flag.
-func TestAllowOOMNeedsItsLevel(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{11 - 1: false, 11: true} {
-		h := newHarness(t)
-		h.setLevel(level)
-		op := set(h.key(2, 0))
-		op.AllowOOM = true
-		h.startAtomic(&client{}, op)
-		p, err := txn.ParseParticipant(h.forwarded().Operations[0].Args)
-		if err != nil || p.Commands[0].AllowOOM != want {
-			t.Errorf("level %d: got %+v, %v, want AllowOOM %v", level, p, err, want)
-		}
+func TestPrepareCarriesAllowOOM(t *testing.T) {
+	h := newHarness(t)
+	op := set(h.key(2, 0))
+	op.AllowOOM = true
+	h.startAtomic(&client{}, op)
+	p, err := txn.ParseParticipant(h.forwarded().Operations[0].Args)
+	if err != nil || !p.Commands[0].AllowOOM {
+		t.Errorf("got %+v, %v, want AllowOOM", p, err)
 	}
 }
 

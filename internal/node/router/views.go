@@ -2,7 +2,6 @@ package router
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -20,7 +19,7 @@ func (t *Topology) NeedsSnapshot(op *command.Operation, read katakv.Consistency)
 
 func (t *Topology) hasViewsFor(op *command.Operation, read katakv.Consistency) bool {
 	return !op.Writes() && op.AtomicAcrossSlots() && read.Level == katakv.LevelStrong &&
-		t.Map.FeatureLevel >= feature.CrossShardTransactions && !t.Map.Settings.Closed()
+		!t.Map.Settings.Closed()
 }
 
 // maxSkippedViews limits how many reads in a row lock their keys without trying to do without.

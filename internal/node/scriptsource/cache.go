@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
@@ -161,11 +160,10 @@ func (c *Cache) prepareEach(ctx context.Context, calls []router.Call) (found, re
 	return found, read, err
 }
 
-// needsIndexes reports whether index definitions must be attached to a script: the script may call FT.INFO, and the
-// cluster's feature level guarantees that all nodes can execute it with them.
+// needsIndexes reports whether index definitions must be attached to a script: the script may call FT.INFO.
 func (c *Cache) needsIndexes(op *command.Operation) bool {
 	source, by := scripting.ScriptOf(op)
-	if m := c.host.Topology().Map; by != scripting.BySource || m == nil || m.FeatureLevel < feature.ScriptIndexes {
+	if by != scripting.BySource || c.host.Topology().Map == nil {
 		return false
 	}
 	return scripting.SourceNeedsIndexes(source) || scripting.ArgumentsNeedIndexes(op)

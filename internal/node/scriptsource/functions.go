@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -26,10 +25,9 @@ type functions struct {
 }
 
 // findFunction returns the script source that executes an FCALL: a call of the named function in its library, or
-// [lualib.UnknownFunction] if no library has it. It returns nil if the cluster's feature level is too low for
-// functions.
+// [lualib.UnknownFunction] if no library has it. It returns nil if the node is in no cluster yet.
 func (c *Cache) findFunction(ctx context.Context, name string) ([]byte, *katakv.Error) {
-	if t := c.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Functions {
+	if c.host.Topology().Map == nil {
 		return nil, nil
 	}
 	libraries, err := c.functions.get(clock.Boot(), func(op command.Operation) command.Reply {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 )
 
@@ -54,8 +53,7 @@ func (c *Cache) answerPeer(_ context.Context, q peerQuery) *peerResponse {
 
 // peers returns the nodes that seem to be up, if they can be asked.
 func (c *Cache) peers() []katakv.NodeID {
-	m := c.host.Topology().Map
-	if c.network == nil || m == nil || m.FeatureLevel < feature.ScriptCacheQueries {
+	if c.network == nil {
 		return nil
 	}
 	all, suspects := c.network.Peers()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	standbyops "github.com/katakv/katakv/internal/ops/standby"
@@ -24,8 +23,7 @@ type Fence struct {
 
 // hasFence reports whether the cluster may be applying cuts of a primary.
 func hasFence(m *placement.Map) bool {
-	return m != nil && (m.Settings.Follow != "" || m.Settings.FollowSince != 0) &&
-		m.FeatureLevel >= feature.PatchStandby
+	return m != nil && (m.Settings.Follow != "" || m.Settings.FollowSince != 0)
 }
 
 // Needed reports whether a batch must go through [Fence.Run]: the cluster is a standby, and the batch asks for strong

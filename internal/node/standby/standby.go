@@ -16,9 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// promoteTimeout is how long a promotion may wait for the standby's own nodes, besides the pause for late writes.
-const promoteTimeout = 15 * time.Second
-
 // Host is the local node.
 type Host interface {
 	mapchange.Node
@@ -29,11 +26,9 @@ type Host interface {
 // Config configures a [Standby].
 type Config struct {
 	Host
-	Changes        *mapchange.Changer
-	Logger         *slog.Logger
-	Access         link.Access
-	RequestTimeout time.Duration
-	BytesPerSecond int // limits copying key by key
+	Changes *mapchange.Changer
+	Logger  *slog.Logger
+	Access  link.Access
 	// Source returns this cluster as a primary, for a switchover.
 	Source func(context.Context) standbyops.Source
 }
@@ -47,13 +42,11 @@ type Standby struct {
 }
 
 // New returns the standby component of a node, with the replicator that copies a primary cluster's changes while this
-// cluster is a standby. The KeyCopy settings are for key-by-key replication, which older feature levels use: its rate
-// limit, and how long a node may still write after it has lost that task.
+// cluster is a standby.
 func New(ctx context.Context, cfg Config) *Standby {
 	s := &Standby{ctx: ctx, cfg: cfg}
 	s.replicator = link.New(link.Config{
 		Node: linkNode{cfg, cfg.Changes}, Access: cfg.Access, Logger: cfg.Logger,
-		KeyCopyRate: int64(cfg.BytesPerSecond), KeyCopyPause: s.keyCopyPause(),
 	})
 	return s
 }
@@ -86,23 +79,12 @@ func (s *Standby) BetweenCuts(ctx context.Context, at cuts.Cut) bool {
 		standbyops.WasOpenAt(at, &s.replicator.Cluster(ctx).Ask([]command.Operation{standbyops.ReadFenceRecord()})[0])
 }
 
-var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
-	"the promotion is incomplete, and the cluster is still read-only: run 'katakv set follow=none' again")
-
 // Promote completes the promotion of this standby cluster: it waits until replication has stopped, and then enables
 // client writes. epoch is that of the cluster map that began the promotion. Promote uses the node's context, so it
 // continues if the client disconnects.
 func (s *Standby) Promote(epoch katakv.Epoch) error {
-	ctx, cancel := context.WithTimeout(s.ctx, promoteTimeout+s.keyCopyPause())
-	defer cancel()
-	status, err := s.replicator.ReadStatus(ctx, standbyops.LinkOf(s.cfg.Host.Topology().Map))
-	// Replication by key patches is fenced: standbyops.Promote stops a node that still replicates, so a short wait is
-	// enough. Key-by-key replication is not, and its last writes must time out. An unknown mode is treated alike.
-	if err == nil && status.Patches {
-		s.cfg.Changes.AwaitBriefly(ctx, epoch)
-	} else if !s.awaitKeyCopyEnd(ctx, epoch) {
-		return errNotPromoted
-	}
+	// Replication is fenced: standbyops.Promote stops a node that still replicates, so a short wait is enough.
+	s.cfg.Changes.AwaitBriefly(s.ctx, epoch)
 	return s.enableWrites()
 }
 
@@ -164,9 +146,3 @@ func (n linkNode) Administer(ctx context.Context, c placement.Change) error { re
 
 // Source implements [link.Node].
 func (n linkNode) Source(ctx context.Context) standbyops.Source { return n.Config.Source(ctx) }
-
-// LastSlot implements [link.Node].
-func (n linkNode) LastSlot(s katakv.Slot) katakv.Slot {
-	shard, _ := n.Host.Topology().ShardAt(s)
-	return shard.Slots.Last
-}

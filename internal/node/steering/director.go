@@ -34,7 +34,7 @@ type Director struct {
 	load                  atomic.Pointer[wire.Load]
 	sentinelUsed, leaving atomic.Bool
 	needsHandOff          atomic.Bool
-	postponed, wasReady   atomic.Bool
+	postponed             atomic.Bool
 	// mapChanged wakes the goroutine of HandOffWhenDrained; nil: there is none.
 	mapChanged chan struct{}
 	// failover is from the newest received map that changed the master, even if the node could not store that map.

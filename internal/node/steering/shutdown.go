@@ -2,7 +2,6 @@ package steering
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -110,20 +109,7 @@ func (d *Director) awaitDispensable(o ShutdownOptions) error {
 }
 
 // Readiness returns why the node fails its readiness probe, or nil.
-//
-// A rolling update stops the next node once this one is ready, and a node of an older release stops even if a quorum
-// depends on it. So with protectPeers, this node withholds its first readiness until every such peer is safe to stop.
-// Once the node has been ready, that check is skipped.
-func (d *Director) Readiness(protectPeers bool) error {
-	health, self := d.cfg.Machine.Health(), d.cfg.Topology().Self
-	if err := health.NodeProblem(self); err != nil || !protectPeers || d.wasReady.Load() {
-		return err
-	}
-	m, reports := d.Members()
-	if peer := affinity.Unprotected(m, reports, self); peer != 0 {
-		return fmt.Errorf("the update is paused because a quorum depends on %v, whose release would stop at once: "+
-			"restore the nodes that are down", peer)
-	}
-	d.wasReady.Store(true)
-	return nil
+func (d *Director) Readiness() error {
+	health := d.cfg.Machine.Health()
+	return health.NodeProblem(d.cfg.Topology().Self)
 }

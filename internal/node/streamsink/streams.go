@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
@@ -129,23 +128,14 @@ func (a asking) Ask(operations []command.Operation, level katakv.Consistency) []
 }
 
 // Check validates a new value of the setting feed-streams before it is committed. It refuses invalid definitions,
-// options that need a higher feature level, and stream keys that hold other data.
+// and stream keys that hold other data.
 func Check(ctx context.Context, host Host, text string) error {
 	m := host.Topology().Map
 	streams, err := cdc.ParseFeedStreams(text, kv.FeedDatabase(m))
 	if err != nil {
 		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
-	if m.FeatureLevel < feature.ChangeLog {
-		return nil // the change of the cluster map refuses the setting
-	}
 	for i := range streams {
-		if streams[i].Query.Applied && m.FeatureLevel < feature.Annotations {
-			return command.FeatureLevelError("applied=true", feature.Annotations, m.FeatureLevel)
-		}
-		if d := streams[i].Query.Type.DataType(); d != nil && d.FormatLevel > m.FeatureLevel {
-			return command.FeatureLevelError("type="+d.Name, d.FormatLevel, m.FeatureLevel)
-		}
 		// An append without a position writes nothing, but fails if the key holds other data.
 		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		calls := host.AskWith(ctx, katakv.Consistency{}, []command.Operation{where.Operation()})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -68,10 +67,7 @@ func busyError(function bool) *katakv.Error {
 // then never take effect.
 func (s *Supervisor) Kill(ctx context.Context, functions bool) *katakv.Error {
 	q, t := killQuery{Kind: activity.QueryKillScripts, Functions: functions}, s.cfg.Topology()
-	var peers []katakv.NodeID
-	if t.Map.FeatureLevel >= feature.LongScripts {
-		peers = t.Map.Others(t.Self)
-	}
+	peers := t.Map.Others(t.Self)
 	outcomes := make([]outcome, len(peers)+1)
 	var group sync.WaitGroup
 	for i, id := range peers {

@@ -8,7 +8,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -21,8 +20,8 @@ const coverageTimeout = time.Second
 type Host interface {
 	Topology() *router.Topology
 	Send(to katakv.NodeID, m wire.Message) bool
-	// Broadcast sends to all other nodes if the cluster has a feature level, and returns to how many.
-	Broadcast(level katakv.FeatureLevel, m wire.Message) int
+	// Broadcast sends to all other nodes, and returns to how many.
+	Broadcast(m wire.Message) int
 	// Leading returns the shards that this node leads.
 	Leading() []wire.Leading
 	// ReportWritten starts or stops the reports of the cores, which arrive at [Reporter.Send].
@@ -61,12 +60,7 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 // it renews its requests for reports of written keys, and invalidates the keys of shards whose leaders are silent. It
 // also sends heartbeats for the shards that this node leads.
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
-	level := r.host.Topology().Map.FeatureLevel
 	for gate.Sleep(ctx.Done(), Interval) {
-		prev := level
-		if level = r.host.Topology().Map.FeatureLevel; prev != 0 && prev < feature.AnySlotScripts && level > prev {
-			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
-		}
 		if r.table.Clients() > 0 {
 			r.askForReports(false)
 			r.table.Tick(clock.Boot())
@@ -78,11 +72,11 @@ func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 // askForReports asks all nodes, including this one, to report the keys that their leaders write. The request expires
 // unless it is renewed. If now is set, they send a first report of each shard at once.
 func (r *Reporter) askForReports(now bool) {
-	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.ClientTracking {
+	if r.host.Topology().Map == nil {
 		return
 	}
 	r.ReportTo(r.host.Topology().Self, now)
-	r.host.Broadcast(feature.ClientTracking, &wire.WrittenRequest{Now: now})
+	r.host.Broadcast(&wire.WrittenRequest{Now: now})
 }
 
 // ReportTo handles a node's request for reports of the keys that this node's leaders write: it starts or renews that

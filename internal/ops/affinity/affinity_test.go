@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -21,7 +20,7 @@ type cluster struct {
 }
 
 func newCluster() *cluster {
-	c := &cluster{m: placement.Map{FeatureLevel: feature.LeaderPlacement, Settings: placement.Settings{Replicas: 3}}}
+	c := &cluster{m: placement.Map{Settings: placement.Settings{Replicas: 3}}}
 	c.m.Affinity.Master = 1
 	for id := katakv.NodeID(1); id <= 3; id++ {
 		c.m.Nodes = append(c.m.Nodes, placement.Node{ID: id})
@@ -63,7 +62,6 @@ func TestPreferredNode(t *testing.T) {
 		{"one cut link", func(c *cluster) { c.reports[0].Heard = false }, false, true},
 		{"hold", func(c *cluster) { c.m.Settings.Hold = true }, false, true},
 		{"turned off", func(c *cluster) { c.m.Settings.LeaderPlacement = placement.LeadersEven }, false, false},
-		{"older nodes", func(c *cluster) { c.m.FeatureLevel-- }, false, false},
 	} {
 		for before, want := range []bool{tc.gains, tc.keeps} {
 			c := newCluster()

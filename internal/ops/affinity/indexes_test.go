@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 )
 
@@ -19,7 +18,7 @@ func TestShutdownProtectsTheLastReadyIndex(t *testing.T) {
 		"a peer lacks the definitions": {reindexing: ids{2}, withoutDefinitions: ids{3}},
 		"none is ready":                {reindexing: ids{1, 2, 3}, stops: true},
 	} {
-		m, reports := replicatedEverywhere(t, 3, feature.Search, nil)
+		m, reports := replicatedEverywhere(t, 3, nil)
 		for i := range reports {
 			reports[i].IndexStamp = 7
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -59,7 +58,7 @@ func PlanMaster(m *placement.Map, reports []Report) *placement.SetMaster {
 }
 
 // Failover returns the change of the cluster map that makes the best other node the Sentinel master. It returns nil if
-// no node is eligible, or if the feature level is too low.
+// no node is eligible.
 func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 	var best *Report
 	master := m.Master().ID
@@ -74,7 +73,7 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 			best = r
 		}
 	}
-	if best == nil || m.FeatureLevel < feature.Sentinel {
+	if best == nil {
 		return nil
 	}
 	return &placement.SetMaster{Node: best.Node}

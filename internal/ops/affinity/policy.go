@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -64,8 +63,7 @@ func (s *streak) lasts(now time.Duration, holds bool, duration time.Duration) bo
 func (p *Policy) Plan(now time.Duration, m *placement.Map, reports []Report) *placement.SetPreferred {
 	p.observe(now, m.Affinity.Preferred)
 	var next katakv.NodeID
-	if m.FeatureLevel >= feature.LeaderPlacement && m.Settings.LeaderPlacement != placement.LeadersEven &&
-		m.Settings.Replicas > 1 {
+	if m.Settings.LeaderPlacement != placement.LeadersEven && m.Settings.Replicas > 1 {
 		next = p.choose(now, reports, &m.Settings)
 	} else {
 		p.dominant = streak{}

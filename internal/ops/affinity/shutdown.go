@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -83,17 +82,13 @@ func (s *Shutdown) Step(now time.Duration, m *placement.Map, reports []Report, b
 // stop. takeTurn returns true if the claim stands and neither a quorum nor a shard's last search index depends on the
 // node. If one does, it withdraws the claim (Postponed), and renews it once stopping is safe. It modifies reports.
 func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) bool {
-	// Below level 12, withdrawals are not gossiped. A peer that still runs by now has seen our claim and waits for us,
-	// so the lowest id goes first.
-	byID := m.FeatureLevel < feature.PostponedShutdown && now > s.Delay+settleTime
 	ahead := 0
 	for i := range reports {
 		r := &reports[i]
-		waits := r.Postponed || byID && r.Node > s.Self
 		// From here on, Leaving means that a quorum cannot count on the peer. One that has postponed its shutdown still
 		// votes. One that lags, or has not confirmed our claim, is not reliable.
-		r.Leaving = r.Leaving && !waits || slices.Contains(behind, r.Node)
-		if r.Heard && waits && r.Node < s.Self {
+		r.Leaving = r.Leaving && !r.Postponed || slices.Contains(behind, r.Node)
+		if r.Heard && r.Postponed && r.Node < s.Self {
 			ahead++
 		}
 	}
@@ -119,19 +114,6 @@ func NoneStays(reports []Report) bool {
 // AllLeave reports whether every member is shutting down, or has shut down gracefully.
 func AllLeave(reports []Report) bool {
 	return !slices.ContainsFunc(reports, func(r Report) bool { return !r.Leaving })
-}
-
-// Unprotected returns a peer that a rolling update must not stop yet, or zero: a quorum depends on the peer, and its
-// release is too old to postpone its own shutdown.
-func Unprotected(m *placement.Map, reports []Report, self katakv.NodeID) katakv.NodeID {
-	for i := range m.Nodes {
-		n := &m.Nodes[i]
-		if tolerant(m) && n.ID != self && max(n.FeatureLevel, m.FeatureLevel) < feature.PostponedShutdown &&
-			find(reports, n.ID).eligible() && !Dispensable(m, reports, n.ID) {
-			return n.ID
-		}
-	}
-	return 0
 }
 
 // tolerant reports whether a cluster can keep its quorums when a node stops.

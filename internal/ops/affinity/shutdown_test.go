@@ -1,13 +1,11 @@
 package affinity_test
 
 import (
-	"cmp"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -23,14 +21,12 @@ func TestShutdown(t *testing.T) {
 		leaving, down, behind, want ids
 		intent                      affinity.Intent
 		delay                       time.Duration
-		level                       katakv.FeatureLevel
 		repair                      int // the step at which the nodes that are down return
 	}{
 		{name: "healthy", nodes: 3, steps: 1, leaving: ids{3}, want: ids{3}},
 		{name: "a peer is down", nodes: 3, steps: 100, leaving: ids{3}, down: ids{1}},
 		{name: "a peer is behind", nodes: 3, steps: 100, leaving: ids{3}, behind: ids{1}},
 		{name: "two of three", nodes: 3, steps: 100, leaving: ids{2, 3}, want: ids{2}},
-		{name: "two of three at level 11", nodes: 3, steps: 100, leaving: ids{2, 3}, level: 11, want: ids{2}},
 		{name: "four of five", nodes: 5, steps: 100, leaving: ids{2, 3, 4, 5}, delay: delay, want: ids{2, 3}},
 		{name: "all nodes", nodes: 3, steps: 1, leaving: ids{1, 2, 3}, want: ids{1, 2, 3}},
 		{name: "all nodes restart", nodes: 3, steps: 100, leaving: ids{1, 2, 3}, intent: restart, want: ids{1}},
@@ -48,7 +44,7 @@ func TestShutdown(t *testing.T) {
 		{name: "during the second delay", nodes: 3, steps: 54, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay},
 		{name: "after the second delay", nodes: 3, steps: 55, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay, want: ids{3}},
 	} {
-		m, reports := replicatedEverywhere(t, test.nodes, cmp.Or(test.level, feature.PostponedShutdown), test.down)
+		m, reports := replicatedEverywhere(t, test.nodes, test.down)
 		shutdowns := make([]affinity.Shutdown, test.nodes)
 		for i, n := range m.Nodes {
 			reports[i].Leaving = slices.Contains(test.leaving, n.ID)
@@ -64,7 +60,7 @@ func TestShutdown(t *testing.T) {
 				if r.Heard && r.Leaving && shutdowns[i].Step(now, m, gossiped, test.behind) {
 					stopped, reports[i].Heard = append(stopped, r.Node), false
 				}
-				reports[i].Postponed = shutdowns[i].Postponed && m.FeatureLevel >= feature.PostponedShutdown
+				reports[i].Postponed = shutdowns[i].Postponed
 			}
 		}
 		if !slices.Equal(stopped, test.want) {
@@ -73,38 +69,14 @@ func TestShutdown(t *testing.T) {
 	}
 }
 
-func TestUnprotected(t *testing.T) {
-	for name, test := range map[string]struct {
-		nodes         int
-		updated, down ids
-		want          katakv.NodeID
-	}{
-		"healthy":                {nodes: 3},
-		"a peer is down":         {nodes: 3, down: ids{2}, want: 3},
-		"the running peer waits": {nodes: 3, down: ids{2}, updated: ids{3}},
-		"a replica to spare":     {nodes: 5, down: ids{2}},
-		"no fault tolerance":     {nodes: 2},
-	} {
-		m, reports := replicatedEverywhere(t, test.nodes, 11, test.down)
-		for _, id := range test.updated {
-			m.Nodes[id-1].FeatureLevel = feature.PostponedShutdown
-		}
-		if got := affinity.Unprotected(m, reports, 1); got != test.want {
-			t.Errorf("%s: got %v, want %v", name, got, test.want)
-		}
-	}
-}
-
-func replicatedEverywhere(t *testing.T, nodes int, level katakv.FeatureLevel, down ids) (*placement.Map, []affinity.Report) {
+func replicatedEverywhere(t *testing.T, nodes int, down ids) (*placement.Map, []affinity.Report) {
 	t.Helper()
 	m, err := placement.Bootstrap(1, make([]placement.Node, nodes), 1, placement.Settings{Replicas: nodes})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = level
 	reports := make([]affinity.Report, nodes)
 	for i, n := range m.Nodes {
-		m.Nodes[i].FeatureLevel = level
 		reports[i] = affinity.Report{Node: n.ID, Active: true, Heard: !slices.Contains(down, n.ID)}
 	}
 	return m, reports

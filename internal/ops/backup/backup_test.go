@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -342,57 +341,11 @@ func TestExtras(t *testing.T) {
 	}
 }
 
-// Releases that know no streams refuse a backup with one at once, and read all others. So they do with what nodes send.
-func TestFormatOfStreams(t *testing.T) {
+func TestBackupsHaveTheCurrentFormat(t *testing.T) {
 	s := newSource(t, 1)
 	s.set(t, 0, "a", "x", 0)
-	for _, want := range []int{2, 3} {
-		in, err := s.Open(t.Context(), "", []katakv.ShardID{1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		view, err := backup.ReadFrame(in, nil)
-		if err != nil || !bytes.Contains(view, fmt.Appendf(nil, `"format":%d`, want)) {
-			t.Errorf("a node sends %q, %v, want format %d", view, err, want)
-		}
-		_ = in.Close()
-		if m, err := backup.ReadManifest(save(t, s)); err != nil || m.Format != want {
-			t.Errorf("got %+v, %v, want format %d", m, err, want)
-		}
-		s.execute(t, command.New("xadd", []byte("s"), []byte("1-1"), []byte("f"), []byte("v")))
-	}
-}
-
-func TestOlderClustersRefuseDocuments(t *testing.T) {
-	s, d := newSource(t, 1), newTarget()
-	s.execute(t, command.New("json.set", []byte("d"), []byte("$"), []byte("1")))
-	d.level = feature.ConsistentSnapshots
-	_, err := restore(t, save(t, s), d, backup.RestoreOptions{})
-	if err == nil || !strings.Contains(err.Error(), "JSON documents") || d.writes != 0 {
-		t.Errorf("got %v after %d frames", err, d.writes)
-	}
-}
-
-// Releases below level 12 would misread the head of a sorted set with stale members, so they must refuse its backup.
-func TestFormatOfStaleMembers(t *testing.T) {
-	s := newSource(t, 1)
-	for i := range 900 {
-		score := strconv.Itoa(i)
-		s.execute(t, command.New("zadd", []byte("z"), []byte(score), []byte(score+strings.Repeat("m", 32<<10))))
-	}
-	s.execute(t, command.New("zremrangebyrank", []byte("z"), []byte("0"), []byte("449")))
-	dir, d := save(t, s), newTarget()
-	if m, err := backup.ReadManifest(dir); err != nil || m.Format != 4 || m.Files[0].Format != 4 {
-		t.Errorf("got %+v, %v, want format 4", m, err)
-	}
-	d.level = feature.JSON - 1
-	_, err := restore(t, dir, d, backup.RestoreOptions{})
-	if err == nil || !strings.Contains(err.Error(), "needs feature level 12") || d.writes != 0 {
-		t.Errorf("got %v after %d frames", err, d.writes)
-	}
-	s.execute(t, command.New("del", []byte("z")))
-	if m, err := backup.ReadManifest(save(t, s)); err != nil || m.Format != 2 {
-		t.Errorf("without the set: got %+v, %v, want format 2", m, err)
+	if m, err := backup.ReadManifest(save(t, s)); err != nil || m.Format != backup.Format || m.Files[0].Format != backup.Format {
+		t.Errorf("got %+v, %v, want format %d", m, err, backup.Format)
 	}
 }
 
@@ -409,9 +362,8 @@ func TestUnfitTargets(t *testing.T) {
 	if _, err := restore(t, dir, d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "katakv set max-value-bytes=1MiB") {
 		t.Errorf("got %v", err)
 	}
-	s.execute(t, command.New("xadd", []byte("s"), []byte("1-1"), []byte("f"), []byte("v")))
-	d.settings, d.level = newTarget().settings, feature.Streams-1
-	if _, err := restore(t, save(t, s), d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "needs feature level") {
+	d.settings, d.level = newTarget().settings, katakv.MinFeatureLevel-1
+	if _, err := restore(t, dir, d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "use the release of the nodes") {
 		t.Errorf("got %v", err)
 	}
 	if d.writes != 0 {

@@ -5,9 +5,9 @@
 //	manifest, damaged, err := backup.Verify(ctx, dir, nil)
 //	written, err := backup.Restore(ctx, dir, target, backup.RestoreOptions{Progress: file})
 //
-// The leaders pin one consistent snapshot of all shards, and each node sends its share with [SendSnapshot]. Below
-// feature level 11, each node sends its own view with [Send]. The directory has one file for each shard, which consists
-// of frames (frame.go), and a manifest that is written last (manifest.go).
+// The leaders pin one consistent snapshot of all shards, and each node sends its share with [SendSnapshot]. The
+// state that is rebuilt from an archive comes from [SendSome]. The directory has one file for each shard, which
+// consists of frames (frame.go), and a manifest that is written last (manifest.go).
 //
 // # Guarantees
 //

@@ -4,12 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
-// Extras are what a cluster has besides keys and settings. They are in the manifest, where older releases ignore them.
+// Extras are what a cluster has besides keys and settings. They are in the manifest.
 type Extras struct {
 	// Users have the hashes of their passwords.
 	Users []placement.User `json:"users,omitempty"`
@@ -17,7 +16,7 @@ type Extras struct {
 	Scripts [][]byte `json:"scripts,omitempty"`
 	// Functions are all libraries of functions, as FUNCTION DUMP returns them.
 	Functions []byte `json:"functions,omitempty"`
-	// Indexes are the definitions of search indexes. They raise the format, so that no older release ignores them.
+	// Indexes are the definitions of search indexes.
 	Indexes []definitions.Exported `json:"indexes,omitempty"`
 	// SearchDialect is the default dialect that a restore sets, unless it is zero. A manifest has it in its settings.
 	SearchDialect placement.SearchDialect `json:"searchDefaultDialect,omitempty"`
@@ -85,7 +84,7 @@ func (f *restoreRun) addDialect(extras *Extras) (leftOut []string) {
 	switch dialect := f.manifest.Settings.SearchDefaultDialect; {
 	case dialect == 0, dialect.String() == f.cluster.Settings.SearchDefaultDialect.String():
 	case f.options.One && len(extras.Indexes) == 0:
-	case f.options.One || f.cluster.FeatureLevel < feature.CopiedDialect:
+	case f.options.One:
 		return []string{fmt.Sprintf("the default search dialect: run 'katakv set search-default-dialect=%v' "+
 			"if queries depend on it", dialect)}
 	default:

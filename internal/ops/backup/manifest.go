@@ -14,54 +14,21 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
-	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 const (
 	// Format is the version of manifest, frames and records. It must rise with every change that older programs would
 	// misunderstand, but not for new fields that they may ignore.
 	Format = 6
-	// formatBeforeFilters is the Format of what holds no Bloom filter.
-	formatBeforeFilters = 5
-	// formatBeforeTextRules is the Format of what holds no search index with Unicode's text rules or narrow vectors.
-	formatBeforeTextRules = 4
-	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
-	// feature level 12 would misread, no JSON document and no search index.
-	formatBeforeStaleMembers = 3
-	// formatBeforeStreams is the Format of what holds no streams, so that releases that know none can read it.
-	formatBeforeStreams = 2
 
 	manifestName = "manifest.json"
 	shardSuffix  = ".backup"
 	// progressPrefix begins the names of progress files, from which interrupted restores continue.
 	progressPrefix = "restore-"
 )
-
-// formatOfIndexes returns the lowest format for search indexes.
-func formatOfIndexes(all []definitions.Exported) int {
-	if definitions.FeatureLevel(all) >= feature.TextRules {
-		return formatBeforeFilters
-	}
-	return formatBeforeTextRules
-}
-
-// formatFor returns the lowest backup format that can hold values of a feature level. A backup declares no higher
-// format than it needs, so that older releases can restore it.
-func formatFor(level katakv.FeatureLevel) int {
-	switch {
-	case level >= feature.BloomFilters:
-		return Format
-	case level >= feature.JSON: // also the level of feature.Search and feature.RangeDeletions
-		return formatBeforeTextRules
-	case level >= feature.Streams:
-		return formatBeforeStaleMembers
-	}
-	return formatBeforeStreams
-}
 
 // Manifest describes a backup and its files.
 type Manifest struct {
@@ -73,8 +40,7 @@ type Manifest struct {
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel"`
 	Settings     placement.Settings  `json:"settings"`
 	Extras
-	// Consistent is set if all shards are from one snapshot. Older releases and clusters below
-	// feature level 11 copy each node's shards separately.
+	// Consistent is set if all shards are from one snapshot. Old backups have each node's shards from a separate one.
 	Consistent bool `json:"consistent"`
 	// Each shard is as it was at some moment between From and To, by the clock of the machine that made the backup.
 	From time.Time `json:"from"`

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -59,10 +58,6 @@ func ExportRDB(ctx context.Context, out *Output, source SnapshotSource, options 
 		cluster, err := source.Look(ctx)
 		if err != nil {
 			return err
-		}
-		if cluster.FeatureLevel < feature.ConsistentSnapshots {
-			return final(command.FeatureLevelError("a consistent snapshot", feature.ConsistentSnapshots,
-				cluster.FeatureLevel))
 		}
 		nodes, err := openStreams(ctx, source, cluster)
 		if err != nil {

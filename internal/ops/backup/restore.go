@@ -11,7 +11,6 @@ import (
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -172,27 +171,14 @@ func damaged(file *File, err error) error {
 }
 
 // checkTarget returns an error, before a restore writes anything, if the cluster cannot hold the chosen records of a
-// backup: its feature level is too low for the backup's format, a value exceeds its size limit, its memory limits would
+// backup: its feature level is too low, a value exceeds its size limit, its memory limits would
 // evict keys, or its clients would not see the backup's unsharded database 0.
 func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
-	if m.Format > formatBeforeFilters && cluster.FeatureLevel < feature.BloomFilters {
-		const what = "a backup with Bloom filters"
-		return errors.New(command.FeatureLevelError(what, feature.BloomFilters, cluster.FeatureLevel).Message)
-	}
-	if m.Format > formatBeforeTextRules && cluster.FeatureLevel < feature.TextRules {
-		const what = "a backup with search indexes that have TEXT_RULES 2 or vectors of 8 or 16 bits"
-		return errors.New(command.FeatureLevelError(what, feature.TextRules, cluster.FeatureLevel).Message)
-	}
-	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.JSON {
-		const what = "a backup with JSON documents, search indexes, or a sorted set after a very large removal,"
-		return errors.New(command.FeatureLevelError(what, feature.JSON, cluster.FeatureLevel).Message)
-	}
-	if m.Format > formatBeforeStreams && cluster.FeatureLevel < feature.Streams {
-		refusal := command.FeatureLevelError("a backup with streams", feature.Streams, cluster.FeatureLevel)
-		return errors.New(refusal.Message)
+	if err := cluster.checkLevel(); err != nil {
+		return err
 	}
 	if limit := cluster.Settings.MaxValueBytes; m.LargestValue > limit {
 		return fmt.Errorf("the backup has a value of %d bytes, and the cluster's limit is %d: %s",

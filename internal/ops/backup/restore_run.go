@@ -299,7 +299,7 @@ func (f *restoreRun) save() error {
 // to which each backup file is written. The caller holds f.mu.
 func (f *restoreRun) saveLocked() error {
 	p := progress{
-		Format: formatBeforeStreams, Cluster: f.cluster.ID, Backup: f.manifest.identity(), Choice: f.options.Choice,
+		Format: Format, Cluster: f.cluster.ID, Backup: f.manifest.identity(), Choice: f.options.Choice,
 		Written: f.written,
 		Files:   make(map[string]int64, len(f.sources)),
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/placement"
-	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -43,12 +42,19 @@ type Cluster struct {
 	Addresses []string
 }
 
-// Source is the cluster to back up.
+// checkLevel refuses a cluster that an older release runs. Its nodes may lack snapshots, and misread today's format.
+func (c *Cluster) checkLevel() error {
+	if c.FeatureLevel >= katakv.MinFeatureLevel {
+		return nil
+	}
+	return fmt.Errorf("the cluster is at feature level %d, and this program needs %d: use the release of the nodes, "+
+		"or upgrade them", c.FeatureLevel, katakv.MinFeatureLevel)
+}
+
+// Source is the cluster to back up. It must be a [SnapshotSource] or a [ViewSource].
 type Source interface {
 	// Look describes the cluster as it is now.
 	Look(ctx context.Context) (*Cluster, error)
-	// Open requests shards from a node, as [Send] writes them. The stream ends with ctx.
-	Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error)
 	// Extras returns users and scripts. What it may not read is in LeftOut.
 	Extras(ctx context.Context) (*Extras, error)
 }
@@ -140,8 +146,7 @@ type attempt struct {
 }
 
 // save makes one attempt at a backup: it opens the streams of all nodes, writes one file for each shard, and then the
-// manifest. The manifest starts with a low format, which rises only if the data needs it, so that older releases can
-// restore as many backups as possible.
+// manifest.
 func save(ctx context.Context, dir string, source Source, options *SaveOptions) (*Manifest, error) {
 	began := clock.Wall()
 	cluster, err := source.Look(ctx)
@@ -154,7 +159,7 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 	}
 	defer nodes.close()
 	s := &attempt{dir: dir, options: options, manifest: &Manifest{
-		Format: formatBeforeStreams, Release: options.Release, Cluster: cluster.ID, Epoch: cluster.Epoch,
+		Format: Format, Release: options.Release, Cluster: cluster.ID, Epoch: cluster.Epoch,
 		FeatureLevel: cluster.FeatureLevel, Settings: cluster.Settings.Portable(), From: began, To: clock.Wall(),
 		Consistent: nodes.consistent,
 	}}
@@ -166,9 +171,6 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 	if s.manifest.Extras = *extras; nodes.consistent {
 		s.manifest.Functions, s.manifest.Indexes = nodes.functions.Functions, nodes.functions.Indexes
 		s.manifest.LeftOut = slices.Concat(extras.LeftOut, nodes.functions.LeftOut)
-	}
-	if s.manifest.Indexes != nil {
-		s.manifest.Format = formatOfIndexes(s.manifest.Indexes)
 	}
 	if err := nodes.eachShard("copy", s.receiveShard); err != nil {
 		return nil, err
@@ -218,7 +220,6 @@ func (s *attempt) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.manifest.Files = append(s.manifest.Files, entry)
-	s.manifest.Format = max(s.manifest.Format, formatFor(check.level))
 	return nil
 }
 
@@ -264,8 +265,6 @@ type checker struct {
 	begun  bool
 	ended  bool
 	counts Counts
-	// level is the highest [patch.ChunkLevel] of the records.
-	level katakv.FeatureLevel
 }
 
 // add validates the next frame of one shard's backup. The first frame must be the header (head) of the expected shard.
@@ -287,12 +286,7 @@ func (c *checker) add(frame Frame) error {
 		c.begun = true
 		return nil
 	case frame.kind() == kindRecords:
-		return frame.Records(func(r Record) {
-			c.counts.count(&r)
-			if r.Collects && r.Ends { // all chunks of a collection have the same head
-				c.level = max(c.level, patch.ChunkLevel(r.Value))
-			}
-		})
+		return frame.Records(func(r Record) { c.counts.count(&r) })
 	}
 	var stated Counts
 	if err := frame.decode(kindEnd, &stated); err != nil {

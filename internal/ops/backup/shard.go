@@ -128,7 +128,7 @@ type sending struct {
 }
 
 // newSending prepares a node's backup stream. It reads each shard's metadata from its engine snapshot, and builds the
-// shard's header (head): its slots, its applied index, and the lowest backup format that can hold its values.
+// shard's header (head): its slots, its applied index, and the format.
 func newSending(views []ShardView, now time.Time, emit func(frame []byte) error) (*sending, error) {
 	s := &sending{views: views, metas: make([]layout.Meta, len(views)), heads: make([]Head, len(views)), emit: emit}
 	for i, v := range views {
@@ -136,8 +136,7 @@ func newSending(views []ShardView, now time.Time, emit func(frame []byte) error)
 		if err != nil {
 			return nil, err
 		}
-		format := formatFor(katakv.FeatureLevel(meta.Level)) // the shard may still hold a value of that level
-		head := Head{Format: format, Shard: v.Shard, Slots: *meta.Slots, Index: meta.Applied, Time: now}
+		head := Head{Format: Format, Shard: v.Shard, Slots: *meta.Slots, Index: meta.Applied, Time: now}
 		s.metas[i], s.heads[i] = meta, head
 	}
 	return s, nil

@@ -60,7 +60,7 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 			return err
 		}
 		if indexes != nil {
-			extras.Indexes, s.heads[i].Format = indexes, max(s.heads[i].Format, formatOfIndexes(indexes))
+			extras.Indexes = indexes
 		}
 		functions, err := readFunctions(views[i].View, &s.metas[i])
 		switch {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/placement"
@@ -25,7 +24,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// snapshots is a source that takes snapshots at a feature level that allows them.
+// snapshots is a source that takes snapshots.
 type snapshots struct {
 	*source
 	level            katakv.FeatureLevel
@@ -39,7 +38,7 @@ type snapshots struct {
 
 func newSnapshots(t *testing.T) *snapshots {
 	t.Helper()
-	s := &snapshots{source: newSource(t, 4), level: feature.ConsistentSnapshots}
+	s := &snapshots{source: newSource(t, 4), level: katakv.MinFeatureLevel}
 	s.set(t, slot.Functions, string(scripting.LibrariesKey), string(testFunctions), 0)
 	return s
 }
@@ -227,16 +226,23 @@ func TestExportSaysWhatItLeavesOut(t *testing.T) {
 	}
 }
 
-func TestBackupSaysWhetherItIsConsistent(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]int{feature.ConsistentSnapshots - 1: 0, feature.ConsistentSnapshots: 2} {
-		s, dir := newSnapshots(t), t.TempDir()
-		s.level, s.stale, s.extras.Functions = level, true, []byte("read later")
-		if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		m, err := backup.ReadManifest(dir)
-		if err != nil || s.taken != want || m.Consistent != (want > 0) || bytes.Equal(m.Functions, testFunctions) != m.Consistent {
-			t.Errorf("level %d: got %+v and %v after %d snapshots", level, m, err, s.taken)
-		}
+func TestBackupOfAClusterIsConsistent(t *testing.T) {
+	s, dir := newSnapshots(t), t.TempDir()
+	s.stale, s.extras.Functions = true, []byte("read later")
+	if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	m, err := backup.ReadManifest(dir)
+	if err != nil || s.taken != 2 || !m.Consistent || !bytes.Equal(m.Functions, testFunctions) {
+		t.Errorf("got %+v and %v after %d snapshots", m, err, s.taken)
+	}
+}
+
+func TestBackupRefusesAnOlderCluster(t *testing.T) {
+	s := newSnapshots(t)
+	s.level = katakv.MinFeatureLevel - 1
+	_, err := backup.Save(t.Context(), t.TempDir(), s, backup.SaveOptions{})
+	if err == nil || !strings.Contains(err.Error(), "use the release of the nodes") || s.taken != 0 {
+		t.Errorf("got %v after %d snapshots", err, s.taken)
 	}
 }

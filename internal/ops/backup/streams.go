@@ -10,11 +10,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has feature level 11.
+// SnapshotSource is a [Source] that can take consistent snapshots: a running cluster.
 type SnapshotSource interface {
 	Source
 	// TakeSnapshot makes the nodes pin a consistent snapshot of all shards.
@@ -62,16 +61,22 @@ func retry(ctx context.Context, onRetry func(error), attempt func() error) error
 }
 
 // openStreams opens one backup stream from each node that leads shards. They come from a consistent snapshot if the
-// cluster can take one, and otherwise from each node's own engine snapshot. It fails unless the announced shards cover
+// source can take one, and otherwise from each node's own engine snapshot. It fails unless the announced shards cover
 // every slot exactly once, which a concurrent split can prevent. The caller must close the streams.
 func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &streams{cancel: cancel}
 	var err error
-	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= feature.ConsistentSnapshots {
-		err = s.openSnapshot(ctx, snapshots)
-	} else {
+	switch source := source.(type) {
+	case SnapshotSource:
+		err = final(cluster.checkLevel())
+		if err == nil {
+			err = s.openSnapshot(ctx, source)
+		}
+	case ViewSource:
 		err = s.openViews(ctx, source, cluster)
+	default:
+		err = final(fmt.Errorf("a source of type %T sends no shards", source))
 	}
 	if err == nil {
 		err = s.checkCoverage()

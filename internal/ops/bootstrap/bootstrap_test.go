@@ -40,7 +40,7 @@ func newFakeNodes(t *testing.T, count int) (*fakeNodes, []string) {
 	var peers []string
 	for i := range count {
 		peer := string(rune('a' + i))
-		f.nodes[peer] = &fakeNode{}
+		f.nodes[peer] = &fakeNode{level: katakv.MinFeatureLevel}
 		peers = append(peers, peer)
 	}
 	return f, peers
@@ -144,14 +144,16 @@ func (f *fakeNodes) wantCluster(peers []string, result *bootstrap.Result) {
 }
 
 func TestCreate(t *testing.T) {
-	for _, test := range []struct{ nodes, replicas int }{{1, 1}, {2, 2}, {3, 3}, {5, 3}} {
+	for _, test := range []struct{ nodes, replicas, shards int }{
+		{1, 1, 1}, {2, 2, placement.DefaultShards(2)}, {3, 3, placement.DefaultShards(3)}, {5, 3, placement.DefaultShards(5)},
+	} {
 		f, peers := newFakeNodes(t, test.nodes)
 		result, err := f.create(bootstrap.Options{Peers: peers, Cluster: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.wantCluster(peers, result)
-		if result.Existed || result.Resumed || result.Map.Settings.Replicas != test.replicas || len(result.Map.Shards) != 1+placement.DefaultShards(test.nodes) ||
+		if result.Existed || result.Resumed || result.Map.Settings.Replicas != test.replicas || len(result.Map.Shards) != 1+test.shards ||
 			!result.Map.Settings.AutoSplit {
 			t.Errorf("%d nodes: got %+v, settings %+v, %d shards", test.nodes, result, result.Map.Settings, len(result.Map.Shards))
 		}
@@ -186,9 +188,6 @@ func TestSettingsReachTheMap(t *testing.T) {
 // TestFirstUser creates a cluster that has a password from the beginning.
 func TestFirstUser(t *testing.T) {
 	f, peers := newFakeNodes(t, 3)
-	for _, n := range f.nodes {
-		n.level = 3
-	}
 	user := func(password string) *placement.User {
 		return &placement.User{Name: katakv.DefaultUser, Passwords: []string{strings.Repeat(password, 64)}, Rules: [][]byte{[]byte("~* &* +@all")}}
 	}
@@ -249,7 +248,7 @@ func TestWipedAnywhere(t *testing.T) {
 				f.cutAt, f.late = cutAt, true
 				_, _ = f.create(bootstrap.Options{Peers: peers, Cluster: 1})
 				f.cutAt = 0
-				*f.nodes[wiped] = fakeNode{}
+				*f.nodes[wiped] = fakeNode{level: katakv.MinFeatureLevel}
 				running := false
 				for _, n := range f.nodes {
 					running = running || n.active
@@ -290,12 +289,12 @@ func TestRefusals(t *testing.T) {
 		{"fewer", created, bootstrap.Options{Peers: []string{"a", "b"}}, `has 3 nodes, but 2 were named`},
 		{"more", func(f *fakeNodes, peers []string) {
 			created(f, peers)
-			f.nodes["d"] = &fakeNode{}
+			f.nodes["d"] = &fakeNode{level: katakv.MinFeatureLevel}
 		}, bootstrap.Options{Peers: []string{"a", "b", "c", "d"}, Cluster: 2}, `has 3 nodes, but 4 were named`},
 		{"two clusters", func(f *fakeNodes, _ []string) {
 			f.mustCreate(bootstrap.Options{Cluster: 1, Peers: []string{"a"}})
 			f.nodes["z"] = f.nodes["a"]
-			f.nodes["a"] = &fakeNode{}
+			f.nodes["a"] = &fakeNode{level: katakv.MinFeatureLevel}
 			f.mustCreate(bootstrap.Options{Cluster: 2, Peers: []string{"a"}})
 		}, bootstrap.Options{Cluster: 3, Peers: []string{"z", "a"}}, `node at a belongs to cluster 0+2 and node at z to cluster 0+1`},
 	}
@@ -328,4 +327,13 @@ func (f *fakeNodes) mustCreate(options bootstrap.Options) {
 		f.t.Fatal(err)
 	}
 	f.nodes = whole
+}
+
+func TestCreateRefusesAnOlderNode(t *testing.T) {
+	f, peers := newFakeNodes(t, 3)
+	f.nodes["b"].level = katakv.MinFeatureLevel - 1
+	_, err := f.create(bootstrap.Options{Peers: peers, Cluster: 1})
+	if err == nil || !strings.Contains(err.Error(), "b supports feature level") || f.nodes["a"].place != nil {
+		t.Errorf("got %v, want a refusal before any node is prepared", err)
+	}
 }

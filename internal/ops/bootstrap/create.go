@@ -83,7 +83,7 @@ func Create(ctx context.Context, ask Ask, options Options) (*Result, error) {
 type step int
 
 const (
-	stepCheck step = iota // a dry run; nodes of earlier releases reject it
+	stepCheck step = iota // a dry run
 	stepPrepare
 	stepActivate
 )

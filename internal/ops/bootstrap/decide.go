@@ -70,7 +70,7 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	}
 	// A cluster with shards on demand begins with one shard, and is split as it grows. That is the default for a single
 	// node, which also gets DefaultReplicas once enough nodes have joined, unless a number was asked for.
-	alone := len(nodes) == 1 && nodes[0].FeatureLevel >= feature.SingleNodeGrowth
+	alone := len(nodes) == 1
 	onDemand := options.Shards == AutoShards || options.Shards == 0 && alone
 	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))
 	if onDemand {
@@ -80,8 +80,7 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Nodes at level 12 would each store such a map with a shard for each of their own write threads.
-	m.Growth.Shards = onDemand && (alone || m.FeatureLevel >= feature.ShardsOnDemand)
+	m.Growth.Shards = onDemand
 	if alone && options.Replicas == 0 {
 		m.Growth.Replicas = DefaultReplicas
 	}
@@ -114,19 +113,20 @@ func checkUser(m *placement.Map, wanted *placement.User) error {
 }
 
 // plan returns the first cluster map for nodes that are all empty, from the zones, addresses and feature levels that
-// they reported. It fails if shards on demand were requested and the nodes are too old for that.
+// they reported. It fails if a node runs a release that is too old.
 func plan(nodes []candidate, options Options) (*Result, error) {
 	members := make([]placement.Node, len(nodes))
 	for i := range nodes {
 		s := nodes[i].status
+		if s.FeatureLevel < katakv.MinFeatureLevel {
+			return nil, fmt.Errorf("%s supports feature level %d, and a cluster needs %d: start a newer katakv there",
+				nodes[i].peer, s.FeatureLevel, katakv.MinFeatureLevel)
+		}
 		members[i] = placement.Node{Zone: s.Zone, Addresses: s.Addresses, FeatureLevel: s.FeatureLevel}
 	}
 	m, err := Plan(members, options)
 	if err != nil {
 		return nil, err
-	}
-	if options.Shards == AutoShards && !m.Growth.Shards {
-		return nil, errors.New("shards=auto needs a newer katakv: upgrade all nodes, or give a number")
 	}
 	return &Result{Map: m}, nil
 }

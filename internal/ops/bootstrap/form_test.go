@@ -93,7 +93,7 @@ func TestWipedNodesNeverForm(t *testing.T) {
 		for i, digits := 0, combination; i < nodes; i, digits = i+1, digits/3 {
 			switch digits % 3 {
 			case 0:
-				f.nodes[f.names[i]], wiped = &fakeNode{}, append(wiped, i)
+				f.nodes[f.names[i]], wiped = &fakeNode{level: katakv.MinFeatureLevel}, append(wiped, i)
 			case 1:
 				delete(f.nodes, f.names[i])
 			case 2:
@@ -111,10 +111,10 @@ func TestWipedNodesNeverForm(t *testing.T) {
 func TestNodeThatSawAClusterNeverForms(t *testing.T) {
 	f := newFormation(t, 2)
 	f.start(0)()
-	f.nodes["a"] = &fakeNode{}
+	f.nodes["a"] = &fakeNode{level: katakv.MinFeatureLevel}
 	step := f.start(0)
 	step()
-	f.nodes["b"] = &fakeNode{}
+	f.nodes["b"] = &fakeNode{level: katakv.MinFeatureLevel}
 	if got := step(); got != bootstrap.Wait {
 		t.Errorf("got action %v, want to wait", got)
 	}

@@ -25,7 +25,7 @@ func (e *AmbiguousError) Error() string {
 func Identify(peer string, answers []*wire.NodeStatus) (*wire.NodeStatus, error) {
 	var nodes []*wire.NodeStatus
 	for _, answer := range answers {
-		if !slices.ContainsFunc(nodes, func(known *wire.NodeStatus) bool { return sameProcess(known, answer) }) {
+		if !slices.ContainsFunc(nodes, func(known *wire.NodeStatus) bool { return known.Process == answer.Process }) {
 			nodes = append(nodes, answer)
 		}
 	}
@@ -33,13 +33,4 @@ func Identify(peer string, answers []*wire.NodeStatus) (*wire.NodeStatus, error)
 		return nil, &AmbiguousError{peer, nodes}
 	}
 	return nodes[0], nil
-}
-
-// sameProcess reports whether two answers may come from one process. Earlier releases send no name of it, and may
-// become members between two answers.
-func sameProcess(a, b *wire.NodeStatus) bool {
-	if a.Process != "" || b.Process != "" {
-		return a.Process == b.Process
-	}
-	return a.Empty || b.Empty || a.Cluster == b.Cluster && a.Node == b.Node
 }

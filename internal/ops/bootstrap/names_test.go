@@ -48,7 +48,6 @@ func TestEmptyNodeAndSharedNames(t *testing.T) {
 		"its own name is shared":     {[]network{{"a:1": {own, namesake}, "b:1": {member}}}, bootstrap.Wait},
 		"only the namesake answers":  {[]network{{"a:1": {namesake}, "b:1": {member}}}, bootstrap.Wait},
 		"the namesake restarts":      {[]network{{"a:1": {own, namesake}}, {"a:1": {own}, "b:1": {member}}}, bootstrap.Wait},
-		"earlier releases":           {[]network{{"b:1": {single(t, 7, "b:1", ""), single(t, 8, "b:1", "")}}}, bootstrap.Wait},
 	} {
 		former, err := bootstrap.NewFormer("a:1", bootstrap.Options{Peers: threePeers, Cluster: 1})
 		if err != nil {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -13,20 +11,17 @@ import (
 func TestPlanShardsOnDemand(t *testing.T) {
 	for _, test := range []struct {
 		nodes, option int
-		level         katakv.FeatureLevel
 		shards        int
 		onDemand      bool
 	}{
-		{1, 0, feature.ShardsOnDemand, 1, true},
-		{1, 0, 11, 12, false},
-		{1, 4, feature.ShardsOnDemand, 4, false},
-		{3, 0, feature.ShardsOnDemand, 12, false},
-		{3, bootstrap.AutoShards, feature.ShardsOnDemand, 1, true},
-		{3, bootstrap.AutoShards, feature.SingleNodeGrowth, 1, false}, // Create refuses this map
+		{1, 0, 1, true},
+		{1, 4, 4, false},
+		{3, 0, 12, false},
+		{3, bootstrap.AutoShards, 1, true},
 	} {
 		nodes := make([]placement.Node, test.nodes)
 		for i := range nodes {
-			nodes[i].FeatureLevel, nodes[i].Addresses.Peer = test.level, fmt.Sprint("127.0.0.1:", 7100+i)
+			nodes[i].Addresses.Peer = fmt.Sprint("127.0.0.1:", 7100+i)
 		}
 		m, err := bootstrap.Plan(nodes, bootstrap.Options{Cluster: 1, Shards: test.option})
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -68,25 +67,22 @@ func TestGrowthKeepsChosenReplicas(t *testing.T) {
 	}
 }
 
-// Nodes of earlier releases report a split point for any load.
-func TestLoadSplitsOnDemandNeedTheirLevel(t *testing.T) {
+func TestLoadSplitsOnDemand(t *testing.T) {
 	busy := placement.Usage{WritesPerSecond: 1e6, HalfLoad: 8000}
 	large := placement.Usage{Bytes: 2 * placement.DefaultSplitBytes, HalfBytes: 8000}
 	for _, test := range []struct {
-		level  katakv.FeatureLevel
 		usage  placement.Usage
 		splits int
 	}{
-		{12, busy, 0},
-		{12, large, 1},
-		{feature.ShardsOnDemand, busy, 1},
-		{feature.ShardsOnDemand, placement.Usage{WritesPerSecond: 1e6}, 0},
+		{large, 1},
+		{busy, 1},
+		{placement.Usage{WritesPerSecond: 1e6}, 0},
 	} {
 		m := newSingleModel(t, 1).m
-		m.FeatureLevel, m.Settings.SplitBytes = test.level, placement.DefaultSplitBytes
+		m.Settings.SplitBytes = placement.DefaultSplitBytes
 		got := placement.PlanSplits(m, map[katakv.ShardID]placement.Usage{1: test.usage}, placement.SplitLimits{})
-		if len(got) != test.splits || len(got) > 0 && (got[0].Reason != "") != (test.level == feature.ShardsOnDemand) {
-			t.Errorf("level %d, %+v: got %+v, want %d splits", test.level, test.usage, got, test.splits)
+		if len(got) != test.splits || len(got) > 0 && got[0].Reason == "" {
+			t.Errorf("%+v: got %+v, want %d splits", test.usage, got, test.splits)
 		}
 	}
 }

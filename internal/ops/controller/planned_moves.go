@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -66,9 +65,6 @@ func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) 
 		if !c.mayBegin(d.m, &move, &active) {
 			left = append(left, move)
 			continue
-		}
-		if d.m.FeatureLevel < feature.PairedLearners {
-			move.SecondTarget = 0 // the next plan adds it
 		}
 		if d.add(placement.Change{BeginMove: &move}) { // a move that does not fit was planned for an older map
 			active.add(move.Source, move.Target, move.SecondTarget)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -115,18 +114,15 @@ func TestTwoNodesFollowTheOperator(t *testing.T) {
 // TestGrowthOfEarlierRelease continues from maps that a controller of feature level 12 has left: shards on both nodes,
 // and then some with two voters.
 func TestGrowthOfEarlierRelease(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{12, feature.PairedLearners} {
-		w := newPairModel(t)
-		w.m.FeatureLevel, w.m.Settings.MaxFeatureLevel = level, level
-		for shard := range katakv.ShardID(3) {
-			w.change(placement.Change{BeginMove: &placement.BeginMove{Shard: shard, Source: 1, Target: 2}})
-		}
-		w.settle()
-		w.wantReplicas(3, 3)
-		w.join()
-		w.change(placement.Change{SetReplicas: &placement.SetReplicas{Replicas: 3}})
-		w.change(placement.Change{BeginMove: &placement.BeginMove{Shard: 4, Target: 2}})
-		w.settle()
-		w.wantReplicas(fewShards+1, fewShards+1, fewShards+1)
+	w := newPairModel(t)
+	for shard := range katakv.ShardID(3) {
+		w.change(placement.Change{BeginMove: &placement.BeginMove{Shard: shard, Source: 1, Target: 2}})
 	}
+	w.settle()
+	w.wantReplicas(3, 3)
+	w.join()
+	w.change(placement.Change{SetReplicas: &placement.SetReplicas{Replicas: 3}})
+	w.change(placement.Change{BeginMove: &placement.BeginMove{Shard: 4, Target: 2}})
+	w.settle()
+	w.wantReplicas(fewShards+1, fewShards+1, fewShards+1)
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -74,9 +73,9 @@ type Attempt struct {
 }
 
 // Begin starts an attempt to find a cut, a consistent restore point of all data shards in the map. It returns nil if
-// none is due, too many are unfinished, or the feature level is too low. now is monotonic.
+// none is due, or too many are unfinished. now is monotonic.
 func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
-	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < feature.RestorePoints {
+	if c.unfinished == maxAttempts || now < c.next {
 		return nil
 	}
 	// Keep a steady rate, but do not catch up in a burst after a delay: each attempt pauses writes.

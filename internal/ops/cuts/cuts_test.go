@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
@@ -25,7 +24,6 @@ func aMap(t *testing.T) *placement.Map {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.RestorePoints
 	return m
 }
 
@@ -87,14 +85,9 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// There is an attempt a second, not before all nodes understand it, and times of day go on even if the clock goes back a little.
+// There is an attempt a second, and times of day go on even if the clock goes back a little.
 func TestTimesOfCuts(t *testing.T) {
 	m, c := aMap(t), cuts.Coordinator{}
-	m.FeatureLevel--
-	if a := c.Begin(0, m); a != nil {
-		t.Errorf("nodes get %q, which they do not know", names(a.Hold()))
-	}
-	m.FeatureLevel++
 	var last time.Time
 	count := 0
 	for now := time.Duration(0); now < 10*time.Second; now += 90 * time.Millisecond {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -28,10 +27,6 @@ var ErrGone = errors.New("the changes after this position are no longer retained
 // ErrAbandoned means that the position is on a timeline that the cluster has abandoned: the reader has seen changes
 // that a rollback has undone.
 var ErrAbandoned = errors.New("this position is on an abandoned timeline")
-
-var errLevelTooLow = katakv.Errorf(katakv.CodeTryAgain,
-	"this position needs feature level %d, which this node has not reached: ask another, or finish the upgrade",
-	feature.Timelines)
 
 var errShardUnknown = katakv.Errorf(katakv.CodeTryAgain, "this node does not know all shards yet: ask another")
 
@@ -90,9 +85,7 @@ type databaseKey struct {
 // staleness. A failing shard yields an empty page, and becomes an error only when no check has succeeded for 30 s. A
 // one-shot reader, or one that stops at a cut, must miss nothing: it uses strong reads, and fails at once.
 func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
-	if r.Query.Timelines = m.FeatureLevel >= feature.Timelines; !r.Query.Timelines && r.Position.HasTimelines() {
-		return false, errLevelTooLow
-	}
+	r.Query.Timelines = true
 	level := katakv.Consistency{Level: katakv.LevelEventual}
 	check, strong := now-r.Checked >= CheckInterval, r.OneShot || r.until != nil
 	if strong {
@@ -244,7 +237,7 @@ func (r *Reader) HasLatest(c *cdc.KeyChange) bool {
 // logs, or one is being split.
 func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 	shards := m.DataShards()
-	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= feature.Timelines
+	r.Position, r.Query.Timelines = session.Position{}, true
 	position := session.Position{}
 	var pages []cdc.Page
 	for i, answer := range r.ask(c, shards, katakv.Consistency{}) {

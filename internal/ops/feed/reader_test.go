@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/ops/feed"
 	"github.com/katakv/katakv/internal/store/command"
@@ -51,10 +50,13 @@ func (c *cluster) position() session.Position {
 func TestReaderJudgesPositions(t *testing.T) {
 	first := branch(t, 2, 20)
 	position := first.position()
-	first.layout.FeatureLevel = feature.Timelines - 1
-	old := first.position()
-	if old.HasTimelines() || !position.HasTimelines() {
-		t.Fatalf("got %v below the feature level and %v at it", old, position)
+	old := maps.Clone(position) // as an old release has given it out
+	for shard, place := range old {
+		place.Timeline = 0
+		old[shard] = place
+	}
+	if !position.HasTimelines() {
+		t.Fatalf("%v has no timelines", position)
 	}
 	trimmed := branch(t, 3, 100)
 	trimmed.store.KeepHistory(t)
@@ -66,27 +68,23 @@ func TestReaderJudgesPositions(t *testing.T) {
 		name     string
 		position session.Position
 		cluster  feed.Cluster
-		level    katakv.FeatureLevel
 		want     error
 	}{
-		{"the same timeline", position, first, 11, nil},
-		{"a lagging replica", position, lagging{first, branch(t, 1, 0)}, 11, nil},
-		{"rolled back and idle", position, branch(t, 3, 0), 11, feed.ErrAbandoned},
-		{"rolled back and past the indexes", position, branch(t, 3, 100), 11, feed.ErrAbandoned},
-		{"rolled back and trimmed", position, trimmed, 11, feed.ErrAbandoned},
-		{"trimmed, and a shard is silent", position, halfAway, 11, tryAgain},
-		{"a node that has not heard of the level", position, first, 10, tryAgain},
-		{"an old position", old, first, 11, nil},
-		{"an old position at a lagging replica", old, lagging{first, branch(t, 1, 0)}, 10, nil},
-		{"an old position beyond the log", old, branch(t, 3, 0), 10, feed.ErrAbandoned},
+		{"the same timeline", position, first, nil},
+		{"a lagging replica", position, lagging{first, branch(t, 1, 0)}, nil},
+		{"rolled back and idle", position, branch(t, 3, 0), feed.ErrAbandoned},
+		{"rolled back and past the indexes", position, branch(t, 3, 100), feed.ErrAbandoned},
+		{"rolled back and trimmed", position, trimmed, feed.ErrAbandoned},
+		{"trimmed, and a shard is silent", position, halfAway, tryAgain},
+		{"an old position", old, first, nil},
+		{"an old position at a lagging replica", old, lagging{first, branch(t, 1, 0)}, nil},
+		{"an old position beyond the log", old, branch(t, 3, 0), feed.ErrAbandoned},
 	} {
-		m := *first.layout
-		m.FeatureLevel = test.level
 		r := feed.Reader{Position: maps.Clone(test.position), Query: cdc.Query{Database: cdc.AllDatabases}}
-		if _, err := r.Read(test.cluster, &m, 0); !errors.Is(err, test.want) {
+		if _, err := r.Read(test.cluster, first.layout, 0); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
-		if test.want != nil || test.level < feature.Timelines {
+		if test.want != nil {
 			continue
 		}
 		for i := range r.Pages {

@@ -1,6 +1,6 @@
 // Package keycopy copies all keys of a running server to a [Target], verifies them, replicates later changes, and
-// performs the cutover. It is the engine behind packages importer and exporter, and behind the standby below feature
-// level 11. Its subpackages handle connections (remote), whole values (dump) and paged reads (paging).
+// performs the cutover. It is the engine behind packages importer and exporter. Its subpackages handle
+// connections (remote), whole values (dump) and paged reads (paging).
 //
 // # How it works
 //

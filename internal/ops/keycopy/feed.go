@@ -262,7 +262,7 @@ func (f *feed) send(
 	if err != nil {
 		return nil, err
 	}
-	// A node treats Go's default User-Agent as an old release of katakv, and ends its feed at a JSON document.
+	// A node of 0.9.0 treats Go's default User-Agent as an old program, and ends its feed at a JSON document.
 	request.Header.Set("User-Agent", "katakv")
 	if f.master.Password != "" {
 		request.SetBasicAuth(cmp.Or(f.master.User, katakv.DefaultUser), f.master.Password)

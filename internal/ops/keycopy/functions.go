@@ -8,9 +8,6 @@ import (
 // copyFunctions copies the source's function libraries to the target, where they replace those of the same names.
 // A failure is only reported: the keys are copied all the same.
 func (r *run) copyFunctions(ctx context.Context) {
-	if _, ordinary := r.config.Target.(Restartable); !ordinary { // a standby gets its functions with the key patches
-		return
-	}
 	conn, err := r.masters.all[0].Dial(ctx)
 	var payload []byte
 	if err == nil {

@@ -34,18 +34,6 @@ type State struct {
 	Stopped string `json:"stopped,omitempty"`
 }
 
-// Recopy returns the state for a target that may have lost keys: everything is copied again, from the same source.
-func (s *State) Recopy() State {
-	next := State{Positions: s.Positions, Processes: map[string]string{}, Stopped: s.Stopped}
-	for addr := range s.Processes {
-		next.Processes[addr] = "" // no process has this run_id, so no job is continued
-	}
-	return next
-}
-
-// Resync returns the state for copying everything again from whichever source answers now.
-func (s *State) Resync() State { return State{Processes: s.Processes} }
-
 // begun reports whether the state is that of an import that has begun.
 func (s *State) begun() bool { return len(s.Processes) > 0 }
 

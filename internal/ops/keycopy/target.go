@@ -40,7 +40,7 @@ type Restartable interface {
 	Durable() bool
 }
 
-// Searchable is a [Target] that gets the source's search indexes. A standby replicates them by itself.
+// Searchable is a [Target] that gets the source's search indexes.
 type Searchable interface {
 	// Executor executes commands without keys in a database.
 	Executor(database int) remote.Executor

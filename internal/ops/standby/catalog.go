@@ -7,15 +7,13 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 // Catalog is the users and settings that a standby replicates from the cluster map of its primary.
 type Catalog struct {
-	Epoch katakv.Epoch     `json:"epoch"`
-	Users []placement.User `json:"users,omitempty"`
-	// SearchDialect is zero if the primary is below [feature.CopiedDialect]. The standby then keeps its own.
+	Epoch         katakv.Epoch            `json:"epoch"`
+	Users         []placement.User        `json:"users,omitempty"`
 	SearchDialect placement.SearchDialect `json:"searchDefaultDialect,omitempty"`
 	catalogSettings
 }
@@ -43,9 +41,7 @@ func catalogOf(m *placement.Map, denied Denied) *Catalog {
 	s := &m.Settings
 	c := &Catalog{Epoch: m.Epoch}
 	c.catalogSettings = catalogSettings{s.Limits, s.PlainDatabase0, s.MaxValueBytes, s.BloomDefaults()}
-	if m.FeatureLevel >= feature.CopiedDialect {
-		c.SearchDialect = cmp.Or(s.SearchDefaultDialect, 1)
-	}
+	c.SearchDialect = cmp.Or(s.SearchDefaultDialect, 1)
 	if !denied.Users {
 		c.Users = m.Users
 	}
@@ -61,12 +57,11 @@ func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 	if err != nil {
 		return err
 	}
-	changes := []placement.Change{placement.Combine(settingChanges(m, applied, &c.catalogSettings)...)}
-	if c.SearchDialect != 0 { // a separate change, because the standby's feature level may be too low for it
-		dialect := &placement.SetSearchDialect{Dialect: c.SearchDialect}
-		changes = append(changes, placement.Change{SetSearchDialect: dialect})
+	changes := []placement.Change{
+		placement.Combine(settingChanges(m, applied, &c.catalogSettings)...),
+		{SetSearchDialect: &placement.SetSearchDialect{Dialect: c.SearchDialect}},
 	}
-	if c.Bloom != m.Settings.BloomDefaults() { // likewise
+	if c.Bloom != m.Settings.BloomDefaults() {
 		changes = append(changes, placement.Combine(c.Bloom.Changes()...))
 	}
 	names := applied.Users

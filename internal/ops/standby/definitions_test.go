@@ -1,18 +1,13 @@
 package standby_test
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
-	"github.com/katakv/katakv/internal/store/search/definitions"
-	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
 // A base copy assembles a large value under a staging key, in these databases too.
@@ -40,38 +35,11 @@ func TestIndexDefinitions(t *testing.T) {
 	define(p.standby, "own")
 	wantStamp("")
 
-	p.standby.m.FeatureLevel = feature.PatchStandby
+	p.standby.m.FeatureLevel = katakv.MinFeatureLevel - 1
 	define(p.primary, "primary")
 	if _, err := p.step(); err == nil || !strings.Contains(err.Error(), "upgrade the standby") {
 		t.Errorf("an older standby got %v", err)
 	}
-	p.standby.m.FeatureLevel = feature.Search
+	p.standby.m.FeatureLevel = katakv.MinFeatureLevel
 	wantStamp("primary")
-}
-
-func TestOlderStandbyStopsBeforeNewIndexOptions(t *testing.T) {
-	for options, stops := range map[string]bool{
-		"TEXT_RULES 1 SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2":  false,
-		"TEXT_RULES 1 SCHEMA v VECTOR FLAT 6 TYPE FLOAT16 DIM 2 DISTANCE_METRIC L2":  true,
-		"TEXT_RULES 1 SCHEMA v VECTOR FLAT 6 TYPE BFLOAT16 DIM 2 DISTANCE_METRIC L2": true,
-		"TEXT_RULES 1 SCHEMA v VECTOR FLAT 6 type int8 DIM 2 DISTANCE_METRIC L2":     true,
-		"TEXT_RULES 1 SCHEMA v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2":    true,
-		"TEXT_RULES 2 SCHEMA t TEXT": true,
-	} {
-		p := newPair(t, 1, 1)
-		p.standby.m.FeatureLevel = feature.Search
-		p.catchUp()
-		ix, err := schema.Parse(bytes.Fields([]byte("index " + options)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ask := func(op command.Operation) command.Reply { return p.primary.execute(op).Reply }
-		create := func(e *definitions.Edit) *katakv.Error { return e.Create(ix) }
-		if err := new(definitions.Catalog).Update(ask, func() uint64 { return 1 }, create); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := p.step(); stops != strings.Contains(fmt.Sprint(err), "feature level 13: upgrade the standby") {
-			t.Errorf("%s: got %v", options, err)
-		}
-	}
 }

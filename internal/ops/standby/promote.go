@@ -1,12 +1,9 @@
 package standby
 
-import (
-	"errors"
-)
+import "errors"
 
 // ErrInconsistent refuses the promotion of a standby whose data is not that of one instant of the primary.
-var ErrInconsistent = errors.New("the standby has no consistent snapshot: " +
-	"a base copy is incomplete, or the primary is below feature level 11")
+var ErrInconsistent = errors.New("the standby has no consistent snapshot: a base copy is incomplete")
 
 var errBehind = errors.New("the standby has not applied all changes of the frozen primary")
 

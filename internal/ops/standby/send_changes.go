@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
@@ -18,7 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
-	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 const (
@@ -79,13 +77,14 @@ func SendChanges(source Source, request *Request, emit func(*Message) error) err
 }
 
 // checkRequest returns an error unless this primary can serve a standby's request: it must be the cluster that the
-// standby has copied, both clusters must support key patches, and the change feed must be enabled.
+// standby has copied, the standby's release must be supported, and the change feed must be enabled.
 func checkRequest(source Source, request *Request) error {
 	switch m := source.Map(); {
 	case request.Cluster != 0 && request.Cluster != m.Cluster:
 		return errOtherCluster
-	case min(m.FeatureLevel, request.FeatureLevel) < feature.PatchStandby:
-		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", feature.PatchStandby)
+	case request.FeatureLevel < katakv.MinFeatureLevel:
+		return fmt.Errorf("the standby is at feature level %d, and this primary needs %d: upgrade the standby",
+			request.FeatureLevel, katakv.MinFeatureLevel)
 	case !m.Settings.Feed:
 		return errors.New("the primary keeps no changes for a standby: run 'katakv set feed=true' there")
 	}
@@ -224,7 +223,8 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		}
 		return err
 	})
-	// An entry from below feature level 11 may lack what a patch needs. Treat it as trimmed, which causes a base copy.
+	// An entry that an old release has stored may lack what a patch needs. Treat it as trimmed, which
+	// causes a base copy.
 	if errors.Is(err, logical.ErrUnknownSource) {
 		return nil, trimmedFailure(shard)
 	}
@@ -245,15 +245,10 @@ type batch struct {
 	message Message
 	emit    func(*Message) error
 	patch   []byte // buffer
-	// level is the feature level of the standby, and needed the highest one of any patch.
-	level, needed katakv.FeatureLevel
 }
 
 func newBatch(source Source, request *Request, emit func(*Message) error) batch {
-	return batch{
-		message: Message{Cluster: source.Map().Cluster, Denied: request.Denied}, emit: emit,
-		level: request.FeatureLevel,
-	}
+	return batch{message: Message{Cluster: source.Map().Cluster, Denied: request.Denied}, emit: emit}
 }
 
 // lastDatabase returns the highest database that is replicated, besides [slot.Indexes]. A cluster's own replication
@@ -278,7 +273,7 @@ func (b *batch) addEntry(index katakv.Index, payload []byte) error {
 
 // addPatch appends a key patch to the batch for the standby, unless its database is not replicated. The step names the
 // slots that it changes, by which the standby routes it to its own shards. joined means that the patch belongs to the
-// same log entry as the previous one. addPatch also records the feature level that the standby needs for the patch.
+// same log entry as the previous one.
 func (b *batch) addPatch(p *patch.Patch, joined bool) {
 	if p.DB > b.lastDatabase() && p.DB != slot.Indexes {
 		return
@@ -288,10 +283,7 @@ func (b *batch) addPatch(p *patch.Patch, joined bool) {
 		slots.First = p.Slot()
 		slots.Last = slots.First
 	}
-	b.patch, b.needed = p.Append(b.patch[:0]), max(b.needed, p.FeatureLevel())
-	if p.DB == slot.Indexes {
-		b.needed = max(b.needed, definitions.PatchLevel(b.patch))
-	}
+	b.patch = p.Append(b.patch[:0])
 	b.add(internode.StandbyStep{Kind: internode.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
 }
 
@@ -300,12 +292,8 @@ func (b *batch) add(step internode.StandbyStep) { b.message.Steps = step.Append(
 func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 
 // send emits the collected steps to the standby, with the cursors after them, and starts an empty batch. The receiver
-// owns the message. send fails if a patch needs a higher feature level than the standby has.
+// owns the message.
 func (b *batch) send(cursors Cursors) error {
-	if b.needed > b.level {
-		return fmt.Errorf("the primary has defined a search index, written a JSON document or trimmed a large "+
-			"collection, which needs feature level %d: upgrade the standby", b.needed)
-	}
 	m := b.message
 	m.Cursors, b.message.Steps = slices.Clone(cursors), nil
 	return b.emit(&m)

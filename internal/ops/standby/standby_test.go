@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/ops/standby"
@@ -288,15 +287,11 @@ func TestCatalogFollows(t *testing.T) {
 func TestSearchDialectFollows(t *testing.T) {
 	p := newPair(t, 1, 1)
 	primary := &pair{standby: p.primary}
-	for _, step := range []struct {
-		level         katakv.FeatureLevel
-		dialect, want placement.SearchDialect
-	}{{feature.CopiedDialect, 2, 2}, {feature.CopiedDialect - 1, 3, 2}, {feature.CopiedDialect, 1, 1}} {
-		p.primary.m.FeatureLevel = step.level
-		must(t, primary.Change(placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: step.dialect}}))
+	for _, dialect := range []placement.SearchDialect{2, 1} {
+		must(t, primary.Change(placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: dialect}}))
 		p.catchUp()
-		if got := p.Map().Settings.SearchDefaultDialect; got != step.want {
-			t.Errorf("%+v: the standby has dialect %v", step, got)
+		if got := p.Map().Settings.SearchDefaultDialect; got != dialect {
+			t.Errorf("the standby has dialect %v, want %v", got, dialect)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (q *queue) add(m wire.Message) error {
 	if messages >= q.maxMessages || held >= q.maxBytes || held > 0 && held+wire.AtLeast(m) > q.maxBytes {
 		return errFull
 	}
-	if forward, ok := m.(*wire.Forward); ok && forward.UseScriptTable {
+	if forward, ok := m.(*wire.Forward); ok {
 		m = q.mu.scripts.Compress(forward)
 	}
 	var err error

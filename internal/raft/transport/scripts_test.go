@@ -14,7 +14,7 @@ import (
 )
 
 func forwardScripts(numbers ...int) *wire.Forward {
-	m := &wire.Forward{UseScriptTable: true, Operations: []command.Operation{command.New("get", []byte("k"))}}
+	m := &wire.Forward{Operations: []command.Operation{command.New("get", []byte("k"))}}
 	for _, n := range numbers {
 		source := fmt.Sprintf("return %d --%s", n, strings.Repeat("x", 2000))
 		m.Operations = append(m.Operations, command.New([]string{"eval", "eval_ro"}[n%2], []byte(source), []byte("0")))
@@ -53,17 +53,14 @@ func TestScriptsArrive(t *testing.T) {
 }
 
 func TestScriptIsSentOnce(t *testing.T) {
-	for _, useTable := range []bool{false, true} {
-		q, m := newQueue(1<<20, 100), forwardScripts(1)
-		m.UseScriptTable = useTable
-		for range 10 {
-			if err := q.enqueue(m); err != nil {
-				t.Fatal(err)
-			}
+	q, m := newQueue(1<<20, 100), forwardScripts(1)
+	for range 10 {
+		if err := q.enqueue(m); err != nil {
+			t.Fatal(err)
 		}
-		if got, want := bytes.Count(q.take(), []byte("return 1")), map[bool]int{false: 10, true: 1}[useTable]; got != want {
-			t.Errorf("table %v: the source was sent %d times, want %d", useTable, got, want)
-		}
+	}
+	if got := bytes.Count(q.take(), []byte("return 1")); got != 1 {
+		t.Errorf("the source was sent %d times, want once", got)
 	}
 }
 

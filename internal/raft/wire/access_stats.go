@@ -49,7 +49,7 @@ func decodeAccessStatsPage(d *decoder) Message {
 // MaxAccesses bounds [AccessReport.Hashes].
 const MaxAccesses = 1 << 16
 
-// AccessReport tells a shard's leader which of its keys were accessed on another node. It needs feature level 14.
+// AccessReport tells a shard's leader which of its keys were accessed on another node.
 type AccessReport struct {
 	Shard katakv.ShardID
 	// Hashes has a [lrustats.Hash] for each access.

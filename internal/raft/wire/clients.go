@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// Clients is the part of a node's gossip that concerns its clients. Programs below feature level 11 ignore it.
+// Clients is the part of a node's gossip that concerns its clients.
 type Clients struct {
 	// Sentinel is the advertised address of the node's Sentinel port; empty: it has none.
 	Sentinel string
@@ -10,8 +10,8 @@ type Clients struct {
 	SentinelUsed bool
 	// Leaving says that a graceful shutdown has begun. The node still serves until [Gossip.Stopping].
 	Leaving bool
-	// Postponed says that a leaving node keeps running because a quorum depends on it. It needs feature level 12, and
-	// is encoded after [Gossip.Busy].
+	// Postponed says that a leaving node keeps running because a quorum depends on it. It is
+	// encoded after [Gossip.Busy].
 	Postponed bool
 	// NeedsHandOff says that removing the node would disturb clients. A drained node clears it after dismissing them.
 	NeedsHandOff bool

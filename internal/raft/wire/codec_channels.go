@@ -6,13 +6,11 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Publication is a message that a client has published, for the subscribers on another node. Nodes send it from feature
-// level 4 on.
+// Publication is a message that a client has published, for the subscribers on another node.
 type Publication struct {
 	Kind          byte // see package channels
 	Channel, Data []byte
-	// Position is zero below feature level 16.
-	Position StreamPosition
+	Position      StreamPosition
 }
 
 // Class returns ClassBulk.

@@ -12,17 +12,17 @@ const MaxDifferences = 1 << 10
 
 // appendTo encodes a request for a newer cluster map. A MapRequest is
 //
-//	kind epoch (uvarint); from later versions only: differences(1 B)
+//	kind epoch (uvarint) differences(1 B)
 //
 // and a MapReply
 //
-//	kind map (bytes); from later versions only: count (uvarint), then each difference (bytes)
+//	kind map (bytes) count (uvarint), then each difference (bytes)
 func (m *MapRequest) appendTo(dst []byte) []byte {
 	return appendBool(binary.AppendUvarint(append(dst, byte(kindMapRequest)), uint64(m.Epoch)), m.Differences)
 }
 
 func decodeMapRequest(d *decoder) Message {
-	return &MapRequest{Epoch: katakv.Epoch(d.uvarint()), Differences: d.more() && d.bool()}
+	return &MapRequest{Epoch: katakv.Epoch(d.uvarint()), Differences: d.bool()}
 }
 
 // appendTo encodes the answer to a MapRequest: a whole cluster map, or the deltas that lead to it.
@@ -35,12 +35,9 @@ func (m *MapReply) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// decodeMapReply decodes a cluster map, or the deltas that lead to it. Older releases send only the map.
+// decodeMapReply decodes a cluster map, or the deltas that lead to it.
 func decodeMapReply(d *decoder) Message {
 	m := &MapReply{Map: d.bytes(placement.MaxMapBytes)}
-	if !d.more() {
-		return m
-	}
 	m.Differences = decodeList(d, MaxDifferences, func() []byte { return d.bytes(placement.MaxMapBytes) })
 	return m
 }

@@ -28,7 +28,7 @@ func (m *Forward) appendTo(dst []byte) []byte {
 	for i := range m.Operations {
 		dst = command.AppendOperation(dst, &m.Operations[i])
 	}
-	dst = appendBool(appendBool(dst, m.Journey), m.UseScriptTable)
+	dst = appendBool(appendBool(dst, m.Journey), true)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Scripts)))
 	for _, s := range m.Scripts {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Operation)), uint64(s.Entry))
@@ -59,11 +59,7 @@ func decodeForward(d *decoder) Message {
 		d.Data = rest
 	}
 	m.Journey = d.bool()
-	// Older releases do not send the trailer that lists the scripts in the connection's ScriptTable.
-	if !d.more() {
-		return m
-	}
-	m.UseScriptTable = d.bool()
+	d.bool() // always true: scripts go through the connection's ScriptTable
 	for range d.count(len(m.Operations)) {
 		operation, entry := d.uvarint(), d.uvarint()
 		if operation >= uint64(len(m.Operations)) || entry >= scriptTableEntries {
@@ -86,21 +82,14 @@ func (m *ForwardReply) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(m.Consistency)), uint64(m.Age+1))
 	dst = binary.AppendUvarint(dst, uint64(len(m.Replies)))
 	for i := range m.Replies {
-		dst = m.appendReply(dst, &m.Replies[i])
+		dst = command.AppendReplyWithSubcodes(dst, &m.Replies[i])
 	}
 	dst = appendBool(dst, m.Err != nil)
 	if m.Err != nil {
 		reply := command.ErrorReply(m.Err)
-		dst = m.appendReply(dst, &reply)
+		dst = command.AppendReplyWithSubcodes(dst, &reply)
 	}
 	return appendReport(dst, &m.Journey)
-}
-
-func (m *ForwardReply) appendReply(dst []byte, r *command.Reply) []byte {
-	if m.LegacyCodes {
-		return command.AppendReply(dst, r)
-	}
-	return command.AppendReplyWithSubcodes(dst, r)
 }
 
 // decodeForwardReply decodes the reply to a forwarded request. An error for the whole request is encoded as one more
@@ -219,9 +208,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// decodeGossip decodes what another node reports about itself. Each release has appended fields to the message, and a
-// sender may be older or leave out empty trailing fields. So each later group is read only if bytes remain, and
-// otherwise stays zero.
+// decodeGossip decodes what another node reports about itself. The sender leaves out empty trailing groups of fields,
+// so each of those is read only if bytes remain, and otherwise stays zero.
 func decodeGossip(d *decoder) Message {
 	m := &Gossip{GossipVersion: d.uvarint(), Epoch: katakv.Epoch(d.uvarint())}
 	m.Leading = decodeList(d, katakv.MaxShards+1, func() Leading {
@@ -231,34 +219,17 @@ func decodeGossip(d *decoder) Message {
 	m.Stopping = d.bool()
 	m.Suspects = decodeList(d, katakv.MaxNodes, func() katakv.NodeID { return katakv.NodeID(d.uvarint()) })
 	m.Measured, m.Version = d.measured(), d.text()
-	m.DiskNearlyFull = d.more() && d.bool()
-	if d.more() {
-		m.Lagging = decodeList(d, (katakv.MaxShards+1)*katakv.MaxReplicas, func() Lagging {
-			return Lagging{Shard: katakv.ShardID(d.uvarint()), Node: katakv.NodeID(d.uvarint())}
-		})
-	}
-	if d.more() {
-		m.ArchivedUntil = d.uvarint()
-	}
-	if d.more() {
-		m.ArchiveProblem = d.text()
-	}
-	m.SameMeasured = d.more() && d.bool()
-	if d.more() {
-		m.Locked = decodeList(d, katakv.MaxShards+1, func() Locked {
-			return Locked{Shard: katakv.ShardID(d.uvarint()), Since: d.uvarint()}
-		})
-	}
-	if d.more() {
-		m.Clients = d.clients()
-	}
-	if d.more() {
-		m.CertificateExpiry, m.FullDatabases = d.uvarint(), d.uvarint()
-	}
-	if d.more() {
-		m.Latency, m.Busy = d.latency(), d.bool()
-	}
-	m.Clients.Postponed = d.more() && d.bool()
+	m.DiskNearlyFull = d.bool()
+	m.Lagging = decodeList(d, (katakv.MaxShards+1)*katakv.MaxReplicas, func() Lagging {
+		return Lagging{Shard: katakv.ShardID(d.uvarint()), Node: katakv.NodeID(d.uvarint())}
+	})
+	m.ArchivedUntil, m.ArchiveProblem, m.SameMeasured = d.uvarint(), d.text(), d.bool()
+	m.Locked = decodeList(d, katakv.MaxShards+1, func() Locked {
+		return Locked{Shard: katakv.ShardID(d.uvarint()), Since: d.uvarint()}
+	})
+	m.Clients, m.CertificateExpiry, m.FullDatabases = d.clients(), d.uvarint(), d.uvarint()
+	m.Latency, m.Busy = d.latency(), d.bool()
+	m.Clients.Postponed = d.bool()
 	if d.more() {
 		m.Indexes = Indexes{Stamp: d.uvarint(), Building: d.uvarint(), Percent: d.uvarint()}
 		m.Reindexing = decodeList(d, katakv.MaxShards, func() katakv.ShardID { return katakv.ShardID(d.uvarint()) })
@@ -361,18 +332,14 @@ func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	return appendUvarints(dst, m.GossipVersion, uint64(m.Wall), uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
 }
 
-// decodeProbeAnswer decodes the answer to a liveness probe, with its lease grant. Older releases do not send the clock
-// steps.
+// decodeProbeAnswer decodes the answer to a liveness probe, with its lease grant.
 func decodeProbeAnswer(d *decoder) Message {
-	m := &ProbeAnswer{
+	return &ProbeAnswer{
 		Series: d.series(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),
 		Grant:         time.Duration(d.uvarint()),
 		GossipVersion: d.uvarint(), Wall: int64(d.uvarint()),
+		ClockSteps: ClockSteps{Held: time.Duration(d.uvarint()), Recent: time.Duration(d.uvarint())},
 	}
-	if d.more() {
-		m.ClockSteps = ClockSteps{Held: time.Duration(d.uvarint()), Recent: time.Duration(d.uvarint())}
-	}
-	return m
 }
 
 func appendSeries(dst []byte, s GrantSeries) []byte {

@@ -7,7 +7,7 @@ import (
 )
 
 // WrittenRequest asks a node to send [WrittenReports] of the shards that it leads for some seconds, because clients of
-// the sender keep values in caches. Nodes send it from feature level 9 on, again and again.
+// the sender keep values in caches. Nodes send it again and again.
 type WrittenRequest struct {
 	// Now asks for a first report of each shard at once, even if nothing is written.
 	Now bool

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Latency describes the speed of a node's disk and network. It is zero on a fast node, and below feature level 12.
+// Latency describes the speed of a node's disk and network. It is zero on a fast node.
 type Latency struct {
 	Disk, Network Speed
-	// Reliability needs feature level 16.
-	Reliability Reliability
+	Reliability   Reliability
 }
 
 // Speed describes a disk or a network.

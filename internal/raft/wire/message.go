@@ -98,10 +98,8 @@ type Forward struct {
 	Operations []command.Operation
 	// Journey asks for a report of how the operations were executed.
 	Journey bool
-	// UseScriptTable lets the transport send scripts through the connection's [ScriptTable], which needs
-	// feature level 11. Scripts is only set between the two tables.
-	UseScriptTable bool
-	Scripts        []ScriptEntry
+	// Scripts is only set between the two [ScriptTable]s of a connection.
+	Scripts []ScriptEntry
 	// Invalid is set by the decoder if this program cannot execute one of the operations. The receiver must answer with
 	// this error, and not use the operations. The connection, which other clients' requests share, stays usable.
 	Invalid *katakv.Error
@@ -118,8 +116,6 @@ type ForwardReply struct {
 	Age         time.Duration   // how old the replies were at most when they were made; katakv.UnknownAge
 	Replies     []command.Reply // one each operation, unless Err is set
 	Err         *katakv.Error
-	// LegacyCodes makes the encoder leave out the subcodes of errors. It is not sent.
-	LegacyCodes bool
 	// Journey reports how the operations were executed, if the forward asked for it.
 	Journey journey.Report
 }
@@ -144,9 +140,9 @@ type Gossip struct {
 	Version string
 	// DiskNearlyFull says that the sender should not get leaderships while other nodes have space.
 	DiskNearlyFull bool
-	// DiskReserve is what is left on a nearly full disk. It needs feature level 13.
+	// DiskReserve is what is left on a nearly full disk.
 	DiskReserve space.Reserve
-	// Usages are the sizes of the shards that the sender leads, if all databases share a limit. That needs level 13.
+	// Usages are the sizes of the shards that the sender leads, if all databases share a limit.
 	Usages []quota.Usage
 	// Lagging are voters of shards that the sender leads whose logs are not complete yet.
 	Lagging []Lagging
@@ -155,31 +151,29 @@ type Gossip struct {
 	ArchivedUntil uint64
 	// ArchiveProblem says why.
 	ArchiveProblem string
-	// SameMeasured says that Measured is left out, since the receiver has it from an earlier gossip. It needs feature
-	// level 9.
+	// SameMeasured says that Measured is left out, since the receiver has it from an earlier gossip.
 	SameMeasured bool
 	// Locked are the shards, of those that the sender leads, in which a transaction has locked keys for long.
 	Locked []Locked
 	// Clients describes the sender's client ports and their traffic.
 	Clients Clients
 	// CertificateExpiry is when the sender's TLS certificate expires, in seconds since 1970; zero: it has none.
-	// Programs below feature level 11 ignore it.
 	CertificateExpiry uint64
 	// FullDatabases has a bit for each database that has recently rejected writes of the sender's clients with OOM.
 	FullDatabases uint64
-	// Latency says how fast the sender's disk and network are. Programs below feature level 12 ignore it.
+	// Latency says how fast the sender's disk and network are.
 	Latency Latency
-	// Busy says that a core of the sender has large work, which delays requests. It needs feature level 12.
+	// Busy says that a core of the sender has large work, which delays requests.
 	Busy bool
-	// Indexes describes the sender's search indexes. Programs below feature level 12 ignore it.
+	// Indexes describes the sender's search indexes.
 	Indexes Indexes
 	// Reindexing are the shards whose search indexes the sender is rebuilding. Other nodes should lead them.
 	Reindexing []katakv.ShardID
-	// Refusals describe limits that the sender's clients have recently run into. They need feature level 14.
+	// Refusals describe limits that the sender's clients have recently run into.
 	Refusals []string
-	// HistoryBudget is how much change history the sender's disk has space for. It needs feature level 14.
+	// HistoryBudget is how much change history the sender's disk has space for.
 	HistoryBudget int64
-	// Pressure is that of the sender's state engine. It needs feature level 15.
+	// Pressure is that of the sender's state engine.
 	Pressure engine.Pressure
 }
 
@@ -236,8 +230,6 @@ type Copy struct {
 	// Behind is how many log entries it lacks.
 	Behind uint64
 
-	// The other fields need feature level 15.
-
 	Node katakv.NodeID
 	// LogBytes is about the size of the entries that it lacks, or will lack after the snapshot.
 	LogBytes uint64
@@ -273,8 +265,7 @@ type ProbeAnswer struct {
 	// GossipVersion is the version of the receiver's gossip that the sender of the answer has; 0: none.
 	GossipVersion uint64
 	// Wall is the sender's wall clock without a step that it holds back, in milliseconds since 1970.
-	Wall int64
-	// ClockSteps is ignored by programs below feature level 13.
+	Wall       int64
 	ClockSteps ClockSteps
 }
 
@@ -290,8 +281,7 @@ func (*ProbeAnswer) Class() Class { return ClassControl }
 // MapRequest asks for the cluster map if it is newer than Epoch.
 type MapRequest struct {
 	Epoch katakv.Epoch
-	// Differences says that differences from the map at Epoch will do. Nodes of earlier releases answer with the whole
-	// map nevertheless.
+	// Differences says that differences from the map at Epoch will do.
 	Differences bool
 }
 

@@ -6,8 +6,6 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// The messages in this file need feature level 16.
-
 // MaxLostChannels bounds the channels that a PublicationsLost names.
 const MaxLostChannels = 1 << 12
 

@@ -12,7 +12,7 @@ const MaxTopicCounts = 1 << 14
 // Topic is what clients subscribe to: the hash of a channel or, if that is zero, a pattern.
 type Topic struct {
 	Channel uint64
-	// Pattern is the pattern, or the name of the channel. Releases up to feature level 14 omit and ignore that name.
+	// Pattern is the pattern, or the name of the channel.
 	Pattern string
 }
 
@@ -22,7 +22,7 @@ type TopicCount struct {
 	Subscribers uint32
 }
 
-// SubscriberCounts updates the receiver's copy of the sender's subscriber counts. It needs feature level 12.
+// SubscriberCounts updates the receiver's copy of the sender's subscriber counts.
 type SubscriberCounts struct {
 	Boot     katakv.BootID
 	Sequence uint64

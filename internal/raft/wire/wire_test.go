@@ -109,11 +109,11 @@ func messages(rng *rand.Rand) []wire.Message {
 			{Shard: 1, Message: drawRaft(rng)},
 			{Shard: 2, Message: drawRaft(rng), Series: wire.GrantSeries{Boot: katakv.BootID(number()), Count: number()}},
 		}},
-		&wire.Forward{ID: number(), Shard: katakv.ShardID(number()), UseScriptTable: true, Epoch: katakv.Epoch(number()), Read: drawRead(rng), Index: katakv.Index(number()), Operations: []command.Operation{
+		&wire.Forward{ID: number(), Shard: katakv.ShardID(number()), Epoch: katakv.Epoch(number()), Read: drawRead(rng), Index: katakv.Index(number()), Operations: []command.Operation{
 			command.New("set", drawBytes(rng), drawBytes(rng), []byte("nx")),
 			command.New("mget", drawBytes(rng), drawBytes(rng)),
 		}},
-		&wire.Forward{ID: number(), Shard: 1, Journey: true, UseScriptTable: true, Scripts: []wire.ScriptEntry{{Operation: 1, Entry: 7}}, Operations: []command.Operation{command.New("get", drawBytes(rng)), command.New("eval", []byte("return 1"), []byte("0"))}},
+		&wire.Forward{ID: number(), Shard: 1, Journey: true, Scripts: []wire.ScriptEntry{{Operation: 1, Entry: 7}}, Operations: []command.Operation{command.New("get", drawBytes(rng)), command.New("eval", []byte("return 1"), []byte("0"))}},
 		&wire.ForwardReply{ID: number(), Index: 1, Replies: []command.Reply{command.OKReply()}, Journey: report},
 		&wire.ForwardReply{ID: number(), Err: failure, Journey: report},
 		&wire.ForwardReply{ID: number(), Index: katakv.Index(number()), Consistency: 1 + drawRead(rng).Level%3, Age: time.Duration(rng.Int64()) - 1, Replies: []command.Reply{
@@ -247,8 +247,7 @@ func isOpenEnded(m wire.Message) bool {
 func TestEveryFieldIsTested(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	seen := map[string]bool{ // not sent
-		"Forward.Invalid":          true, // the decoder sets it
-		"ForwardReply.LegacyCodes": true, // see TestLegacyCodes
+		"Forward.Invalid": true, // the decoder sets it
 	}
 	for _, m := range messages(rng) {
 		v := reflect.ValueOf(m).Elem()
@@ -341,20 +340,6 @@ func TestHelloFromThePast(t *testing.T) {
 	}
 }
 
-// The Gossip of the last release ends with its version.
-func TestGossipFromThePast(t *testing.T) {
-	want := &wire.Gossip{GossipVersion: 5, Version: "v1"}
-	payload := wire.Append(nil, want)
-	const clientsBytes, level12Bytes = 7, 6
-	payload = payload[:len(payload)-level12Bytes]
-	for _, missing := range []int{0, 2, clientsBytes + 2, clientsBytes + 3, clientsBytes + 4} {
-		got, err := wire.Decode(payload[:len(payload)-missing])
-		if err != nil || !equal(got, want) {
-			t.Errorf("without its last %d bytes: got %+v, %v", missing, got, err)
-		}
-	}
-}
-
 func TestCommonVersion(t *testing.T) {
 	for _, c := range []struct {
 		a, b wire.Hello
@@ -397,14 +382,10 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestLegacyCodes(t *testing.T) {
+func TestForwardReplyKeepsSubcodes(t *testing.T) {
 	overdue := &katakv.Error{Code: subcode.Overdue}
-	for legacy, want := range map[bool]katakv.Code{true: katakv.CodeClusterDown, false: subcode.Overdue} {
-		m, err := wire.Decode(wire.Append(nil, &wire.ForwardReply{
-			Err: overdue, Replies: []command.Reply{command.ErrorReply(overdue)}, LegacyCodes: legacy,
-		}))
-		if got, ok := m.(*wire.ForwardReply); !ok || got.Err.Code != want || got.Replies[0].Err.Code != want {
-			t.Errorf("LegacyCodes %v: got %+v, %v, want code %d", legacy, m, err, want)
-		}
+	m, err := wire.Decode(wire.Append(nil, &wire.ForwardReply{Err: overdue, Replies: []command.Reply{command.ErrorReply(overdue)}}))
+	if got, ok := m.(*wire.ForwardReply); !ok || got.Err.Code != overdue.Code || got.Replies[0].Err.Code != overdue.Code {
+		t.Errorf("got %+v, %v, want code %d", m, err, overdue.Code)
 	}
 }

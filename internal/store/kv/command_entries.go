@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -47,6 +48,9 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 // the open batch, or else on the stored one. A change that is invalid for the map is skipped.
 func (w *Writer) changeMap(changes [][]byte) error {
 	for _, change := range changes {
+		if !placement.FitsCommandEntry(change) {
+			continue
+		}
 		encoded := w.openMap
 		if encoded == nil {
 			var err error

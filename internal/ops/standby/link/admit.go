@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -40,7 +40,7 @@ func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
 	m := r.config.Node.Map()
-	if err != nil || m.FeatureLevel < feature.Standby {
+	if err != nil {
 		return nil // an empty URL is a promotion; Map.Apply refuses the other cases
 	}
 	if change.Follow == m.Settings.Follow && !change.Resync {
@@ -136,6 +136,7 @@ func (r *Replicator) isOwn(ctx context.Context, m *placement.Map, other placemen
 	// address.
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
-	source := r.source(other)
+	source, options := remote.FromCluster(other.Addrs), r.config.Access.options(other)
+	source.User, source.Password, source.TLS = options.User, options.Password, options.TLS
 	return slices.Contains(source.ClusterIDs(ctx), m.Cluster.String())
 }

@@ -54,6 +54,8 @@ type primary struct {
 
 	next int    // index of the plain port to try next
 	node string // the HTTP port in use, or ""
+
+	supported bool // see checkLevel
 }
 
 func newPrimary(ctx context.Context, followed placement.Followed, access Access) *primary {
@@ -75,6 +77,9 @@ func (p *primary) Copy(request *standby.Request, take func(*standby.Message) err
 }
 
 func (p *primary) post(path string, request *standby.Request, take func(*standby.Message) error) error {
+	if err := p.checkLevel(); err != nil {
+		return err
+	}
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -82,11 +87,21 @@ func (p *primary) post(path string, request *standby.Request, take func(*standby
 	return p.ask(http.MethodPost, path, body, func(answer io.Reader) error { return standby.ReadAnswer(answer, take) })
 }
 
-// featureLevel asks for the primary's feature level, in a way that earlier releases understand.
-func (p *primary) featureLevel() (katakv.FeatureLevel, error) {
+// checkLevel refuses a primary that an older release runs. Levels never fall, so it asks only until one is accepted.
+func (p *primary) checkLevel() error {
+	if p.supported {
+		return nil
+	}
 	var cluster struct{ FeatureLevel katakv.FeatureLevel }
-	err := p.get("/v1/cluster", &cluster)
-	return cluster.FeatureLevel, err
+	if err := p.get("/v1/cluster", &cluster); err != nil {
+		return err
+	}
+	if cluster.FeatureLevel < katakv.MinFeatureLevel {
+		return fmt.Errorf("the primary is at feature level %d, and this standby needs %d: upgrade the primary",
+			cluster.FeatureLevel, katakv.MinFeatureLevel)
+	}
+	p.supported = true
+	return nil
 }
 
 func (p *primary) get(path string, into any) error {

@@ -48,8 +48,6 @@ type Node interface {
 	Administer(ctx context.Context, c placement.Change) error
 	// Source returns the cluster as a primary.
 	Source(ctx context.Context) standby.Source
-	// LastSlot returns the last slot of the shard that has a slot.
-	LastSlot(katakv.Slot) katakv.Slot
 }
 
 // Config configures a [Replicator].
@@ -57,10 +55,6 @@ type Config struct {
 	Node   Node
 	Access Access
 	Logger *slog.Logger
-	// KeyCopyRate bounds the key copy's first copy, in bytes per second.
-	KeyCopyRate int64
-	// KeyCopyPause is how long the key copy of another node may still write after this node has taken over.
-	KeyCopyPause time.Duration
 }
 
 // Replicator replicates the cluster's primary whenever its node is the one to do so.
@@ -163,7 +157,7 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 	}
 	p := newPrimary(ctx, followed, r.config.Access)
 	defer p.http.CloseIdleConnections()
-	origin, ready := r.awaitPatches(ctx, link, followed)
+	origin, ready := r.awaitOrigin(ctx, link)
 	if !ready {
 		return
 	}
@@ -186,6 +180,31 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 			clock.SleepUnless(ctx.Done(), began+CutInterval+cutSkew-clock.Monotonic())
 		}
 	}
+}
+
+// awaitOrigin returns what the standby already has of its primary, and retries until it can read that. ready is false
+// if the context has ended, or if a stored key copy has stopped for a change of the primary's identity: a base copy
+// would replace the data before an operator has decided.
+func (r *Replicator) awaitOrigin(ctx context.Context, link standby.Link) (origin standby.Origin, ready bool) {
+	for first := true; first || clock.SleepUnless(ctx.Done(), retryPause); first = false {
+		state, err := standby.ReadState(r.Cluster(ctx))
+		if err != nil {
+			continue
+		}
+		if state.Continues(link) {
+			return origin, true
+		}
+		copied, err := r.readKeyCopy(ctx, link)
+		if err != nil {
+			continue
+		}
+		if reason := copied.Import.Stopped; reason != "" {
+			r.config.Logger.Error("replication from the primary cluster has stopped. "+stoppedAdvice, "error", reason)
+			return origin, false
+		}
+		return copied.origin(r.config.Node.Map()), true
+	}
+	return origin, false
 }
 
 // progress is the state of replication that was last logged.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -21,12 +20,8 @@ const (
 // The methods in this file need a cluster map. Their errors are a *katakv.Error, after which they may be repeated.
 
 // Role returns the cluster's role in replication: whether it is a standby, of which primary, and how far it has
-// replicated. It fails below feature level 11, which does not store that state.
+// replicated.
 func (r *Replicator) Role(ctx context.Context) (role standby.Role, err error) {
-	if level := r.config.Node.Map().FeatureLevel; level < feature.PatchStandby {
-		return role, invalid("changing roles needs feature level %d, and this cluster has %d: finish its upgrade, or "+
-			"promote a standby with 'katakv set follow=none'", feature.PatchStandby, level)
-	}
 	err = retry(ctx, func() (err error) { role, err = standby.ReadRole(r.Cluster(ctx)); return err })
 	return role, err
 }
@@ -56,8 +51,7 @@ func (r *Replicator) Promote(ctx context.Context, p standby.Promotion) (standby.
 		return role, invalid("this cluster is not a standby: send the command to a node of the standby")
 	}
 	// Without Force, replication ends first, so that an inconsistent standby is refused before any setting changes.
-	// With Force, clearing the setting follow below ends replication (see prepareWrites). That path first waits out any
-	// late writes of the key copy, the replication method below feature level 11.
+	// With Force, clearing the setting follow below ends replication (see prepareWrites).
 	if !p.Force {
 		if err := retry(ctx, func() error { return r.promoteAtCut(ctx, link, p.From) }); err != nil {
 			return role, err
@@ -219,7 +213,7 @@ func (r *Replicator) probe(ctx context.Context, d standby.Demotion, own *standby
 func (r *Replicator) prepareWrites(ctx context.Context) error {
 	return retry(ctx, func() (err error) {
 		switch m := r.config.Node.Map(); {
-		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < feature.PatchStandby:
+		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly:
 		case m.Settings.FollowSince != 0:
 			// The setting follow is already cleared, so it is too late to refuse inconsistent data: force is true.
 			if _, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true); err == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/standby"
 )
 
@@ -15,10 +14,8 @@ const stoppedAdvice = "This standby keeps its data until you decide: 'katakv set
 // Status is the progress of replication over a link.
 type Status struct {
 	standby.Link
-	// Point is zero during a base copy. Its Instant is also zero unless Patches is set.
+	// Point is zero during a base copy.
 	standby.Point
-	// Patches is set once the standby applies key patches, and no longer copies keys with package keycopy.
-	Patches bool
 	// Started is set if the standby's keys are copies from the primary.
 	Started bool
 	// Stopped is set if replication waits for an operator's decision, and Promoted once it has ended.
@@ -49,31 +46,36 @@ func (r *Replicator) refreshStatus(ctx context.Context) {
 }
 
 // ReadStatus reads the standby's replication progress for a link (its replication settings), which need not be the
-// current one. It uses the state of replication by key patches if that belongs to the link. Otherwise it uses the state
-// of the key copy, the method below feature level 11.
+// current one. If the replication state belongs to another link, it uses that of a stored key copy.
 func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status, error) {
 	status := Status{Link: link}
-	if r.config.Node.Map().FeatureLevel >= feature.PatchStandby {
-		s, err := standby.ReadState(r.Cluster(ctx))
-		if err != nil {
-			return status, err
-		}
-		if s.Continues(link) {
-			status.Patches, status.Started, status.Promoted = true, true, s.Promoted
-			status.Problem, status.LeftOut = s.Problem, s.LeftOut
-			// After 'katakv recover' the cluster has another id and may lack writes, so the stored cut no longer holds.
-			if s.Link.By == link.By {
-				status.Point = s.Point
-			}
-			// A newer Resync means that the operator has decided already, although the applier has not stored that yet.
-			if status.Stopped = s.Stopped != "" && s.Link.Resync == link.Resync; status.Stopped {
-				status.Problem = fmt.Sprintf("%v: %s. %s", standby.ErrStopped, s.Stopped, stoppedAdvice)
-			}
-			return status, nil
-		}
+	s, err := standby.ReadState(r.Cluster(ctx))
+	if err != nil {
+		return status, err
 	}
-	s, err := r.readKeyCopy(ctx, link)
-	status.Until, status.Problem = s.Until, s.Problem
-	status.Started, status.Stopped = s.started(), s.Import.Stopped != ""
+	if s.Continues(link) {
+		status.Started, status.Promoted = true, s.Promoted
+		status.Problem, status.LeftOut = s.Problem, s.LeftOut
+		// After 'katakv recover' the cluster has another id and may lack writes, so the stored cut no longer holds.
+		if s.Link.By == link.By {
+			status.Point = s.Point
+		}
+		// A newer Resync means that the operator has decided already, although the applier has not stored that yet.
+		if status.Stopped = s.Stopped != "" && s.Link.Resync == link.Resync; status.Stopped {
+			status.Problem = stoppedProblem(s.Stopped)
+		}
+		return status, nil
+	}
+	copied, err := r.readKeyCopy(ctx, link)
+	status.Until, status.Problem = copied.Until, copied.Problem
+	status.Started, status.Stopped = copied.started(), copied.Import.Stopped != ""
+	if status.Stopped {
+		status.Problem = stoppedProblem(copied.Import.Stopped)
+	}
 	return status, err
+}
+
+// stoppedProblem describes replication that has stopped for a reason.
+func stoppedProblem(reason string) string {
+	return fmt.Sprintf("%v: %s. %s", standby.ErrStopped, reason, stoppedAdvice)
 }
