@@ -62,18 +62,6 @@ func TestStatusNamesServices(t *testing.T) {
 	}
 }
 
-func TestStatusFindsProblemsOfEarlierReleases(t *testing.T) {
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte(`{"ready":true,"nodes":[{"id":3,"state":"active","silent":true}]}`))
-	}))
-	defer node.Close()
-	var out strings.Builder
-	code := run(t.Context(), []string{"status", "--addr", node.URL}, strings.NewReader(""), &out, &out)
-	if code != exitOK || !strings.Contains(out.String(), "WARNING: Node n3 is down\n") {
-		t.Errorf("got exit code %d and\n%s", code, &out)
-	}
-}
-
 // TestStatusWaitsForLeaders asks a cluster that elects its leaders while it is looked at.
 func TestStatusWaitsForLeaders(t *testing.T) {
 	var looks atomic.Int32

@@ -49,10 +49,6 @@ func (op *Operation) TakesRequestID() bool {
 	return op.Writes() && (op.NumKeys() > 0 || op.Spec.Flags.Has(SpecScript))
 }
 
-// KeylessIdempotent reports whether the operation is a script that has a request id and declares no keys. Nodes below
-// feature level 12 cannot decode it.
-func (op *Operation) KeylessIdempotent() bool { return op.Idempotent != nil && op.NumKeys() == 0 }
-
 // checkRequestID returns an error if an operation from another node has an invalid request id or retention, or has a
 // request id although it needs none ([Operation.TakesRequestID]). Retentions are encoded in whole milliseconds.
 func checkRequestID(op *Operation) error {

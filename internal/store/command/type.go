@@ -71,8 +71,6 @@ type DataType struct {
 	// PacksElements is set if a subkey holds many elements. CDC includes the dump of such a value only if it has a
 	// Text.
 	PacksElements bool
-	// AppendOnly is set if the names in a deleted range of subkeys are never used again.
-	AppendOnly bool
 	// Grew reports, from two heads of a value, whether blocked readers may find something new; nil means always.
 	Grew func(before, after []byte) bool
 }

@@ -106,7 +106,11 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == 12 }
+// needsLevel12 reports whether a patch deletes a range of subkeys, or has a sorted set with stale members.
+func needsLevel12(p patch.Patch) bool {
+	isRange := func(s patch.SubkeyChange) bool { return s.Kind == patch.SubkeyDeleteRange }
+	return slices.ContainsFunc(p.Subkeys, isRange) || command.HeadLevel(p.Type, p.Head) == 12
+}
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {

@@ -75,18 +75,15 @@ func execKeyCounts(tx command.Tx, w command.Walk) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: fields}
 }
 
-// DecodeKeyCounts decodes a shard's key statistics from the reply to [KeyCountsRange]. It also accepts the reply to
-// [CountRange], which callers send at lower feature levels, and which only has the number of keys. next is the slot
-// after those that the reply covers.
+// DecodeKeyCounts decodes a shard's key statistics from the reply to [KeyCountsRange]. next is the slot after
+// those that the reply covers.
 func DecodeKeyCounts(r *command.Reply) (c keycounts.Result, next int, err error) {
 	a := r.Array
 	switch {
 	case r.Kind == command.ReplyError:
 		return c, 0, r.Err
 	case len(a) < keyCountsHead || (len(a)-keyCountsHead)%bigKeyFields != 0:
-		page, err := DecodeKeyPage(r)
-		c.Keys, c.Read = page.Count, page.Count
-		return c, int(page.Next), err
+		return c, 0, command.Malformed("reply of kind %d has no key counts", r.Kind)
 	}
 	c.Keys, c.Expires, c.TTL, c.Read = a[1].Int, a[2].Int, math.Float64frombits(uint64(a[3].Int)), a[4].Int
 	if c.Read < 0 {

@@ -64,22 +64,6 @@ func DecodeChunk(data []byte) (*Chunk, error) {
 	return p, nil
 }
 
-// ChunkLevel returns the feature level that a cluster needs to restore an encoded chunk of a backup; see
-// [command.HeadLevel]. It returns zero if the chunk is malformed.
-func ChunkLevel(chunk []byte) katakv.FeatureLevel {
-	if len(chunk) == 0 || !command.IsCollection(int64(chunk[0])) {
-		return 0
-	}
-	if of := command.Type(chunk[0]); of.DataType().HeadLevel == nil {
-		return command.HeadLevel(of, nil) // no need to decode the chunk
-	}
-	p, err := DecodeChunk(chunk)
-	if err != nil {
-		return 0
-	}
-	return command.HeadLevel(p.Type, p.Head)
-}
-
 // ChunkContinues reports whether an encoded chunk follows another one of its collection.
 func ChunkContinues(chunk []byte) bool { return len(chunk) > 1 && chunk[1]&chunkFirst == 0 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -152,24 +151,6 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	return command.RevisionReply(tx.(Shard).ApplyPatch(&p))
-}
-
-// FeatureLevel returns the level that a cluster needs to apply the patch. Index definitions, newer types and range
-// deletions of subkeys need more than patches as such. A range deletion in an append-only type does not: older releases
-// handle it, because the deleted names are never used again.
-func (p *Patch) FeatureLevel() katakv.FeatureLevel {
-	if p.DB == slot.Indexes {
-		return feature.Search
-	}
-	if p.Long && len(p.Head) > 0 {
-		return feature.PagedStrings
-	}
-	for i := range p.Subkeys {
-		if p.Subkeys[i].Kind == SubkeyDeleteRange && !p.Type.DataType().AppendOnly {
-			return feature.RangeDeletions
-		}
-	}
-	return max(feature.KeyPatches, command.HeadLevel(p.Type, p.Head))
 }
 
 // Commands are the rows of this package.

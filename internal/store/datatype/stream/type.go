@@ -15,7 +15,7 @@ var Type = &command.DataType{
 	ID: command.TypeStream, Name: "stream", Noun: "a stream", ReadCommand: "XRANGE",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.StreamType, Dump: dumpStream, Restore: restoreStream,
-	Journaled: true, MayBeEmpty: true, PacksElements: true, AppendOnly: true,
+	Journaled: true, MayBeEmpty: true, PacksElements: true,
 	Bytes:    func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
 	Encoding: func(collection.Store) string { return "stream" },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {

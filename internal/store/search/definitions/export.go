@@ -1,12 +1,10 @@
 package definitions
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -44,43 +42,6 @@ func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error
 		all = append(all, Exported{uint8(ix.Database), ix.Args(), aliases[fieldOf(ix)]})
 	}
 	return all, nil
-}
-
-// FeatureLevel returns the lowest feature level at which a cluster understands all these search indexes of a backup.
-func FeatureLevel(all []Exported) katakv.FeatureLevel {
-	level := feature.Search
-	for _, x := range all {
-		if ix, err := schema.Parse(x.Args); err == nil { // Import reports the others
-			needed, _ := ix.FeatureLevel()
-			level = max(level, needed)
-		}
-	}
-	return level
-}
-
-// laterOptions are the options for which [schema.Index.FeatureLevel] is above that of the first search release.
-var laterOptions = []struct {
-	name, value string
-	level       katakv.FeatureLevel
-}{
-	{"TEXT_RULES", "2", feature.TextRules},
-	{"TYPE", "FLOAT16", feature.NarrowVectors},
-	{"TYPE", "BFLOAT16", feature.NarrowVectors},
-	{"TYPE", "INT8", feature.NarrowVectors},
-	{"TYPE", "UINT8", feature.NarrowVectors},
-}
-
-// PatchLevel returns the feature level that a standby cluster needs to understand an encoded key patch of the index
-// definitions. They may be in the hash's head or in its subkeys, so instead of decoding the patch it searches the bytes
-// for options that later releases added. A false match, as in a list of stop words, can only make the result too high.
-func PatchLevel(patch []byte) katakv.FeatureLevel {
-	level := feature.Search
-	for _, o := range laterOptions {
-		if bytes.Contains(patch, command.AppendBytes(command.AppendBytes(nil, []byte(o.name)), []byte(o.value))) {
-			level = max(level, o.level)
-		}
-	}
-	return level
 }
 
 // Import adds the search indexes of a backup with their aliases, and replaces those of the same names. Each gets a new

@@ -3,8 +3,6 @@ package schema
 import (
 	"slices"
 
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 	"github.com/katakv/katakv/internal/store/search/text"
 	"github.com/katakv/katakv/internal/store/search/vector"
@@ -108,20 +106,6 @@ func (ix *Index) Field(name string) (number int, ok bool) {
 func (ix *Index) Extends(earlier *Index) bool {
 	words, before := ix.words(), earlier.words()
 	return ix.Database == earlier.Database && len(words) >= len(before) && slices.Equal(words[:len(before)], before)
-}
-
-// FeatureLevel returns the feature level that a cluster needs so that all its nodes can read the definition, and the
-// option that needs it, for error messages.
-func (ix *Index) FeatureLevel() (level katakv.FeatureLevel, option string) {
-	for i := range ix.Fields {
-		if narrow := ix.Fields[i].Vector.Narrow; narrow != 0 {
-			return feature.NarrowVectors, "TYPE " + narrow.String()
-		}
-	}
-	if ix.TextRules >= text.UnicodeRules {
-		return feature.TextRules, "TEXT_RULES 2"
-	}
-	return feature.Search, "search"
 }
 
 // Covers reports whether a key, as clients name it, has one of the prefixes.
