@@ -109,13 +109,11 @@ func TestTransactionOverShards(t *testing.T) {
 	if index, _ := b.Session.Seen(2); index != 8 {
 		t.Errorf("the session has seen index %d of shard 2, want 8", index)
 	}
-	h.wantSteps(&fx, txn.StepCommit)
-	fx = h.reply(&fx, state(txn.Committed))
-	h.wantSteps(&fx, txn.StepApply)
-	h.reply(&fx, state(txn.Unknown))
+	h.wantSteps(&fx, txn.StepCommit, txn.StepApplyEarly)
+	h.reply(&fx, state(txn.Committed))
 	h.tick(100 * time.Millisecond)
 	fx = h.router.Effects()
-	h.wantSteps(&fx, txn.StepForget)
+	h.wantSteps(&fx, txn.StepForget, txn.StepForget)
 	fx = h.reply(&fx, state(txn.Unknown))
 	h.wantSteps(&fx)
 	if h.router.Transactions().Unfinished > 0 {
