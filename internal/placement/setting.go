@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/katakv/katakv"
 )
 
 // Setting is a row of [SettingTable]. Parsing, validation, help, events and CONFIG follow from it, and tests generate
@@ -57,11 +59,13 @@ type typed[S any, T comparable] struct {
 
 	// admit may refuse a change before it is applied.
 	admit func(m *Map, v T) error
+	// level is the feature level that a change needs, for a setting that the previous release lacks.
+	level katakv.FeatureLevel
 	// describe, or else format, says what a change does.
 	describe func(v T) string
 	format   string
 
-	// A step that does more than store a value has its own methods apply and String, which replace the three fields
+	// A step that does more than store a value has its own methods apply and String, which replace the four fields
 	// above. If it does not consist of one T, kind and parseStep replace syntax.
 	kind      string
 	parseStep func(text string) (S, error)
@@ -144,6 +148,9 @@ func (a assignment[S, T]) apply(m *Map) (*Map, error) {
 	}
 	if a.syntax.chosen(a.to) == a.syntax.chosen(*a.field(&m.Settings)) {
 		return nil, ErrNoChange
+	}
+	if err := m.RequireLevel("such changes", a.level); err != nil {
+		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { *a.field(s) = a.to })
 }
