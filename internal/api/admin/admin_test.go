@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,14 +140,24 @@ func (b *fakeBackend) SendChanges(_ context.Context, request *standby.Request, w
 	return err
 }
 
-func (b *fakeBackend) Replicator() *link.Replicator { return link.New(link.Config{Node: oldNode{}}) }
+func (b *fakeBackend) Replicator() *link.Replicator {
+	return link.New(link.Config{Node: rolelessNode{}})
+}
 
-// oldNode is at feature level 0, so its role cannot be read or changed.
-type oldNode struct{ link.Node }
+// rolelessNode refuses all reads, so its role cannot be read or changed.
+type rolelessNode struct{ link.Node }
 
-func (n oldNode) CurrentMap(context.Context) (*placement.Map, error) { return n.Map(), nil }
+var errNoRole = katakv.Errorf(katakv.CodeUnsupported, "this node has no role")
 
-func (oldNode) Map() *placement.Map { return &placement.Map{} }
+func (rolelessNode) CurrentMap(context.Context) (*placement.Map, error) {
+	return nil, errNoRole
+}
+
+func (rolelessNode) Ask(_ context.Context, operations []command.Operation) []command.Reply {
+	return slices.Repeat([]command.Reply{command.ErrorReply(errNoRole)}, len(operations))
+}
+
+func (rolelessNode) Map() *placement.Map { return &placement.Map{} }
 
 func (b *fakeBackend) SendCopy(_ context.Context, request *standby.Request, w io.Writer) error {
 	_, err := fmt.Fprintf(w, "copy %d", request.Slot)

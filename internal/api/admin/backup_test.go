@@ -16,24 +16,24 @@ import (
 func TestCutBackup(t *testing.T) {
 	for _, failure := range []error{nil, errors.New("the disk is gone")} {
 		address := serve(t, &fakeBackend{clusterMap: testMap(t), sumErr: failure})
-		body, err := adminapi.BackupClient{Address: address}.Open(t.Context(), address, []katakv.ShardID{1})
+		response, err := http.Get("http://" + address + "/v1/backup?shards=1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		data, err := io.ReadAll(body)
+		data, err := io.ReadAll(response.Body)
 		if string(data) != "first chunk" || (err == nil) != (failure == nil) {
 			t.Errorf("a node with the failure %v: got %q and %v", failure, data, err)
 		}
-		_ = body.Close()
+		_ = response.Body.Close()
 	}
 }
 
-// TestOldNodeKnowsNoBackup asks a server that knows no such path: nobody tries that again.
-func TestOldNodeKnowsNoBackup(t *testing.T) {
+// TestUnknownBackupPathIsFinal asks a server that knows no such path: nobody tries that again.
+func TestUnknownBackupPathIsFinal(t *testing.T) {
 	address := serve(t, &fakeBackend{clusterMap: testMap(t)})
-	_, err := adminapi.BackupClient{}.Open(t.Context(), address+"/old", []katakv.ShardID{1})
+	_, err := adminapi.BackupClient{}.OpenSnapshot(t.Context(), address+"/unknown", 1, []katakv.ShardID{1}, 1)
 	var lasting *backup.FinalError
-	if !errors.As(err, &lasting) || !strings.Contains(err.Error(), "upgrade it first") {
+	if !errors.As(err, &lasting) {
 		t.Errorf("got %v", err)
 	}
 }

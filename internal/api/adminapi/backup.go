@@ -254,15 +254,12 @@ func (c BackupClient) Write(
 }
 
 // markFinal wraps an error in a backup.FinalError if a retry cannot succeed: the node has answered with an error status
-// below 500, or with 501. A 404 means that the node's version has no backup routes.
+// below 500, or with 501.
 func markFinal(err error) error {
-	var refused *refusedError
-	switch {
-	case !errors.As(err, &refused) ||
-		refused.status >= http.StatusInternalServerError && refused.status != http.StatusNotImplemented:
+	refused, ok := errors.AsType[*refusedError](err)
+	final := ok && (refused.status < http.StatusInternalServerError || refused.status == http.StatusNotImplemented)
+	if !final {
 		return err
-	case refused.status == http.StatusNotFound:
-		return &backup.FinalError{Err: errors.New("the node's version does not support backups: upgrade it first")}
 	}
 	return &backup.FinalError{Err: err}
 }
