@@ -147,7 +147,7 @@ func (b *fakeBackend) Replicator() *link.Replicator {
 // rolelessNode refuses all reads, so its role cannot be read or changed.
 type rolelessNode struct{ link.Node }
 
-var errNoRole = katakv.Errorf(katakv.CodeUnsupported, "this node has no role")
+var errNoRole = katakv.Errorf(katakv.CodeInvalid, "this node has no role") // other codes are retried
 
 func (rolelessNode) CurrentMap(context.Context) (*placement.Map, error) {
 	return nil, errNoRole
