@@ -105,6 +105,8 @@ type Tx interface {
 	ScriptRules() []byte
 	// FeatureLevel returns the cluster's feature level. It is known only to operations that may write.
 	FeatureLevel() katakv.FeatureLevel
+	// Internode returns what serves the commands between nodes. Their packages declare the interfaces that it has.
+	Internode() any
 	SubscriberCounter
 
 	Keyspace

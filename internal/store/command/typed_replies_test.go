@@ -47,6 +47,8 @@ type asked struct {
 	scan internode.Scan
 }
 
+func (a *asked) Internode() any { return a }
+
 func (a *asked) Database() uint8 { return 0 }
 
 func (a *asked) Page(s internode.Scan) command.Reply {

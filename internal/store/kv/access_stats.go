@@ -36,38 +36,38 @@ type AccessReporter interface {
 
 // recordAccess updates the LRU and LFU statistics of a command's keys. As in Redis, TOUCH counts as an access even for
 // a client in NO-TOUCH mode.
-func (t *tx) recordAccess(op *command.Operation) {
-	if !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" || t.refusal == errNotCached {
+func (kr *keyReader) recordAccess(op *command.Operation) {
+	if !op.Spec.CountsAsAccess() || kr.op.NoTouch && op.Spec.Name != "touch" || kr.refusal == errNotCached {
 		return
 	}
 	for i := range op.NumKeys() {
-		t.recordUse(op.Key(i))
+		kr.recordUse(op.Key(i))
 	}
 }
 
 // Touch records an access to a key that is not among the command's arguments.
-func (t *tx) Touch(key []byte) {
-	if !t.op.NoTouch {
-		t.recordUse(key)
+func (kr *keyReader) Touch(key []byte) {
+	if !kr.op.NoTouch {
+		kr.recordUse(key)
 	}
 }
 
 // recordUse records one access. A leader has one table for eviction in databases with a size limit, and a small one for
 // OBJECT IDLETIME in the others. Followers and sandboxes have neither, and report the access.
-func (t *tx) recordUse(key []byte) {
-	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
+func (kr *keyReader) recordUse(key []byte) {
+	limited, lastUses := kr.shard.accessStats.covers(kr.database), kr.shard.lastUses
 	if !limited && lastUses == nil {
-		if t.shard.Accesses != nil {
-			t.shard.Accesses.Report(t.database, key)
+		if kr.shard.Accesses != nil {
+			kr.shard.Accesses.Report(kr.database, key)
 		}
 		return
 	}
-	hash := lrustats.Hash(t.database, key)
+	hash := lrustats.Hash(kr.database, key)
 	if limited {
-		t.shard.accessStats.Use(hash, t.Now(), t.random.next())
+		kr.shard.accessStats.Use(hash, kr.Now(), kr.random.next())
 	}
 	if lastUses != nil {
-		lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
+		lastUses.Use(hash, kr.Now(), 1) // its frequencies are not read
 	}
 }
 
@@ -78,15 +78,15 @@ func (s *AccessStats) covers(database uint8) bool {
 
 // Used implements [command.Tx]. It returns a key's idle time in milliseconds and its LFU counter. Only databases with a
 // size limit track all keys. For other databases known is false, and idle is a lower bound.
-func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
-	s := t.shard.accessStats
-	if !s.covers(t.database) {
-		if last := t.shard.lastUses; last != nil {
-			idle = last.LeastIdle(lrustats.Hash(t.database, key), t.Now())
+func (kr *keyReader) Used(key []byte) (idle int64, frequency uint8, known bool) {
+	s := kr.shard.accessStats
+	if !s.covers(kr.database) {
+		if last := kr.shard.lastUses; last != nil {
+			idle = last.LeastIdle(lrustats.Hash(kr.database, key), kr.Now())
 		}
 		return idle, 0, false
 	}
-	use, _ := s.Of(lrustats.Hash(t.database, key), t.Now())
+	use, _ := s.Of(lrustats.Hash(kr.database, key), kr.Now())
 	return use.Idle, use.Frequency, true
 }
 

@@ -16,33 +16,33 @@ var errDatabaseFull = &katakv.Error{
 // mayExecute is the admission check before a command runs. It returns an error if the shard accepts no writes, the disk
 // is nearly full, the command would change a CDC stream, or the database is over its size limit. Otherwise it returns
 // nil.
-func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
-	e := t.eval
-	if e == nil {
+func (kw *keyWriter) mayExecute(op *command.Operation) *katakv.Error {
+	if kw.mode == modeRead {
 		return nil
 	}
-	if t.sandbox != nil {
+	e := kw.eval
+	if kw.mode == modeSandbox {
 		// A sandbox does not know the state of the shards. Demands records which of these checks apply to the command,
 		// and the shards repeat them when the results are committed.
-		t.sandbox.Demands.add(op)
+		kw.sandbox.Demands.add(op)
 	}
 	// pending.trial is set while a committed cross-shard transaction is applied, which must not be refused any more.
 	if e.request.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
-		t.refuse(e.request.WriteRefusal) // also the transaction or script that contains the command
+		kw.refuse(e.request.WriteRefusal) // also the transaction or script that contains the command
 		return e.request.WriteRefusal
 	}
 	if e.settings.Shortage != nil && e.pending.trial == nil {
-		if err := t.mayUseReserve(op); err != nil {
-			t.refuse(err)
+		if err := kw.mayUseReserve(op); err != nil {
+			kw.refuse(err)
 			return err
 		}
 	}
 	if len(e.settings.Feeds) > 0 {
-		if err := cdc.CheckFeedWrite(op, t.database, e.settings.Feeds); err != nil {
+		if err := cdc.CheckFeedWrite(op, kw.database, e.settings.Feeds); err != nil {
 			return err
 		}
 	}
-	if t.databaseFull() && op.DenyOOM() {
+	if kw.databaseFull() && op.DenyOOM() {
 		return errDatabaseFull
 	}
 	return nil
@@ -50,12 +50,12 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 
 // databaseFull reports whether the current command sees its database as full. A transaction participant's commands
 // never do: the limit was checked before their trial, and they must have the same results when they are applied.
-func (t *tx) databaseFull() bool {
-	if t.sandbox != nil {
-		return t.sandbox.limits.Full
+func (kw *keyWriter) databaseFull() bool {
+	if kw.mode == modeSandbox {
+		return kw.sandbox.limits.Full
 	}
-	l := &t.eval.limits
-	return l.exist() && !t.locks.inParticipant && l.evictor.Full(t.database)
+	l := &kw.eval.limits
+	return l.exist() && !kw.locks.inParticipant && l.evictor.Full(kw.database)
 }
 
 // FeedDatabase returns the internal number of the database with the streams that the cluster fills: the one that
@@ -96,13 +96,13 @@ const (
 // mustFit refuses the current command if its changes make the pending Raft entry too large, or do not fit on the disk.
 // If the changes would fit into an entry of their own, the refusal is errNoCapacity, and the command is executed again
 // in a later entry. Otherwise the refusal is alone, which the client sees.
-func (t *tx) mustFit(alone *katakv.Error) {
-	t.mustFitReserve()
-	switch size, before := t.eval.pending.bytes, t.eval.before.bytes; {
+func (kw *keyWriter) mustFit(alone *katakv.Error) {
+	kw.mustFitReserve()
+	switch size, before := kw.eval.pending.bytes, kw.eval.before.bytes; {
 	case size <= maxChangeBytes:
 	case size-before > maxChangeBytes:
-		t.refuse(alone)
+		kw.refuse(alone)
 	default:
-		t.refuse(errNoCapacity)
+		kw.refuse(errNoCapacity)
 	}
 }

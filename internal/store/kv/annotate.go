@@ -50,7 +50,7 @@ func (e *Evaluator) wantsEdits(r *layout.Record) bool {
 
 // Journal implements [collection.Journaled].
 func (c *elements) Journal() *collection.Journal {
-	if c.journal == nil && c.tx.eval != nil && c.tx.eval.wantsEdits(c.load()) {
+	if c.journal == nil && c.read.mode != modeRead && c.write.eval.wantsEdits(c.load()) {
 		c.journal = &collection.Journal{}
 	}
 	return c.journal

@@ -22,11 +22,15 @@ type Answers struct {
 
 // NewAnswers returns Answers that read from r. It must hold everything that the shards have applied: use the engine
 // between Commit and the next Apply, or a snapshot from such a moment.
-func NewAnswers(r engine.Reader) Answers { return Answers{tx: tx{view: view{reader: r}}} }
+func NewAnswers(r engine.Reader) Answers {
+	return Answers{tx: tx{read: keyReader{view: view{reader: r}}}}
+}
 
 // From resets a to the state that [NewAnswers] returns, but reuses its buffers.
 func (a *Answers) From(r engine.Reader) {
-	a.tx, a.recent = tx{view: view{reader: r}, key: a.tx.key, random: a.tx.random, encoder: a.tx.encoder}, nil
+	key, generator, encoder := a.tx.read.key, a.tx.random, a.tx.encoder
+	a.tx, a.recent = tx{}, nil
+	a.tx.read.view.reader, a.tx.read.key, a.tx.random, a.tx.encoder = r, key, generator, encoder
 }
 
 // SetRecent is for reads with a ShardState that may be older than what the reader holds: recent belongs to the state in
@@ -65,7 +69,7 @@ func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 func (a *Answers) Borrow(l Lender) { a.tx.meter.lender = l }
 
 // ReadAheadWith makes commands that read many subkeys at once announce them to r.
-func (a *Answers) ReadAheadWith(r AheadReader) { a.tx.view.ahead = r }
+func (a *Answers) ReadAheadWith(r AheadReader) { a.tx.read.view.ahead = r }
 
 // EncodeAs lets reads return [command.Spooled] replies in a client's encoding, as if their operations named it.
 func (a *Answers) EncodeAs(e command.Encoding) { a.tx.encoding = e }

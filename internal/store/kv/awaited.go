@@ -53,7 +53,7 @@ func (e *Evaluator) MayHaveNewEntries(key string) bool {
 		return true
 	}
 	now := e.pending.list[at].Record
-	data, present := e.tx.view.readBeforePending([]byte(key), engine.Reader.GetShared)
+	data, present := e.tx.read.view.readBeforePending([]byte(key), engine.Reader.GetShared)
 	if !present {
 		return true
 	}

@@ -24,40 +24,40 @@ func NeedsWarmUp(r *command.Reply) bool { return r.Err == errNotCached }
 func mayAwaitWarmUp(op *command.Operation) bool { return op.Spec.Group != "" || op.Spec.HasCommands }
 
 // readsCached reports whether an operation reads [Options.Cached].
-func (t *tx) readsCached(op *command.Operation) bool {
-	return t.eval != nil && t.eval.request.Cached != nil && mayAwaitWarmUp(op)
+func (kw *keyWriter) readsCached(op *command.Operation) bool {
+	return kw.mode != modeRead && kw.eval.request.Cached != nil && mayAwaitWarmUp(op)
 }
 
 // withCached calls work with [Options.Cached] as the reader. After a miss the command is refused with errNotCached.
-func (t *tx) withCached(work func()) {
-	v := &t.view
-	v.reader, v.waiting = t.eval.request.Cached, v.reader
+func (kw *keyWriter) withCached(work func()) {
+	v := &kw.read.view
+	v.reader, v.waiting = kw.eval.request.Cached, v.reader
 	work()
 	v.reader, v.waiting = v.waiting, nil
-	t.settleMiss()
+	kw.settleMiss()
 }
 
 // manyArgs is the length from which a command may itself make so many reads wait that it must leave the core.
 const manyArgs = 64
 
 // mayEnterDiskMode reports whether an operation watches [Options.Loader]. Short ones save the savepoint for that.
-func (t *tx) mayEnterDiskMode(op *command.Operation) bool {
-	return len(op.Args) >= manyArgs && t.eval != nil && t.eval.request.Loader != nil && mayAwaitWarmUp(op)
+func (kw *keyWriter) mayEnterDiskMode(op *command.Operation) bool {
+	return len(op.Args) >= manyArgs && kw.mode != modeRead && kw.eval.request.Loader != nil && mayAwaitWarmUp(op)
 }
 
 // withLoader is withCached, but only for the reads of single keys that are made while reads wait for the disk.
-func (t *tx) withLoader(work func()) {
-	t.view.loader = t.eval.request.Loader
+func (kw *keyWriter) withLoader(work func()) {
+	kw.read.view.loader = kw.eval.request.Loader
 	work()
-	t.view.loader = nil
-	t.settleMiss()
+	kw.read.view.loader = nil
+	kw.settleMiss()
 }
 
 // settleMiss keeps a miss from counting as a failure of the evaluator.
-func (t *tx) settleMiss() {
-	if errors.Is(t.failure, engine.ErrNotCached) {
-		t.failure = nil
-		t.refuse(errNotCached) // again, in case the command has replaced the refusal
+func (kw *keyWriter) settleMiss() {
+	if errors.Is(kw.failure, engine.ErrNotCached) {
+		kw.failure = nil
+		kw.refuse(errNotCached) // again, in case the command has replaced the refusal
 	}
 }
 
@@ -74,5 +74,5 @@ func (v *view) rawWaiting(key []byte) (value []byte, present bool) {
 // readsOverwritten reports whether a command reads the record that it replaces in a slot. The size of a database with a
 // limit needs that record when the entry is finished, which would be too late for a warm-up.
 func (e *Evaluator) readsOverwritten(s katakv.Slot) bool {
-	return e.limits.exist() && e.tx.view.waiting != nil || e.records.mayHaveExtraKeys(s)
+	return e.limits.exist() && e.tx.read.view.waiting != nil || e.records.mayHaveExtraKeys(s)
 }

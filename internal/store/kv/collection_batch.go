@@ -21,38 +21,38 @@ type AheadReader interface {
 // Subkeys implements [collection.Store]. Unlike [elements.Subkey], it uses the value cache also for a command that
 // writes. The subkeys count toward the read limits by their bytes, since they are small.
 func (c *elements) Subkeys(names []byte, nameBytes int, visit func(i int, value []byte)) {
-	t, r := c.tx, c.load()
-	if r.Written == 0 || t.refusal != nil || len(names) == 0 {
-		t.meter.mayPass(len(names))
+	r := c.load()
+	if r.Written == 0 || c.read.refusal != nil || len(names) == 0 {
+		c.read.meter.mayPass(len(names))
 		return
 	}
-	t.key = layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation)
-	count, keyBytes := len(names)/nameBytes, len(t.key)+nameBytes
+	c.read.key = layout.AppendSubkeyPrefix(c.read.key[:0], c.read.database, c.slot, r.Creation)
+	count, keyBytes := len(names)/nameBytes, len(c.read.key)+nameBytes
 	keys := make([]byte, 0, count*keyBytes)
 	for name := range slices.Chunk(names, nameBytes) {
-		keys = append(append(keys, t.key...), name...)
+		keys = append(append(keys, c.read.key...), name...)
 	}
-	isNew := t.eval != nil && r.Creation.Index() == t.eval.pending.index // then it has only pending subkeys
-	mayReadAhead := t.view.ahead != nil && count > 1 && !isNew
-	prefetcher, _ := t.view.reader.(engine.Prefetcher)
+	isNew := c.read.mode != modeRead && r.Creation.Index() == c.read.pending.index // then it has only pending subkeys
+	mayReadAhead := c.read.view.ahead != nil && count > 1 && !isNew
+	prefetcher, _ := c.read.view.reader.(engine.Prefetcher)
 	group := make([][]byte, 0, min(count, prefetchedSubkeys))
 	i, bytes := 0, len(keys)
 	for row := range slices.Chunk(keys, prefetchedSubkeys*keyBytes) {
-		if mayReadAhead && t.view.ahead.WaitsForDisk() { // the command's own first reads may have changed that
+		if mayReadAhead && c.read.view.ahead.WaitsForDisk() { // the command's own first reads may have changed that
 			mayReadAhead = false
 			rest := slices.Chunk(keys[i*keyBytes:], keyBytes)
-			t.view.ahead.ReadAhead(slices.AppendSeq(make([][]byte, 0, count-i), rest))
+			c.read.view.ahead.ReadAhead(slices.AppendSeq(make([][]byte, 0, count-i), rest))
 		}
 		group = slices.AppendSeq(group[:0], slices.Chunk(row, keyBytes))
 		if prefetcher != nil && !isNew {
 			prefetcher.Prefetch(group)
 		}
 		for _, key := range group {
-			p, pending := t.view.pendingWrite(key)
+			p, pending := c.read.view.pendingWrite(key)
 			if !pending && !isNew {
-				p.value, p.present = t.view.readBeforePending(key, engine.Reader.GetShared)
+				p.value, p.present = c.read.view.readBeforePending(key, engine.Reader.GetShared)
 			}
-			if t.refusal != nil {
+			if c.read.refusal != nil {
 				return
 			}
 			if p.present {
@@ -62,5 +62,5 @@ func (c *elements) Subkeys(names []byte, nameBytes int, visit func(i int, value 
 			i++
 		}
 	}
-	t.meter.mayPassSubkeys(count, bytes)
+	c.read.meter.mayPassSubkeys(count, bytes)
 }

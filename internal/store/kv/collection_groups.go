@@ -25,17 +25,18 @@ const unpackable = 0xff
 // A group is packed only after g.Reads reads at the same revision, so a collection that changes all the time is never
 // packed. Nothing is cached for commands that may write: they also see changes that the engine does not have yet.
 func (c *elements) CachedGroup(g collection.Group) []byte {
-	t, r := c.tx, c.load()
-	keeper, ok := t.view.reader.(engine.Keeper)
-	if !ok || t.eval != nil || r.Written == 0 || t.refusal != nil {
+	r := c.load()
+	keeper, ok := c.read.view.reader.(engine.Keeper)
+	if !ok || c.read.mode != modeRead || r.Written == 0 || c.read.refusal != nil {
 		return nil
 	}
-	t.key = append(append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
-	t.key[0] |= engine.DerivedBit
+	c.read.key = layout.AppendSubkeyPrefix(c.read.key[:0], c.read.database, c.slot, r.Creation)
+	c.read.key = append(append(c.read.key, g.First), g.From...)
+	c.read.key[0] |= engine.DerivedBit
 	reads := 1
 	// The cached value is the collection's revision, a read counter, and the packed subkeys if there are any yet. A
 	// write changes the revision, which invalidates the value.
-	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
+	if kept := keeper.Derived(c.read.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
 		if len(kept) > groupSubkeysAt {
 			return kept[groupSubkeysAt:]
 		}
@@ -51,14 +52,14 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 		switch {
 		case !cached: // the command needs fewer subkeys, and the next warm-up packs the group
 			reads = g.Reads
-		case packed == nil && t.refusal == nil:
+		case packed == nil && c.read.refusal == nil:
 			reads = unpackable
 		default:
 			reads = 0
 		}
 	}
 	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupSubkeysAt+len(packed)), uint64(r.Revision))
-	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
+	keeper.KeepDerived(c.read.key, append(append(kept, byte(reads)), packed...))
 	return packed
 }
 
@@ -72,17 +73,17 @@ func (c *elements) pack(g collection.Group) (packed []byte, cached bool) {
 	}
 	var err error
 	packed = g.Pack(func(yield func(name, value []byte) bool) {
-		err = c.tx.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
+		err = c.read.view.reader.Scan(span, func(key, value []byte) bool { return yield(key[prefixBytes:], value) })
 	})
 	if errors.Is(err, engine.ErrNotCached) {
 		return nil, false
 	}
-	c.tx.fail(err, "read a collection")
-	if !c.tx.meter.mayPass(len(packed)) {
+	c.read.fail(err, "read a collection")
+	if !c.read.meter.mayPass(len(packed)) {
 		return nil, true
 	}
 	return packed, true
 }
 
 // MayRead implements [collection.Store].
-func (c *elements) MayRead(bytes int) bool { return c.tx.meter.mayReadMore(bytes) }
+func (c *elements) MayRead(bytes int) bool { return c.read.meter.mayReadMore(bytes) }

@@ -19,15 +19,15 @@ var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.
 // are rolled back. If they cannot be rolled back, the panic continues.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
-	if t.eval != nil {
+	if t.mode != modeRead {
 		changes = t.eval.pending.changes
 	}
 	defer func() {
-		if returned || t.eval != nil && !t.eval.mayAbandon(op, changes) {
+		if returned || t.mode != modeRead && !t.eval.mayAbandon(op, changes) {
 			return
 		}
 		if cause := recover(); cause != nil {
-			if !t.view.warmsUp { // it may have read parts of several states
+			if !t.read.view.warmsUp { // it may have read parts of several states
 				panics.Report(op.Spec.FullName(), cause)
 			}
 			t.refuse(errAbandoned)
@@ -60,19 +60,19 @@ func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 
 // refuseDamaged refuses the current command because the data of its key cannot be decoded. The node continues: if it
 // stopped, the client's retry would stop the next leader of the shard as well.
-func (t *tx) refuseDamaged(key []byte, err error) {
-	t.refuse(katakv.Errorf(katakv.CodeDamagedValue,
+func (x *execution) refuseDamaged(key []byte, err error) {
+	x.refuse(katakv.Errorf(katakv.CodeDamagedValue,
 		"%v holds damaged data under key %.100q (%v), and nothing was changed: run katakv audit to compare "+
-			"the replicas, or DEL to delete the key on all of them", t.shard.shard, key, err))
-	if t.eval != nil {
-		t.eval.auditDamage() // has the replicas' checksums compared, in case only this replica is damaged
+			"the replicas, or DEL to delete the key on all of them", x.shard.shard, key, err))
+	if x.mode != modeRead {
+		x.pending.auditDamage() // has the replicas' checksums compared, in case only this replica is damaged
 	}
 }
 
 // auditDamage makes the next entry mark an audit, once for each leader. If only this replica is damaged, the audit
 // finds that, and the replica is replaced.
-func (e *Evaluator) auditDamage() {
-	if !e.damageAudited {
-		e.pending.audit, e.pending.auditsDamage = true, true
+func (d *pendingEntry) auditDamage() {
+	if !d.damageAudited {
+		d.audit, d.auditsDamage = true, true
 	}
 }

@@ -17,6 +17,9 @@
 // While something needs every change of a shard, such as an archive, the Writer also keeps the entries themselves, as
 // the shard's history of changes. [history.Read] reads it, and a [Replay] applies it to an older copy.
 //
+// Commands run in a tx. It has three parts with their own state: a keyReader, a keyWriter and a meter. The commands
+// between nodes reach it through an internodeTx.
+//
 // The package guarantees:
 //   - The same entries in the same order leave the same bytes in the engine on every node, however the entries were
 //     divided into batches and however often the node crashed in between.

@@ -31,7 +31,7 @@ type encoder struct {
 // beginEncoding reports whether the elements of the current reply go to t.encoder, and prepares that if so. Encoding
 // holds large values twice, so it is only for reads that become long reads when their memory is short.
 func (t *tx) beginEncoding(expected int) bool {
-	if t.eval != nil || t.meter.granted == 0 || expected > maxEncodedValues {
+	if t.mode != modeRead || t.meter.granted == 0 || expected > maxEncodedValues {
 		return false
 	}
 	encoding := cmp.Or(t.op.Encoding, t.encoding)

@@ -45,8 +45,6 @@ type Evaluator struct {
 	before       savepoint
 	memoryBefore layout.Memory
 	undoable     bool
-	// damageAudited is set once an audit was proposed because of damaged data. There is one such audit for each leader.
-	damageAudited bool
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
 	backpressure indexBackpressure
@@ -66,6 +64,8 @@ type pendingEntry struct {
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
 	logsTime            bool // a reply depends on the entry's time, so the entry must be made even without effects
+	// damageAudited is set once an audit was proposed because of damaged data. There is one such audit for each leader.
+	damageAudited bool
 	// expiring are the expiry markers among the writes.
 	expiring []expiry.Marker
 	// expiringFields counts the TTLs that the entry gives to fields of hashes with subkeys.
@@ -77,13 +77,13 @@ type pendingEntry struct {
 // requireLevel raises the entry's feature level to the one that a collection's record needs, and refuses the command if
 // the cluster has not reached that level. The server's own check is not enough: it sees only the command, not what a
 // script calls or what the payload of a RESTORE contains.
-func (t *tx) requireLevel(r *layout.Record) (ok bool) {
+func (kw *keyWriter) requireLevel(r *layout.Record) (ok bool) {
 	level := max(layout.LevelCollections, command.HeadLevel(r.ValueType(), r.Payload))
-	if level > t.eval.settings.FeatureLevel {
-		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.eval.settings.FeatureLevel))
+	if level > kw.eval.settings.FeatureLevel {
+		kw.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, kw.eval.settings.FeatureLevel))
 		return false
 	}
-	t.eval.pending.raiseLevel(level)
+	kw.eval.pending.raiseLevel(level)
 	return true
 }
 
@@ -103,14 +103,20 @@ type state struct {
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	e := &Evaluator{shard: m, settings: DefaultSettings()}
 	e.tx = tx{
-		eval: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
-		meter: meter{busy: &e.host.Busy}, locks: lockGuard{reservations: &e.reservations},
+		execution: execution{
+			mode: modeEvaluate, random: m.newRandom(), locks: lockGuard{reservations: &e.reservations},
+		},
+		read:  keyReader{view: view{reader: r, overlay: &e.overlay}},
+		meter: meter{busy: &e.host.Busy},
+		eval:  e,
 	}
 	e.tx.bind(m, &m.recent, &e.pending)
-	e.pending.view, e.limits.tx = &e.tx.view, &e.tx
-	e.records = recordWriter{view: &e.tx.view}
-	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
-	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
+	e.pending.view, e.limits.tx = &e.tx.read.view, &e.tx
+	e.records = recordWriter{view: &e.tx.read.view}
+	e.requests = requestTable{view: &e.tx.read.view, shard: m.shard}
+	e.participant = participant{
+		view: &e.tx.read.view, requests: &e.requests, execution: &e.tx.execution, executor: internodeTx{&e.tx},
+	}
 	return e
 }
 
@@ -264,7 +270,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
 	// entry, because the buffers of the pending one are reused.
 	events := d.events
-	e.damageAudited = e.damageAudited || d.auditsDamage
+	d.damageAudited = d.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
 		index: d.index, effects: head.Data, state: d.state,
 		expiring: d.expiring, writes: len(d.list),
@@ -342,7 +348,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied boo
 	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
 	e.noteDeleted(s, r)
 	switch {
-	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
+	case !r.MayHaveSubkeys(), e.tx.mode == modeSandbox: // the shard that applies the patch deletes them
 		return
 	case r.IsLarge():
 	default:
@@ -356,7 +362,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record, isApplied boo
 			size += len(key)
 			return size <= maxSingleDeleteBytes
 		}
-		e.tx.fail(e.tx.view.scanValue(span, r.Creation, isApplied, collect), "delete a collection")
+		e.tx.fail(e.tx.read.view.scanValue(span, r.Creation, isApplied, collect), "delete a collection")
 	}
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.

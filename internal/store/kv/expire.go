@@ -47,7 +47,7 @@ func (x *Expiry) StartSearch(now int64) *expiry.Search {
 	scratch.stamp.Time = max(scratch.stamp.Time, now)
 	options := expiry.SearchOptions{Following: e.IsFollowing()}
 	options.Rehearse = func(k *expiry.Key, steps int, loading engine.Reader) {
-		WarmUpPart{of: scratch, sweep: func(e *Evaluator) { e.tx.expire(k, steps) }}.Run(loading)
+		WarmUpPart{of: scratch, sweep: func(e *Evaluator) { expiringTx{&e.tx}.expire(k, steps) }}.Run(loading)
 	}
 	for database := range options.Measures {
 		options.Measures[database] = e.limits.sizes.Counts(uint8(database))
@@ -105,7 +105,7 @@ func (x *Expiry) addToEntry() {
 			x.deletePrepared(k)
 			return 0, expiry.Done
 		}
-		return x.eval.tx.expire(k, steps)
+		return expiringTx{&x.eval.tx}.expire(k, steps)
 	})
 }
 
@@ -122,7 +122,7 @@ func (x *Expiry) isLocked(k *expiry.Key) bool {
 func (x *Expiry) isPrepared(k *expiry.Key) bool {
 	e := x.eval
 	lacksSize := k.Bytes == 0 && e.limits.sizes.Counts(k.Database)
-	return k.Prepared && !lacksSize && e.tx.view.isApplied(k.RecordKey)
+	return k.Prepared && !lacksSize && e.tx.read.view.isApplied(k.RecordKey)
 }
 
 // deletePrepared deletes a key without any read.
@@ -139,7 +139,7 @@ func (x *Expiry) deletePrepared(k *expiry.Key) {
 	}
 	e.expiredKeys++
 	e.tx.database = k.Database
-	e.tx.Event(keyevent.Expired, "expired", k.Name)
+	e.tx.write.Event(keyevent.Expired, "expired", k.Name)
 }
 
 // applied passes an entry that the engine now holds to the sweep.
@@ -162,43 +162,50 @@ func (x *Expiry) applied(l *layer) {
 	}) // the evaluator has encoded these effects itself
 }
 
+// expiringTx deletes expired keys and fields outside any command.
+type expiringTx struct{ tx *tx }
+
 // expire deletes what has expired under a key that a search has found. The key may have changed in any way since. It
 // returns how many fields it has deleted, which is at most steps.
-func (t *tx) expire(k *expiry.Key, steps int) (fields int, outcome expiry.Outcome) {
+func (et expiringTx) expire(k *expiry.Key, steps int) (fields int, outcome expiry.Outcome) {
+	t := et.tx
 	t.begin()
 	t.database = k.Database
-	f := t.lookupEvenDamaged(k.Name)
+	f := t.read.lookupEvenDamaged(k.Name)
 	// Whoever changes the expiry time of a record deletes its marker. A marker of fields may have become the record's.
 	ownsMarker := f.stored && f.record.ExpireAt == k.Marker.At || f.damage != nil && !k.OfFields
 	switch {
 	case ownsMarker:
-		t.Delete(k.Name)
+		t.write.Delete(k.Name)
 		if t.refusal != nil {
 			return 0, expiry.Refused
 		}
 	case k.OfFields:
-		return t.expireFields(k, steps)
+		return et.expireFields(k, steps)
 	}
 	return 0, expiry.Done
 }
 
 // expireFields deletes expired fields of a hash, and the key if no field remains. It replaces the marker with one for
 // the next field to expire.
-func (t *tx) expireFields(k *expiry.Key, steps int) (purged int, outcome expiry.Outcome) {
+func (et expiringTx) expireFields(k *expiry.Key, steps int) (purged int, outcome expiry.Outcome) {
+	t := et.tx
 	d, key := &t.eval.pending, k.Name
 	d.delete(k.MarkerKey)
 	// Markers of fields outlive their hash, so the key may be gone or hold another type by now. A key whose own TTL has
 	// run out is left to its own marker.
-	f := t.lookup(key)
+	f := t.read.lookup(key)
 	if !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return 0, expiry.Done
 	}
 	if !f.present {
-		t.Delete(key)
+		t.write.Delete(key)
 		return 0, expiry.Done
 	}
 	before := d.beginSavepoint()
-	hash := &elements{tx: t, key: key, kind: layout.KindHash, slot: slot.In(t.database, key), changes: -1}
+	hash := &elements{
+		read: &t.read, write: &t.write, key: key, kind: layout.KindHash, slot: slot.In(t.database, key), changes: -1,
+	}
 	m := collection.OpenMap(hash)
 	purged = m.Purge(steps, maxPurgedBytes)
 	m.Save()
@@ -208,14 +215,14 @@ func (t *tx) expireFields(k *expiry.Key, steps int) (purged int, outcome expiry.
 		return purged, expiry.Done
 	}
 	if purged > 0 {
-		t.Event(keyevent.Hash, "hexpired", key)
+		t.write.Event(keyevent.Hash, "hexpired", key)
 	}
-	f = t.lookup(key)
+	f = t.read.lookup(key)
 	switch {
 	case !f.stored:
-		t.Event(keyevent.Generic, "del", key)
+		t.write.Event(keyevent.Generic, "del", key)
 	case !f.present: // all remaining fields have expired
-		t.Delete(key)
+		t.write.Delete(key)
 	default:
 		t.eval.records.putFieldsMarker(t.database, key, &f.record)
 		next := layout.NextFieldExpiry(&f.record)

@@ -53,10 +53,10 @@ const maxLooked = 1024
 
 // allFieldsExpired reports whether all fields of a hash have expired: then its key counts as absent, although the
 // record is still stored.
-func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
-	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !t.clock.reached(at) {
+func (kr *keyReader) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool {
+	if at := layout.NextFieldExpiry(r); at == 0 || r.Size > maxLooked || !kr.clock.reached(at) {
 		return false
 	}
-	h := &elements{tx: t, key: key, kind: layout.KindHash, slot: s, record: *r, changing: true, looking: true}
+	h := &elements{read: kr, key: key, kind: layout.KindHash, slot: s, record: *r, changing: true, looking: true}
 	return collection.OpenMap(h).Len() == 0 && !h.damaged
 }

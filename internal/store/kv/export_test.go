@@ -12,7 +12,7 @@ import (
 func (w *Writer) Engine() engine.Engine { return w.engine }
 
 // Reader returns what the evaluator reads.
-func (e *Evaluator) Reader() engine.Reader { return e.tx.view.reader }
+func (e *Evaluator) Reader() engine.Reader { return e.tx.read.view.reader }
 
 // Settings returns the evaluator's settings, for a test that changes one.
 func (e *Evaluator) Settings() *Settings { return &e.settings }

@@ -62,16 +62,17 @@ func (r *FetchRange) Span(all engine.Span) engine.Span {
 	return all
 }
 
-// Fetch implements [command.Tx]. It reads a key for a cross-shard executor on another node. The reply has the key's
-// record, unless the query names a revision, and then a page of subkeys for each requested range, up to MaxFetchBytes
-// in all. The reply is nil if the key is absent or has another revision.
-func (t *tx) Fetch(key, query []byte) command.Reply {
+// Fetch implements [internode.Shard]. It reads a key for a cross-shard executor on another node. The reply has the
+// key's record, unless the query names a revision, and then a page of subkeys for each requested range, up to
+// MaxFetchBytes in all. The reply is nil if the key is absent or has another revision.
+func (it internodeTx) Fetch(key, query []byte) command.Reply {
+	t := it.tx
 	q := codec.Decoder{Data: query}
-	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
+	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.read.lookup(key)
 	if !f.present || revision != 0 && revision != f.record.Revision {
 		return command.Reply{}
 	}
-	t.opened = true
+	t.read.opened = true
 	replies := []command.Reply{command.BulkReply([]byte{})}
 	if revision == 0 {
 		replies[0].Bulk = layout.AppendRecord(make([]byte, 0, f.record.Bytes()), &f.record)
@@ -85,7 +86,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 		// The first byte of a page is 1 if the page holds its whole range.
 		page, cost := []byte{1}, 0
 		if r.Budget = min(r.Budget, left); f.record.MayHaveSubkeys() {
-			page, cost = t.fetchSubkeys(of, &r)
+			page, cost = t.read.fetchSubkeys(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
 		// A complete page of an unbounded range holds all subkeys, so further ranges would add nothing.
@@ -99,13 +100,13 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 // fetchSubkeys encodes the subkeys of one range of a value for a cross-shard executor, up to the range's budget, and
 // returns how much of the budget they take. The first byte of the page is 1 if the page holds the whole range, and 0 if
 // it was cut off.
-func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
+func (kr *keyReader) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
-	if string(span.Start) >= string(span.End) || !t.meter.mayReadMore(0) {
+	if string(span.Start) >= string(span.End) || !kr.meter.mayReadMore(0) {
 		return page, 0
 	}
-	t.fail(t.view.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
+	kr.fail(kr.view.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
 		size := len(name) + len(value) + FetchSubkeyCost
 		if r.Flags&FetchFew != 0 {
@@ -117,7 +118,7 @@ func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost i
 			return false
 		}
 		page, cost = command.AppendBytes(command.AppendBytes(page, name), value), cost+size
-		return t.meter.mayReadMore(len(name) + len(value))
+		return kr.meter.mayReadMore(len(name) + len(value))
 	}), "fetch subkeys")
 	return page, cost
 }

@@ -59,7 +59,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 		return command.ErrorReply(errManySlots)
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
-	seq, known, found := t.lookUpRequest(op, id)
+	seq, known, found := t.write.lookUpRequest(op, id)
 	if t.refusal == errNotCached {
 		return command.ErrorReply(errNotCached)
 	}
@@ -95,7 +95,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	}
 	if !own {
 		t.limitsReply = true
-		t.allowRollback() // the size of the reply is known only after the writes
+		t.write.allowRollback() // the size of the reply is known only after the writes
 	}
 	before, position := d.changes, d.position
 	reply := t.run(op)
@@ -128,13 +128,15 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 
 // lookUpRequest returns the sequence of an operation's request id, and what is stored about the request. That includes
 // pending and proposed entries, so it also finds a first attempt that is not committed yet.
-func (t *tx) lookUpRequest(op *command.Operation, id layout.RequestID) (seq sequence, r layout.Request, found bool) {
+func (kw *keyWriter) lookUpRequest(
+	op *command.Operation, id layout.RequestID,
+) (seq sequence, r layout.Request, found bool) {
 	lookUp := func() {
-		seq = t.view.sequenceOf(id.ID)
-		r, found = t.view.recall(&seq, id)
+		seq = kw.read.view.sequenceOf(id.ID)
+		r, found = kw.read.view.recall(&seq, id)
 	}
-	if t.readsCached(op) {
-		t.withCached(lookUp)
+	if kw.readsCached(op) {
+		kw.withCached(lookUp)
 	} else {
 		lookUp()
 	}
@@ -172,7 +174,7 @@ func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply)
 		return
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
-	seq := e.tx.view.sequenceOf(id.ID)
+	seq := e.tx.read.view.sequenceOf(id.ID)
 	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), reply))
 }
 
@@ -197,17 +199,18 @@ func isFinal(reply *command.Reply, idempotent *command.Idempotent) bool {
 // the remembered reply then.
 var errKnownRequest = katakv.Errorf(katakv.CodeReused, "another attempt has already executed this request")
 
-// Recall implements [command.Tx]. It looks up the stored reply to a cross-shard request in the slot of key, so that a
+// Recall implements [txn.Shard]. It looks up the stored reply to a cross-shard request in the slot of key, so that a
 // retry is not executed again. It returns that reply as the only element of an array, or nil if the request has not
 // been executed. An id that was used for other commands (another fingerprint), or that a later request of its sequence
 // has superseded, yields an error.
-func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
+func (it internodeTx) Recall(key, id []byte, fingerprint uint64) command.Reply {
+	t := it.tx
 	s := slot.In(t.database, key)
-	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
+	if !t.read.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
 		return command.Reply{}
 	}
-	seq := t.view.sequenceOf(id)
-	known, found := t.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: id})
+	seq := t.read.view.sequenceOf(id)
+	known, found := t.read.view.recall(&seq, layout.RequestID{Database: t.database, Slot: s, ID: id})
 	switch {
 	case seq.released():
 		return command.ErrorReply(command.ErrReleasedRequest)
@@ -220,17 +223,18 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
 }
 
-// Remember implements [command.Tx]. It stores the reply to a cross-shard request under its request id, in the slot of
+// Remember implements [txn.Shard]. It stores the reply to a cross-shard request under its request id, in the slot of
 // key, so that retries are not executed again. It refuses the command if another attempt has stored a reply already.
 // The trial run that prepares a transaction participant only checks that the reply can be stored.
-func (t *tx) Remember(key []byte, r *txn.Remembered) {
-	if !t.mayWrite(key) {
+func (it internodeTx) Remember(key []byte, r *txn.Remembered) {
+	t := it.tx
+	if !t.write.mayWrite(key) {
 		return
 	}
 	e := t.eval
 	d, id := &e.pending, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
-	seq := t.view.sequenceOf(id.ID)
-	known, found := t.view.recall(&seq, id)
+	seq := t.read.view.sequenceOf(id.ID)
+	known, found := t.read.view.recall(&seq, id)
 	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,
 	// even if the table has filled up since.
 	if d.trial == nil {

@@ -34,30 +34,30 @@ func (e *Evaluator) SetBacklog(indexed *dirtykeys.Filter) {
 }
 
 // backlogged reports whether backpressure applies to a key. Expiry and eviction, which have no operation, are exempt.
-func (t *tx) backlogged(key []byte) bool {
-	indexed := t.eval.backpressure.indexed
-	return indexed != nil && t.op != nil && t.refusal == nil && t.eval.pending.trial == nil &&
-		indexed.Covers(t.database, key)
+func (kw *keyWriter) backlogged(key []byte) bool {
+	indexed := kw.eval.backpressure.indexed
+	return indexed != nil && kw.op != nil && kw.refusal == nil && kw.eval.pending.trial == nil &&
+		indexed.Covers(kw.database, key)
 }
 
 // mayDirty counts any write of a key, and blocks the operation if that exceeds maxLightWrites.
-func (t *tx) mayDirty(key []byte) bool {
-	if !t.backlogged(key) {
+func (kw *keyWriter) mayDirty(key []byte) bool {
+	if !kw.backlogged(key) {
 		return true
 	}
-	if t.eval.backpressure.lightWrites++; t.eval.backpressure.lightWrites <= maxLightWrites {
+	if kw.eval.backpressure.lightWrites++; kw.eval.backpressure.lightWrites <= maxLightWrites {
 		return true
 	}
-	t.locks.block(t.database, key, backlogLock)
+	kw.locks.block(kw.database, key, backlogLock)
 	return false
 }
 
 // mayIndex must be called before the record of a collection is written. It blocks the operation if that is a document
 // for indexes that lag.
-func (t *tx) mayIndex(key []byte, r *layout.Record) bool {
-	if !t.backlogged(key) || r.ValueType() != command.TypeHash && r.ValueType() != json.ID {
+func (kw *keyWriter) mayIndex(key []byte, r *layout.Record) bool {
+	if !kw.backlogged(key) || r.ValueType() != command.TypeHash && r.ValueType() != json.ID {
 		return true
 	}
-	t.locks.block(t.database, key, backlogLock)
+	kw.locks.block(kw.database, key, backlogLock)
 	return false
 }

@@ -65,56 +65,56 @@ func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
 // cache. next is the slot after the last counted one, or 0 if the count is incomplete. An evaluator may omit the
 // biggest keys. With w.Brief, the result may be an estimate.
 func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
-	if t.eval != nil && t.sandbox == nil && t.shard.coversDatabase(t.database, w) {
+	if t.mode != modeRead && t.mode != modeSandbox && t.shard.coversDatabase(t.database, w) {
 		return t.countAnew(*t.shard.meta.Slots, w.Brief), int(min(w.Last, t.shard.meta.Slots.Last)) + 1
 	}
-	return t.keyCounts(w)
+	return t.read.keyCounts(w)
 }
 
-func (t *tx) keyCounts(w command.Walk) (result keycounts.Result, next int) {
-	view := t.shard.keyCountViews[t.database]
-	if view == nil || !t.shard.coversDatabase(t.database, w) {
-		return t.countUncached(w)
+func (kr *keyReader) keyCounts(w command.Walk) (result keycounts.Result, next int) {
+	view := kr.shard.keyCountViews[kr.database]
+	if view == nil || !kr.shard.coversDatabase(kr.database, w) {
+		return kr.countUncached(w)
 	}
 	count := view.Count
 	if w.Brief {
 		count = view.Estimate
 	}
-	result, ok := count(t.clock.time(), t.scanForKeyCounts)
+	result, ok := count(kr.clock.time(), kr.scanForKeyCounts)
 	if !ok {
 		return result, 0
 	}
-	return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+	return result, int(min(w.Last, kr.shard.meta.Slots.Last)) + 1
 }
 
 // countUncached counts the keys of a walk by reading them all. A brief walk that does not get through has a lower bound
 // as its estimate.
-func (t *tx) countUncached(w command.Walk) (result keycounts.Result, next int) {
-	result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record) bool) bool {
+func (kr *keyReader) countUncached(w command.Walk) (result keycounts.Result, next int) {
+	result, _ = new(keycounts.View).Count(kr.clock.time(), func(_, _ string, visit func(*keycounts.Record) bool) bool {
 		var r keycounts.Record
-		next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+		next = kr.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
 			r = keyCountRecord(key, v)
 			return visit(&r)
 		})
 		return next != 0 || w.Brief
 	})
-	if next == 0 && w.Brief && t.refusal == nil {
+	if next == 0 && w.Brief && kr.refusal == nil {
 		result.Keys, result.Estimated = max(result.Keys, 1), true
-		next = int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+		next = int(min(w.Last, kr.shard.meta.Slots.Last)) + 1
 	}
 	return result, next
 }
 
 // SampleKey implements [keyspace.Sampler].
-func (t *tx) SampleKey(w command.Walk) (s keyspace.Sample) {
-	view := t.shard.keyCountViews[t.database]
-	if view == nil || t.eval != nil || !t.shard.coversDatabase(t.database, w) {
+func (kr *keyReader) SampleKey(w command.Walk) (s keyspace.Sample) {
+	view := kr.shard.keyCountViews[kr.database]
+	if view == nil || kr.mode != modeRead || !kr.shard.coversDatabase(kr.database, w) {
 		return keyspace.Sample{Keys: 1} // it may have keys, which the caller must find by a scan
 	}
-	if t.awaitsTransactions(*t.shard.meta.Slots) {
+	if kr.awaitsTransactions(*kr.shard.meta.Slots) {
 		return s
 	}
-	key, found, all := view.Sample(t.clock.time(), t.Random, t.scanForKeyCounts)
+	key, found, all := view.Sample(kr.clock.time(), kr.Random, kr.scanForKeyCounts)
 	return keyspace.Sample{Key: key, Found: found, Keys: all.Keys, Outdated: all.Estimated}
 }
 
@@ -145,8 +145,8 @@ func keyCountRecord(name []byte, v command.KeyInfo) keycounts.Record {
 // scanForKeyCounts is the [keycounts.Scan] that reads the key ranges whose cached counts are stale. It visits the
 // records of the command's database between two engine keys; an empty bound is open. Expired keys and staging keys are
 // reported as absent. It returns false if the scan has failed or was canceled.
-func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record) bool) bool {
-	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
+func (kr *keyReader) scanForKeyCounts(start, end string, visit func(*keycounts.Record) bool) bool {
+	span := layout.DatabaseIn(*kr.shard.meta.Slots, layout.PrefixRecord, kr.database)
 	if start != "" {
 		span.Start = []byte(start)
 	}
@@ -154,24 +154,24 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record) b
 		span.End = []byte(end)
 	}
 	var counted keycounts.Record
-	pace := walker{tx: t}
-	t.fail(t.view.reader.Scan(span, func(key, data []byte) bool {
+	pace := walker{read: kr}
+	kr.fail(kr.view.reader.Scan(span, func(key, data []byte) bool {
 		name := layout.ClientKey(key)
-		r, err := t.view.decodeRecord(data)
+		r, err := kr.view.decodeRecord(data)
 		if err != nil {
-			t.refuseDamaged(name, err)
+			kr.refuseDamaged(name, err)
 			return false
 		}
 		counted = keyCountRecord(name, valueOf(&r))
-		counted.Key, counted.Absent = key, command.IsStaging(name) || t.isExpired(name, layout.SlotOf(key), &r)
+		counted.Key, counted.Absent = key, command.IsStaging(name) || kr.isExpired(name, layout.SlotOf(key), &r)
 		// A hash disappears without a write when its last field expires, so its count holds only until the next field
 		// does.
 		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
 			counted.RecheckAt = at
 		}
-		counted.Position = t.shard.positionOf(key)
+		counted.Position = kr.shard.positionOf(key)
 		return visit(&counted) && pace.continues(0)
 	}), "count keys")
-	t.fail(pace.failure, "count keys")
-	return t.refusal == nil
+	kr.fail(pace.failure, "count keys")
+	return kr.refusal == nil
 }

@@ -31,42 +31,42 @@ const (
 var errUnwanted = errors.New("the request was canceled")
 
 // Database implements [command.Tx].
-func (t *tx) Database() uint8 { return t.database }
+func (x *execution) Database() uint8 { return x.database }
 
 // OperationSlot implements [command.Tx].
-func (t *tx) OperationSlot() katakv.Slot { return t.op.Slot() }
+func (x *execution) OperationSlot() katakv.Slot { return x.op.Slot() }
 
 // Walk implements [command.Tx]. It visits the live keys of the command's database in the slots of w, including writes
 // that are not applied yet, for commands such as SCAN and KEYS. It returns the slot after the last visited one, or 0 if
 // it stopped early or was refused.
-func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) (next int) {
-	if t.refusal != nil || !t.ownsSlot(w.First) {
+func (kr *keyReader) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) (next int) {
+	if kr.refusal != nil || !kr.ownsSlot(w.First) {
 		return 0
 	}
-	w.Last = min(w.Last, t.shard.meta.Slots.Last)
-	if t.awaitsTransactions(slot.Range{First: w.First, Last: w.Last}) {
+	w.Last = min(w.Last, kr.shard.meta.Slots.Last)
+	if kr.awaitsTransactions(slot.Range{First: w.First, Last: w.Last}) {
 		return 0
 	}
-	k := walker{tx: t, visit: visit}
+	k := walker{read: kr, visit: visit}
 	if w.Brief {
 		k.keys, k.bytes = maxBriefKeys, maxBriefBytes
 	}
-	span, some := recordSpan(t.database, &w)
+	span, some := recordSpan(kr.database, &w)
 	var skip engine.Skip
-	if t.database == 0 && len(w.Prefix) > 0 { // other databases are not ordered by key
+	if kr.database == 0 && len(w.Prefix) > 0 { // other databases are not ordered by key
 		k.prefix, skip = w.Prefix[:min(len(w.Prefix), maxSeekPrefixBytes)], k.skip
 		span.Start = append(span.Start, k.prefix...)
 	}
-	if t.database == 0 && string(w.From) > string(k.prefix) {
+	if kr.database == 0 && string(w.From) > string(k.prefix) {
 		span.Start = append(span.Start[:layout.SlotKeyBytes], w.From...)
 	}
 	if some {
-		k.unapplied = t.view.unapplied(span)
-		t.fail(engine.ScanSkipping(t.view.reader, span, k.stored, skip), fmt.Sprintf("walk from slot %d", w.First))
+		k.unapplied = kr.view.unapplied(span)
+		kr.fail(engine.ScanSkipping(kr.view.reader, span, k.stored, skip), fmt.Sprintf("walk from slot %d", w.First))
 		k.upTo(nil)
 	}
-	t.fail(k.failure, "walk through keys")
-	if k.stopped || t.refusal != nil {
+	kr.fail(k.failure, "walk through keys")
+	if k.stopped || kr.refusal != nil {
 		return 0
 	}
 	return int(w.Last) + 1
@@ -89,7 +89,7 @@ func recordSpan(database uint8, w *command.Walk) (engine.Span, bool) {
 
 // walker visits the records of a span, including writes that are not applied yet.
 type walker struct {
-	tx        *tx
+	read      *keyReader
 	visit     func(s katakv.Slot, key []byte, v command.KeyInfo) bool
 	unapplied *subkeytree.Cursor // records with unapplied writes that are still to be visited
 	stopped   bool
@@ -128,28 +128,28 @@ func (k *walker) stored(key, data []byte) bool {
 		return false
 	}
 	// An unapplied write or flush supersedes the stored record. The next call of upTo visits the new value.
-	if bytes.Equal(k.unapplied.Key(), key) || k.tx.view.cleared(key) {
-		k.tx.meter.step()
+	if bytes.Equal(k.unapplied.Key(), key) || k.read.view.cleared(key) {
+		k.read.meter.step()
 		return true
 	}
-	r, err := k.tx.view.decodeRecord(data)
+	r, err := k.read.view.decodeRecord(data)
 	if err != nil {
-		k.tx.refuseDamaged(layout.ClientKey(key), err)
+		k.read.refuseDamaged(layout.ClientKey(key), err)
 		return false
 	}
 	s := layout.SlotOf(key)
-	return k.take(key, &r, !k.tx.isExpired(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
+	return k.take(key, &r, !k.read.isExpired(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
 }
 
 // continues counts one record of the given size against the limits of a brief walk, and reports whether the walk
 // continues. Every walkedAtOnce records it also checks whether the request was canceled.
 func (k *walker) continues(size int) bool {
-	if !k.tx.mayWalkOn() {
+	if !k.read.mayWalkOn() {
 		k.stopped = true
 		return false
 	}
 	k.seen++
-	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {
+	if k.seen%walkedAtOnce == 0 && k.read.meter.goOn != nil && !k.read.meter.goOn() {
 		k.failure = errUnwanted
 		return false
 	}
@@ -163,11 +163,11 @@ func (k *walker) continues(size int) bool {
 // mayWalkOn counts a record that a walk has read. It refuses a script or transaction that only reads if that must
 // continue outside the core, or if the state has changed. [Options.StopsLongReads] limits any walk. Other
 // long walks begin outside the core, on a snapshot.
-func (t *tx) mayWalkOn() bool {
-	if t.eval == nil && t.op != nil && !t.op.UsesKeyspace() || t.meter.limitsWalks {
-		return t.meter.mayPass(0)
+func (kr *keyReader) mayWalkOn() bool {
+	if kr.mode == modeRead && kr.op != nil && !kr.op.UsesKeyspace() || kr.meter.limitsWalks {
+		return kr.meter.mayPass(0)
 	}
-	t.meter.step()
+	kr.meter.step()
 	return true
 }
 
@@ -180,8 +180,8 @@ func (k *walker) upTo(key []byte) bool {
 			break
 		}
 		k.unapplied.Advance()
-		k.tx.meter.step()
-		f := k.tx.lookup(layout.ClientKey(next))
+		k.read.meter.step()
+		f := k.read.lookup(layout.ClientKey(next))
 		k.take(next, &f.record, f.present)
 	}
 	return !k.stopped && k.failure == nil
@@ -200,24 +200,25 @@ var flushed = []byte{layout.PrefixSubkey, layout.PrefixRecord, layout.PrefixExpi
 // Flush implements [command.Tx]. It deletes the keys of the command's database in the slots of w, or of all databases
 // if all is set, by range deletions of records, subkeys and expiry markers. It returns the slot after the last flushed
 // one, or 0 if the command was refused.
-func (t *tx) Flush(w command.Walk, all bool) (next int) {
-	invariant.Check(t.eval != nil, "a command that reads deletes slots %d to %d", w.First, w.Last)
-	if t.refusal != nil || !t.ownsSlot(w.First) {
+func (kw *keyWriter) Flush(w command.Walk, all bool) (next int) {
+	invariant.Check(kw.mode != modeRead, "a command that reads deletes slots %d to %d", w.First, w.Last)
+	if kw.refusal != nil || !kw.ownsSlot(w.First) {
 		return 0
 	}
-	slots := slot.Range{First: w.First, Last: min(w.Last, t.shard.meta.Slots.Last)}
+	slots := slot.Range{First: w.First, Last: min(w.Last, kw.shard.meta.Slots.Last)}
 	// If a split has taken some of a participant's slots, the coordinator divides the transaction anew. A script
 	// is repeated across shards.
-	if (t.locks.inParticipant || t.Reach() == command.OwnShard) && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) {
+	if (kw.locks.inParticipant || kw.Reach() == command.OwnShard) && !kw.ownsSlot(w.Last) ||
+		kw.read.awaitsTransactions(slots) {
 		return 0
 	}
 	// A transaction participant that is being prepared locks everything that it will flush.
-	if t.locks.acquiring != nil {
-		t.locks.acquiring.AddFlush(slots, t.database, all)
+	if kw.locks.acquiring != nil {
+		kw.locks.acquiring.AddFlush(slots, kw.database, all)
 	}
 	var spans []engine.Span
 	for _, prefix := range flushed {
-		if all || t.database == 0 {
+		if all || kw.database == 0 {
 			spans = append(spans, layout.SlotSpan(prefix, slots))
 		}
 		if all {
@@ -228,18 +229,19 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 				span.End = layout.AppendSlotKey(nil, prefix, slot.Scripts, home)
 			}
 			spans = append(spans, span)
-		} else if home := slot.In(t.database, nil); t.database != 0 && slots.Contains(home) {
-			spans = append(spans, layout.DatabaseSpan(prefix, t.database, home))
+		} else if home := slot.In(kw.database, nil); kw.database != 0 && slots.Contains(home) {
+			spans = append(spans, layout.DatabaseSpan(prefix, kw.database, home))
 		}
 	}
-	t.last, t.script.listings = found{}, nil
-	t.eval.pending.clearRanges(spans)
+	kw.read.last, kw.read.listed = found{}, nil
+	kw.eval.pending.clearRanges(spans)
 	return int(slots.Last) + 1
 }
 
-// HoldsKeys implements [command.Tx]. It reports whether the engine holds a record of the command's database, expired or
-// not, in slot s or a later slot of the shard.
-func (t *tx) HoldsKeys(s katakv.Slot) bool {
+// HoldsKeys implements [internode.Shard]. It reports whether the engine holds a record of the command's database,
+// expired or not, in slot s or a later slot of the shard.
+func (it internodeTx) HoldsKeys(s katakv.Slot) bool {
+	t := it.tx
 	if !t.ownsSlot(s) {
 		return false
 	}
@@ -247,5 +249,5 @@ func (t *tx) HoldsKeys(s katakv.Slot) bool {
 	if t.database != 0 {
 		span = layout.DatabaseSpan(layout.PrefixRecord, t.database, s)
 	}
-	return t.view.storesAny(span)
+	return t.read.view.storesAny(span)
 }

@@ -53,8 +53,8 @@ func (l *Limits) Set(all *placement.DatabaseLimits) {
 	case l.evictor.Enforces(&own):
 		return
 	case !l.sizes.Serves(&own):
-		last, _ := l.tx.view.overlay.last()
-		l.sizes = dbsize.NewTracker(countedView{&l.tx.view}, *shard.meta.Slots, &own, last.index)
+		last, _ := l.tx.read.view.overlay.last()
+		l.sizes = dbsize.NewTracker(countedView{&l.tx.read.view}, *shard.meta.Slots, &own, last.index)
 	}
 	l.evictor = eviction.New(*shard.meta.Slots, &own, l.sizes, l.evictor)
 	if shard.accessStats == nil {
@@ -116,7 +116,7 @@ func (l *Limits) begin() {
 }
 
 func (l *Limits) addToEntry() {
-	t, d := l.tx, l.tx.view.pending
+	t, d := l.tx, l.tx.read.view.pending
 	l.evictor.AddToEntry(evictingTx{t}, eviction.Entry{
 		Index: d.index, Time: d.state.Time, Writes: len(d.list), Bytes: d.bytes,
 		Uses: t.shard.accessStats.Table, HasReservations: t.eval.HasReservations(),
@@ -124,7 +124,7 @@ func (l *Limits) addToEntry() {
 }
 
 func (l *Limits) proposed() {
-	l.sizes.Proposed(l.tx.view.pending.index)
+	l.sizes.Proposed(l.tx.read.view.pending.index)
 	l.evicted += l.evicting
 }
 
@@ -159,7 +159,7 @@ func (v countedView) ScanBefore(
 type evictingTx struct{ tx *tx }
 
 func (s evictingTx) Scan(span engine.Span, visit func(key, value []byte) bool) {
-	err := s.tx.view.reader.Scan(span, visit)
+	err := s.tx.read.view.reader.Scan(span, visit)
 	s.tx.fail(err, "look for keys to evict")
 }
 
@@ -181,7 +181,7 @@ func (s evictingTx) IsReserved(database uint8, key []byte) bool {
 }
 
 func (s evictingTx) HasRoom() bool {
-	return s.tx.view.pending.bytes < maxSweptBytes && s.tx.failure == nil
+	return s.tx.read.view.pending.bytes < maxSweptBytes && s.tx.failure == nil
 }
 
 // Evict also deletes a key that has expired already, but neither counts nor reports it as evicted.
@@ -189,18 +189,18 @@ func (s evictingTx) Evict(c eviction.Candidate) bool {
 	t := s.tx
 	t.begin()
 	t.database = c.Database
-	if t.view.pending.hasRecord(c.Database, c.Key) {
+	if t.read.view.pending.hasRecord(c.Database, c.Key) {
 		return false
 	}
-	f := t.lookupEvenDamaged(c.Key)
+	f := t.read.lookupEvenDamaged(c.Key)
 	isGone := !f.stored && f.damage == nil // an entry that is not applied yet deletes it
 	if isGone || f.stored && c.IsOutdated(f.record.ExpireAt) {
 		return false
 	}
 	if f.present || f.damage != nil {
-		t.Event(keyevent.Evicted, "evicted", c.Key)
+		t.write.Event(keyevent.Evicted, "evicted", c.Key)
 		t.eval.limits.evicting++
 	}
-	t.Delete(c.Key)
+	t.write.Delete(c.Key)
 	return true
 }

@@ -25,29 +25,29 @@ type listings struct {
 // maxUncountedKeys limits listings.existed. After more writes, DBSIZE counts anew.
 const maxUncountedKeys = 1 << 16
 
-func (t *tx) listings() *listings {
-	if t.script.listings == nil {
-		t.script.listings = new(listings)
+func (kr *keyReader) listings() *listings {
+	if kr.listed == nil {
+		kr.listed = new(listings)
 	}
-	return t.script.listings
+	return kr.listed
 }
 
 // ScanBuffer implements [keyspace.Lister].
-func (t *tx) ScanBuffer() *keyspace.ScanBuffer { return &t.listings().scan }
+func (kr *keyReader) ScanBuffer() *keyspace.ScanBuffer { return &kr.listings().scan }
 
 // InParticipant implements [keyspace.Lister].
-func (t *tx) InParticipant() bool { return t.locks.inParticipant }
+func (x *execution) InParticipant() bool { return x.locks.inParticipant }
 
 // List implements [keyspace.Lister]. A shard's error refuses the whole operation, except for a result that is too
 // large, which fails only the command.
 func (t *tx) List(q keyspace.Query) (keyspace.KeyPage, *katakv.Error) {
 	if !t.InParticipant() {
-		t.opened, q = true, q.Within(t.meter.mostHeld) // the keys count toward the size of the reply
+		t.read.opened, q = true, q.Within(t.meter.mostHeld) // the keys count toward the size of the reply
 	}
 	a := keyspace.NewAnswer(q)
-	if t.sandbox != nil {
+	if t.mode == modeSandbox {
 		t.fail(t.sandbox.host.List(a), "list the keys of another shard")
-	} else if t.ownsSlots(q.Slots) {
+	} else if t.read.ownsSlots(q.Slots) {
 		a.Collect(t)
 	}
 	switch {
@@ -65,38 +65,38 @@ func (t *tx) List(q keyspace.Query) (keyspace.KeyPage, *katakv.Error) {
 	return a.Page, a.Err
 }
 
-func (t *tx) ownsSlots(slots slot.Range) bool {
-	return t.ownsSlot(slots.First) && t.ownsSlot(slots.Last)
+func (kr *keyReader) ownsSlots(slots slot.Range) bool {
+	return kr.ownsSlot(slots.First) && kr.ownsSlot(slots.Last)
 }
 
 // OwnWrite implements [keyspace.Lister].
-func (t *tx) OwnWrite(key []byte) (now command.KeyInfo, written bool) {
-	if t.eval == nil {
+func (kr *keyReader) OwnWrite(key []byte) (now command.KeyInfo, written bool) {
+	if kr.mode == modeRead {
 		return now, false
 	}
-	t.key = layout.AppendRecordKey(t.key[:0], t.database, key)
-	if _, written = t.eval.pending.find(t.key); written {
-		now = t.Find(key)
+	kr.key = layout.AppendRecordKey(kr.key[:0], kr.database, key)
+	if _, written = kr.pending.find(kr.key); written {
+		now = kr.Find(key)
 	}
 	return now, written
 }
 
 // WalkOwnWrites implements [keyspace.Lister].
-func (t *tx) WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) {
-	if span, some := recordSpan(t.database, &w); some {
-		k := walker{tx: t, visit: visit, unapplied: t.view.unapplied(span)}
+func (kr *keyReader) WalkOwnWrites(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) {
+	if span, some := recordSpan(kr.database, &w); some {
+		k := walker{read: kr, visit: visit, unapplied: kr.view.unapplied(span)}
 		k.upTo(nil)
 	}
 }
 
 // CountKeys implements [keyspace.Lister].
 func (t *tx) CountKeys(slots slot.Range) int64 {
-	l := t.listings()
+	l := t.read.listings()
 	if l.existed == nil || l.database != t.database {
 		l.database, l.count, l.existed = t.database, t.countAnew(slots, false).Keys, nil
 	}
 	for key, existed := range l.existed {
-		l.count += countChange(existed, t.Exists([]byte(key)))
+		l.count += countChange(existed, t.read.Exists([]byte(key)))
 	}
 	l.existed = make(map[string]bool)
 	return max(l.count, 0)
@@ -107,15 +107,15 @@ func countChange(existed, exists bool) int64 {
 }
 
 // trackCount must be called before a key is written, so that the script's next DBSIZE need not count anew.
-func (t *tx) trackCount(key []byte) {
-	l := t.script.listings
-	if l == nil || l.existed == nil || l.database != t.database || command.IsStaging(key) {
+func (kr *keyReader) trackCount(key []byte) {
+	l := kr.listed
+	if l == nil || l.existed == nil || l.database != kr.database || command.IsStaging(key) {
 		return
 	}
 	if _, known := l.existed[string(key)]; !known {
-		last := t.last // the caller may still use it
-		l.existed[string(key)] = t.Exists(key)
-		t.last = last
+		last := kr.last // the caller may still use it
+		l.existed[string(key)] = kr.Exists(key)
+		kr.last = last
 	}
 	if len(l.existed) > maxUncountedKeys {
 		l.existed = nil
@@ -127,47 +127,48 @@ func (t *tx) trackCount(key []byte) {
 func (t *tx) countAnew(slots slot.Range, brief bool) keycounts.Result {
 	w := command.Walk{First: slots.First, Last: slots.Last, Brief: brief}
 	span, _ := recordSpan(t.database, &w)
-	if t.sandbox != nil {
+	if t.mode == modeSandbox {
 		page, _ := t.List(keyspace.CountQuery(t.database, slots))
-		return keycounts.Result{Totals: t.countUnapplied(keycounts.Totals{Keys: page.Count}, span, t)}
+		return keycounts.Result{Totals: t.read.countUnapplied(keycounts.Totals{Keys: page.Count}, span, &t.read)}
 	}
-	if !t.ownsSlots(slots) || t.awaitsTransactions(slots) {
+	if !t.read.ownsSlots(slots) || t.read.awaitsTransactions(slots) {
 		return keycounts.Result{}
 	}
-	if t.eval == nil || t.view.deletedIn(span, t.eval.pending.cleared) != nil {
-		counts, _ := t.keyCounts(w)
+	if t.mode == modeRead || t.read.view.deletedIn(span, t.eval.pending.cleared) != nil {
+		counts, _ := t.read.keyCounts(w)
 		return counts
 	}
 	state := t.shard.FrozenAt(t.clock.time())
 	if state.keyCountViews = t.shard.keyCountViews; state.keyCountViews == nil { // a [Fork] has its views already
 		t.shard.shareKeyCounts(state, t.database)
 	}
-	applied := &tx{view: view{reader: t.view.reader}, meter: meter{busy: t.meter.busy}, database: t.database}
+	applied := new(tx)
+	applied.read.view.reader, applied.meter.busy, applied.database = t.read.view.reader, t.meter.busy, t.database
 	applied.bind(state, &state.recent, nil)
 	applied.begin()
 	applied.meter.subkeysLeft, applied.meter.limitsWalks = t.meter.subkeysLeft, t.meter.limitsWalks
 	applied.meter.goOn = t.meter.goOn
-	counts, _ := applied.keyCounts(w)
-	counts.Totals = t.countUnapplied(counts.Totals, span, applied)
+	counts, _ := applied.read.keyCounts(w)
+	counts.Totals = t.read.countUnapplied(counts.Totals, span, &applied.read)
 	t.fail(applied.failure, "count keys")
 	t.refuse(applied.refusal)
 	return counts
 }
 
 // countUnapplied corrects the totals of a span by its unapplied writes. applied reads the state before them.
-func (t *tx) countUnapplied(totals keycounts.Totals, span engine.Span, applied *tx) keycounts.Totals {
+func (kr *keyReader) countUnapplied(totals keycounts.Totals, span engine.Span, applied *keyReader) keycounts.Totals {
 	add := func(sign int64, r *layout.Record) {
 		if totals.Keys += sign; r.ExpireAt != 0 {
-			totals.Add(keycounts.Totals{Expires: sign, TTL: float64(sign * (r.ExpireAt - t.clock.time()))})
+			totals.Add(keycounts.Totals{Expires: sign, TTL: float64(sign * (r.ExpireAt - kr.clock.time()))})
 		}
 	}
-	for writes := t.view.unapplied(span); writes.Key() != nil && t.refusal == nil; writes.Advance() {
-		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) && t.mayWalkOn() {
+	for writes := kr.view.unapplied(span); writes.Key() != nil && kr.refusal == nil; writes.Advance() {
+		if key := layout.ClientKey(writes.Key()); !command.IsStaging(key) && kr.mayWalkOn() {
 			applied.last = found{}
 			if applied.readStored(layout.SlotOf(writes.Key()), key, writes.Key()); applied.last.present {
 				add(-1, &applied.last.record)
 			}
-			if f := t.lookupEvenDamaged(key); f.present || f.damage != nil {
+			if f := kr.lookupEvenDamaged(key); f.present || f.damage != nil {
 				add(1, &f.record)
 			}
 		}

@@ -59,29 +59,29 @@ func (g *lockGuard) held() locks.Table {
 
 // mayUse must be called before a key is read or written. It refuses the command if the shard does not have the key's
 // slot, or if a transaction has locked the key.
-func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
-	if !t.ownsSlot(s) {
+func (kr *keyReader) mayUse(s katakv.Slot, key []byte) bool {
+	if !kr.ownsSlot(s) {
 		return false
 	}
-	if slot.Internal(t.database) { // scripts, which participants only read
+	if slot.Internal(kr.database) { // scripts, which participants only read
 		return true
 	}
 	// Reads wait as well as writes. A locked key may belong to a transaction that is acknowledged and not applied yet,
 	// so its stored value may be stale. Absent keys are locked too: the transaction may depend on their absence.
-	if held := t.locks.held(); len(held) > 0 {
-		if l := held.OfKey(t.database, key); l != nil {
-			t.locks.block(t.database, key, l)
+	if held := kr.locks.held(); len(held) > 0 {
+		if l := held.OfKey(kr.database, key); l != nil {
+			kr.locks.block(kr.database, key, l)
 			return false
 		}
 	}
 	switch {
-	case t.locks.reserved(t.database, key, t.op):
+	case kr.locks.reserved(kr.database, key, kr.op):
 		return false
-	case t.locks.acquiring != nil:
+	case kr.locks.acquiring != nil:
 		// Every access to a single key passes here, so the trial locks all keys on which its results depend.
-		t.locks.acquiring.Add(s, t.database, key)
-	case t.sandbox != nil:
-		t.sandbox.host.KeyUsed(t.database, key)
+		kr.locks.acquiring.Add(s, kr.database, key)
+	case kr.mode == modeSandbox:
+		kr.sandbox.host.KeyUsed(kr.database, key)
 	}
 	return true
 }
@@ -94,21 +94,21 @@ func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
 // awaitsTransactions reports whether a command that needs all keys of some slots has to wait for transactions there,
 // and refuses it if so. Outside an evaluator, only scripts and transactions wait here. The replica, which knows when
 // other reads arrived, has already held them back for the transactions that were prepared before.
-func (t *tx) awaitsTransactions(slots slot.Range) bool {
-	if t.sandbox != nil {
-		t.refuse(errOnlyCopies)
+func (kr *keyReader) awaitsTransactions(slots slot.Range) bool {
+	if kr.mode == modeSandbox {
+		kr.refuse(errOnlyCopies)
 		return true
 	}
-	if t.eval == nil && (t.op == nil || !t.op.MayHaveScripts()) {
+	if kr.mode == modeRead && (kr.op == nil || !kr.op.MayHaveScripts()) {
 		return false
 	}
-	if l := t.locks.held().InSlots(slots); l != nil {
-		t.locks.block(t.database, nil, l)
-		t.locks.allKeys = !t.locks.inParticipant
+	if l := kr.locks.held().InSlots(slots); l != nil {
+		kr.locks.block(kr.database, nil, l)
+		kr.locks.allKeys = !kr.locks.inParticipant
 		return true
 	}
-	if t.locks.acquiring != nil && t.database != 0 {
-		t.locks.acquiring.AddDatabase(t.database)
+	if kr.locks.acquiring != nil && kr.database != 0 {
+		kr.locks.acquiring.AddDatabase(kr.database)
 	}
 	return false
 }

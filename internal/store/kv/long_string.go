@@ -22,23 +22,23 @@ const (
 
 // stringParts implements [layout.StringParts], including writes that are not applied yet.
 type stringParts struct {
-	tx *tx
-	of layout.ValueID
+	read *keyReader
+	of   layout.ValueID
 }
 
-func (t *tx) partsOf(s katakv.Slot, r *layout.Record) stringParts {
-	return stringParts{t, r.ValueID(t.database, s)}
+func (kr *keyReader) partsOf(s katakv.Slot, r *layout.Record) stringParts {
+	return stringParts{kr, r.ValueID(kr.database, s)}
 }
 
 // Chunk implements [layout.StringParts]. A chunk of which only a part is wanted comes from the cache of values, because
 // other parts will follow.
 func (p stringParts) Chunk(space []byte, number int) []byte {
-	t := p.tx
-	t.key = p.of.ChunkKey(t.key[:0], number)
-	if w, ok := t.view.pendingWrite(t.key); ok {
+	kr := p.read
+	kr.key = p.of.ChunkKey(kr.key[:0], number)
+	if w, ok := kr.view.pendingWrite(kr.key); ok {
 		return append(space, w.value...)
 	}
-	value, _ := t.view.readBeforePending(t.key, func(r engine.Reader, key []byte) ([]byte, error) {
+	value, _ := kr.view.readBeforePending(kr.key, func(r engine.Reader, key []byte) ([]byte, error) {
 		if a, ok := r.(engine.Appender); ok && space != nil {
 			return a.AppendValue(space, key)
 		}
@@ -49,12 +49,12 @@ func (p stringParts) Chunk(space []byte, number int) []byte {
 
 // Pages implements [layout.StringParts].
 func (p stringParts) Pages(first, last int, visit func(number int, data []byte)) {
-	t := p.tx
+	kr := p.read
 	if first == last {
-		t.key = p.of.PageKey(t.key[:0], first)
-		w, known := t.view.pendingWrite(t.key)
+		kr.key = p.of.PageKey(kr.key[:0], first)
+		w, known := kr.view.pendingWrite(kr.key)
 		if !known {
-			w.value, w.present = t.view.readBeforePending(t.key, t.view.subkeyGetter())
+			w.value, w.present = kr.view.readBeforePending(kr.key, kr.view.subkeyGetter())
 		}
 		if w.present {
 			visit(first, w.value)
@@ -62,32 +62,32 @@ func (p stringParts) Pages(first, last int, visit func(number int, data []byte))
 		return
 	}
 	span := engine.Span{Start: p.of.PageKey(nil, first), End: p.of.PageKey(nil, last+1)}
-	t.fail(t.view.merge(span, false, p.of.Creation.Index(), func(key, data []byte) bool {
+	kr.fail(kr.view.merge(span, false, p.of.Creation.Index(), func(key, data []byte) bool {
 		visit(layout.PageNumber(key), data)
 		return true
 	}), "read a string")
 }
 
 // readLong returns the bytes of a long string between two positions. If a subkey is damaged, the command is refused.
-func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
+func (kr *keyReader) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
 	// ReadLong allocates the whole range before it reads, so a warm-up asks its budget first.
-	metered, isMetered := t.view.reader.(*engine.Metered)
+	metered, isMetered := kr.view.reader.(*engine.Metered)
 	if isMetered && to-from > layout.ChunkBytes {
 		err := metered.Reserve(to - from)
 		if err != nil {
-			t.fail(err, "read a string")
+			kr.fail(err, "read a string")
 			return nil
 		}
 	}
-	value, err := r.ReadLong(t.partsOf(s, r), from, to)
-	t.checkString(key, err)
+	value, err := r.ReadLong(kr.partsOf(s, r), from, to)
+	kr.checkString(key, err)
 	return value
 }
 
 // checkString refuses the command if a string is damaged. After a failed read, it only seems to be.
-func (t *tx) checkString(key []byte, damage error) {
-	if damage != nil && t.failure == nil {
-		t.refuseDamaged(key, damage)
+func (kr *keyReader) checkString(key []byte, damage error) {
+	if damage != nil && kr.failure == nil {
+		kr.refuseDamaged(key, damage)
 	}
 }
 
@@ -108,86 +108,86 @@ func (e *Evaluator) returnsToRecord(r *layout.Record) bool {
 }
 
 // storeLong writes the chunks of a new long string, and returns its record. The entry keeps value.
-func (t *tx) storeLong(s katakv.Slot, revision, creation katakv.Revision, value []byte) layout.Record {
+func (kw *keyWriter) storeLong(s katakv.Slot, revision, creation katakv.Revision, value []byte) layout.Record {
 	r := layout.LongRecord(revision, creation, len(value))
-	omitted := t.eval.records.writeChunks(r.ValueID(t.database, s), value, t.eval.usesPages())
+	omitted := kw.eval.records.writeChunks(r.ValueID(kw.database, s), value, kw.eval.usesPages())
 	if !omitted {
 		return r
 	}
-	t.eval.pending.raiseLevel(layout.LevelPagedStrings)
+	kw.eval.pending.raiseLevel(layout.LevelPagedStrings)
 	return layout.PagedRecord(revision, creation, len(value), len(value), 0)
 }
 
 // renewsTTL reports whether a new expiry time should move a string out of its record, so that further ones log only the
 // record. That costs reads a second lookup, so a string that merely gets its first TTL stays.
-func (t *tx) renewsTTL(r *layout.Record, expireAt int64) bool {
-	costly := r.Kind == layout.KindString && r.Size > cheapRewriteBytes && !t.eval.needsInRecord(r.Size)
+func (kw *keyWriter) renewsTTL(r *layout.Record, expireAt int64) bool {
+	costly := r.Kind == layout.KindString && r.Size > cheapRewriteBytes && !kw.eval.needsInRecord(r.Size)
 	renewed := r.ExpireAt != 0 && expireAt != 0
-	return costly && renewed && t.eval.usesPages() && !t.eval.Full()
+	return costly && renewed && kw.eval.usesPages() && !kw.eval.Full()
 }
 
 // Write implements [command.Tx]. It overwrites a string with data from offset at on, as for SETRANGE and APPEND, and
 // keeps the TTL. It extends the string if necessary.
-func (t *tx) Write(key []byte, at int, data []byte) {
-	if !t.mayWrite(key) {
+func (kw *keyWriter) Write(key []byte, at int, data []byte) {
+	if !kw.mayWrite(key) {
 		return
 	}
-	found := t.lookup(key)
+	found := kw.read.lookup(key)
 	old := found.record
 	if !found.present {
 		old = layout.Record{}
 	}
 	if old.IsCollection() {
-		t.refuse(errWrongType)
+		kw.refuse(errWrongType)
 		return
 	}
 	size := max(old.Size, at+len(data))
 	cheap := func(rewritten int) bool {
-		return !t.eval.usesPages() || rewritten <= max(cheapRewriteBytes, cheapRewriteFactor*len(data))
+		return !kw.eval.usesPages() || rewritten <= max(cheapRewriteBytes, cheapRewriteFactor*len(data))
 	}
 	// A gap after the old end is filled with zeros.
 	firstChunked := min(at, old.Size) / layout.ChunkBytes * layout.ChunkBytes
 	endChunked := min((at+len(data)+layout.ChunkBytes-1)/layout.ChunkBytes*layout.ChunkBytes, size)
 	switch isLong := old.Kind == layout.KindLong; {
-	case t.eval.needsInRecord(size), !isLong && cheap(size):
+	case kw.eval.needsInRecord(size), !isLong && cheap(size):
 		value := make([]byte, size)
 		if found.present {
-			copy(value, t.readString(key, found, 0, old.Size))
+			copy(value, kw.read.readString(key, found, 0, old.Size))
 		}
 		copy(value[at:], data)
-		t.Set(key, value, old.ExpireAt)
+		kw.Set(key, value, old.ExpireAt)
 	case isLong && !old.IsPaged() && cheap(endChunked-firstChunked):
-		t.rewriteChunks(key, &old, firstChunked, endChunked, at, data)
+		kw.rewriteChunks(key, &old, firstChunked, endChunked, at, data)
 	default:
-		t.writePaged(key, &old, at, data)
+		kw.writePaged(key, &old, at, data)
 	}
 }
 
 // rewriteChunks is Write for a string in chunks alone. The affected chunks lie between the positions first and end.
-func (t *tx) rewriteChunks(key []byte, old *layout.Record, first, end, at int, data []byte) {
-	s := slot.In(t.database, key)
-	before := t.readLong(key, s, old, first, min(at, old.Size))
+func (kw *keyWriter) rewriteChunks(key []byte, old *layout.Record, first, end, at int, data []byte) {
+	s := slot.In(kw.database, key)
+	before := kw.read.readLong(key, s, old, first, min(at, old.Size))
 	var after []byte
 	if at+len(data) < old.Size {
-		after = t.readLong(key, s, old, at+len(data), end)
+		after = kw.read.readLong(key, s, old, at+len(data), end)
 	}
-	if t.refusal != nil {
+	if kw.refusal != nil {
 		return
 	}
-	t.last.key = nil
-	next := layout.LongRecord(t.eval.revision(), old.Creation, max(old.Size, at+len(data)))
+	kw.read.last.key = nil
+	next := layout.LongRecord(kw.eval.revision(), old.Creation, max(old.Size, at+len(data)))
 	next.ExpireAt = old.ExpireAt
-	t.eval.limits.sizes.NoteGrowth(t.database, s, old, &next)
-	t.eval.pending.setRecord(t.database, key, next)
-	t.eval.records.addsExtraKeys(s)
-	of := next.ValueID(t.database, s)
+	kw.eval.limits.sizes.NoteGrowth(kw.database, s, old, &next)
+	kw.eval.pending.setRecord(kw.database, key, next)
+	kw.eval.records.addsExtraKeys(s)
+	of := next.ValueID(kw.database, s)
 	// Each chunk has its own memory, because a later write may replace all the others.
 	for from := first; from < end; from += layout.ChunkBytes {
 		chunk := make([]byte, min(layout.ChunkBytes, end-from))
 		copyAt(chunk, first-from, before)
 		copyAt(chunk, at-from, data)
 		copyAt(chunk, at+len(data)-from, after)
-		t.eval.pending.set(of.ChunkKey(nil, from/layout.ChunkBytes), chunk)
+		kw.eval.pending.set(of.ChunkKey(nil, from/layout.ChunkBytes), chunk)
 	}
 }
 
@@ -199,50 +199,50 @@ func copyAt(dst []byte, offset int, src []byte) {
 }
 
 // writePaged is Write for a string that is paged afterwards. A value that was in its record becomes the chunks.
-func (t *tx) writePaged(key []byte, old *layout.Record, at int, data []byte) {
-	t.allowRollback() // a page may turn out to be damaged, or not cached
-	e, s, base := t.eval, slot.In(t.database, key), *old
+func (kw *keyWriter) writePaged(key []byte, old *layout.Record, at int, data []byte) {
+	kw.allowRollback() // a page may turn out to be damaged, or not cached
+	e, s, base := kw.eval, slot.In(kw.database, key), *old
 	var revision katakv.Revision
 	switch {
 	case old.Kind == layout.KindLong:
 		revision = e.revision()
 	case e.records.mayCreate():
-		t.clear(key, t.lookup(key))
-		t.addNewEvent(key)
+		kw.clear(key, kw.read.lookup(key))
+		kw.addNewEvent(key)
 		var creation katakv.Revision
 		creation, revision = e.nextRevision()
-		base = t.storeLong(s, revision, creation, bytes.Clone(old.Payload))
+		base = kw.storeLong(s, revision, creation, bytes.Clone(old.Payload))
 	default:
 		return
 	}
-	pages := min(int(base.Written)+t.writePages(key, s, &base, at, data), layout.ManySubkeys)
+	pages := min(int(base.Written)+kw.writePages(key, s, &base, at, data), layout.ManySubkeys)
 	next := layout.PagedRecord(revision, base.Creation, max(old.Size, at+len(data)), base.ChunkedBytes(), byte(pages))
 	next.ExpireAt = old.ExpireAt
 	e.pending.raiseLevel(layout.LevelPagedStrings)
-	e.limits.sizes.NoteGrowth(t.database, s, &base, &next)
-	t.last = found{}
+	e.limits.sizes.NoteGrowth(kw.database, s, &base, &next)
+	kw.read.last = found{}
 	if old.Kind == layout.KindLong {
-		e.pending.setRecord(t.database, key, next)
+		e.pending.setRecord(kw.database, key, next)
 		return
 	}
-	e.records.put(t.database, key, next) // its expiry marker must say that there are subkeys
+	e.records.put(kw.database, key, next) // its expiry marker must say that there are subkeys
 }
 
 // writePages writes the pages of a long string that data changes, and returns how many of them are new.
-func (t *tx) writePages(key []byte, s katakv.Slot, r *layout.Record, at int, data []byte) (added int) {
-	parts := t.partsOf(s, r)
-	t.eval.records.addsExtraKeys(s)
-	for len(data) > 0 && t.refusal == nil {
+func (kw *keyWriter) writePages(key []byte, s katakv.Slot, r *layout.Record, at int, data []byte) (added int) {
+	parts := kw.read.partsOf(s, r)
+	kw.eval.records.addsExtraKeys(s)
+	for len(data) > 0 && kw.refusal == nil {
 		number, begin := at/layout.PageBytes, at%layout.PageBytes
 		change := data[:min(len(data), layout.PageBytes-begin)]
 		at, data = at+len(change), data[len(change):]
-		page, stored := t.oldPage(key, parts, r, number)
+		page, stored := kw.read.oldPage(key, parts, r, number)
 		if bytes.Equal(page[begin:begin+len(change)], change) {
 			continue
 		}
 		copy(page[begin:], change)
-		t.meter.step()
-		t.eval.pending.set(parts.of.PageKey(nil, number), layout.EncodePage(page))
+		kw.meter.step()
+		kw.eval.pending.set(parts.of.PageKey(nil, number), layout.EncodePage(page))
 		if !stored {
 			added++
 		}
@@ -252,7 +252,7 @@ func (t *tx) writePages(key []byte, s katakv.Slot, r *layout.Record, at int, dat
 
 // oldPage returns a copy of the bytes that a page covers, with zeros beyond the end of the string, and whether the page
 // is stored.
-func (t *tx) oldPage(key []byte, parts stringParts, r *layout.Record, number int) (page []byte, stored bool) {
+func (kr *keyReader) oldPage(key []byte, parts stringParts, r *layout.Record, number int) (page []byte, stored bool) {
 	from := number * layout.PageBytes
 	var err error
 	if r.Written > 0 && from < r.Size {
@@ -265,6 +265,6 @@ func (t *tx) oldPage(key []byte, parts stringParts, r *layout.Record, number int
 		below, err = r.ReadChunks(parts, from, min(from+layout.PageBytes, chunked))
 		copy(page, below)
 	}
-	t.checkString(key, err)
+	kr.checkString(key, err)
 	return page, stored
 }

@@ -14,14 +14,15 @@ var errNoMeta = &katakv.Error{Code: katakv.CodeInvalid, Message: "only the meta 
 
 var encodedBarrier = placement.EncodeChange(placement.Barrier())
 
-// ChangeMap implements [command.Tx]. On the meta shard, it applies an encoded change to the cluster map and replies
-// with the map's epoch. The Raft entry holds the whole new map, so that other replicas need not compute it.
-func (t *tx) ChangeMap(change []byte) command.Reply {
+// ChangeMap implements [internode.Shard]. On the meta shard, it applies an encoded change to the cluster map and
+// replies with the map's epoch. The Raft entry holds the whole new map, so that other replicas need not compute it.
+func (it internodeTx) ChangeMap(change []byte) command.Reply {
+	t := it.tx
 	if t.shard.shard != katakv.MetaShard {
 		return command.ErrorReply(errNoMeta)
 	}
 	key := layout.MetaKey(katakv.MetaShard, layout.SubMap)
-	encoded, present := t.view.raw(key)
+	encoded, present := t.read.view.raw(key)
 	if !present {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "there is no cluster map yet"))
 	}

@@ -61,9 +61,9 @@ type meter struct {
 	granted int
 	lender  Lender
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
-	goOn func() bool
-	eval *Evaluator // nil if commands may only read
-	busy *func()    // [Host.Busy]; nil outside an evaluator
+	goOn    func() bool
+	pending *pendingEntry // nil if commands may only read
+	busy    *func()       // [Host.Busy]; nil outside an evaluator
 	// passSteps are the steps of all operations since [Evaluator.EndPass].
 	passSteps int
 }
@@ -105,8 +105,8 @@ func (m *meter) begin() {
 }
 
 // limitTo applies a node's limits to an operation of a client. Requests between nodes, such as for a page of a backup,
-// have sizes of their own, which every node must accept.
-func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
+// have sizes of their own, which every node must accept. defersLongReads is [Options.DefersLongReads].
+func (m *meter) limitTo(memory CommandMemory, op *command.Operation, defersLongReads bool) {
 	if op.Spec.Group == "" && !op.Spec.HasCommands {
 		return
 	}
@@ -114,8 +114,7 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation) {
 	switch {
 	case m.lender != nil:
 		m.granted = unchargedBytes
-	case m.subkeysLeft > 0,
-		op.Encoding != command.NoEncoding && m.eval != nil && m.eval.request.DefersLongReads && !op.MayHaveScripts():
+	case m.subkeysLeft > 0, op.Encoding != command.NoEncoding && defersLongReads && !op.MayHaveScripts():
 		m.granted = memory.BriefBytes
 	}
 }
@@ -159,7 +158,7 @@ func (m *meter) reportProgress(count int) {
 
 // committed reports whether a committed transaction participant is being applied. It has passed the limits of the node
 // that prepared it, which may have more memory than this one.
-func (m *meter) committed() bool { return m.eval != nil && m.eval.pending.trial != nil }
+func (m *meter) committed() bool { return m.pending != nil && m.pending.trial != nil }
 
 // fits reports whether the command may hold n more bytes, and refuses it if not.
 func (m *meter) fits(n int) bool {
@@ -186,12 +185,12 @@ func (m *meter) borrow(total int) bool {
 
 // deferRead refuses a read so that it is repeated as a long read.
 func (m *meter) deferRead() {
-	if m.eval == nil {
+	if m.pending == nil {
 		m.refuse(errTakesTooLong)
 		return
 	}
 	// The long read cannot advance the shard's clock, so the present time must be in the state that it reads.
-	m.eval.pending.logsTime = true
+	m.pending.logsTime = true
 	m.refuse(command.ErrLongRead)
 }
 
@@ -218,10 +217,10 @@ func (m *meter) hold(n int) bool {
 func (t *tx) Hold(bytes int) bool { return t.meter.hold(bytes) }
 
 // Hold implements [collection.Meter].
-func (c *elements) Hold(bytes int) bool { return c.tx.meter.hold(bytes) }
+func (c *elements) Hold(bytes int) bool { return c.read.meter.hold(bytes) }
 
 // CanRead implements [collection.Meter].
-func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
+func (c *elements) CanRead(subkeys int) bool { return c.read.meter.canRead(subkeys) }
 
 func (m *meter) canRead(subkeys int) bool {
 	if m.passing {
@@ -232,7 +231,7 @@ func (m *meter) canRead(subkeys int) bool {
 
 // CanReturn implements [collection.Meter].
 func (c *elements) CanReturn(values, bytes int) bool {
-	m := &c.tx.meter
+	m := c.read.meter
 	if m.fits(values*collection.ValueBytes+bytes) && values*replyBytes+bytes > max(m.most, maxOperationReplyBytes) &&
 		!m.committed() {
 		m.refuse(m.tooMuch)
@@ -242,17 +241,17 @@ func (c *elements) CanReturn(values, bytes int) bool {
 
 // Pass implements [collection.Meter].
 func (c *elements) Pass(on bool) (before bool) {
-	m := &c.tx.meter
+	m := c.read.meter
 	before, m.passing = m.passing, on
 	return before
 }
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.eval; e == nil || e.settings.FeatureLevel < trialRemovalBudget {
+	if c.read.mode == modeRead || c.write.eval.settings.FeatureLevel < trialRemovalBudget {
 		return nil
 	}
-	return &c.tx.meter.budget
+	return &c.read.meter.budget
 }
 
 // addToReply adds n bytes to the size of the current command's reply, and reports whether they fit. A reply that is too

@@ -20,18 +20,18 @@ var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.
 // transaction is refused and rolled back, and the result is nil. The same holds if a transaction that writes hits a
 // limit that Redis does not have.
 func (t *tx) Execute(commands []command.Operation) []command.Reply {
-	t.allowRollback()
+	t.write.allowRollback()
 	for i := range commands {
 		// All commands must pass admission before the first one runs.
-		if err := t.mayExecute(&commands[i]); err != nil {
+		if err := t.write.mayExecute(&commands[i]); err != nil {
 			t.refuse(err)
 			return nil
 		}
 	}
 	replies := make([]command.Reply, 0, len(commands))
 	for i := range commands {
-		reply, ok := t.runNested(t.mayExecute(&commands[i]), &commands[i])
-		if !ok || t.op.Writes() && t.abortedBy(&reply) {
+		reply, ok := t.runNested(t.write.mayExecute(&commands[i]), &commands[i])
+		if !ok || t.op.Writes() && t.write.abortedBy(&reply) {
 			return nil
 		}
 		replies = append(replies, reply)
@@ -39,17 +39,17 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	if t.limitsReply && tooManyReplies(replies) {
 		t.refuse(errLargeReply)
 	}
-	t.opened = false // [tx.runNested] has counted all replies
+	t.read.opened = false // [tx.runNested] has counted all replies
 	return replies
 }
 
 // abortedBy reports whether the reply to one of its commands aborts a transaction, and if so refuses the transaction. A
 // participant that is being applied is committed already.
-func (t *tx) abortedBy(reply *command.Reply) bool {
-	if !reply.HitsLimitation() || t.eval.pending.trial != nil {
+func (kw *keyWriter) abortedBy(reply *command.Reply) bool {
+	if !reply.HitsLimitation() || kw.eval.pending.trial != nil {
 		return false
 	}
-	t.refuse(command.Aborted(reply.Err))
+	kw.refuse(command.Aborted(reply.Err))
 	return true
 }
 
@@ -57,7 +57,7 @@ func (t *tx) abortedBy(reply *command.Reply) bool {
 // refusal is not nil, that error is the reply and the command does not run. It returns false if the whole transaction
 // is refused.
 func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
-	t.last, t.opened, t.deletes = found{}, false, false
+	t.read.last, t.read.opened, t.write.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
 	if reply.Err == nil {
 		reply.Err = op.CheckOptions() // the server has only checked the enclosing operation
@@ -65,16 +65,16 @@ func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Re
 	if reply.Err == nil {
 		reply = t.call(op)
 	}
-	t.recordAccess(op)
+	t.read.recordAccess(op)
 	t.addMissEvents(op)
 	// The values of a string command were counted when it read them. Those from a collection are counted only here.
-	if t.opened {
+	if t.read.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	} else {
 		t.meter.addToReply(overheadBytes(&reply))
 	}
-	if t.eval != nil {
-		t.mustFitSoFar()
+	if t.mode != modeRead {
+		t.write.mustFitSoFar()
 	}
 	return reply, t.refusal == nil
 }
@@ -83,9 +83,9 @@ func (t *tx) runNested(refusal *katakv.Error, op *command.Operation) (command.Re
 // rolled back unless do returns true. The replies of those commands go only to the script, so they have a size limit of
 // their own and do not count toward the client's reply.
 func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool)) command.Reply {
-	t.allowRollback()
+	t.write.allowRollback()
 	var before savepoint
-	if t.eval != nil {
+	if t.mode != modeRead {
 		before = t.eval.pending.beginSavepoint()
 	}
 	outer := t.meter.replySize
@@ -97,8 +97,8 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	if t.meter.addToReply(values) && values+overheadBytes(&reply) > maxOperationReplyBytes && !t.meter.committed() {
 		t.refuse(errTooMuch)
 	}
-	t.last, t.opened = found{}, false
-	if t.eval != nil {
+	t.read.last, t.read.opened = found{}, false
+	if t.mode != modeRead {
 		t.eval.pending.endSavepoint(before, counts)
 	}
 	return reply
@@ -116,12 +116,15 @@ func (t *tx) runScript(
 	if t.op.ReportsReads {
 		t.script.reads = scripting.NewReadRecorder(t.op)
 	}
-	defer t.script.end() // also after a panic
+	defer func() { // also after a panic
+		t.script.end()
+		t.read.listed = nil
+	}()
 	reply, counts = do(t.script.run)
 	reads, limitation := t.script.reads, t.script.limitation
 	// If the script has failed at a limit that Redis does not have, an enclosing transaction must abort. The
 	// transaction recognizes that by the error code.
-	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
+	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.mode == modeSandbox
 	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
 		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
 	}
@@ -135,7 +138,6 @@ func (t *tx) runScript(
 type runningScript struct {
 	reads      *scripting.ReadRecorder // nil unless the operation reports reads
 	limitation *katakv.Error           // of the last command
-	listings   *listings               // nil until a command lists keys
 	governor   scriptGovernor
 	// run is runForScript as a function value, which would otherwise take an allocation for each script.
 	run func(*command.Operation) (command.Reply, bool)
@@ -153,7 +155,7 @@ func (t *tx) runForScript(op *command.Operation) (command.Reply, bool) {
 	if t.script.reads != nil {
 		t.script.reads.Record(op)
 	}
-	database := t.useDatabase(op.DB)
+	database := t.read.useDatabase(op.DB)
 	t.script.governor.beginCommand()
 	reply, _ := t.nextOrGuess(op)
 	t.script.governor.endCommand()
@@ -228,7 +230,7 @@ func (t *tx) IsStandby() bool { return t.shard.Standby && !t.meter.committed() }
 
 // LimitsResultDepth implements [scripting.Replicated].
 func (t *tx) LimitsResultDepth() bool {
-	if t.eval == nil {
+	if t.mode == modeRead {
 		return t.shard.ShallowResults
 	}
 	return t.eval.settings.FeatureLevel < feature.DeepScriptResults
@@ -236,7 +238,7 @@ func (t *tx) LimitsResultDepth() bool {
 
 // FeatureLevel implements [command.Tx].
 func (t *tx) FeatureLevel() katakv.FeatureLevel {
-	if t.eval == nil {
+	if t.mode == modeRead {
 		return 0
 	}
 	return t.eval.settings.FeatureLevel

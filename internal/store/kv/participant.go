@@ -17,16 +17,15 @@ import (
 // transactions, and stores decisions.
 type participant struct {
 	*view
-	requests *requestTable
-	executor participantExecutor
+	requests  *requestTable
+	execution *execution
+	executor  participantExecutor
 	// releases counts how often a prepared participant has released its locks.
 	releases int
 }
 
 // participantExecutor executes the commands of participants.
 type participantExecutor interface {
-	// ownsSlot refuses the current operation if it returns false.
-	ownsSlot(s katakv.Slot) bool
 	replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply
 }
 
@@ -293,7 +292,7 @@ func (x *participant) recallShares(
 	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
 	known := 0
 	for _, share := range shares {
-		if !x.executor.ownsSlot(share.slot) {
+		if !x.execution.ownsSlot(share.slot) {
 			return answer, false, false
 		}
 		r, found := x.recall(seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})

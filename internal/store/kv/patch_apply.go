@@ -12,104 +12,108 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// ApplyPatch implements [command.Tx]. It applies a change that was computed elsewhere, by a cross-shard executor or a
+// ApplyPatch implements [patch.Shard]. It applies a change that was computed elsewhere, by a cross-shard executor or a
 // primary cluster, and emits the patch's keyspace events. It returns the key's new revision, or zero if there is none.
-func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
-	t.allowRollback()
+func (it internodeTx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
+	t := it.tx
+	t.write.allowRollback()
 	t.meter.step()
-	defer t.useDatabase(t.useDatabase(p.DB))
+	defer t.read.useDatabase(t.read.useDatabase(p.DB))
 	switch {
 	case p.Kind == patch.KindFlush:
 		if t.ownsSlot(p.Slots.Last) {
-			t.Flush(command.Walk{First: p.Slots.First, Last: p.Slots.Last}, false)
+			t.write.Flush(command.Walk{First: p.Slots.First, Last: p.Slots.Last}, false)
 		}
-	case !t.mayWrite(p.Key), p.Kind == patch.KindNotify:
+	case !t.write.mayWrite(p.Key), p.Kind == patch.KindNotify:
 	case p.Kind == patch.KindRename:
-		revision = t.renameAll(p.Renames)
+		revision = t.write.renameAll(p.Renames)
 	case p.Kind == patch.KindDelete:
-		old := *t.lookupEvenDamaged(p.Key)
+		old := *t.read.lookupEvenDamaged(p.Key)
 		// The executor has set the key without reading it, and then deleted it. Only the shard knows that the key was
 		// new.
 		if !old.present && startsWithSet(p.Events) {
-			t.Event(keyevent.New, "new", p.Key)
+			t.write.Event(keyevent.New, "new", p.Key)
 		}
 		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
-		t.Delete(p.Key)
+		t.write.Delete(p.Key)
 	default:
-		revision = t.patchValue(p)
+		revision = t.write.patchValue(p)
 	}
 	for _, e := range p.Events {
-		t.Event(e.Class, e.Name, p.Key)
+		t.write.Event(e.Class, e.Name, p.Key)
 	}
 	return revision
 }
 
 // useDatabase makes the current command continue in another database, and returns the previous one.
-func (t *tx) useDatabase(database uint8) (previous uint8) {
-	previous, t.database, t.last = t.database, database, found{}
+func (kr *keyReader) useDatabase(database uint8) (previous uint8) {
+	previous, kr.database, kr.last = kr.database, database, found{}
 	return previous
 }
 
 // patchValue writes a key's record and subkeys from a patch, and returns the new revision. A [patch.KindReplace]
 // discards the old value. A [patch.KindUpdate] changes some subkeys of the stored value, and is refused if that is
 // missing or of another kind.
-func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
-	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.IsCollection() && !t.requireLevel(&r) || !t.mayIndex(p.Key, &r) {
+func (kw *keyWriter) patchValue(p *patch.Patch) katakv.Revision {
+	old, r := *kw.read.lookupEvenDamaged(p.Key), recordOfPatch(p)
+	if r.IsCollection() && !kw.requireLevel(&r) || !kw.mayIndex(p.Key, &r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
-		t.Event(keyevent.New, "new", p.Key)
+		kw.Event(keyevent.New, "new", p.Key)
 	}
 	was := layout.Record{} // the record whose expiry markers remain valid
 	if p.Kind == patch.KindUpdate {
 		if !old.stored || old.record.Kind != r.Kind {
-			t.refuse(patch.ErrMismatch)
+			kw.refuse(patch.ErrMismatch)
 			return 0
 		}
 		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
-		t.eval.records.deleteFieldsMarker(t.database, p.Key, &old.record)
-		if t.clear(p.Key, &old); r.Kind != layout.KindString {
-			r.Creation = t.creation()
+		kw.eval.records.deleteFieldsMarker(kw.database, p.Key, &old.record)
+		if kw.clear(p.Key, &old); r.Kind != layout.KindString {
+			r.Creation = kw.creation()
 		}
 	}
-	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: r, changing: true}
+	c := elements{
+		read: kw.read, write: kw, key: p.Key, kind: r.Kind, slot: slot.In(kw.database, p.Key), record: r,
+		changing: true,
+	}
 	if c.applyChanges(p.Subkeys); r.IsCollection() {
 		r.Written = c.record.Written
 	}
-	r.Revision = t.eval.revision()
-	if r.Kind == layout.KindLong && !t.completeLong(p, &was, &r) {
+	r.Revision = kw.eval.revision()
+	if r.Kind == layout.KindLong && !kw.completeLong(p, &was, &r) {
 		return 0
 	}
-	t.last = found{}
-	t.eval.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
+	kw.read.last = found{}
+	kw.eval.annotateEdits(kw.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
 	// The expiry markers are rewritten only if something that they encode has changed.
 	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
-		t.eval.pending.setRecord(t.database, p.Key, r)
+		kw.eval.pending.setRecord(kw.database, p.Key, r)
 		return r.Revision
 	}
-	t.eval.records.deleteExpiryMarker(t.database, p.Key, was.ExpireAt)
-	t.eval.records.deleteFieldsMarker(t.database, p.Key, &was)
-	t.eval.records.put(t.database, p.Key, r)
+	kw.eval.records.deleteExpiryMarker(kw.database, p.Key, was.ExpireAt)
+	kw.eval.records.deleteFieldsMarker(kw.database, p.Key, &was)
+	kw.eval.records.put(kw.database, p.Key, r)
 	return r.Revision
 }
 
 // completeLong gives the record r of a patched long string its payload, which holds the revisions of this shard. was is
 // the record that the patch updates. It refuses the command and returns false if the patch is invalid.
-func (t *tx) completeLong(p *patch.Patch, was, r *layout.Record) bool {
+func (kw *keyWriter) completeLong(p *patch.Patch, was, r *layout.Record) bool {
 	next, err := layout.WithPaging(r.Revision, r.Creation, r.Size, p.Head)
 	if err != nil {
-		t.refuse(patch.ErrMismatch)
+		kw.refuse(patch.ErrMismatch)
 		return false
 	}
 	next.ExpireAt = r.ExpireAt
 	if next.IsPaged() {
-		t.eval.pending.raiseLevel(layout.LevelPagedStrings)
+		kw.eval.pending.raiseLevel(layout.LevelPagedStrings)
 	}
 	if p.Kind == patch.KindUpdate {
-		t.eval.limits.sizes.NoteGrowth(t.database, slot.In(t.database, p.Key), was, &next)
+		kw.eval.limits.sizes.NoteGrowth(kw.database, slot.In(kw.database, p.Key), was, &next)
 	}
 	*r = next
 	return true
@@ -159,52 +163,53 @@ func (c *elements) applyChanges(changes []patch.SubkeyChange) {
 
 // renameAll applies the renames of a [patch.KindRename], and returns the new revision of the first target. It detaches
 // all sources before it writes any target, because one rename's target may be another's source, as in a swap.
-func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
+func (kw *keyWriter) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	records := make([]layout.Record, len(renames))
 	for i, r := range renames {
-		f := t.lookup(r.From)
+		f := kw.read.lookup(r.From)
 		if !f.stored {
-			t.refuse(patch.ErrMismatch)
+			kw.refuse(patch.ErrMismatch)
 			return 0
 		}
 		records[i] = f.record
-		t.eval.records.deleteFieldsMarker(t.database, r.From, &records[i])
-		t.detach(r.From, &records[i])
+		kw.eval.records.deleteFieldsMarker(kw.database, r.From, &records[i])
+		kw.detach(r.From, &records[i])
 	}
 	for i, r := range renames {
-		t.eval.records.deleteFieldsMarker(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
-		if revision := t.attach(r.To, records[i]); i == 0 {
+		kw.eval.records.deleteFieldsMarker(kw.database, r.To, &kw.read.lookupEvenDamaged(r.To).record)
+		if revision := kw.attach(r.To, records[i]); i == 0 {
 			first = revision
 		}
 	}
 	return first
 }
 
-// AddChunk implements [command.Tx]. It writes one chunk of a collection that is being restored from a backup. The first
-// chunk replaces any value of the key. Until the last chunk, the record has the expiry time [layout.Unfinished], so
-// clients see the key as absent. A later chunk is ignored unless the key still holds the same unfinished collection.
-func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
-	if !t.mayWrite(key) {
+// AddChunk implements [patch.Shard]. It writes one chunk of a collection that is being restored from a backup. The
+// first chunk replaces any value of the key. Until the last chunk, the record has the expiry time [layout.Unfinished],
+// so clients see the key as absent. A later chunk is ignored unless the key still holds the same unfinished collection.
+func (it internodeTx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
+	t := it.tx
+	if !t.write.mayWrite(key) {
 		return
 	}
-	t.allowRollback()
-	s, old := slot.In(t.database, key), *t.lookupEvenDamaged(key)
+	t.write.allowRollback()
+	s, old := slot.In(t.database, key), *t.read.lookupEvenDamaged(key)
 	r := old.record
 	if p.First {
-		t.clear(key, &old)
-		r = layout.Record{Kind: layout.KindOf(p.Type), Size: p.Size, Payload: p.Head, Creation: t.creation()}
+		t.write.clear(key, &old)
+		r = layout.Record{Kind: layout.KindOf(p.Type), Size: p.Size, Payload: p.Head, Creation: t.write.creation()}
 	} else if !old.stored || r.ExpireAt != layout.Unfinished || r.Kind != layout.KindOf(p.Type) || r.Size != p.Size ||
 		!bytes.Equal(r.Payload, p.Head) {
 		return
 	}
-	t.last = found{}
+	t.read.last = found{}
 	r.Revision, r.ExpireAt = t.eval.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
 		t.eval.pending.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
 	t.eval.records.addsExtraKeys(s)
-	if !t.requireLevel(&r) || !t.mayIndex(key, &r) {
+	if !t.write.requireLevel(&r) || !t.write.mayIndex(key, &r) {
 		return
 	}
 	if p.Last {

@@ -23,16 +23,17 @@ const (
 	slotReserve = 2*katakv.MaxRequestIDBytes + 128
 )
 
-// PrepareParticipant implements [command.Tx]. It is the first phase of the two-phase commit on this shard: it prepares
+// PrepareParticipant implements [txn.Shard]. It is the first phase of the two-phase commit on this shard: it prepares
 // the participant, and replies with a [txn.ParticipantAnswer]. If a key is locked, it decides whether the participant
 // waits or reports a conflict to the coordinator.
-func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
+func (it internodeTx) PrepareParticipant(p *txn.Participant) command.Reply {
+	t := it.tx
 	e := t.eval
-	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
+	if !t.ownsSlot(p.Slot) || it.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	t.allowRollback()
-	answer := t.prepare(p)
+	t.write.allowRollback()
+	answer := it.prepare(p)
 	switch {
 	case t.refusal == errLocked && t.locks.blocker == backlogLock: // it waits, whatever its priority
 	case t.refusal == errLocked:
@@ -59,11 +60,12 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 // learn their replies and the keys that they use, and rolls their writes back. It then logs the commands and locks
 // those keys, so that executing them again at commit gives the same result. A retry of a request that was executed
 // before gets the stored answer.
-func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
+func (it internodeTx) prepare(p *txn.Participant) txn.ParticipantAnswer {
+	t := it.tx
 	e := t.eval
 	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
 	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
-	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
+	if _, aborted := t.read.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
 		e.pending.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
 	}
@@ -84,7 +86,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
-		if err := t.mayExecute(&p.Commands[i]); err != nil {
+		if err := t.write.mayExecute(&p.Commands[i]); err != nil {
 			t.refuse(err)
 			return txn.ParticipantAnswer{}
 		}
@@ -96,15 +98,15 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.acquiring = logged.Lock
 	mark, changes := e.pending.beginSavepoint(), t.changes
-	replies, unchanged := t.executeParticipant(p)
+	replies, unchanged := it.executeParticipant(p)
 	all := command.Reply{Kind: command.ReplyArray, Array: replies}
 	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsStoredReply(&all)) {
 		t.refuse(errLargeReply)
 	}
 	changed := e.pending.bytes - mark.bytes
-	logged.Changes = t.countChanges(p, &mark, changes)
+	logged.Changes = it.countChanges(p, &mark, changes)
 	e.pending.endSavepoint(mark, false)
-	t.last, t.locks.acquiring = found{}, nil
+	t.read.last, t.locks.acquiring = found{}, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
 	}
@@ -128,13 +130,14 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 // executeParticipant executes the commands of a transaction participant, both in the trial run that prepares it and at
 // commit. unchanged is false if a watched key has changed; then no command runs. If a command is refused, there are no
 // replies and t.refusal is set.
-func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
+func (it internodeTx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
+	t := it.tx
 	t.locks.inParticipant = true
 	defer func() { t.locks.inParticipant = false }()
 	for _, w := range p.Watched {
 		t.meter.step()
-		t.database, t.last = w.DB, found{}
-		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Invalidated(t) {
+		t.database, t.read.last = w.DB, found{}
+		if !w.OnlyTime && it.revisionOf(w) != w.Revision || w.Invalidated(t) {
 			return nil, false
 		}
 	}
@@ -143,23 +146,24 @@ func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, un
 		c := &p.Commands[i]
 		t.database = c.DB
 		reply, ok := t.runNested(nil, c) // prepare has asked whether it may be executed
-		if !ok || t.abortedBy(&reply) {
+		if !ok || t.write.abortedBy(&reply) {
 			return nil, true
 		}
 		replies = append(replies, reply)
 	}
-	t.opened = false // [tx.runNested] has counted all replies
+	t.read.opened = false // [tx.runNested] has counted all replies
 	return replies, true
 }
 
 // revisionOf returns the current revision of a watched key, to validate a transaction. If a whole database is watched,
 // it returns a digest of all its keys and their revisions instead.
-func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
+func (it internodeTx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
+	t := it.tx
 	if !w.AllKeys {
-		return t.Find(w.Key).Revision
+		return t.read.Find(w.Key).Revision
 	}
 	home := slot.In(w.DB, nil)
-	t.Walk(command.Walk{First: home, Last: home}, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+	t.read.Walk(command.Walk{First: home, Last: home}, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
 		revision = txn.AddToDigest(revision, key, v.Revision)
 		return true
 	})
@@ -168,7 +172,8 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 
 // countChanges returns [locks.Prepared.Changes] for a run of a participant. mark and changes are the savepoint and
 // t.changes from before that run.
-func (t *tx) countChanges(p *txn.Participant, mark *savepoint, changes int) int {
+func (it internodeTx) countChanges(p *txn.Participant, mark *savepoint, changes int) int {
+	t := it.tx
 	d := &t.eval.pending
 	count := t.changes - changes + d.changes - mark.changes + len(d.events) - len(mark.events)
 	// At commit, a participant without changes is not executed again. These two cases need that even without writes.
@@ -183,18 +188,22 @@ func (t *tx) countChanges(p *txn.Participant, mark *savepoint, changes int) int 
 
 // replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
 // unchanged since, so it writes what the client was told, also on another leader.
-func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
+func (it internodeTx) replayPrepared(
+	op *command.Operation, p *txn.Participant, logged *locks.Prepared,
+) []command.Reply {
+	t := it.tx
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	var replies []command.Reply
-	t.asInTrial(op, logged.Trial, t.levelOfTrial(op, &commands, logged), func() {
-		t.eval.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
+	it.asInTrial(op, logged.Trial, it.levelOfTrial(op, &commands, logged), func() {
+		t.eval.annotateParticipant(p, func() { replies, _ = it.executeParticipant(&commands) })
 	})
 	return replies
 }
 
 // asInTrial calls run with the inputs of a trial run, and at a feature level.
-func (t *tx) asInTrial(op *command.Operation, trial locks.Trial, level katakv.FeatureLevel, run func()) {
+func (it internodeTx) asInTrial(op *command.Operation, trial locks.Trial, level katakv.FeatureLevel, run func()) {
+	t := it.tx
 	e := t.eval
 	d := &e.pending
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
@@ -206,16 +215,17 @@ func (t *tx) asInTrial(op *command.Operation, trial locks.Trial, level katakv.Fe
 	run()
 	d.trial, e.settings.FeatureLevel, e.settings.Bloom = nil, presentLevel, bloom
 	t.op, d.state.Time, t.random, e.settings.MaxValueBytes = present, time, generator, maxValue
-	t.last = found{}
+	t.read.last = found{}
 }
 
-// StepTransaction implements [command.Tx]. It executes a step of the two-phase commit that follows the prepare, such as
+// StepTransaction implements [txn.Shard]. It executes a step of the two-phase commit that follows the prepare, such as
 // commit, abort or apply, and replies with the transaction's state in slot s.
-func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
+func (it internodeTx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
+	t := it.tx
 	if !t.ownsSlot(s) {
 		return command.Reply{}
 	}
-	t.allowRollback()
+	t.write.allowRollback()
 	state := t.eval.participant.step(id, s, step)
 	return state.Reply()
 }
@@ -231,7 +241,8 @@ const maxScheduleWait, maxReservedScheduleWait = 1400, 4600
 // awaitsSchedule reports whether a transaction participant has arrived before the time for which its executor has
 // computed it, and blocks the participant until then if so. That time is the earliest From of its watched keys. A
 // participant that is more than maxScheduleWait early is not blocked, and fails validation instead.
-func (t *tx) awaitsSchedule(p *txn.Participant) bool {
+func (it internodeTx) awaitsSchedule(p *txn.Participant) bool {
+	t := it.tx
 	at, now := int64(math.MaxInt64), t.clock.time()
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)

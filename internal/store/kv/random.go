@@ -26,4 +26,4 @@ func seeded(seeds ...uint64) random {
 }
 
 // Random implements [command.Tx].
-func (t *tx) Random() uint64 { return t.random.next() }
+func (x *execution) Random() uint64 { return x.random.next() }

@@ -32,7 +32,7 @@ func (r *readCounter) veryLarge() bool {
 
 // Skim implements [collection.Meter].
 func (c *elements) Skim(read func()) {
-	m := &c.tx.meter
+	m := c.read.meter
 	passing, skimming := m.passing, m.reads.skimming
 	m.passing, m.reads.skimming = true, true
 	read()

@@ -47,7 +47,7 @@ func (r *rebaser) settle() { r.proposed = r.pending }
 // addToEntry converts the keys of the next expiry markers in the pending entry. It stops at a key that a transaction
 // has locked, and resumes there later.
 func (r *rebaser) addToEntry(t *tx) {
-	d, left := t.view.pending, rebaseSteps
+	d, left := t.read.view.pending, rebaseSteps
 	convert := func(marker, value []byte) bool {
 		database, at, key, err := layout.SplitExpiryKey(marker)
 		t.fail(err, "convert expiry times")
@@ -61,7 +61,7 @@ func (r *rebaser) addToEntry(t *tx) {
 		key = bytes.Clone(key)
 		t.eval.records.rebase(database, key)
 		if layout.IsFieldsMarker(value) {
-			t.dropObsoleteMarker(database, key, at)
+			expiringTx{t}.dropObsoleteMarker(database, key, at)
 		}
 		return true
 	}
@@ -74,7 +74,7 @@ func (r *rebaser) addToEntry(t *tx) {
 			span.Start = r.proposed.next
 		}
 		if r.pending.done && bytes.Compare(span.Start, span.End) < 0 {
-			err := t.view.reader.Scan(span, convert)
+			err := t.read.view.reader.Scan(span, convert)
 			t.fail(err, "convert expiry times")
 		}
 	}
@@ -108,10 +108,11 @@ func (w *recordWriter) rebase(database uint8, key []byte) {
 
 // dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such
 // markers to the expiry sweep, which after a step back might not reach them for years.
-func (t *tx) dropObsoleteMarker(database uint8, key []byte, at int64) {
-	t.database, t.last = database, found{key: key}
-	t.readRecord(slot.In(database, key), key)
-	r := &t.last.record
+func (et expiringTx) dropObsoleteMarker(database uint8, key []byte, at int64) {
+	t := et.tx
+	t.database, t.read.last = database, found{key: key}
+	t.read.readRecord(slot.In(database, key), key)
+	r := &t.read.last.record
 	if r.ExpireAt != at && layout.NextFieldExpiry(r) != at {
 		t.eval.records.deleteExpiryMarker(database, key, at)
 	}
@@ -119,7 +120,7 @@ func (t *tx) dropObsoleteMarker(database uint8, key []byte, at int64) {
 }
 
 // IsFollowing reports whether the shard applies the changes of a primary cluster, whose clock its expiry times are in.
-func (e *Evaluator) IsFollowing() bool { return e.tx.view.standby(e.shard.shard).following }
+func (e *Evaluator) IsFollowing() bool { return e.tx.read.view.standby(e.shard.shard).following }
 
 // applyClockStep applies an entry with [layout.EntryClockStep], which follows a correction of the wall clock. It stores
 // the step and sets the shard's time to that of the entry, if it has one. This is the only way in which that time can

@@ -44,8 +44,8 @@ func (m *ShardState) Recent() Recent { return m.recent }
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
 // LastChange implements [internode.Shard].
-func (t *tx) LastChange() (changed, applied katakv.Index) {
-	return t.dating.recent.changed, t.dating.recent.applied
+func (it internodeTx) LastChange() (changed, applied katakv.Index) {
+	return it.tx.read.dating.recent.changed, it.tx.read.dating.recent.applied
 }
 
 // record updates a replica's in-memory state with one applied effect of the entry at index: the recent writes for

@@ -111,13 +111,14 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 	return true
 }
 
-// Reserve implements [command.Tx]. It takes or renews an advisory lock on a key for a cross-shard executor, and returns
+// Reserve implements [txn.Shard]. It takes or renews an advisory lock on a key for a cross-shard executor, and returns
 // the key's revision. The lock exists only in the leader's memory and expires by itself. If another holder has
 // precedence, the command waits. If the table is full, the key is not reserved, which only risks a retry of the
 // executor.
-func (t *tx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revision) {
+func (it internodeTx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revision) {
+	t := it.tx
 	all, now := &t.eval.reservations, t.eval.pending.state.Clock
-	id, r := t.reservationKey(key), reservation{wanted, now + ReservationLife}
+	id, r := it.reservationKey(key), reservation{wanted, now + ReservationLife}
 	if wanted.Priority >= txn.LongReservation {
 		r.until = now + longReservationLife
 	}
@@ -127,7 +128,7 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revisi
 	case found && !r.precedes(&held), id != wholeShard && shardHeld && shard.Holder != r.Holder:
 		t.locks.block(t.database, key, reservedLock)
 	case id != wholeShard:
-		revision = t.Find(key).Revision
+		revision = t.read.Find(key).Revision
 	case t.eval.host.Busy != nil: // the writes that wait need overtime, and so do the large prepares that follow
 		t.eval.host.Busy()
 	}
@@ -140,17 +141,19 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) (revision katakv.Revisi
 	return revision
 }
 
-func (t *tx) reservationKey(key []byte) UsedKey {
+func (it internodeTx) reservationKey(key []byte) UsedKey {
+	t := it.tx
 	if txn.IsShardKey(key) {
 		return wholeShard
 	}
 	return UsedKey{t.database, string(key)}
 }
 
-// Unreserve implements [command.Tx]. It releases the advisory lock on a key if holder still has it, and counts the
+// Unreserve implements [txn.Shard]. It releases the advisory lock on a key if holder still has it, and counts the
 // release so that blocked writes are retried.
-func (t *tx) Unreserve(key []byte, holder txn.ID) {
-	e, id := t.eval, t.reservationKey(key)
+func (it internodeTx) Unreserve(key []byte, holder txn.ID) {
+	t := it.tx
+	e, id := t.eval, it.reservationKey(key)
 	if id == wholeShard && t.locks.inParticipant { // the coordinator may need another attempt
 		return
 	}

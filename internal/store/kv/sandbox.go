@@ -95,7 +95,7 @@ func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 		Bloom:  limits.Bloom,
 		Events: keyevent.Classes(math.MaxUint16), // each shard drops the classes that nobody has subscribed to
 	})
-	e.tx.sandbox = &Sandbox{limits: limits, host: host, e: e}
+	e.tx.mode, e.tx.sandbox = modeSandbox, &Sandbox{limits: limits, host: host, e: e}
 	return e.tx.sandbox
 }
 
@@ -112,9 +112,9 @@ func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katak
 	t, demands := &s.e.tx, s.Demands
 	t.begin()
 	s.e.pending.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
-	t.allowRollback()
+	t.write.allowRollback()
 	do()
-	t.endSavepoint(errLargeTransaction)
+	t.write.endSavepoint(errLargeTransaction)
 	if t.op = nil; t.refusal != nil {
 		s.Demands = demands
 	}
@@ -129,7 +129,7 @@ func (s *Sandbox) Next(op *command.Operation, inTransaction bool) (command.Reply
 	t := &s.e.tx
 	t.database, t.op = op.DB, op
 	reply, ok := t.nextOrGuess(op)
-	return reply, ok && !(inTransaction && t.abortedBy(&reply))
+	return reply, ok && !(inTransaction && t.write.abortedBy(&reply))
 }
 
 // Tx returns the state as the running command sees it.
@@ -137,8 +137,8 @@ func (s *Sandbox) Tx() command.Tx { return &s.e.tx }
 
 // Revision reads the revision of a key during Run.
 func (s *Sandbox) Revision(database uint8, key []byte) katakv.Revision {
-	s.e.tx.useDatabase(database)
-	return s.e.tx.Find(key).Revision
+	s.e.tx.read.useDatabase(database)
+	return s.e.tx.read.Find(key).Revision
 }
 
 // Written reports whether a key was written or deleted since Begin.
@@ -162,11 +162,11 @@ var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
 // been fetched from its shard yet. The host may then supply a guessed reply, so that the script continues and reveals
 // what else it needs. Such a run is refused at its end, and repeated with the data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
-	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
-		return t.runNested(t.mayExecute(op), op)
+	if t.mode != modeSandbox || !t.sandbox.host.MayGuess(op) {
+		return t.runNested(t.write.mayExecute(op), op)
 	}
 	before := t.eval.pending.beginSavepoint()
-	reply, ok := t.runNested(t.mayExecute(op), op)
+	reply, ok := t.runNested(t.write.mayExecute(op), op)
 	// Later commands must not see half a write. A needless rollback would discard the indexes of all earlier writes.
 	t.eval.pending.endSavepoint(before, ok || t.eval.pending.changes == before.changes)
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
@@ -177,9 +177,9 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 }
 
 // DatabaseZero implements [command.Tx].
-func (t *tx) DatabaseZero() uint8 {
-	if s := t.sandbox; s != nil {
-		return s.limits.DatabaseZero
+func (x *execution) DatabaseZero() uint8 {
+	if x.mode == modeSandbox {
+		return x.sandbox.limits.DatabaseZero
 	}
 	return 0
 }

@@ -33,18 +33,19 @@ var errScanBesideWrites = &katakv.Error{
 	Message: "a scan cannot follow writes to the same shard in one batch: send it by itself",
 }
 
-// Page implements [command.Tx]. It returns one page of the shard's keys with a prefix, with their values, and the
+// Page implements [internode.Shard]. It returns one page of the shard's keys with a prefix, with their values, and the
 // cursor for the next page. Keys are sorted only within a slot, so the scan may need a seek in each slot. A page
 // therefore ends after maxPageSeeks seeks, even if it is empty.
-func (t *tx) Page(scan internode.Scan) command.Reply {
+func (it internodeTx) Page(scan internode.Scan) command.Reply {
+	t := it.tx
 	if !t.ownsSlot(scan.Slot) {
 		return command.Reply{}
 	}
-	if t.eval != nil {
+	if t.mode != modeRead {
 		return command.ErrorReply(errScanBesideWrites)
 	}
 	last := t.shard.meta.Slots.Last
-	s := scanner{tx: t, prefix: scan.Prefix, slot: scan.Slot, start: scan.Start}
+	s := scanner{read: &t.read, prefix: scan.Prefix, slot: scan.Slot, start: scan.Start}
 	lastWanted := last
 	// A prefix with a complete hash tag confines all matching keys to one slot.
 	if only, ok := slot.OfPrefix(scan.Prefix); ok {
@@ -66,7 +67,7 @@ func (t *tx) Page(scan internode.Scan) command.Reply {
 
 // scanner reads one page of a scan.
 type scanner struct {
-	tx     *tx
+	read   *keyReader
 	prefix []byte
 	// slot and start are where the scan continues.
 	slot  katakv.Slot
@@ -87,7 +88,7 @@ func (s *scanner) seek(last katakv.Slot) {
 		span.Start = append(span.Start[:layout.SlotKeyBytes], s.start...)
 	}
 	ended := true
-	err := s.tx.view.reader.Scan(span, func(engineKey, data []byte) bool {
+	err := s.read.view.reader.Scan(span, func(engineKey, data []byte) bool {
 		at, key := layout.SlotOf(engineKey), layout.ClientKey(engineKey)
 		if !bytes.HasPrefix(key, s.prefix) {
 			s.skip(at, key)
@@ -97,24 +98,24 @@ func (s *scanner) seek(last katakv.Slot) {
 		if command.IsStaging(key) {
 			return true
 		}
-		record, err := s.tx.view.decodeRecord(data)
+		record, err := s.read.view.decodeRecord(data)
 		if err != nil {
-			s.tx.refuseDamaged(key, err)
+			s.read.refuseDamaged(key, err)
 			return false
 		}
 		// Expiry checks may set needsLater, which refers a read to the leader. A scan uses the replica's own time, so
 		// the flag is restored.
-		late := s.tx.clock.needsLater
-		if record.ExpiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
-			s.tx.clock.needsLater = late
+		late := s.read.clock.needsLater
+		if record.ExpiredAt(s.read.Now()) || s.read.allFieldsExpired(key, at, &record) {
+			s.read.clock.needsLater = late
 			return true
 		}
-		s.tx.clock.needsLater = late
+		s.read.clock.needsLater = late
 		s.take(at, key, &record)
 		ended = ended && !s.full
 		return !s.full
 	})
-	s.tx.fail(err, fmt.Sprintf("scan from slot %d", s.slot))
+	s.read.fail(err, fmt.Sprintf("scan from slot %d", s.slot))
 	if ended {
 		s.slot = last + 1
 	}
@@ -147,24 +148,25 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
 	case r.IsCollection():
 		next.Type, next.Elements = r.ValueType(), r.Size
 	case r.Kind == layout.KindLong:
-		next.Value = s.tx.readLong(key, at, r, 0, r.Size)
+		next.Value = s.read.readLong(key, at, r, 0, r.Size)
 	default:
 		next.Value = append([]byte{}, r.Payload...)
 	}
 	s.page.Records = append(s.page.Records, next)
 }
 
-// Changes implements [command.Tx]. It returns a page of the shard's change log, for CDC and other readers of changes.
+// Changes implements [cdc.Shard]. It returns a page of the shard's change log, for CDC and other readers of changes.
 // It reads only applied entries, so it is refused in a batch with writes.
-func (t *tx) Changes(q cdc.Query) command.Reply {
+func (it internodeTx) Changes(q cdc.Query) command.Reply {
+	t := it.tx
 	meta := &t.shard.meta
 	switch {
-	case t.eval != nil:
+	case t.mode != modeRead:
 		return command.ErrorReply(errScanBesideWrites)
 	case meta.Slots == nil:
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInvalid, "%v has no keys", t.shard.shard))
 	}
-	page, err := history.ReadPage(t.view.reader, t.shard.shard, meta, &q)
+	page, err := history.ReadPage(t.read.view.reader, t.shard.shard, meta, &q)
 	if errors.Is(err, history.ErrNoTimeline) {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the new leader of %v has not started its timeline yet: try again", t.shard.shard))

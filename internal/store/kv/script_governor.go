@@ -37,8 +37,8 @@ type scriptGovernor struct {
 // GovernScript implements [command.Tx].
 func (t *tx) GovernScript(p command.ScriptProgram) command.ScriptGovernor {
 	g := scriptGovernor{tx: t, supervisor: t.supervisor, run: command.ScriptRun{Program: p}}
-	switch e := t.eval; {
-	case e != nil && e.pending.trial != nil && e.pending.trial.Levels.Newest >= trialLongScripts:
+	switch {
+	case t.meter.committed() && t.pending.trial.Levels.Newest >= trialLongScripts:
 		// The trial run has ended within the limits of its node, and this run takes the same steps.
 		g.run.Committed, g.memory.HeldBytes = true, math.MaxInt
 	case t.meter.subkeysLeft > 0 || t.meter.stateCheck != nil:
@@ -120,7 +120,7 @@ func (g *scriptGovernor) beginCommand() {
 
 // endCommand refuses the script if the operation's writes and key events take too much memory.
 func (g *scriptGovernor) endCommand() {
-	if g.tx == nil || g.tx.eval == nil {
+	if g.tx == nil || g.tx.mode == modeRead {
 		return
 	}
 	now, before := &g.tx.eval.pending, &g.tx.eval.before

@@ -51,8 +51,8 @@ type footprint struct {
 // mayUseReserve is the admission check for a command while the disk is nearly full. It returns an error for a write
 // that is ruled out whatever its effects are. For any other write it starts a savepoint and measures the effects, so
 // that mustFitReserve can roll the command back if it adds data.
-func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
-	e := t.eval
+func (kw *keyWriter) mayUseReserve(op *command.Operation) *katakv.Error {
+	e := kw.eval
 	if !op.DeclaresWrites() || txn.IsReservation(op) {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 	case denyOOM && op.Spec.Group != "": // only commands between nodes, such as patches, have no group
 		return e.settings.Shortage.Refusal
 	}
-	t.allowRollback()
+	kw.allowRollback()
 	f := &e.pending.footprint
 	f.measured, f.adds = true, f.adds || denyOOM || op.DB == slot.Indexes
 	return nil
@@ -74,14 +74,14 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 // mustFitReserve refuses the current command, while the disk is nearly full, if its writes so far need space that the
 // shard does not have. A command may grow the data only if it creates no key, Redis would accept it when out of memory,
 // and the shortage is not limited to deletions. Even a deletion is refused if logging it takes too much space.
-func (t *tx) mustFitReserve() {
-	e := t.eval
+func (kw *keyWriter) mustFitReserve() {
+	e := kw.eval
 	switch f := &e.pending.footprint; {
 	case !f.measured:
 	case f.growth > 0 && (f.adds || e.settings.Shortage.OnlyDeletions):
-		t.refuse(e.settings.Shortage.Refusal)
+		kw.refuse(e.settings.Shortage.Refusal)
 	case int64(e.pending.bytes-e.before.bytes) > e.settings.Shortage.CommandBytes:
-		t.refuse(errExceedsReserve)
+		kw.refuse(errExceedsReserve)
 	}
 }
 

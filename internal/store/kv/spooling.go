@@ -44,20 +44,24 @@ func (a *Answers) ReadSpooled(m *ShardState, op *command.Operation, s Spooler) c
 func (t *tx) Sink(expected int) command.Sink {
 	switch {
 	case t.spooler != nil:
-		return t
+		return spoolSink{t}
 	case t.beginEncoding(expected):
 		return t.encoder
 	}
 	return nil
 }
 
+// spoolSink passes the reply of a command to the spooler of a tx.
+type spoolSink struct{ tx *tx }
+
 // EmitBulk implements [command.Sink].
-func (t *tx) EmitBulk(kind command.ReplyKind, element []byte) {
-	t.Emit(kind, command.BulkReply(element))
+func (ss spoolSink) EmitBulk(kind command.ReplyKind, element []byte) {
+	ss.Emit(kind, command.BulkReply(element))
 }
 
 // Emit implements [command.Sink].
-func (t *tx) Emit(kind command.ReplyKind, element command.Reply) {
+func (ss spoolSink) Emit(kind command.ReplyKind, element command.Reply) {
+	t := ss.tx
 	if t.clock.needsLater { // the reply would be discarded
 		t.refuse(errLaterClock)
 	}
@@ -67,7 +71,8 @@ func (t *tx) Emit(kind command.ReplyKind, element command.Reply) {
 }
 
 // callSpooled runs the function of a command, and passes its reply to the spooler.
-func (t *tx) callSpooled(op *command.Operation) command.Reply {
+func (ss spoolSink) callSpooled(op *command.Operation) command.Reply {
+	t := ss.tx
 	m, used := &t.meter, t.meter.used
 	m.most, m.used = math.MaxInt, 0 // the reply need not fit into a frame
 	reply, ok := t.call(op), true
@@ -77,7 +82,7 @@ func (t *tx) callSpooled(op *command.Operation) command.Reply {
 	if !ok {
 		t.refuse(command.ErrSpoolFull)
 	}
-	t.opened, m.used, m.own, m.held = false, used, 0, 0
+	t.read.opened, m.used, m.own, m.held = false, used, 0, 0
 	if t.refusal == nil {
 		m.own, m.held = bytesOf(&reply)+reply.Spooled().Bytes, reply.Bytes()
 	}

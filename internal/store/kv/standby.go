@@ -57,20 +57,21 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 // cluster, and replies with the position that the shard has reached. The position is stored in the same Raft entry as
 // the changes, and steps up to it are skipped, so a request may be repeated. It stops early if the entry gets large;
 // the sender then continues from the position.
-func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
+func (it internodeTx) ApplyStandby(a internode.StandbyApply) command.Reply {
+	t := it.tx
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
-	e, s := t.eval, t.view.standby(t.shard.shard)
+	e, s := t.eval, t.read.view.standby(t.shard.shard)
 	// Batch 0 only queries the position. An old batch, or one that was made for other slots, changes nothing either.
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	t.allowRollback()
+	t.write.allowRollback()
 	if a.Batch > s.position.Batch {
 		s.following, s.position, s.sweep = !a.Promote, internode.StandbyPosition{Batch: a.Batch}, nil
 	}
-	applier := standbyApplier{view: &t.view, keys: t, feeds: e.settings.Feeds, notifies: e.settings.Events != 0}
+	applier := standbyApplier{view: &t.read.view, keys: it, feeds: e.settings.Feeds, notifies: e.settings.Events != 0}
 	for len(a.Steps) > 0 && t.refusal == nil {
 		number, step, err := a.Take()
 		if err != nil {
@@ -162,17 +163,18 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 // deleteIfStale deletes the record under the engine key at if a base copy from the primary cluster has not written it:
 // its revision is at or before the index stale, or it is damaged. It spares what the copy does not cover: loaded
 // scripts, this cluster's own CDC streams, and the databases above lastDatabase except that of the index definitions.
-func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
+func (it internodeTx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
+	t := it.tx
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
 	if err != nil || database > lastDatabase && database != slot.Indexes || database == slot.Scripts ||
 		cdc.FeedStreamOf(t.eval.settings.Feeds, database, key) != nil {
 		return
 	}
-	t.database, t.last = database, found{}
+	t.database, t.read.last = database, found{}
 	// The caller has scanned only the engine. This lookup also sees writes of the copy that are not applied yet.
-	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.Revision.Index() <= stale {
-		t.Delete(key)
+	if f := t.read.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.Revision.Index() <= stale {
+		t.write.Delete(key)
 	}
 }
 

@@ -14,7 +14,7 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 	}
 	var sweeps []func(*Evaluator)
 	for _, load := range e.limits.evictor.WarmUps() {
-		sweeps = append(sweeps, func(scratch *Evaluator) { load(scratch.tx.view.reader) })
+		sweeps = append(sweeps, func(scratch *Evaluator) { load(scratch.tx.read.view.reader) })
 	}
 	if e.requests.lead.Due() {
 		e.requests.lead.Renew()

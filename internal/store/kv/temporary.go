@@ -50,16 +50,16 @@ func (w *writes) dropTemporaries() {
 	w.cache.Clear() // a rollback would not find the dropped writes that it has to undo there
 }
 
-// mustFitSoFar is [tx.mustFit] between the commands of a transaction or script. Those may still delete what they have
+// mustFitSoFar is mustFit between the commands of a transaction or script. Those may still delete what they have
 // created, so until their end the changes need only fit in memory.
-func (t *tx) mustFitSoFar() {
-	now, before := &t.eval.pending, &t.eval.before
-	fitsInMemory := now.memorySince(before) <= t.meter.mostHeld/changesShare
-	if fitsInMemory && !t.locks.inParticipant {
-		t.mustFitReserve()
+func (kw *keyWriter) mustFitSoFar() {
+	now, before := &kw.eval.pending, &kw.eval.before
+	fitsInMemory := now.memorySince(before) <= kw.meter.mostHeld/changesShare
+	if fitsInMemory && !kw.locks.inParticipant {
+		kw.mustFitReserve()
 		return
 	}
-	t.mustFit(errLargeTransaction)
+	kw.mustFit(errLargeTransaction)
 }
 
 // tooLargeError returns the error for an operation whose changes exceed an entry.

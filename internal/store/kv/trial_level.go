@@ -23,7 +23,10 @@ const (
 // levelOfTrial returns the feature level at which a committed participant must be executed. If its record leaves
 // several, they differ only for scripts. The result is then the newest level at which the participant makes as many
 // changes as its trial did, or the newest of all if there is none.
-func (t *tx) levelOfTrial(op *command.Operation, p *txn.Participant, logged *locks.Prepared) katakv.FeatureLevel {
+func (it internodeTx) levelOfTrial(
+	op *command.Operation, p *txn.Participant, logged *locks.Prepared,
+) katakv.FeatureLevel {
+	t := it.tx
 	levels := logged.Levels.UpTo(t.eval.settings.FeatureLevel)
 	isScript := func(c command.Operation) bool { return c.MayHaveScripts() }
 	if levels.Oldest == levels.Newest || !slices.ContainsFunc(p.Commands, isScript) {
@@ -32,7 +35,7 @@ func (t *tx) levelOfTrial(op *command.Operation, p *txn.Participant, logged *loc
 	for level := levels.Newest; level >= levels.Oldest; level-- {
 		var changes int
 		var refused bool
-		t.asInTrial(op, logged.Trial, level, func() { changes, refused = t.dryRun(p) })
+		it.asInTrial(op, logged.Trial, level, func() { changes, refused = it.dryRun(p) })
 		if refused { // for instance, the entry is full: the count says nothing
 			break
 		}
@@ -44,11 +47,12 @@ func (t *tx) levelOfTrial(op *command.Operation, p *txn.Participant, logged *loc
 }
 
 // dryRun executes a participant, counts its changes, and rolls them back.
-func (t *tx) dryRun(p *txn.Participant) (changes int, refused bool) {
+func (it internodeTx) dryRun(p *txn.Participant) (changes int, refused bool) {
+	t := it.tx
 	meter, refusal := t.meter, t.refusal
 	mark, before := t.eval.pending.beginSavepoint(), t.changes
-	t.executeParticipant(p)
-	changes, refused = t.countChanges(p, &mark, before), t.refusal != nil
+	it.executeParticipant(p)
+	changes, refused = it.countChanges(p, &mark, before), t.refusal != nil
 	t.eval.pending.endSavepoint(mark, false)
 	t.meter, t.refusal = meter, refusal
 	return changes, refused

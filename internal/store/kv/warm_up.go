@@ -169,7 +169,7 @@ func (p WarmUpPart) Run(r engine.Reader) (tooLong bool) {
 
 func (p WarmUpPart) read(r engine.Reader, state *ShardState) (tooLong bool) {
 	a := NewAnswers(r)
-	a.tx.view.warmsUp = true
+	a.tx.read.view.warmsUp = true
 	a.ReadAheadWith(p.Ahead)
 	a.SetPresentTime(p.of.stamp.Time)
 	a.StopLongReads()
@@ -187,8 +187,8 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) (tooLong bool) 
 	e, settings := NewEvaluator(r, state), p.of.evaluation
 	e.Configure(settings.Settings)
 	e.request.Cached = r
-	e.tx.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
-	e.tx.view.ahead = p.Ahead
+	e.tx.read.view.warmsUp, e.records.assumesExtraKeys = true, !settings.searches
+	e.tx.read.view.ahead = p.Ahead
 	e.tx.meter.subkeysLeft, e.tx.meter.limitsWalks = maxWarmedSubkeys, true
 	e.Begin(state.meta.Applied+1, p.of.stamp)
 	if p.sweep != nil {
@@ -200,7 +200,7 @@ func (p WarmUpPart) evaluate(r engine.Reader, state *ShardState) (tooLong bool) 
 		}
 		op := &p.of.ops[i]
 		if op.Idempotent != nil {
-			e.tx.lookUpRequest(op, layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID})
+			e.tx.write.lookUpRequest(op, layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID})
 		}
 		if len(p.chosen) == 1 && !settings.searches && usesOnlyAbsentKey(r, op) {
 			return false // as in a bulk load, where a filter often fails to rule out a new key

@@ -79,14 +79,14 @@ func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
 // write of the key gets a higher index.
 func (t *tx) AbsentSince(key []byte) katakv.Index {
 	// The record of an expired key is deleted first. Otherwise its later deletion would count as a change.
-	expired := t.lookup(key).stored
-	if t.eval == nil {
+	expired := t.read.lookup(key).stored
+	if t.mode == modeRead {
 		// A read cannot delete the record, so it is referred to the leader's evaluator.
 		t.clock.needsLater = t.clock.needsLater || expired
-		return t.dating.recent.applied
+		return t.read.dating.recent.applied
 	}
 	if expired {
-		t.Delete(key)
+		t.write.Delete(key)
 	}
 	d := &t.eval.pending
 	if d.hasRecord(t.database, key) {
@@ -100,8 +100,8 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 // entries.
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	record := layout.AppendRecordKey(nil, t.database, key)
-	if t.eval == nil {
-		return t.dating.recent.writes.mayHaveWritten(record, index)
+	if t.mode == modeRead {
+		return t.read.dating.recent.writes.mayHaveWritten(record, index)
 	}
 	_, pending := t.eval.pending.find(record)
 	return pending || t.eval.overlay.writesAfter(record, index) ||

@@ -346,6 +346,9 @@ const StoredDatabase = 3
 // Database implements [command.Tx].
 func (s *Store) Database() uint8 { return StoredDatabase }
 
+// Internode implements [command.Tx]. A Store serves no commands between nodes.
+func (s *Store) Internode() any { return nil }
+
 // Reach implements [command.Tx].
 func (s *Store) Reach() command.Reach { return command.OneSlot }
 

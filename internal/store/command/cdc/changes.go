@@ -203,7 +203,7 @@ func readChanges(tx command.Tx, args [][]byte) command.Reply {
 	for i := 1; i < len(args); i++ {
 		n[i], _ = syntax.ParseInt(args[i])
 	}
-	return tx.(Shard).Changes(Query{
+	return tx.Internode().(Shard).Changes(Query{
 		Shard: katakv.ShardID(n[1]), From: katakv.Index(n[2]), MaxBytes: int(n[3]), Database: uint8(n[4]),
 		Type: command.Type(n[5]), Values: n[6]&queryValues != 0, Elements: n[6]&queryElements != 0,
 		Dumps: n[6]&queryDumps != 0, Locate: n[6]&queryLocate != 0, Prefix: args[7],
@@ -417,7 +417,7 @@ func (c *KeyChange) takeSet(d *codec.Decoder) {
 // Commands are the rows of this package.
 var Commands command.Family
 
-// Shard is what these commands need of a [command.Tx], beyond its own methods.
+// Shard is what these commands need of [command.Tx.Internode].
 type Shard interface {
 	// Changes returns a page of the shard's history of changes.
 	Changes(q Query) command.Reply

@@ -78,7 +78,7 @@ func AsksAudit(op *command.Operation) bool { return op.Spec == auditReportSpec }
 var auditSpec = &command.Spec{
 	Name: "beginaudit", Arity: 2, Target: command.TargetShard, Flags: command.SpecWrite,
 	Exec: func(tx command.Tx, _ [][]byte) command.Reply {
-		tx.(Shard).BeginAudit()
+		tx.Internode().(Shard).BeginAudit()
 		return command.OKReply()
 	},
 	Options: checkShard,

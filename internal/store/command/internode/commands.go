@@ -16,17 +16,17 @@ var _ = Commands.AddInternal(&command.Spec{
 		if tx.Database() != 0 {
 			return databasePage(tx, scanOf(args))
 		}
-		return tx.(Shard).Page(scanOf(args))
+		return tx.Internode().(Shard).Page(scanOf(args))
 	},
 }, &command.Spec{
 	Name: "holdskeys", Arity: 2, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		from, _ := syntax.ParseInt(args[1])
-		return command.FlagReply(tx.(Shard).HoldsKeys(katakv.Slot(from)))
+		return command.FlagReply(tx.Internode().(Shard).HoldsKeys(katakv.Slot(from)))
 	},
 }, &command.Spec{
 	Name: "changemap", Arity: 2, Flags: command.SpecWrite,
-	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).ChangeMap(args[1]) },
+	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.Internode().(Shard).ChangeMap(args[1]) },
 }, &command.Spec{
 	Name: "shardstatus", Arity: -2, Flags: command.SpecReadOnly | command.SpecAsksLeader, Target: command.TargetShard,
 	Options: checkShard,
@@ -54,7 +54,7 @@ func ChangeMap(change []byte) command.Operation { return command.New("changemap"
 // Commands are the rows of this package.
 var Commands command.Family
 
-// Shard is what these commands need of a [command.Tx], beyond its own methods.
+// Shard is what these commands need of [command.Tx.Internode].
 type Shard interface {
 	// Page returns one page of a listing of keys.
 	Page(s Scan) command.Reply
@@ -77,7 +77,7 @@ func Fetch(key, query []byte) command.Operation { return command.New("fetch", ke
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
 	ValueOverhead: command.MaxValueOverhead,
-	Exec:          func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
+	Exec:          func(tx command.Tx, args [][]byte) command.Reply { return tx.Internode().(Shard).Fetch(args[1], args[2]) },
 })
 
 // LastChange returns the operation that asks the shard of a slot for [Shard.LastChange]. The reply is an array of the
@@ -87,7 +87,7 @@ func LastChange(s katakv.Slot) command.Operation { return command.New("lastchang
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "lastchange", Arity: 2, Flags: command.SpecReadOnly, Target: command.TargetSlot, Options: syntax.CheckSlot(1),
 	Exec: func(tx command.Tx, _ [][]byte) command.Reply {
-		changed, applied := tx.(Shard).LastChange()
+		changed, applied := tx.Internode().(Shard).LastChange()
 		return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 			command.IntReply(int64(changed)), command.IntReply(int64(applied)),
 		}}

@@ -154,7 +154,7 @@ func DecodeStandbyApplied(r *command.Reply) (StandbyApplied, error) {
 	return StandbyApplied{slots, StandbyPosition{uint64(r.Array[2].Int), uint64(r.Array[3].Int)}}, err
 }
 
-// StandbyShard is a [command.Tx] that can apply the changes of a primary cluster.
+// StandbyShard is a [command.Tx.Internode] that can apply the changes of a primary cluster.
 type StandbyShard interface {
 	ApplyStandby(a StandbyApply) command.Reply
 }
@@ -176,7 +176,7 @@ func checkStandbyApply(args [][]byte) *katakv.Error {
 // standbyApply decodes a [StandbyApply.Operation], and lets the standby's shard apply the primary cluster's changes in
 // it. The steps may be longer than one argument may be, so they arrive in chunks and are joined again.
 func standbyApply(tx command.Tx, args [][]byte) command.Reply {
-	shard, ok := tx.(StandbyShard)
+	shard, ok := tx.Internode().(StandbyShard)
 	if !ok {
 		return command.ErrorReply(syntax.ErrSyntax)
 	}

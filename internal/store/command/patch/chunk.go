@@ -102,7 +102,7 @@ var _ = Commands.AddInternal(&command.Spec{
 func addChunk(tx command.Tx, args [][]byte) command.Reply {
 	p, _ := DecodeChunk(args[2])
 	expireAt, _ := syntax.ParseInt(args[3])
-	tx.(Shard).AddChunk(args[1], p, expireAt)
+	tx.Internode().(Shard).AddChunk(args[1], p, expireAt)
 	return command.OKReply()
 }
 

@@ -150,13 +150,13 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 		tx.Refuse(err) // the other patches of a transaction must not take effect alone
 		return command.ErrorReply(err)
 	}
-	return command.RevisionReply(tx.(Shard).ApplyPatch(&p))
+	return command.RevisionReply(tx.Internode().(Shard).ApplyPatch(&p))
 }
 
 // Commands are the rows of this package.
 var Commands command.Family
 
-// Shard is what these commands need of a [command.Tx], beyond its own methods.
+// Shard is what these commands need of [command.Tx.Internode].
 type Shard interface {
 	// AddChunk writes a chunk of a collection from a backup. The first chunk replaces any value of the key. A later one
 	// is ignored unless the collection is still incomplete.

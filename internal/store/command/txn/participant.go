@@ -373,7 +373,7 @@ var prepareSpec = &command.Spec{
 		if err != nil {
 			return command.ErrorReply(err)
 		}
-		return tx.(Shard).PrepareParticipant(p)
+		return tx.Internode().(Shard).PrepareParticipant(p)
 	},
 }
 

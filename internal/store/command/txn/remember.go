@@ -38,7 +38,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	Name: "rememberreply", Bookkeeping: true, Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseRemembered(args)
-		tx.(Shard).Remember(args[1], r)
+		tx.Internode().(Shard).Remember(args[1], r)
 		return command.OKReply()
 	},
 	Options: func(args [][]byte) *katakv.Error {
@@ -66,7 +66,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	Name: "recallreply", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
-		return tx.(Shard).Recall(args[1], args[2], sum)
+		return tx.Internode().(Shard).Recall(args[1], args[2], sum)
 	},
 	Options: func(args [][]byte) *katakv.Error {
 		if _, err := strconv.ParseUint(string(args[3]), 10, 64); err != nil || !isRequestID(args[2]) {

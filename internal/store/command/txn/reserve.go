@@ -125,7 +125,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
-		revision := tx.(Shard).Reserve(args[1], r)
+		revision := tx.Internode().(Shard).Reserve(args[1], r)
 		return command.Reply{
 			Kind:  command.ReplyArray,
 			Array: []command.Reply{command.IntReply(int64(revision)), command.IntReply(tx.Now())},
@@ -136,7 +136,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	Step: 1, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
-		tx.(Shard).Unreserve(args[1], r.Holder)
+		tx.Internode().(Shard).Unreserve(args[1], r.Holder)
 		return command.OKReply()
 	},
 })

@@ -8,7 +8,7 @@ import (
 // Commands are the rows of this package.
 var Commands command.Family
 
-// Shard is what these commands need of a [command.Tx], beyond its own methods.
+// Shard is what these commands need of [command.Tx.Internode].
 type Shard interface {
 	// PrepareParticipant executes this shard's share of a cross-shard transaction on trial, logs it and locks its keys.
 	// Its reply is a [ParticipantAnswer].

@@ -140,7 +140,7 @@ var stepSpec = &command.Spec{
 		if err != nil {
 			return command.ErrorReply(err)
 		}
-		return tx.(Shard).StepTransaction(id, s, step)
+		return tx.Internode().(Shard).StepTransaction(id, s, step)
 	},
 }
 

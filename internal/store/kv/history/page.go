@@ -31,7 +31,7 @@ var ErrNoTimeline = errors.New("the timeline has not started yet")
 // does not have, as after a rollback, sets page.Foreign.
 func ReadPage(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, q *cdc.Query) (page cdc.Page, err error) {
 	page = cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
-	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
+	// A query without timelines gets the whole log as timeline 0.
 	timelines := OnlyTimelineZero()
 	if timelines.End = meta.Applied; q.Timelines {
 		if timelines, err = ReadTimelines(r, shard, meta.Applied); err != nil {
