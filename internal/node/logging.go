@@ -85,6 +85,10 @@ func (n *Node) logReadiness() {
 // from are no majority, the peers' addresses may have changed, so the advice also mentions --join. But peers that have
 // accepted this node's connections run at their addresses: if they do not answer, they cannot connect back.
 func (n *Node) warnOfOutage(err error) {
+	if loading := n.Topology().Loading(); loading != nil {
+		n.cfg.Logger.Warn("this node serves no data yet", "reason", loading.Message)
+		return
+	}
 	missing, heard := n.Directory.Unheard()
 	var reached []katakv.NodeID
 	for _, peer := range n.PeerStatuses() {

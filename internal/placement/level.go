@@ -28,8 +28,14 @@ func CheckLevel(cluster katakv.ClusterID, level katakv.FeatureLevel) error {
 }
 
 // PlanLevel returns the change that raises the feature level to what all nodes support and the settings allow, or nil.
-// Dead nodes count too, since they may come back.
+// Dead nodes count too, since they may come back. A map below the minimum first rises to that.
 func PlanLevel(m *Map) *RaiseFeatureLevel {
+	if m.mayRiseToMinLevel() {
+		return &RaiseFeatureLevel{Level: katakv.MinFeatureLevel}
+	}
+	if m.BelowMinLevel() {
+		return nil
+	}
 	if level := m.supportedLevel(); level > m.FeatureLevel {
 		return &RaiseFeatureLevel{Level: level}
 	}
@@ -73,6 +79,9 @@ func (r *RaiseFeatureLevel) String() string {
 func (r *RaiseFeatureLevel) apply(m *Map) (*Map, error) {
 	if r.Level <= m.FeatureLevel {
 		return nil, ErrNoChange
+	}
+	if r.Level == katakv.MinFeatureLevel && m.mayRiseToMinLevel() {
+		return m.atMinLevel(), nil
 	}
 	if r.Level > m.supportedLevel() {
 		return nil, errors.New("not all nodes support it, or the settings limit it")

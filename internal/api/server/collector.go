@@ -144,9 +144,10 @@ func (c *collector) resolveWithDatabase(args [][]byte) (*command.Spec, [][]byte,
 
 // checkAllowed returns an error if the state of the node or of the connection forbids a command.
 func (c *collector) checkAllowed(spec *command.Spec, args [][]byte, topology *router.Topology) *katakv.Error {
-	lacksCluster := topology.Map == nil && !spec.Flags.Has(command.SpecLoading)
-	if lacksCluster && !c.transaction.isEndedBy(spec, args) {
-		return router.ErrNoCluster
+	loading := topology.Loading()
+	mustWait := loading != nil && !spec.Flags.Has(command.SpecLoading)
+	if mustWait && !c.transaction.isEndedBy(spec, args) {
+		return loading
 	}
 	var refusal *katakv.Error
 	if c.identity.restricted {

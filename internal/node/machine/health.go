@@ -173,6 +173,9 @@ func (h *Health) NodeProblem(node katakv.NodeID) error {
 	if h.Map == nil {
 		return errNoCluster
 	}
+	if h.Map.BelowMinLevel() {
+		return h.Map.MinLevelError(node)
+	}
 	if slices.Contains(h.Leaving, node) {
 		return errors.New("this node is shutting down")
 	}

@@ -42,6 +42,9 @@ func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
 		if result.Change, err = plan(m); err != nil {
 			break
 		}
+		if m.BelowMinLevel() && !result.Change.LeadsToMinLevel() {
+			return Result{}, m.MinLevelError(n.Topology().Self)
+		}
 		_, refusal := m.Apply(result.Change)
 		if errors.Is(refusal, placement.ErrNoChange) {
 			return result, nil

@@ -249,8 +249,14 @@ func (a *Admission) bothAlone(ctx context.Context, address string) bool {
 // own disk or from another node, and stops. Its data stays as it was.
 
 // admitLevel returns why a connection with a peer must be refused, or "": the program of one of the two nodes does not
-// support the cluster's feature level. The higher of the levels in their maps counts, because either map may be stale.
+// support the cluster's feature level, or the other's is too old for this one. The higher of the levels in their maps
+// counts, because either map may be stale.
 func (a *Admission) admitLevel(hello *wire.Hello) string {
+	if hello.MaxFeatureLevel < katakv.MinFeatureLevel {
+		return fmt.Sprintf("node %v runs a program of feature level %d, and node %v needs at least %d: start the newer "+
+			"katakv on all nodes, or go back and upgrade through each release in turn",
+			hello.From, hello.MaxFeatureLevel, a.cfg.Transport.Identity().Self, katakv.MinFeatureLevel)
+	}
 	level, _ := a.directory.MapVersion()
 	level = max(level, hello.FeatureLevel)
 	id, supports := hello.From, hello.MaxFeatureLevel

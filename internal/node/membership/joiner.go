@@ -9,7 +9,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
@@ -117,6 +116,12 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+	// An earlier release would admit this node, which could then not talk to it.
+	status, err := askMember(ctx, j.cfg.Client, address, 0)
+	if err == nil && status.FeatureLevel < katakv.MinFeatureLevel {
+		return false, fmt.Errorf("it runs a program of feature level %d, and this one needs at least %d: upgrade the "+
+			"cluster first", status.FeatureLevel, katakv.MinFeatureLevel)
+	}
 	answer, err := j.cfg.Client.Ask(ctx, address, &wire.JoinRequest{
 		Token: token, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 	})
@@ -248,7 +253,7 @@ func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 
 // Announce updates this node's entry in the cluster map with its current addresses, zone and supported feature level,
 // which may have changed with a restart. It retries until the entry matches, the node is removed, or it stops. A
-// Sentinel address can be stored only from a certain feature level on, so Announce also waits for that level.
+// Sentinel address can be stored only from the minimum feature level on, so Announce also waits for that level.
 func (j *Joiner) Announce() {
 	refused := false
 	for {
@@ -256,8 +261,9 @@ func (j *Joiner) Announce() {
 		self, update := t.Map.Node(t.Self), placement.UpdateNode{
 			ID: t.Self, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 		}
-		if t.Map.FeatureLevel >= feature.SentinelAddresses {
-			update.Sentinel = j.cfg.Sentinel
+		update.Sentinel = j.cfg.Sentinel
+		if self != nil && t.Map.BelowMinLevel() {
+			update.Sentinel = self.Sentinel
 		}
 		var err error
 		switch {

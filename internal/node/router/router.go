@@ -251,8 +251,10 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 	if len(b.Calls) > 0 {
 		r.countTaken(&b.Calls[0].Operation)
 	}
-	if r.cluster.topology.Map == nil {
-		b.Refuse(ErrNoCluster)
+	refusal := r.cluster.topology.Loading()
+	changesMap := b.Meta && r.cluster.topology.Map != nil
+	if refusal != nil && !changesMap {
+		b.Refuse(refusal)
 		r.out.Done = append(r.out.Done, b)
 		return
 	}

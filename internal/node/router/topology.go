@@ -142,3 +142,14 @@ func (r *Router) SetMap(self katakv.NodeID, m *placement.Map) {
 
 // Topology returns the current view of the cluster.
 func (r *Router) Topology() *Topology { return r.cluster.topology }
+
+// Loading returns the reason why the node serves no data yet, or nil.
+func (t *Topology) Loading() *katakv.Error {
+	switch {
+	case t.Map == nil:
+		return ErrNoCluster
+	case t.Map.BelowMinLevel():
+		return t.Map.MinLevelError(t.Self)
+	}
+	return nil
+}

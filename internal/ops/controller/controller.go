@@ -141,10 +141,21 @@ func (c *Controller) Effects() Effects {
 // states and cluster-wide settings, moves under way, repairs, and then new moves and splits.
 func (c *Controller) propose() {
 	d := &pendingChanges{m: c.m}
-	c.updateNodeStates(d)
-	if raise := placement.PlanLevel(d.m); raise != nil {
-		d.add(placement.Change{RaiseFeatureLevel: raise})
+	if c.m.BelowMinLevel() {
+		// Nodes that seem dead may only run an earlier program, and moves need the data shards.
+		d.raiseLevel()
+	} else {
+		c.plan(d)
 	}
+	if len(d.changes) > 0 {
+		c.proposed, c.out.Propose, c.proposedFor = true, d.changes, c.m.Epoch
+	}
+}
+
+// plan adds the changes that are due to d.
+func (c *Controller) plan(d *pendingChanges) {
+	c.updateNodeStates(d)
+	d.raiseLevel()
 	if replicas := placement.PlanReplicas(d.m); replicas != nil && c.countHeard(d.m) >= replicas.Replicas {
 		d.add(placement.Change{SetReplicas: replicas})
 	}
@@ -164,9 +175,6 @@ func (c *Controller) propose() {
 	if !c.splitCoarseShards(d) {
 		c.beginPlanned(d)
 		c.splitShards(d)
-	}
-	if len(d.changes) > 0 {
-		c.proposed, c.out.Propose, c.proposedFor = true, d.changes, c.m.Epoch
 	}
 }
 
@@ -195,4 +203,11 @@ func (d *pendingChanges) add(change placement.Change) bool {
 	}
 	d.m, d.changes = next, append(d.changes, change)
 	return true
+}
+
+// raiseLevel adds the change that raises the feature level, if that can rise.
+func (d *pendingChanges) raiseLevel() {
+	if raise := placement.PlanLevel(d.m); raise != nil {
+		d.add(placement.Change{RaiseFeatureLevel: raise})
+	}
 }

@@ -117,6 +117,9 @@ type member struct {
 	// servesReads is set while the map names this replica as a voter on this node that may lead. Only then does it
 	// answer reads that any replica may answer.
 	servesReads bool
+	// suspended is set for a data shard while the map is below the minimum feature level. The replica then gets no
+	// ticks and no messages, and does not campaign, so nothing is added to its log.
+	suspended bool
 	// shortOfSpace is set while this replica leads a shard that is short of disk space.
 	shortOfSpace bool
 	// preferred is the node that should lead the shard.
@@ -402,7 +405,7 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 	for i := range batch.Items {
 		item := &batch.Items[i]
 		m, ok := c.members[item.Shard]
-		if !ok || c.nodeOf[katakv.ReplicaID(item.Message.GetFrom())] != from {
+		if !ok || m.suspended || c.nodeOf[katakv.ReplicaID(item.Message.GetFrom())] != from {
 			continue
 		}
 		// A leader that steps down announces that with a revocation, which Raft never sees. If no election is under way
@@ -467,7 +470,7 @@ func (c *Core) SnapshotReceived(
 	from katakv.NodeID, shard katakv.ShardID, message *raftpb.Message, staged replica.Installation,
 ) {
 	m, ok := c.members[shard]
-	if !ok || c.nodeOf[katakv.ReplicaID(message.GetFrom())] != from ||
+	if !ok || m.suspended || c.nodeOf[katakv.ReplicaID(message.GetFrom())] != from ||
 		inventory.CheckFree(c.cfg.Engine, shard, staged.Slots()) != nil {
 		staged.Abort()
 		return

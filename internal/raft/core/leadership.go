@@ -55,7 +55,7 @@ func (c *Core) Tick() {
 			c.markDirty(m)
 		}
 		m.skipTicks = !all && (m.skipTicks || m.Idle()) && !m.trouble.any()
-		if m.skipTicks {
+		if m.skipTicks || m.suspended {
 			continue
 		}
 		m.Tick()
@@ -171,6 +171,9 @@ func (m *member) heard(t raftpb.MessageType) {
 // [Core.successors]. Members normally agree on that one, which avoids split votes. Each unsuccessful campaign doubles
 // the wait before the next.
 func (c *Core) campaignIfNext(m *member) {
+	if m.suspended {
+		return
+	}
 	next := c.successors(m, m.lastLeader)
 	// A candidate that has won the pre-vote gets time for the real votes, which a new campaign would void.
 	if len(next) == 0 || next[0] != m.ID() || m.Election.IsCandidate() && c.ticks < m.campaigned+succeedTicks {

@@ -159,6 +159,7 @@ func (c *Core) applyMap() {
 		m.Lease.ResetReadLease()
 		c.markDirty(m)
 		m.servesReads = false
+		m.suspended = c.clusterMap.BelowMinLevel() && m.Shard() != katakv.MetaShard
 		s := c.clusterMap.Shard(m.Shard())
 		if s == nil {
 			continue
@@ -177,6 +178,7 @@ func (c *Core) applyMap() {
 				c.retiring[r.ID] = true
 			}
 		}
+		m.servesReads = m.servesReads && !m.suspended
 		wanted.Split, wanted.MaxValueBytes = splits[s.ID], c.clusterMap.Settings.MaxValueBytes
 		wanted.FeatureLevel, wanted.Bloom = c.clusterMap.FeatureLevel, c.clusterMap.Settings.BloomDefaults()
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds

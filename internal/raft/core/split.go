@@ -49,7 +49,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	}
 	for _, shard := range shards {
 		// A new shard has no leader, and its requests wait, so the preferred one skips the election timeout.
-		if m := c.members[shard]; m != nil && m.preferred == c.cfg.Self {
+		if m := c.members[shard]; m != nil && m.preferred == c.cfg.Self && !m.suspended {
 			m.Election.Campaign()
 		}
 	}
