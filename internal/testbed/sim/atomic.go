@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
@@ -51,7 +50,7 @@ const (
 // plans, and in all that are [Workload.Contended].
 func newSpreadLedger(c *Cluster, contended bool) *ledger {
 	rng := newRand(c.opts.Seed, "ledger over slots")
-	l := &ledger{load: load{cluster: c, level: feature.CrossShardTransactions}, databases: make(map[string]uint8)}
+	l := &ledger{load: load{cluster: c, crossShard: true}, databases: make(map[string]uint8)}
 	if !c.runsLoad("spread-ledger", rng, spreadLedgerShare) && !contended {
 		return l
 	}
@@ -105,7 +104,7 @@ func (b *bookkeeper) view() {
 		return
 	}
 	e := &request{
-		cluster: l.cluster, rng: b.rng, number: b.number, patience: maxPatience, level: l.level,
+		cluster: l.cluster, rng: b.rng, number: b.number, patience: maxPatience, crossShard: l.crossShard,
 		op: commandOn("mget", keys...), read: katakv.Consistency{Replica: b.rng.IntN(3) == 0},
 	}
 	l.sendRead(e, keys, e.read, func(bool) { b.next() })

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -40,7 +39,7 @@ const (
 // newCaching starts the clients in a share of the plans.
 func newCaching(c *Cluster) *caching {
 	rng := newRand(c.opts.Seed, "caching")
-	g := &caching{load: load{cluster: c, level: feature.ClientTracking}, db: pick(rng, uint8(0), 0, 2)}
+	g := &caching{load: load{cluster: c}, db: pick(rng, uint8(0), 0, 2)}
 	if !c.runsLoad("caching", rng, cachingShare) {
 		return g
 	}
@@ -115,7 +114,7 @@ func (k *cachingClient) connect() bool {
 		return true
 	}
 	k.cache, k.held, k.life = make(map[string]int64), nil, 0
-	if !n.up || n.paused || n.resuming || n.savedMap.FeatureLevel < feature.ClientTracking {
+	if !n.up || n.paused || n.resuming {
 		return false
 	}
 	k.life = n.life

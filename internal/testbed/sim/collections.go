@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -76,7 +75,7 @@ func (g *collectionClient) sendBatch() {
 		return
 	}
 	n := c.anyNode(g.rng)
-	if n == nil || n.savedMap.FeatureLevel < feature.Collections {
+	if n == nil {
 		g.later()
 		return
 	}
@@ -84,7 +83,7 @@ func (g *collectionClient) sendBatch() {
 	for range 1 + g.rng.IntN(maxBatchCommands) {
 		op, want := g.drawCommand()
 		op.DB = g.db
-		if n.savedMap.FeatureLevel >= feature.Redis8Commands && g.rng.IntN(4) == 0 {
+		if g.rng.IntN(4) == 0 {
 			script := command.New("eval", []byte(rolledBack), []byte("1"), []byte(g.tag+"list"))
 			script.DB = g.db
 			batch.Calls, wants = append(batch.Calls, router.Call{Operation: script}), append(wants, rolledBack)

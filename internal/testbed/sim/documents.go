@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
@@ -57,7 +56,7 @@ func (s documentShape) ringText(first int) string {
 
 // newDocuments starts the clients in a share of the plans.
 func newDocuments(c *Cluster) *documents {
-	d := &documents{load: load{cluster: c, level: feature.JSON}}
+	d := &documents{load: load{cluster: c, crossShard: true}}
 	if c.runsLoad("documents", newRand(c.opts.Seed, "documents"), documentsShare) {
 		for i := range editors {
 			e := d.newEditor(i)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
@@ -52,7 +51,7 @@ const (
 // newEvicting starts the clients in a share of the plans.
 func newEvicting(c *Cluster) *evicting {
 	rng := newRand(c.opts.Seed, "evicting")
-	l := &evicting{load: load{cluster: c, level: feature.DatabaseLimits}, sizes: map[reporter][]kv.DatabaseSize{}}
+	l := &evicting{load: load{cluster: c}, sizes: map[reporter][]kv.DatabaseSize{}}
 	l.eviction = pick(rng, placement.NoEviction, placement.AllKeysLRU, placement.AllKeysLFU, placement.AllKeysRandom,
 		placement.VolatileLRU, placement.VolatileTTL)
 	if !c.runsLoad("evicting", rng, evictingShare) {
@@ -75,7 +74,7 @@ func (l *evicting) limit(rng *rand.Rand) {
 		limit := c.newest().Settings.Limits[cacheDatabase]
 		n := c.anyNode(rng)
 		switch {
-		case n == nil || c.newest().FeatureLevel < feature.DatabaseLimits:
+		case n == nil:
 		case limit.Eviction != l.eviction:
 			l.propose(n, placement.Change{
 				SetEviction: &placement.SetEviction{Database: cacheDatabase, Eviction: l.eviction},

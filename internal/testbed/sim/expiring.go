@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -92,7 +91,7 @@ func (x *expiring) write() {
 	set := m.Set()
 	op := commandOn(set[0], set[1:]...)
 	batch, submit := &router.Batch{}, n.submit
-	if n.router.Topology().Map.FeatureLevel >= feature.WatchLimits && x.keys%2 == 0 { // the executor chooses the time
+	if x.keys%2 == 0 { // the executor chooses the time
 		op = commandOn("eval", "return redis.call('set', KEYS[1], 'v', 'nx', 'px', ARGV[1]) and 1", "1", m.Key, set[4])
 		batch.Atomic, submit = &router.Atomic{}, n.submitInStages
 	}

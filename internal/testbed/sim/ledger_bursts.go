@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -20,7 +19,7 @@ const (
 
 // newBursts starts a ledger with many keys whose clients all send at the same time, so that coordinators form groups.
 func newBursts(c *Cluster) *ledger {
-	l := &ledger{load: load{cluster: c, level: feature.CrossShardTransactions}, databases: make(map[string]uint8)}
+	l := &ledger{load: load{cluster: c, crossShard: true}, databases: make(map[string]uint8)}
 	if !c.runsLoad("bursts", newRand(c.opts.Seed, "bursts"), burstsShare) {
 		return l
 	}

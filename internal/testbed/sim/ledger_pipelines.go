@@ -11,7 +11,7 @@ import (
 // sendPipeline sends reads, appends, scripts and transactions without waiting in between. They must keep their order.
 func (b *bookkeeper) sendPipeline() {
 	c, l := b.cluster, b.ledger
-	e := &request{cluster: c, rng: b.rng, level: l.level}
+	e := &request{cluster: c, rng: b.rng, crossShard: l.crossShard}
 	n := e.chooseNode()
 	if n == nil {
 		b.next()

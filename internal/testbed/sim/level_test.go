@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 
-// TestFeatureLevelRises finds a cluster that begins as one of the release that knew no levels.
+// TestFeatureLevelRises finds a cluster that begins at the previous release's level.
 func TestFeatureLevelRises(t *testing.T) {
 	for seed := uint64(1); seed < 100; seed++ {
 		c := newCluster(t, sim.Options{Seed: seed, Controlled: true})
@@ -23,5 +23,5 @@ func TestFeatureLevelRises(t *testing.T) {
 		}
 		return
 	}
-	t.Error("no cluster begins without a level")
+	t.Error("no cluster begins below the highest level")
 }

@@ -7,17 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 // load is a group of clients, each of which does one thing after another until all are stopped.
 type load struct {
-	cluster *Cluster
-	level   katakv.FeatureLevel // what the clients need
-	think   time.Duration       // the longest pause of a client; zero: defaultThink
-	busy    int                 // clients that are working
-	stopped bool
+	cluster    *Cluster
+	crossShard bool          // requests may have keys of several shards
+	think      time.Duration // the longest pause of a client; zero: defaultThink
+	busy       int           // clients that are working
+	stopped    bool
 }
 
 const defaultThink = 400 * time.Millisecond
@@ -88,7 +87,7 @@ func (c *loadClient) send(patience time.Duration, op command.Operation, ended fu
 
 // start sends a request that has its command.
 func (c *loadClient) start(e *request, writes bool) {
-	e.cluster, e.rng, e.number, e.level = c.cluster, c.rng, c.number, c.level
+	e.cluster, e.rng, e.number, e.crossShard = c.cluster, c.rng, c.number, c.crossShard
 	if c.usesRequestIDs && writes {
 		e.id, e.ids = c.ids.next(), c.ids
 	}

@@ -40,7 +40,7 @@ const (
 
 // newRedisLoad draws whether the run has these clients.
 func newRedisLoad(c *Cluster) *redisLoad {
-	s := &redisLoad{load: load{cluster: c, level: katakv.MaxFeatureLevel}, published: make(map[string]bool)}
+	s := &redisLoad{load: load{cluster: c, crossShard: true}, published: make(map[string]bool)}
 	share := 0.3
 	if c.opts.Nodes == 1 && c.opts.Shards == 1 { // only there do batches share a sync
 		share = 1
@@ -111,7 +111,7 @@ func (c *redisClient) changeKeys() {
 // connect opens a connection to some node, and reports whether there is one.
 func (c *redisClient) connect() bool {
 	n := c.cluster.anyNode(c.rng)
-	if n == nil || n.router.Topology().Map.FeatureLevel < c.level {
+	if n == nil {
 		return false
 	}
 	if n.port == nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -28,8 +27,8 @@ type request struct {
 	read  katakv.Consistency
 	// patience is how long the client waits for the answer to each attempt.
 	patience time.Duration
-	// level is the feature level that the command needs, if it is higher than feature level 4.
-	level katakv.FeatureLevel
+	// crossShard is set if the command may have keys of several shards.
+	crossShard bool
 	// done receives the result.
 	done func(requestResult)
 
@@ -69,7 +68,7 @@ func (e *request) run() {
 // node, as those of an application with one URL do, so that its executor forms groups.
 func (e *request) chooseNode() *Node {
 	n, first := e.cluster.anyNode(e.rng), e.cluster.nodes[0]
-	if e.level >= feature.CrossShardTransactions && first.reachable() && chance(e.rng, 0.5) {
+	if e.crossShard && first.reachable() && chance(e.rng, 0.5) {
 		n = first
 	}
 	if n == nil || !e.isOfferedBy(n) {
@@ -78,14 +77,14 @@ func (e *request) chooseNode() *Node {
 	return n
 }
 
-// isOfferedBy reports whether a node has the feature level that the request needs. For several slots that is the level
-// of its router, which gets a map last: until then it reads each shard at a moment of its own.
+// isOfferedBy reports whether a node has a cluster map. For several slots that must be its router, which gets the map
+// last.
 func (e *request) isOfferedBy(n *Node) bool {
 	m := n.savedMap
-	if e.level >= feature.CrossShardTransactions {
+	if e.crossShard {
 		m = n.router.Topology().Map
 	}
-	return m != nil && m.FeatureLevel >= max(feature.Collections, e.level)
+	return m != nil
 }
 
 // sendTo sends the next attempt.
@@ -134,7 +133,7 @@ func (e *request) sendTo(n *Node) {
 // submit passes the batch of an attempt to a node.
 func (e *request) submit(n *Node, b *router.Batch, done func([]router.Call)) {
 	submit := n.submit
-	if e.level >= feature.CrossShardTransactions {
+	if e.crossShard {
 		b.Order, submit = router.OrderStrict, n.submitInStages
 	}
 	submit(e.number, b, done)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
@@ -80,8 +79,8 @@ type searching struct {
 
 func newSearching(c *Cluster, p *Plan) *searching {
 	s := &searching{
-		load:  load{cluster: c, level: feature.Search, think: c.opts.Search.Think},
-		admin: load{cluster: c, level: feature.Search, think: redefineThink},
+		load:  load{cluster: c, crossShard: true, think: c.opts.Search.Think},
+		admin: load{cluster: c, crossShard: true, think: redefineThink},
 	}
 	if !c.opts.Search.enabled() {
 		return s

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -29,7 +28,7 @@ func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(
 // does not wait for the rebuild, which only makes searches wait. The next call retries what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
-		if s.node.router.Topology().Map.FeatureLevel >= feature.Search && s.refresh() == nil {
+		if s.refresh() == nil {
 			s.indexer.SetOutdated(false)
 		}
 		for _, ix := range s.catalog.Altered() {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/lab/workload"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -41,7 +40,7 @@ const (
 // newStreams starts the clients in a share of the plans.
 func newStreams(c *Cluster, faults []Fault) *streams {
 	rng := newRand(c.opts.Seed, "streams")
-	s := &streams{load: load{cluster: c, level: feature.Streams}, db: pick(rng, uint8(0), 0, 3)}
+	s := &streams{load: load{cluster: c}, db: pick(rng, uint8(0), 0, 3)}
 	s.trims, s.quiet = chance(rng, 0.5), chance(rng, 0.4)
 	s.exact = !hasInexactClocks(faults)
 	if !c.runsLoad("streams", rng, streamsShare) {

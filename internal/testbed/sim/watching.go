@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -25,7 +24,7 @@ type watcher struct {
 
 // newWatchers starts the clients in a share of the plans.
 func newWatchers(c *Cluster) *load {
-	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: feature.WatchLimits}
+	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, crossShard: true}
 	if !c.runsLoad("watching", rng, watchingShare) {
 		return l
 	}

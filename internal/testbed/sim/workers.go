@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -53,7 +52,7 @@ func (w *worker) takeNewKey() {
 // work sends a pipeline, and compares the replies up to the first one that is in doubt.
 func (w *worker) work() {
 	n := w.cluster.anyNode(w.rng)
-	if n == nil || n.savedMap.FeatureLevel < feature.Collections {
+	if n == nil {
 		w.next()
 		return
 	}
