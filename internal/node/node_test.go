@@ -130,7 +130,7 @@ func (c *cluster) firstMap(replicas int) *placement.Map {
 	c.t.Helper()
 	var nodes []placement.Node
 	for i := range founders {
-		nodes = append(nodes, placement.Node{Weight: 1, Addresses: c.cfgs[i].Advertised})
+		nodes = append(nodes, placement.Node{Weight: 1, Addresses: c.cfgs[i].Advertised, FeatureLevel: katakv.MinFeatureLevel})
 	}
 	m, err := placement.Bootstrap(c.id, nodes, 6, placement.Settings{Replicas: replicas, MaxValueBytes: 1 << 20})
 	if err != nil {

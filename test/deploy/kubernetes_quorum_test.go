@@ -67,26 +67,6 @@ func quorumScenario(n *namespaceShell) {
 	}
 }
 
-// firstUpdateScenario starts from 0.4.0, whose pods do not wait for a quorum.
-func firstUpdateScenario(n *namespaceShell) {
-	n.sh("helm install katakv %s/0.4.0/deploy/helm/katakv --wait --set %s", *releases,
-		"image.repository=localhost/katakv,image.tag=0.4.0,resources.requests.cpu=10m,initialSettings.shards=3,shutdownDelaySeconds=2")
-	n.refuses(upgrade+"auth.password=new", "upgrade the chart and the image first")
-	w := n.startDefaultWriter()
-	repair := n.loseHost("katakv-0")
-	n.eventually("kubectl get statefulset katakv", "2/3")
-	n.refuses(upgrade+"image.tag=current", "a pod is not ready")
-	repair()
-	n.awaitRollout(3)
-
-	repair = n.updateWhileAHostFails(upgrade + "image.tag=current")
-	n.eventually("kubectl exec katakv-2 -- katakv health --ready", "the update is paused")
-	w.advance()
-	repair()
-	n.awaitRollout(3)
-	w.check()
-}
-
 // rollbackScenario goes from five pods to three without a drain, first against the scale-down policy.
 func rollbackScenario(n *namespaceShell) {
 	const undrained, objects = "needs drained nodes", "statefulset/katakv configmap/katakv"

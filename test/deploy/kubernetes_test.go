@@ -35,7 +35,6 @@ func TestKubernetes(t *testing.T) {
 		{"TLS", tlsScenario, false},
 		{"Quorum", quorumScenario, false},
 		{"Rollback", rollbackScenario, false},
-		{"FirstUpdate", firstUpdateScenario, false},
 		{"Recovery", recoveryScenario, false},
 		{"Restore", restoreScenario, false},
 		{"Migration", migrationScenario, false},

@@ -128,7 +128,7 @@ func TestJoiningNeedsThePassword(t *testing.T) {
 
 // TestUpgradeClosesThePeerPorts upgrades clusters of the last release whose nodes have no credential at all.
 func TestUpgradeClosesThePeerPorts(t *testing.T) {
-	previous := buildPrevious(t, "7677ccf9")
+	previous := buildPrevious(t, previousRelease)
 	upgrade := func(t *testing.T, password string) *localcluster.Cluster {
 		program := previous
 		c := harness.Start(t, localcluster.Options{Shards: 1, Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {

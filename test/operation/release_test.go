@@ -24,6 +24,12 @@ import (
 // listen on another loopback host. peerPort is that of one node.
 func startSample(t *testing.T, name, host, peerPort string) *localcluster.Cluster {
 	t.Helper()
+	return harness.Start(t, sampleOptions(t, name, host, peerPort))
+}
+
+// sampleOptions unpacks a sample for [startSample].
+func sampleOptions(t *testing.T, name, host, peerPort string) localcluster.Options {
+	t.Helper()
 	require.Linux(t, "loopback addresses other than 127.0.0.1")
 	dir := unpackSample(t, name)
 	layout := filepath.Join(dir, "cluster.json")
@@ -35,7 +41,7 @@ func startSample(t *testing.T, name, host, peerPort string) *localcluster.Cluste
 	if err := os.WriteFile(layout, addresses, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return harness.Start(t, localcluster.Options{Dir: dir, ServeArgs: []string{"--join", host + ":" + peerPort}})
+	return localcluster.Options{Dir: dir, ServeArgs: []string{"--join", host + ":" + peerPort}}
 }
 
 // TestDataOfTheRelease opens what the first release has written: `up --shards 6`, killed, so that entries wait in the logs.

@@ -30,6 +30,7 @@ type sample struct {
 }
 
 var samples = []sample{
+	{"dd0bee4", 7, "127.0.7.9", "29100"},
 	{"e2608343", 10, "127.0.7.2", "14886"},
 	{"ec684568", 11, "127.0.7.3", "16200"},
 	{"9d47cae9", 12, "127.0.7.4", "21001"},
@@ -49,8 +50,10 @@ func TestSampleData(t *testing.T) {
 			harness.CheckKeyCounts(t, c.Nodes[2].Plain)
 			conn := harness.Dial(t, c.Nodes[1].Plain)
 			wantReply(t, conn, []string{"notify-keyspace-events", "xE"}, "CONFIG", "GET", "notify-keyspace-events")
-			harness.Do(t, conn, "SELECT", 9)
-			wantReply(t, conn, []string{"maxmemory", "1073741824"}, "CONFIG", "GET", "maxmemory")
+			if s.level >= 10 {
+				harness.Do(t, conn, "SELECT", 9)
+				wantReply(t, conn, []string{"maxmemory", "1073741824"}, "CONFIG", "GET", "maxmemory")
+			}
 			harness.SameChecksums(t, c)
 		})
 	}
@@ -60,6 +63,9 @@ func TestSampleBackupAndArchive(t *testing.T) {
 	t.Parallel()
 	for _, s := range samples {
 		for _, kind := range []string{"backup", "archive"} {
+			if kind == "archive" && s.level < 10 { // that release had none
+				continue
+			}
 			t.Run(s.commit+"/"+kind, func(t *testing.T) {
 				t.Parallel()
 				dir := unpackSample(t, kind+"-"+s.commit)
@@ -95,14 +101,36 @@ func checkSample(t *testing.T, addr string, level katakv.FeatureLevel) {
 	if level >= 12 {
 		checkSampleLevel12(t, harness.Dial(t, addr))
 	}
-	conn := harness.Dial(t, addr)
+	if level >= 10 {
+		checkSampleLevel10(t, harness.Dial(t, addr))
+	}
+	checkSampleBasics(t, addr)
+}
+
+// checkSampleLevel10 checks streams, cross-shard transactions and a function.
+func checkSampleLevel10(t *testing.T, conn *client.Conn) {
+	t.Helper()
 	for _, database := range []int{0, 1} {
 		harness.Do(t, conn, "SELECT", database)
 		checkSampleStreams(t, conn)
 		checkSampleTransactions(t, conn)
 	}
 	wantReply(t, conn, []string{"42"}, "FCALL", "answer", 0)
-	checkSampleBasics(t, addr)
+}
+
+// TestSamplePreparedParticipant opens a cluster of level 11 that was killed after it had answered a cross-shard
+// transaction with a large SPOP, but before the set's shard had applied it. Later levels draw other members. The list
+// {a}popped has the reply, without the dots that pad each member.
+func TestSamplePreparedParticipant(t *testing.T) {
+	t.Parallel()
+	c := startSample(t, "prepared-ec684568", "127.0.7.10", "25101")
+	conn := harness.Dial(t, c.Nodes[0].Plain)
+	query := []any{"SMISMEMBER", "{b}set"}
+	for _, member := range flatten(harness.Do(t, conn, "LRANGE", "{a}popped", 0, -1)) {
+		query = append(query, member+strings.Repeat(".", 8000-len(member)))
+	}
+	wantReply(t, conn, []string{"300"}, "SCARD", "{b}set")
+	wantReply(t, conn, slices.Repeat([]string{"0"}, 3300), query...)
 }
 
 // checkSampleBasics checks what every sample has.

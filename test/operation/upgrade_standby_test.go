@@ -3,25 +3,18 @@ package operation
 import (
 	"fmt"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
 
-// TestUpgradeWithStandby upgrades a primary and two standbys of an earlier release: one before the primary, and one
+// TestUpgradeWithStandby upgrades a primary and two standbys of the previous release: one before the primary, and one
 // after it. They replicate throughout, and afterwards are consistent and have the primary's functions.
 func TestUpgradeWithStandby(t *testing.T) {
 	t.Parallel()
-	for _, from := range upgradeSources() {
-		t.Run(from.commit, func(t *testing.T) { upgradeWithStandby(t, buildPrevious(t, from.commit), from.level) })
-	}
-}
-
-func upgradeWithStandby(t *testing.T, previous string, level katakv.FeatureLevel) {
+	previous := buildPrevious(t, previousRelease)
 	start := func(shards int) (c *localcluster.Cluster, upgrade func()) {
 		program := previous
 		c = harness.Start(t, localcluster.Options{Nodes: 1, Shards: shards, Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {
@@ -69,28 +62,11 @@ func upgradeWithStandby(t *testing.T, previous string, level katakv.FeatureLevel
 		_, err := harness.Dial(t, addr).Do(t.Context(), "JSON.SET", "new type", "$", "[1]")
 		return err
 	})
-	reports := func(text string) {
-		t.Helper()
-		harness.Eventually(t, func() error {
-			if problem := harness.View(t, late.Nodes[0]).FollowProblem; !strings.Contains(problem, text) {
-				return fmt.Errorf("the standby reports %q, want %q", problem, text)
-			}
-			return nil
-		})
-	}
-	if level >= jsonAndSearchLevel {
-		replicates("old standby, JSON document")
-		upgradeLate()
-	} else { // the old standby receives the first JSON document only after its upgrade
-		reports("JSON document")
-		harness.Change(t, late, "set", fmt.Sprint("max-feature-level=", level))
-		upgradeLate()
-		reports("needs feature level 12")
-		harness.Change(t, late, "set", "max-feature-level=0")
-	}
+	replicates("old standby, JSON document")
+	upgradeLate()
 
 	w := harness.StartWorkload(t, addr)
-	for _, c := range standbys { // only key patches bring the function
+	for _, c := range standbys {
 		conn := harness.Dial(t, c.Nodes[0].Plain)
 		harness.Eventually(t, func() error {
 			_, err := conn.Do(t.Context(), "FCALL_RO", "recorded", 1, "absent")

@@ -20,41 +20,25 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// upgradeSource is a release from which upgrades are tested, and the highest feature level that it supports.
-type upgradeSource struct {
-	commit string
-	level  katakv.FeatureLevel
-}
-
-// upgradeSources returns the releases to upgrade from. Each costs a build and several clusters, so only full-size runs
-// take all. The others take the last release, and two that lack a feature whose refusal is tested.
-func upgradeSources() []upgradeSource {
-	always := []upgradeSource{{"9d47cae9", 12}, {"c77f5db1", 13}, {"7677ccf9", 16}}
-	if !require.Full() {
-		return always
-	}
-	return append(always, []upgradeSource{{"e2608343", 10}, {"ec684568", 11}, {"1069c957", 14}, {"5c099de9", 15}}...)
-}
-
-// jsonAndSearchLevel is the feature level that added JSON documents and search indexes.
-const jsonAndSearchLevel = 12
+// previousRelease is the release from which a cluster upgrades node by node. Its feature level is the minimum.
+const previousRelease = "7677ccf9"
 
 // buildingPrevious keeps two tests from building the same release.
 var buildingPrevious sync.Mutex
 
 // buildPrevious returns the program of a release. It builds that from the history of the repository, once for each
 // version of Go on a machine.
-func buildPrevious(t *testing.T, previousRelease string) string {
+func buildPrevious(t *testing.T, commit string) string {
 	t.Helper()
 	git := require.Tool(t, "git")
-	if exec.CommandContext(t.Context(), git, "cat-file", "-e", previousRelease+"^{commit}").Run() != nil {
-		t.Skipf("release %s is not in this clone: git fetch --unshallow", previousRelease)
+	if exec.CommandContext(t.Context(), git, "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		t.Skipf("release %s is not in this clone: git fetch --unshallow", commit)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = t.TempDir()
 	}
-	program := filepath.Join(cache, "katakv", "releases", previousRelease+"-"+runtime.Version(), "previous")
+	program := filepath.Join(cache, "katakv", "releases", commit+"-"+runtime.Version(), "previous")
 	buildingPrevious.Lock()
 	defer buildingPrevious.Unlock()
 	_, err = os.Stat(program)
@@ -64,7 +48,7 @@ func buildPrevious(t *testing.T, previousRelease string) string {
 	// The rename keeps an interrupted build, or that of another clone, from leaving half a program.
 	dir, unfinished := t.TempDir(), fmt.Sprint(program, ".", os.Getpid())
 	for _, args := range [][]string{
-		{git, "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), previousRelease},
+		{git, "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), commit},
 		{"tar", "-C", dir, "-xf", filepath.Join(dir, "source.tar")},
 		{"go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", unfinished, "./cmd/katakv"},
 		{"mv", unfinished, program},
@@ -162,15 +146,10 @@ func (r *release) wantLevel(t *testing.T, level katakv.FeatureLevel, why string)
 	}
 }
 
-// TestUpgradeNodeByNode upgrades a cluster of an earlier release to this commit, one node at a time and under load, with a
+// TestUpgradeNodeByNode upgrades a cluster of the previous release to this commit, one node at a time and under load, with a
 // rollback of the last node. The cluster is backed up while its nodes differ, and archived throughout.
 func TestUpgradeNodeByNode(t *testing.T) {
-	for _, from := range upgradeSources() {
-		t.Run(from.commit, func(t *testing.T) { upgradeNodeByNode(t, buildPrevious(t, from.commit), from.level) })
-	}
-}
-
-func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.FeatureLevel) {
+	previous, previousLevel := buildPrevious(t, previousRelease), katakv.MinFeatureLevel
 	r := &release{programs: map[int]string{1: previous, 2: previous, 3: previous}}
 	r.Cluster = harness.Start(t, localcluster.Options{Shards: 5, Wrap: func(n *localcluster.Node, cmd *exec.Cmd) error {
 		cmd.Path = r.programs[n.ID]
@@ -187,32 +166,11 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	createIndex := []any{"FT.CREATE", "idx", "PREFIX", 1, "indexed:", "SCHEMA", "t", "TAG"}
 	conn := harness.Dial(t, r.Nodes[0].Plain)
 	harness.Do(t, conn, "HSET", "indexed:1", "t", "a")
-	hasSearch := previousLevel >= jsonAndSearchLevel
-	if hasSearch { // the index then passes through the rest of the upgrade, and through the rollback
-		harness.Do(t, conn, createIndex...)
-		indexNumbers(t, conn)
-		r.wantSearches(t)
-	}
-	for _, gated := range []struct {
-		level   katakv.FeatureLevel
-		command []any
-		applies bool
-	}{
-		{12, createIndex, true},
-		{13, []any{"FT.SEARCH", "numbers", "word7", "HIGHLIGHT"}, hasSearch},
-		{13, []any{"FT.CREATE", "unicode", "TEXT_RULES", 2, "SCHEMA", "t", "TEXT"}, hasSearch},
-		{13, []any{"FT.HYBRID", "idx", "SEARCH", "*", "VSIM", "@v", "$v"}, true},
-		{14, []any{"SYNC"}, true},
-		{16, []any{"BF.ADD", "filter", "item"}, true},
-		{16, []any{"CONFIG", "SET", "bf-initial-size", 5}, true},
-		{17, []any{"BF.RESERVE", "filter", 0.01, 100, 4}, true},
-	} {
-		if gated.applies && previousLevel < gated.level {
-			_, err := harness.Dial(t, r.Nodes[0].Plain).Do(t.Context(), gated.command...)
-			if err == nil || !strings.Contains(err.Error(), fmt.Sprint("feature level ", gated.level)) {
-				t.Errorf("%v with an old node: got %v", gated.command, err)
-			}
-		}
+	harness.Do(t, conn, createIndex...) // the index then passes through the rest of the upgrade, and through the rollback
+	indexNumbers(t, conn)
+	r.wantSearches(t)
+	if _, err := conn.Do(t.Context(), "BF.RESERVE", "filter", 0.01, 100, 4); err == nil || !strings.Contains(err.Error(), "feature level 17") {
+		t.Errorf("a feature of the next level with an old node: got %v", err)
 	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)
@@ -226,10 +184,6 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 
 	r.replace(t, r.Nodes[2], harness.Executable)
 	r.wantLevel(t, katakv.MaxFeatureLevel, "")
-	if !hasSearch {
-		harness.Do(t, conn, createIndex...)
-		indexNumbers(t, conn)
-	}
 	r.wantSearches(t)
 	if got := harness.Do(t, conn, "FT.SEARCH", "idx", "@t:{a}", "NOCONTENT"); len(got.Elems) != 2 {
 		t.Errorf("FT.SEARCH after the upgrade: got %v", got)

@@ -57,10 +57,15 @@ func (h *host) Send(to katakv.NodeID, m wire.Message) bool {
 // start returns node 1 of some nodes.
 func start(t *testing.T, nodes int) (*machine.Machine, *host) { return startAs(t, 1, nodes) }
 
+// currentNodes returns nodes that run this program.
+func currentNodes(count int) []placement.Node {
+	return slices.Repeat([]placement.Node{{FeatureLevel: katakv.MaxFeatureLevel}}, count)
+}
+
 func startAs(t *testing.T, self katakv.NodeID, nodes int) (*machine.Machine, *host) {
 	t.Helper()
 	settings := placement.Settings{Replicas: min(nodes, 3)}
-	clusterMap, err := placement.Bootstrap(1, make([]placement.Node, nodes), 1, settings)
+	clusterMap, err := placement.Bootstrap(1, currentNodes(nodes), 1, settings)
 	if err != nil {
 		t.Fatal(err)
 	}

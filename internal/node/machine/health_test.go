@@ -12,7 +12,7 @@ import (
 
 // TestReadiness asks for the cluster's health and for that of node 1, which has replicas of some shards.
 func TestReadiness(t *testing.T) {
-	m, err := placement.Bootstrap(1, make([]placement.Node, 5), 10, placement.Settings{Replicas: 3})
+	m, err := placement.Bootstrap(1, currentNodes(5), 10, placement.Settings{Replicas: 3})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestReadiness(t *testing.T) {
 
 // A node that has lost its disk joins without replicas. Its readiness must not allow the next node to be stopped.
 func TestReplacementIsNotReadyUntilRebuilt(t *testing.T) {
-	m, err := placement.Bootstrap(1, make([]placement.Node, 3), 3, placement.Settings{Replicas: 3})
+	m, err := placement.Bootstrap(1, currentNodes(3), 3, placement.Settings{Replicas: 3})
 	if err != nil {
 		t.Fatal(err)
 	}

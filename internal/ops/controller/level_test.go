@@ -24,15 +24,15 @@ func TestFeatureLevelRises(t *testing.T) {
 		}
 	}
 	for id := katakv.NodeID(1); id <= 3; id++ {
-		report(id, 2)
-		want(0, "n4 supports none")
+		report(id, katakv.MaxFeatureLevel)
+		want(katakv.MinFeatureLevel, "n4 supports no more")
 	}
 	w.change(placement.Change{SetNodeState: &placement.SetNodeState{ID: 4, State: placement.NodeDead}})
 	w.down[4] = true
-	want(0, "n4 is dead, and may come back")
-	limit(1)
+	want(katakv.MinFeatureLevel, "n4 is dead, and may come back")
+	limit(katakv.MinFeatureLevel)
 	w.change(placement.Change{RemoveNode: &placement.RemoveNode{ID: 4}})
-	want(1, "n4 was removed, and 1 is the limit")
+	want(katakv.MinFeatureLevel, "n4 was removed, but there is a limit")
 	limit(0)
-	want(2, "there is no limit any more")
+	want(katakv.MaxFeatureLevel, "there is no limit any more")
 }

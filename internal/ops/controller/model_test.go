@@ -36,7 +36,7 @@ func newModel(t *testing.T, nodes, shards, replicas int) *model {
 	t.Helper()
 	all := make([]placement.Node, nodes)
 	for i := range all {
-		all[i].Addresses = addressesOf(i + 1)
+		all[i].Addresses, all[i].FeatureLevel = addressesOf(i+1), katakv.MinFeatureLevel
 	}
 	m, err := placement.Bootstrap(7, all, shards, placement.Settings{Replicas: replicas})
 	if err != nil {

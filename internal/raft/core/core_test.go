@@ -62,7 +62,7 @@ func newHarnessAnyRandom(t testing.TB, nodes, shards int, change ...func(*core.C
 	list := make([]placement.Node, nodes)
 	for i := range list {
 		a := fmt.Sprintf("10.0.0.%d:", i+1)
-		list[i] = placement.Node{Weight: 1, Addresses: placement.Addresses{Peer: a + "1", Cluster: a + "2", Plain: a + "3", HTTP: a + "4"}}
+		list[i] = placement.Node{Weight: 1, FeatureLevel: katakv.MaxFeatureLevel, Addresses: placement.Addresses{Peer: a + "1", Cluster: a + "2", Plain: a + "3", HTTP: a + "4"}}
 	}
 	m, err := placement.Bootstrap(1, list, shards, placement.Settings{Replicas: nodes, MaxValueBytes: 1 << 20})
 	if err != nil {

@@ -2,13 +2,11 @@ package core_test
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -19,12 +17,6 @@ import (
 // archived returns cores that lead, with a cluster map that has an archive.
 func archived(t *testing.T) *harness {
 	h := newHarness(t, 3, 1)
-	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.ChangeLog
-	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = feature.ChangeLog
-	}
-	h.m = &m
 	h.elect()
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.MinHistoryBytes}})
 	h.change(placement.Change{SetArchive: &placement.SetArchive{Archive: "/archive"}})

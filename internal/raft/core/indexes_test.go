@@ -51,7 +51,7 @@ func TestIndexBacklogDelaysOnlyIndexedKeys(t *testing.T) {
 		cfg.Indexes, cfg.Busy = indexes, func(time.Duration) { busy = true }
 	})
 	c, m := h.cores[0], *h.m
-	m.Epoch, m.FeatureLevel = m.Epoch+1, katakv.MaxFeatureLevel
+	m.Epoch++
 	c.SetMap(&m)
 	h.elect()
 	submit := func(ops []command.Operation) {

@@ -1,26 +1,18 @@
 package core_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// newBusyHarness returns three nodes at feature level 12, which count their reports of large work.
+// newBusyHarness returns three nodes, which count their reports of large work.
 func newBusyHarness(t *testing.T, busy *int) *harness {
 	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func(time.Duration) { *busy++ } })
-	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.RangeDeletions
-	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = m.FeatureLevel
-	}
-	h.m = &m
 	h.elect()
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.MinHistoryBytes}})
 	h.settle() // the change has given the cores the new level

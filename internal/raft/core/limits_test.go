@@ -2,11 +2,9 @@ package core_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -36,12 +34,6 @@ func (h *harness) size() int64 {
 
 func TestLimitsFollowTheMap(t *testing.T) {
 	h := newHarness(t, 3, 1)
-	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.DatabaseLimits
-	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = feature.DatabaseLimits
-	}
-	h.m = &m
 	h.elect()
 	leader := h.leader(1)
 	if h.fill(leader, 3, 1500); h.size() != 0 {
@@ -80,10 +72,6 @@ func TestFullDiskEvictsOnlyWithALimit(t *testing.T) {
 	for _, database := range []uint8{3, placement.AllDatabases} {
 		for _, maxBytes := range []int64{0, 1 << 30} {
 			h := newHarness(t, 1, 1)
-			m := *h.m
-			m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.SharedLimit
-			m.Nodes[0].FeatureLevel = feature.SharedLimit
-			h.m = &m
 			h.elect()
 			h.change(placement.Change{SetEviction: &placement.SetEviction{Database: database, Eviction: placement.AllKeysLRU}})
 			if maxBytes > 0 {
@@ -117,10 +105,6 @@ func TestFullDiskEvictsOnlyWithALimit(t *testing.T) {
 func TestWriteInThePassOfANewLimitSeesIt(t *testing.T) {
 	for name, maxBytes := range map[string]int64{"removed": 0, "raised": 1 << 30} {
 		h := newHarness(t, 1, 1)
-		m := *h.m
-		m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.DatabaseLimits
-		m.Nodes[0].FeatureLevel = feature.DatabaseLimits
-		h.m = &m
 		h.elect()
 		h.fill(0, 3, 1500)
 		set := func() command.Reply {

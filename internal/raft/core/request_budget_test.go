@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -24,7 +23,7 @@ func TestShardOnDemandStoresMoreRequestIDs(t *testing.T) {
 			}
 		})
 		m := *h.m
-		m.Epoch, m.FeatureLevel, m.Growth.Shards = m.Epoch+1, feature.ShardsOnDemand, onDemand
+		m.Epoch, m.Growth.Shards = m.Epoch+1, onDemand
 		h.m = &m
 		h.cores[0].SetMap(h.m)
 		h.elect()

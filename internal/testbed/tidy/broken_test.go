@@ -92,6 +92,11 @@ func TestBrokenTrees(t *testing.T) {
 			"internal/store/raftlog/a.go": imports("raftlog", "github.com/cockroachdb/pebble/v2/vfs"),
 		}, ""},
 
+		{"feature: at the minimum", tidy.Features, files{
+			"featurelevel.go":                   "package katakv\nconst MinFeatureLevel FeatureLevel = 2",
+			"internal/base/feature/features.go": "package feature\nconst Old katakv.FeatureLevel = 2\nconst New katakv.FeatureLevel = 3",
+		}, `Old has level 2`},
+
 		{"pure: channel", tidy.PureCode, files{"internal/raft/core/a.go": "package core\ntype q chan int"}, `a.go:2: pure packages have no channels`},
 		{"pure: receive", tidy.PureCode, files{"internal/raft/core/a.go": "package core\nvar x = <-y"}, `do not wait`},
 		{"pure: select", tidy.PureCode, files{"internal/raft/core/a.go": "package core\nfunc f() { select {} }"}, `do not wait`},

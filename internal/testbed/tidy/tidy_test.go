@@ -33,6 +33,7 @@ func TestTree(t *testing.T) {
 		{"package docs", tidy.PackageDocs},
 		{"links", tidy.Links},
 		{"map of packages", tidy.Mapped},
+		{"features", tidy.Features},
 		{"sizes", tidy.Sizes},
 		{"lengths", tidy.Lengths},
 		{"sleeps", tidy.Sleeps},
