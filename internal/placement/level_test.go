@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
+const minimum = katakv.MinFeatureLevel
+
 // report tells what the program of a node supports, as the node does when it starts.
 func report(m *placement.Map, id katakv.NodeID, level katakv.FeatureLevel) placement.Change {
 	n := m.Node(id)
@@ -41,15 +43,15 @@ func TestLevelRisesOnceAllSupportIt(t *testing.T) {
 		if raise := placement.PlanLevel(m); raise != nil {
 			t.Fatalf("%v, although %v supports none", raise, id)
 		}
-		m = mustApply(t, m, report(m, id, 1))
+		m = mustApply(t, m, report(m, id, minimum))
 	}
 	raise := placement.PlanLevel(m)
-	if raise == nil || raise.Level != 1 {
-		t.Fatalf("got %v, want level 1", raise)
+	if raise == nil || raise.Level != minimum {
+		t.Fatalf("got %v, want the minimum", raise)
 	}
-	wantRefused(t, m, placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: 2}}, "not all nodes support it")
+	wantRefused(t, m, placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: minimum + 1}}, "not all nodes support it")
 	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: raise})
-	if again, err := placement.Decode(m.Encode()); err != nil || again.FeatureLevel != 1 || again.Node(3).FeatureLevel != 1 {
+	if again, err := placement.Decode(m.Encode()); err != nil || again.FeatureLevel != minimum || again.Node(3).FeatureLevel != minimum {
 		t.Errorf("got %+v, %v", again, err)
 	}
 	if _, err := m.Apply(placement.Change{RaiseFeatureLevel: raise}); !errors.Is(err, placement.ErrNoChange) {
@@ -63,32 +65,48 @@ func TestLevelRisesOnceAllSupportIt(t *testing.T) {
 func TestLevelIsHeldBack(t *testing.T) {
 	nodes := nodesAt(3)
 	for i := range nodes {
-		nodes[i].FeatureLevel = 1
+		nodes[i].FeatureLevel = minimum
 	}
 	m, err := placement.Bootstrap(7, nodes, 4, placement.Settings{Replicas: 3})
-	if err != nil || m.FeatureLevel != 1 {
-		t.Fatalf("a new cluster begins with %+v, %v, want level 1", m, err)
+	if err != nil || m.FeatureLevel != minimum {
+		t.Fatalf("a new cluster begins with %+v, %v, want the minimum", m, err)
 	}
 	limit := func(level katakv.FeatureLevel) placement.Change {
 		return placement.Change{SetMaxFeatureLevel: &placement.SetMaxFeatureLevel{Level: level}}
 	}
-	m = mustApply(t, m, limit(1))
+	m = mustApply(t, m, limit(minimum))
 	for id := katakv.NodeID(1); id <= 3; id++ {
-		m = mustApply(t, m, report(m, id, 3))
+		m = mustApply(t, m, report(m, id, minimum+2))
 	}
 	if raise := placement.PlanLevel(m); raise != nil {
 		t.Errorf("got %v, want none", raise)
 	}
-	wantRefused(t, m, placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: 2}}, "limit it")
-	m = mustApply(t, m, report(m, 1, 1)) // back to the older program
-	m = mustApply(t, m, report(m, 1, 2))
+	wantRefused(t, m, placement.Change{RaiseFeatureLevel: &placement.RaiseFeatureLevel{Level: minimum + 1}}, "limit it")
+	m = mustApply(t, m, report(m, 1, minimum)) // back to the older program
+	m = mustApply(t, m, report(m, 1, minimum+1))
 	m = mustApply(t, m, limit(0))
 	raise := placement.PlanLevel(m)
-	if raise == nil || raise.Level != 2 {
-		t.Fatalf("got %v, want level 2", raise)
+	if raise == nil || raise.Level != minimum+1 {
+		t.Fatalf("got %v, want the next level", raise)
 	}
 	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: raise})
-	wantRefused(t, m, limit(1), "cannot be lowered")
+	wantRefused(t, m, limit(minimum), "cannot be lowered")
+}
+
+// TestLevelRisesToTheMinimumDespiteDeadNodesAndALimit begins with a map of an older release.
+func TestLevelRisesToTheMinimumDespiteDeadNodesAndALimit(t *testing.T) {
+	m := newMap(t, 3, 4, 3)
+	m.Settings.MaxFeatureLevel = 1
+	m = mustApply(t, m, report(m, 1, katakv.MaxFeatureLevel))
+	m = mustApply(t, m, report(m, 2, katakv.MaxFeatureLevel))
+	if raise, refusal := placement.PlanLevel(m), m.MinLevelError(1); raise != nil || !strings.Contains(refusal.Message, "on n3 too") {
+		t.Fatalf("got %v and %v, want to wait for n3", raise, refusal)
+	}
+	m = mustApply(t, m, placement.Change{SetNodeState: &placement.SetNodeState{ID: 3, State: placement.NodeDead}})
+	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: placement.PlanLevel(m)})
+	if err := m.Validate(); err != nil || m.FeatureLevel != minimum || placement.PlanLevel(m) != nil {
+		t.Errorf("got level %d and %v, want to stay at the minimum", m.FeatureLevel, err)
+	}
 }
 
 // TestNewerMapsAreRefused decodes maps of a program that knows more than this one.

@@ -78,7 +78,7 @@ func TestFullDiskEvictsOnlyWithALimit(t *testing.T) {
 				h.change(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: database, MaxBytes: maxBytes}})
 			}
 			h.fill(0, 3, 100)
-			h.cores[0].SetDisk(m.Nodes[0].ID, space.Status{
+			h.cores[0].SetDisk(h.m.Nodes[0].ID, space.Status{
 				NearlyFull: true, Reserve: space.Reserve{Bytes: 1 << 26, EvictPercent: space.MaxEvictPercent},
 			})
 			for range 10 {

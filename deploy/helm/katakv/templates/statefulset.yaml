@@ -24,13 +24,9 @@
 {{- if and (hasPrefix "/" .Values.archive.url) (not .Values.extraVolumeMounts) }}
   {{- fail "archive.url is a directory: mount a shared volume there with extraVolumes and extraVolumeMounts" }}
 {{- end }}
-{{- /* These two checks see nothing in a rollback or in `helm template`. The pods and scaleDownPolicy cover those. */}}
+{{- /* This check sees nothing in a rollback or in `helm template`. scaleDownPolicy covers those. */}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $running := dig "spec" "replicas" 0 $live | int }}
-{{- $serving := dig "status" "readyReplicas" 0 $live | int }}
-{{- if and $quorumWait $serving (lt $serving $running) (not (contains "KATAKV_SHUTDOWN_QUORUM_WAIT" (toJson $live.spec))) }}
-  {{- fail "a pod is not ready, and the running pods do not wait for a quorum before they stop: repair it first, or accept an outage with quorumWaitSeconds=0" }}
-{{- end }}
 {{- if gt (sub $running .Values.replicas) 1 }}
   {{- fail (printf "going from %v to %v replicas at once can lose a quorum: drain and remove one node at a time" $running .Values.replicas) }}
 {{- end }}
@@ -42,9 +38,6 @@
 {{- if include "katakv.passwordChanges" . }}
   {{- if and (eq (include "katakv.passwordChanges" .) "removed") (gt $running 1) }}
     {{- fail "pods that have started with a password refuse all clients once it is removed: uninstall, and install with auth.enabled=false. The volumes keep the data" }}
-  {{- end }}
-  {{- if not (contains "KATAKV_WATCH_PASSWORD_FILE" (toJson $live.spec)) }}
-    {{- fail "the running pods cannot change their password: upgrade the chart and the image first, then change auth" }}
   {{- end }}
   {{- $_ := set $annotations "katakv/password-revision" (toString .Release.Revision) }}
 {{- else }}
