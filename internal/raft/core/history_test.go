@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
@@ -173,7 +174,7 @@ func TestHistoryKeepsItsLastEntry(t *testing.T) {
 	leader := h.leader(1)
 	for i := range 3 {
 		h.cores[leader].Submit(&replica.Request{Shard: 1, Operations: []command.Operation{
-			command.New("set", h.key(1), make([]byte, 2*placement.MinHistoryBytes)),
+			command.New("set", h.key(1), bytes.Repeat([]byte("x"), 2*placement.MinHistoryBytes)),
 		}})
 		h.settle()
 		h.take(1)

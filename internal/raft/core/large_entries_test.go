@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func newBusyHarness(t *testing.T, busy *int) *harness {
 	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func(time.Duration) { *busy++ } })
 	h.elect()
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.MinHistoryBytes}})
-	h.settle() // the change has given the cores the new level
+	h.settle()
 	return h
 }
 
@@ -36,7 +37,7 @@ func TestLeaderWaitsForBusyFollowers(t *testing.T) {
 		return busy > 0
 	}
 	if isBusy("rpush", nil) || !isBusy("rpush", make([][]byte, 20_000)...) || !isBusy("lrem", []byte("0"), []byte("x")) ||
-		!isBusy("set", make([]byte, 3<<20)) {
+		!isBusy("set", bytes.Repeat([]byte("x"), 3<<20)) {
 		t.Fatal("the core must be busy with all writes but the first")
 	}
 	stepsDown := func() (down bool) {

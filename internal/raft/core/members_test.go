@@ -82,7 +82,7 @@ func newMoveHarness(t *testing.T) *harness {
 	t.Helper()
 	h := newHarness(t, 3, 1)
 	h.stream = true
-	h.change(placement.Change{AddNode: &placement.AddNode{Token: "four", Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.4:1"}}})
+	h.change(placement.Change{AddNode: &placement.AddNode{Token: "four", FeatureLevel: katakv.MaxFeatureLevel, Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.4:1"}}})
 	h.cores = append(h.cores, h.newCore(4, nil))
 	h.elect()
 	return h
@@ -220,7 +220,7 @@ func TestReplicaMoves(t *testing.T) {
 func TestOnlyReplicaMoves(t *testing.T) {
 	h := newHarness(t, 1, 1)
 	h.stream = true
-	h.change(placement.Change{AddNode: &placement.AddNode{Token: "two", Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.2:1"}}})
+	h.change(placement.Change{AddNode: &placement.AddNode{Token: "two", FeatureLevel: katakv.MaxFeatureLevel, Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.2:1"}}})
 	h.cores = append(h.cores, h.newCore(2, nil))
 	h.elect()
 	h.move(1, 1, 2)

@@ -51,7 +51,7 @@ func TestProvisionalAnswersNeedOneVoterAndOneShard(t *testing.T) {
 			h.elect()
 			if h.holdDisk = true; c.grows {
 				h.change(placement.Change{AddNode: &placement.AddNode{
-					Token: "two", Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.2:1"},
+					FeatureLevel: h.m.FeatureLevel, Token: "two", Weight: 1, Addresses: placement.Addresses{Peer: "10.0.0.2:1"},
 				}})
 				h.cores = append(h.cores, h.newCore(2, nil))
 				h.change(placement.Change{BeginMove: &placement.BeginMove{
