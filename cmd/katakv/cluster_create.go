@@ -77,6 +77,11 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	options.User, options.TokenKey = auth.InitialUser(initial), auth.NewTokenKey()
+	// A node that has stored the new map wants its key or its password, which may differ from the node's own.
+	login.Key, err = tlsconfig.KeySecret(options.TokenKey)
+	if err != nil {
+		return err
+	}
 	if !f.yes && !f.asJSON && isTerminal(cmd.InOrStdin()) {
 		question := fmt.Sprintf("Create a cluster of %s?", english.Count(len(f.peers), "node"))
 		if err := askYes(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {

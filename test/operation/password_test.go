@@ -191,6 +191,20 @@ func TestPasswordOfUp(t *testing.T) {
 		for _, n := range u.Nodes {
 			wantPassword(t, n.Plain, run.want)
 		}
+		if run.want != clusterPassword && tryPassword(t, u.Nodes[0].Plain, clusterPassword) == nil {
+			t.Error("the previous password still works")
+		}
 		u.stop(t)
 	}
+}
+
+// TestCreateWithAnotherPassword gives a new cluster another password than its nodes have.
+func TestCreateWithAnotherPassword(t *testing.T) {
+	t.Parallel()
+	own, n := writePassword(t, clusterPassword), newFormingNode(t)
+	n.start(t, nil, "--password-file", own)
+	n.awaitLog(t, "redis port open")
+	wantSuccess(t, "cluster", "create", "--peers", n.peer, "--password-file", own, "--new-password-file", writePassword(t, "other"))
+	n.awaitLog(t, "differs from KATAKV_PASSWORD")
+	wantPassword(t, n.args[len(n.args)-1], "other")
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -11,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/store/datadir"
 )
 
 // resetInterval is the time between two attempts to set the new password.
@@ -20,6 +22,8 @@ const resetInterval = 200 * time.Millisecond
 type passwordFiles struct {
 	reset string         // the password in reset-password-file; empty: none
 	watch *passwordWatch // nil: none
+	// joining is nil unless the node is empty, and has a password for the cluster that it joins.
+	joining *clusterPassword
 }
 
 // readPasswordFiles runs before the node starts, so that an unreadable file fails the start.
@@ -28,22 +32,31 @@ func readPasswordFiles(cfg *Config, logger *slog.Logger) (files passwordFiles, e
 	if err != nil {
 		return files, err
 	}
+	id, _, _ := datadir.Peek(cfg.Data) // the node reports an error when it opens the directory
+	if !id.Active() {                  // a member applies it in startNode
+		files.joining = newClusterPassword(cfg, logger)
+	}
 	files.watch, err = newPasswordWatch(cfg, logger)
 	return files, err
 }
 
+// start runs the tasks that keep the cluster's credentials, until ctx ends.
+func (f passwordFiles) start(ctx context.Context, tasks *sync.WaitGroup, n *node.Node, logger *slog.Logger) {
+	tasks.Go(func() { f.apply(ctx, n, logger) })
+	tasks.Go(func() { ensureClusterKey(ctx, n) })
+}
+
 // apply returns when nothing is left to do, or ctx ends.
 func (f passwordFiles) apply(ctx context.Context, n *node.Node, logger *slog.Logger) {
+	if f.joining != nil {
+		f.joining.applyAfterJoining(ctx, n)
+	}
 	if f.reset != "" {
 		resetPassword(ctx, n, f.reset, logger)
 	}
-	if f.watch == nil {
-		return
+	if f.watch != nil {
+		f.watch.run(ctx, clusterDefaultUser{resettingNode{n, logger}, auth.New(logger)})
 	}
-	// A node that was empty at its start may join a cluster without a password.
-	clock.Poll(ctx, resetInterval, func() bool { return n.Topology().Map != nil })
-	n.Fail(protectOpenCluster(ctx, n, f.watch.password, nil, logger)) // awaitStop reads the node's failures
-	f.watch.run(ctx, clusterDefaultUser{resettingNode{n, logger}, auth.New(logger), f.watch.setting})
 }
 
 // resettingNode is the node through which the password is reset.

@@ -121,7 +121,6 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	if err != nil {
 		return err
 	}
-	ports.guard.node.Store(n)
 	var httpServer *admin.Server
 	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
@@ -181,8 +180,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	manageMemory(ctx, n, &memory)
 	var group sync.WaitGroup
 	serving, stopTasks := context.WithCancel(ctx)
-	group.Go(func() { passwords.apply(serving, n, logger) })
-	group.Go(func() { ensureClusterKey(serving, n) })
+	passwords.start(serving, &group, n, logger)
 
 	failure := awaitStop(ctx, n, plainServer, cfg, logger)
 	stopTasks()
@@ -231,10 +229,13 @@ func startNode(
 	mode.answerPeers(n)
 	cfg.startup.Close()
 	if !cfg.Single {
+		wasMember := n.Topology().Map != nil
 		n.Start()
 		n.Changes.CatchUp(ctx)
-		if err := protectOpenCluster(ctx, n, cfg.clusterPassword(), n.Failed(), logger); err != nil {
-			return err
+		if password := newClusterPassword(cfg, logger); password != nil && wasMember {
+			if err := password.apply(ctx, n, false, n.Failed()); err != nil {
+				return err
+			}
 		}
 	} else if err := (&singleStart{node: n, cfg: cfg, mode: mode, logger: logger}).run(ctx); err != nil {
 		return err
@@ -285,7 +286,7 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 	if cfg.FormsAlone() {
 		formation = nil // see singleStart
 	}
-	return node.Open(node.Config{
+	n, err := node.Open(node.Config{
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: ports.dial, Advertised: ports.advertised,
 		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
@@ -297,4 +298,6 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		ScriptMemory: memory.Script, ScriptCacheBytes: memory.ScriptSourceBytes,
 		Sync: cfg.Sync, StandsAlone: cfg.StandsAlone(), Guard: ports.guard,
 	})
+	ports.guard.node.Store(n)
+	return n, err
 }

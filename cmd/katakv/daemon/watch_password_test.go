@@ -95,7 +95,7 @@ func runPasswordStory(t *testing.T, story string) {
 		case "acl":
 			check(user.change(t.Context(), words[1:]...))
 		case "forget":
-			check(os.Remove(watches[words[1]].recordFile))
+			check(os.Remove(string(watches[words[1]].recordFile)))
 			start(words[1], file(words[1]))
 		case "restart":
 			start(words[1], file(words[1]))
