@@ -92,7 +92,11 @@ func unpackSample(t *testing.T, name string) string {
 	}
 	path, dir := require.SharedData(t, name+".tar.xz"), t.TempDir()
 	wantRun(t, "tar", "--use-compress-program", require.Tool(t, "xz"), "-xf", path, "-C", dir)
-	return filepath.Join(dir, name)
+	entries, err := os.ReadDir(dir)
+	if err != nil || len(entries) != 1 {
+		t.Fatalf("%s: got %v and %v, want one directory", name, entries, err)
+	}
+	return filepath.Join(dir, entries[0].Name())
 }
 
 // unpack returns a temporary directory that holds what is in an archive.

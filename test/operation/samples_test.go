@@ -76,7 +76,11 @@ func TestSampleBackupAndArchive(t *testing.T) {
 				wantSuccess(t, append([]string{kind, "verify", dir}, scratch...)...)
 				n := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0]
 				wantSuccess(t, append([]string{"restore", dir, "--addr", n.HTTP}, scratch...)...)
-				checkSample(t, n.Plain, s.level)
+				if s.level < 10 { // that release's backups have only keys
+					checkSampleKeys(t, n.Plain)
+				} else {
+					checkSample(t, n.Plain, s.level)
+				}
 				harness.CheckKeyCounts(t, n.Plain)
 			})
 		}
@@ -133,8 +137,8 @@ func TestSamplePreparedParticipant(t *testing.T) {
 	wantReply(t, conn, slices.Repeat([]string{"0"}, 3300), query...)
 }
 
-// checkSampleBasics checks what every sample has.
-func checkSampleBasics(t *testing.T, addr string) {
+// checkSampleKeys checks the keys that every sample has.
+func checkSampleKeys(t *testing.T, addr string) {
 	t.Helper()
 	conn := harness.Dial(t, addr)
 	for _, database := range []int{0, 1, 9} {
@@ -142,6 +146,13 @@ func checkSampleBasics(t *testing.T, addr string) {
 		checkSampleStrings(t, conn)
 		checkSampleCollections(t, conn)
 	}
+}
+
+// checkSampleBasics also checks the script and the user.
+func checkSampleBasics(t *testing.T, addr string) {
+	t.Helper()
+	checkSampleKeys(t, addr)
+	conn := harness.Dial(t, addr)
 	wantReply(t, conn, []string{"17"}, "EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte("return 17"))), 0)
 	wantReply(t, harness.DialWith(t, addr, client.Options{User: "reader", Password: "secret"}), []string{"42"}, "GET", "n")
 }

@@ -1,9 +1,9 @@
-// Package feature lists every feature that changes stored data or messages between nodes, with the
-// [katakv.FeatureLevel] that introduced it. Code that writes or sends something that older programs do not understand
-// first compares the cluster's level with the feature's constant.
+// Package feature lists the changes of stored data and of messages between nodes that the previous release does not
+// understand. Code that writes or sends one first compares the cluster's level with the feature's constant.
 //
-// Level 0 is the first release, whose log entries hold commands. A new feature gets a constant with the level of the
-// next release: the first such feature raises [katakv.MaxFeatureLevel]. docs/formats.md names the commit of each level.
+// A new feature gets a constant with the level of the next release: the first such feature raises
+// [katakv.MaxFeatureLevel]. Each release raises [katakv.MinFeatureLevel], and deletes the constants up to it.
+// docs/formats.md names the commit of each level.
 //
 // # Concurrency
 //

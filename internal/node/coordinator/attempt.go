@@ -271,7 +271,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		// All prepares may be logged, so a takeover may commit the attempt. Neither unlock keys nor retry before the
 		// primary has answered: its first decision stands, and a retry after a commit would execute the commands twice.
 		c.decide(a, txn.StepAbort)
-	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
+	case (len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
 		// Merged writers wait for the primary instead. That round lets their clients join the next merged transaction,
 		// which would otherwise be half as large.
 		c.commitEarly(a)

@@ -111,8 +111,6 @@ type Stats struct {
 type Coordinator struct {
 	// CountsWriters makes prepares carry [txn.Participant.Writers].
 	CountsWriters bool
-	// AppliesEarly is set if all nodes support [txn.StepApplyEarly].
-	AppliesEarly bool
 	// Healthy is set while no node is suspected or overloaded. Slow attempts are then repeated after RepeatUntil too.
 	Healthy bool
 	// Overtime is how long after its Deadline a transaction still waits for an attempt that is under way.

@@ -93,7 +93,6 @@ func ownHome(s katakv.Slot) katakv.Slot { return s }
 func (w *world) restart(n *node) {
 	n.boot++
 	n.c, n.calls = coordinator.New(n.boot, ownHome), make(map[*coordinator.Transaction]func())
-	n.c.AppliesEarly = n.id != 3 // as during an upgrade
 }
 
 // drive calls a coordinator and carries out the effects.

@@ -89,7 +89,6 @@ func (r *Router) beginTransaction(b *Batch) {
 	m := r.cluster.topology.Map
 	// With a change log, prepares carry the number of writing shards, by which CDC links a transaction's changes.
 	r.transactions.coordinator.CountsWriters = m.KeptHistoryBytes() > 0
-	r.transactions.coordinator.AppliesEarly = true
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 

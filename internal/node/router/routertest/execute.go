@@ -47,7 +47,6 @@ func Execute(store Shards, b router.Batch) {
 // drive executes a transaction, and returns which shards have logged its prepares.
 func drive(store Shards, t *coordinator.Transaction) (served []katakv.Served) {
 	c := coordinator.New(katakv.BootID(boots.Add(1)), store.HomeOf)
-	c.AppliesEarly = true
 	c.Start(1, t)
 	for now := time.Duration(0); c.Busy(); now += time.Second {
 		for fx := c.Effects(); len(fx.Requests) > 0; fx = c.Effects() {
