@@ -13,7 +13,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
 )
 
 // copyFlags are the flags that imports and exports have in common. Each command registers those whose help differs.

@@ -18,8 +18,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
-	"github.com/katakv/katakv/internal/ops/keycopy"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/ops/exporter"
-	"github.com/katakv/katakv/internal/ops/keycopy"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/redisdata/exporter"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 )
 
 type exportFlags struct {

@@ -17,8 +17,8 @@ import (
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/exporter"
-	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/exporter"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
 )
 
 // exportRequestTimeout bounds the requests of an RDB export that carry no data.

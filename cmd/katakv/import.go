@@ -13,9 +13,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/ops/importer"
-	"github.com/katakv/katakv/internal/ops/keycopy"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/redisdata/importer"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 )
 
 // defaultImportRate lets a Redis keep serving its clients during the import.

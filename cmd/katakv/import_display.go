@@ -10,8 +10,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/base/english"
-	"github.com/katakv/katakv/internal/ops/importer"
-	"github.com/katakv/katakv/internal/ops/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/importer"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
 )
 
 // importDisplay shows the progress of an import: a line that is redrawn on a terminal, lines elsewhere.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/daemon"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/ops/importer"
-	"github.com/katakv/katakv/internal/ops/keycopy"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/replay"
+	"github.com/katakv/katakv/internal/ops/redisdata/importer"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/replay"
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 

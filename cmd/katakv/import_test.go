@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 

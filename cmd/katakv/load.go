@@ -13,12 +13,12 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
-	"github.com/katakv/katakv/internal/ops/load"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/bulkload"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 type loadFlags struct {
-	config    load.Config
+	config    bulkload.Config
 	statePath string
 	restart   bool
 	verify    bool
@@ -79,14 +79,14 @@ record differs.`,
 	flags.BoolVar(&csv.NoQuotes, "no-quotes", false, "treat quotes in CSV as ordinary text")
 	flags.BoolVar(&csv.PadRows, "pad-rows", false, "complete short CSV rows with empty cells")
 	flags.BoolVar(&csv.SkipTotals, "skip-totals", false, "skip CSV rows with a label such as 'Total' or 'Sum'")
-	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "number of concurrent connections")
-	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records in flight per connection")
+	flags.IntVar(&f.config.Connections, "connections", bulkload.DefaultConnections, "number of concurrent connections")
+	flags.IntVar(&f.config.Pipeline, "pipeline", bulkload.DefaultPipeline, "records in flight per connection")
 	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "report and skip invalid records")
 	addProgressFlag(flags, &f.statePath, "progress file (default FILE.load-state)")
 	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
 	flags.BoolVar(&f.verify, "verify", false, "compare the records with the cluster instead of writing them")
 	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "request timeout")
-	flags.DurationVar(&f.config.GiveUpAfter, "give-up-after", load.DefaultGiveUpAfter,
+	flags.DurationVar(&f.config.GiveUpAfter, "give-up-after", bulkload.DefaultGiveUpAfter,
 		"fail after this long without progress")
 	positive(flags, "connections", "pipeline", "timeout", "give-up-after")
 	addJSONFlag(cmd, &f.asJSON)
@@ -128,13 +128,13 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 		}
 	}
 	buffered := bufio.NewReader(in)
-	_, _ = buffered.Peek(1) // fills the buffer with one read; load.Text reports an error
+	_, _ = buffered.Peek(1) // fills the buffer with one read; bulkload.Text reports an error
 	// Peek only at what has arrived: asking for more could block on a slow pipe.
 	head, _ := buffered.Peek(min(buffered.Buffered(), redisfiles.HeadBytes))
 	if err := refuseRedisData("-", redisfiles.FormatOf(head)); err != nil { // a pipe has no path to check
 		return fmt.Errorf("load: %w", err)
 	}
-	in, converted, err := load.Text(buffered, f.config.Encoding)
+	in, converted, err := bulkload.Text(buffered, f.config.Encoding)
 	if err != nil {
 		return fmt.Errorf("load: %w", err)
 	}
@@ -151,7 +151,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	if f.verify {
 		run = f.runVerify
 	}
-	if err := run(ctx, in, display, stdout); !errors.Is(err, load.ErrNoKey) {
+	if err := run(ctx, in, display, stdout); !errors.Is(err, bulkload.ErrNoKey) {
 		return err
 	}
 	return usagef("%s is not a listing from GET /v1/kv: select the key field or column with --key", name)
@@ -159,7 +159,7 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 
 // loadAnswer is the output of `katakv load --json`.
 type loadAnswer struct {
-	load.Progress
+	bulkload.Progress
 	ResumedAtLine int64   `json:"resumedAtLine,omitempty"`
 	Seconds       float64 `json:"seconds"`
 	Error         string  `json:"error,omitempty"`
@@ -168,8 +168,8 @@ type loadAnswer struct {
 // runWrite writes the records of in to the cluster, and prints the result. If there is a progress file, it resumes from
 // that file and keeps saving to it. The file is kept only after a failure from which a later run can resume.
 func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDisplay, stdout io.Writer) error {
-	state := load.NewCheckpoint(ctx, f.statePath, &f.config)
-	buffered := bufio.NewReaderSize(in, load.CheckpointHeadBytes)
+	state := bulkload.NewCheckpoint(ctx, f.statePath, &f.config)
+	buffered := bufio.NewReaderSize(in, bulkload.CheckpointHeadBytes)
 	if f.statePath != "" {
 		if err := state.Begin(buffered, f.restart); err != nil {
 			return err
@@ -180,20 +180,20 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	f.config.OnProgress = func(p load.Progress) {
+	f.config.OnProgress = func(p bulkload.Progress) {
 		display.show(p)
 		if err := state.Save(p); err != nil {
 			cancel(err) // without saved progress an interrupted load could not be resumed
 		}
 	}
 	began := time.Now()
-	progress, err := load.Write(ctx, buffered, f.config)
+	progress, err := bulkload.Write(ctx, buffered, f.config)
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("interrupted")
 	}
 	display.finish(progress)
 	took := time.Since(began)
-	incomplete := errors.Is(err, load.ErrIncomplete)
+	incomplete := errors.Is(err, bulkload.ErrIncomplete)
 	if err == nil || incomplete || progress.Bytes == 0 { // the whole input was loaded, or nothing: no progress to keep
 		err = errors.Join(err, state.Remove())
 	}
@@ -229,8 +229,8 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 func (f *loadFlags) runVerify(ctx context.Context, in io.Reader, display *loadDisplay, stdout io.Writer) error {
 	f.config.OnProgress = display.show
 	began := time.Now()
-	report, err := load.Verify(ctx, in, f.config)
-	if err != nil && !errors.Is(err, load.ErrIncomplete) {
+	report, err := bulkload.Verify(ctx, in, f.config)
+	if err != nil && !errors.Is(err, bulkload.ErrIncomplete) {
 		display.end()
 		return fmt.Errorf("verify: %w", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/ops/bulkload"
 )
 
 // loadDisplay shows the progress of a load: a bar that is redrawn on a terminal, lines elsewhere.
@@ -29,7 +29,7 @@ func newLoadDisplay(out io.Writer, size int64) *loadDisplay {
 
 // show redraws the progress line of a bulk load: records, rate, and if the input's size is known, percentage and time
 // left. If no record has completed for stuckAfter, it also prints the error that is being retried, once for each stall.
-func (d *loadDisplay) show(p load.Progress) {
+func (d *loadDisplay) show(p bulkload.Progress) {
 	if p.Complete {
 		p.Bytes = d.total
 	}
@@ -67,7 +67,7 @@ func (d *loadDisplay) show(p load.Progress) {
 }
 
 // finish ends the progress line and lists the notes, unless the run has failed before its first record.
-func (d *loadDisplay) finish(p load.Progress) {
+func (d *loadDisplay) finish(p bulkload.Progress) {
 	d.end()
 	if !p.Complete && p.Records == 0 {
 		return

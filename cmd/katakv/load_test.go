@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/ops/bulkload"
 )
 
 func TestLoadUsage(t *testing.T) {
@@ -36,8 +36,8 @@ func TestLoadUsage(t *testing.T) {
 func TestLoadDisplay(t *testing.T) {
 	var lines strings.Builder
 	display := newLoadDisplay(&lines, 200)
-	display.show(load.Progress{Position: load.Position{Bytes: 50}, Records: 5, Bad: 1})
-	display.show(load.Progress{Position: load.Position{Bytes: 176}, Complete: true, Records: 20, Retries: 3})
+	display.show(bulkload.Progress{Position: bulkload.Position{Bytes: 50}, Records: 5, Bad: 1})
+	display.show(bulkload.Progress{Position: bulkload.Position{Bytes: 176}, Complete: true, Records: 20, Retries: 3})
 	display.end()
 	got := strings.Split(lines.String(), "\n")
 	if len(got) != 3 || !strings.HasPrefix(got[0], " 25 %  5 records") || !strings.Contains(got[0], "1 bad") ||
@@ -47,14 +47,14 @@ func TestLoadDisplay(t *testing.T) {
 	lines.Reset()
 	stuck := &loadDisplay{copyDisplay: &copyDisplay{out: &lines, total: -1, from: -1}, progressed: time.Now().Add(-time.Minute)}
 	for range 3 {
-		stuck.show(load.Progress{Retries: 3, Problem: "connection refused"})
+		stuck.show(bulkload.Progress{Retries: 3, Problem: "connection refused"})
 	}
 	if got := strings.Count(lines.String(), "connection refused"); got != 1 {
 		t.Errorf("what is in the way was told %d times: %s", got, lines.String())
 	}
 	var bar strings.Builder
 	terminal := &loadDisplay{copyDisplay: &copyDisplay{out: &bar, terminal: true, total: 200, from: -1}}
-	terminal.show(load.Progress{Position: load.Position{Bytes: 100}})
+	terminal.show(bulkload.Progress{Position: bulkload.Position{Bytes: 100}})
 	terminal.end()
 	if !strings.HasPrefix(bar.String(), "\r["+strings.Repeat("=", barWidth/2)+" ") || !strings.HasSuffix(bar.String(), "\n") {
 		t.Errorf("bar: got %q", bar.String())

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // refuseRedisPath returns advice if a command other than import is given data of Redis, and otherwise nil.

@@ -92,7 +92,7 @@ func (a *accessReports) record(report *wire.AccessReport) {
 	if stats == nil {
 		return
 	}
-	now, _ := a.host.machine.ClusterTime()
+	now, _ := a.host.reactor.ClusterTime()
 	random := rand.NewPCG(newSeed(), 0)
 	for _, hash := range report.Hashes {
 		stats.table.Use(hash, now, random.Uint64())

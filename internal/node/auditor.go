@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/base/ratelimit"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -54,7 +54,7 @@ func (a *auditor) counts() AuditCounts {
 // start computes a replica's checksum for an audit on a new goroutine, so that the core is not blocked, and passes the
 // result to the core l. It takes ownership of audit.View, an engine snapshot. If maxAudits are pending already, or the
 // node is stopping, the audit continues without this replica.
-func (a *auditor) start(l machine.Core, audit replica.Audit) {
+func (a *auditor) start(l reactor.Core, audit replica.Audit) {
 	started := a.count.Add(1) <= maxAudits && a.group.Start(func() {
 		defer a.count.Add(-1)
 		result, err := a.run(&audit)
@@ -64,7 +64,7 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 			return
 		}
 		a.stats.states.Add(1)
-		l.Put(machine.Event{Do: func(c *core.Core) error {
+		l.Put(reactor.Event{Do: func(c *core.Core) error {
 			c.Audited(audit.Shard, audit.Index, result)
 			return nil
 		}})

@@ -13,9 +13,9 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/indexing"
-	"github.com/katakv/katakv/internal/node/loader"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/node/reactor"
+	"github.com/katakv/katakv/internal/node/readahead"
 	"github.com/katakv/katakv/internal/node/streamsink"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -34,11 +34,11 @@ import (
 type backend struct {
 	engine     *pebble.Engine
 	loops      []*coreLoop
-	cores      []machine.Core // the loops again, for the machine
+	cores      []reactor.Core // the loops again, for the reactor
 	writers    []*logWriter
 	flusher    *flusher
 	readLeases *readLeases
-	loader     *loader.Loader
+	loader     *readahead.Loader
 	indexes    *indexing.Service
 
 	halted   chan struct{} // closed when the first loop has ended
@@ -71,7 +71,7 @@ func (n *Node) assemble() error {
 	n.boot = boot
 	quietUntil := clock.Boot() + earlierGrant
 	cacheBytes := cmp.Or(n.cfg.CacheBytes, pebble.DefaultCacheBytes)
-	m := &backend{readLeases: &readLeases{}, loader: loader.New(cacheBytes), halted: make(chan struct{})}
+	m := &backend{readLeases: &readLeases{}, loader: readahead.New(cacheBytes), halted: make(chan struct{})}
 	// The peers' last known starts reveal a peer that connects from an old copy of its data directory.
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
@@ -118,7 +118,7 @@ func (n *Node) assemble() error {
 		l.core.SetMap(clusterMap)
 	}
 	n.backend.Store(m)
-	n.machine.ApplyMap(id.Node, clusterMap)
+	n.reactor.ApplyMap(id.Node, clusterMap)
 	id = n.dir.Identity() // with its new start
 	n.transport.SetIdentity(transport.Identity{Self: id.Node, Cluster: id.Cluster, Boot: id.Boot, Marks: id.Marks})
 	return nil
@@ -177,7 +177,7 @@ func (n *Node) openEngine(m *backend) error {
 func (n *Node) buildCore(
 	m *backend, i int, metas []inventory.ShardMeta, logged []raftlog.RecoveredReplica, cfg core.Config,
 ) error {
-	cfg.Owns = func(shard katakv.ShardID) bool { return machine.CoreOf(shard, n.cfg.Cores) == i }
+	cfg.Owns = func(shard katakv.ShardID) bool { return reactor.CoreOf(shard, n.cfg.Cores) == i }
 	var shards []katakv.ShardID
 	for j := range metas {
 		if cfg.Owns(metas[j].Shard) {
@@ -249,7 +249,7 @@ func (n *Node) launch(m *backend) {
 func (n *Node) startBackend(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
-	n.machine.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
+	n.reactor.StartProbing(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
 	for _, w := range m.writers {
 		n.group.Start(func() {
 			if err := w.run(n.group.Stopped()); err != nil {

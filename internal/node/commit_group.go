@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
 )
 
@@ -67,9 +67,9 @@ func (g *commitGroup) due(delivering bool, now time.Duration) bool {
 
 // release appends the requests that were deferred to share one log sync to a core's events, in order, and empties the
 // group.
-func (g *commitGroup) release(events []machine.Event) []machine.Event {
+func (g *commitGroup) release(events []reactor.Event) []reactor.Event {
 	for _, r := range g.requests {
-		events = append(events, machine.Event{Request: r})
+		events = append(events, reactor.Event{Request: r})
 	}
 	clear(g.requests)
 	g.requests, g.bytes = g.requests[:0], 0

@@ -8,9 +8,10 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/archiving"
-	"github.com/katakv/katakv/internal/node/backups"
+	"github.com/katakv/katakv/internal/node/backupsource"
 	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/channels"
+	"github.com/katakv/katakv/internal/node/clientaffinity"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
@@ -18,10 +19,9 @@ import (
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scriptsource"
-	"github.com/katakv/katakv/internal/node/snapshots"
 	"github.com/katakv/katakv/internal/node/spool"
-	"github.com/katakv/katakv/internal/node/standby"
-	"github.com/katakv/katakv/internal/node/steering"
+	"github.com/katakv/katakv/internal/node/standbynode"
+	"github.com/katakv/katakv/internal/node/statetransfer"
 	"github.com/katakv/katakv/internal/node/supervisor"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/archive"
@@ -37,7 +37,7 @@ const retainedPublicationsShare = 4
 type components struct {
 	Activity      *activity.Hub
 	Archive       *archiving.Service
-	Backups       *backups.Service
+	Backups       *backupsource.Service
 	Changes       *mapchange.Changer
 	Directory     *membership.Directory
 	Invalidations *tracking.Reporter
@@ -46,20 +46,20 @@ type components struct {
 	Refusals      *refusals.Recorder
 	Search        *queries.Service
 	Spool         *spool.Spool
-	Standby       *standby.Standby
-	Steering      *steering.Director
+	Standby       *standbynode.Standby
+	Steering      *clientaffinity.Director
 	Supervisor    *supervisor.Supervisor
 
 	admission   *membership.Admission
 	auditor     *auditor
 	blocking    *blocking.Hub
 	executor    *executor.Executor
-	fence       standby.Fence
+	fence       standbynode.Fence
 	accessStats *accessStats
 	accesses    *accessReports
-	receiver    *snapshots.Receiver
+	receiver    *statetransfer.Receiver
 	scripts     *scriptsource.Cache
-	sender      *snapshots.Sender
+	sender      *statetransfer.Sender
 	transport   *transport.Transport
 }
 
@@ -76,9 +76,9 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.Spool = spool.New(n.ctx, spool.Config{
 		MemoryBytes: n.cfg.ReadBytes / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
 		Timeout: n.cfg.RequestTimeout, Self: func() katakv.NodeID { return n.Topology().Self },
-		Send: h.Send, Go: n.group.Start, Relieved: n.machine.Relieved,
+		Send: h.Send, Go: n.group.Start, Relieved: n.reactor.Relieved,
 		Suspected: func(id katakv.NodeID) bool {
-			suspects, _ := n.machine.PeerStates()
+			suspects, _ := n.reactor.PeerStates()
 			return slices.Contains(suspects, id)
 		},
 	})
@@ -94,7 +94,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Memory: n.cfg.ScriptMemory, Topology: n.Topology, Spool: n.Spool, Peers: n.Activity, Logger: n.cfg.Logger,
 		Refused: func(command string, err *katakv.Error) { n.Refusals.Record(command, "", err) },
 	})
-	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
+	n.fence = standbynode.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
@@ -110,24 +110,24 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 // not encrypted.
 func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	h, log, rate := host{n}, n.cfg.Logger, n.cfg.SnapshotBytesPerSecond
-	n.sender, n.receiver = snapshots.NewSender(h, rate, log), snapshots.NewReceiver(h, n.machine, log)
+	n.sender, n.receiver = statetransfer.NewSender(h, rate, log), statetransfer.NewReceiver(h, n.reactor, log)
 	n.auditor = &auditor{group: n.group, log: log, running: make(chan struct{}, 1), verifyIndexes: n.verifyIndexes}
 	n.Changes = mapchange.New(n.ctx, mapchange.Config{
-		Node: n, Machine: n.machine, Logger: log, Admit: n.admitChange, Failing: h.Failing,
+		Node: n, Reactor: n.reactor, Logger: log, Admit: n.admitChange, Failing: h.Failing,
 		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below
 	})
-	n.Backups = backups.New(n.ctx, backups.Config{
+	n.Backups = backupsource.New(n.ctx, backupsource.Config{
 		Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader, Peers: n.Activity,
 	})
-	n.Standby = standby.New(n.ctx, standby.Config{
+	n.Standby = standbynode.New(n.ctx, standbynode.Config{
 		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, Source: n.Backups.Source,
 	})
 	n.Archive = archiving.New(archiving.Config{
 		Host: h, Logger: log, Keys: archiveKeys, BytesPerSecond: rate, Consistent: n.Standby.BetweenCuts,
-		LagChanged: n.machine.GossipSoon,
+		LagChanged: n.reactor.GossipSoon,
 	})
-	n.Steering = steering.New(n.ctx, steering.Config{
-		Topology: n.Topology, Machine: n.machine, Group: n.group, Logger: log, Sentinel: n.cfg.Sentinel,
+	n.Steering = clientaffinity.New(n.ctx, clientaffinity.Config{
+		Topology: n.Topology, Reactor: n.reactor, Group: n.group, Logger: log, Sentinel: n.cfg.Sentinel,
 		AllKnow: n.Changes.AllKnow,
 	})
 }
@@ -136,7 +136,7 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 // after wireOperations, whose components it uses.
 func (n *Node) wirePeers() {
 	cfg := &membership.Config{
-		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
+		Host: host{n}, Reactor: n.reactor, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
 		Dir: n.dir, DirLock: &n.dirMu, Advertised: n.cfg.Advertised, Sentinel: n.cfg.Sentinel,
 		Zone: n.cfg.Zone, Version: n.cfg.Version, Join: n.cfg.Join, Formation: n.cfg.Formation,
 		Client: transport.Client{Dial: n.cfg.Dial, Credentials: n.cfg.Guard.Credentials},

@@ -3,7 +3,7 @@ package node
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/archiving"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -11,10 +11,10 @@ import (
 // stops. Both are state machines that act only while this node leads the meta shard. They are stepped after each tick,
 // new cluster map and finished task. Tasks' callbacks run here too, so the state machines need no lock.
 func (n *Node) control() {
-	ticks := n.Doze.NewTicker(machine.ControlInterval)
+	ticks := n.Doze.NewTicker(reactor.ControlInterval)
 	defer ticks.Stop()
-	c := machine.Controller{Machine: n.machine}
-	moments := machine.Cuts{Machine: n.machine, Wanted: archiving.WantsCuts, Found: n.Archive.FoundCut}
+	c := reactor.Controller{Reactor: n.reactor}
+	moments := reactor.Cuts{Reactor: n.reactor, Wanted: archiving.WantsCuts, Found: n.Archive.FoundCut}
 	for {
 		select {
 		case <-n.ctx.Done():
@@ -31,7 +31,7 @@ func (n *Node) control() {
 
 // Run executes a task, a batch that the node itself sends, on a new goroutine so that the caller does not block. It
 // then passes the task's Done callback to [Node.control], because only that goroutine may touch the controller's state.
-func (h host) Run(e *machine.Task) {
+func (h host) Run(e *reactor.Task) {
 	h.group.Start(func() {
 		h.execute(h.ctx, e.Batch)
 		h.logTask(e)
@@ -48,7 +48,7 @@ func (h host) Run(e *machine.Task) {
 // logTask logs the outcome of each call in a task that the node itself has sent. A task either proposes changes of the
 // cluster map, one for each call, or has no Changes and sends requests to shards' leaders. Failures are only logged,
 // because the controller retries them.
-func (n *Node) logTask(e *machine.Task) {
+func (n *Node) logTask(e *reactor.Task) {
 	for i := range e.Batch.Calls {
 		call := &e.Batch.Calls[i]
 		switch err := call.Reply.Err; {

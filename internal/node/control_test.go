@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -24,7 +24,7 @@ func TestOvertakenStepsAreNoNews(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		n := &Node{cfg: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
-		e := machine.Propose(placement.Change{SetMoves: &placement.SetMoves{}})
+		e := reactor.Propose(placement.Change{SetMoves: &placement.SetMoves{}})
 		e.Batch.Calls[0].Reply = command.ErrorReply(new(placement.Map).Refusal(tt.err))
 		n.logTask(&e)
 		if told := strings.Contains(log.String(), "level=WARN"); told != tt.told {

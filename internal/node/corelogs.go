@@ -6,14 +6,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
 // A node has one log for all its cores, so that their batches share syncs, and the number of cores may change with each
 // start. Directories of earlier releases have as many logs as they had cores, and keep them: a shard always has the
-// same log, by its id. [machine.CoreOf] gives the shards to both.
+// same log, by its id. [reactor.CoreOf] gives the shards to both.
 
 // coreLogs are the logs of a core's shards.
 type coreLogs struct {
@@ -42,7 +42,7 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	}
 	byLog := make([]raftlog.Batch, len(l.writers))
 	for i := range batch.Updates {
-		log := machine.CoreOf(batch.Updates[i].Shard, len(byLog))
+		log := reactor.CoreOf(batch.Updates[i].Shard, len(byLog))
 		byLog[log].Updates = append(byLog[log].Updates, batch.Updates[i])
 	}
 	// Every log gets the batch's number, even without updates. synced takes the minimum over all logs, so one that was
@@ -78,7 +78,7 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
 	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
 	// check that the log continues the state.
-	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
+	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, reactor.AppliedIndexes(metas)
 	if n.cfg.tuneLog != nil {
 		n.cfg.tuneLog(&options)
 	}
@@ -96,11 +96,11 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 		var w *logWriter
 		w = newLogWriter(log, func(core int, seq uint64) {
 			l := m.loops[core]
-			l.Put(machine.Event{Durable: l.logs.synced(w, seq)})
+			l.Put(reactor.Event{Durable: l.logs.synced(w, seq)})
 		})
 		w.soleDurable = func(core int, seq uint64) {
 			r := inlineRunner{core: m.loops[core], log: w, replies: n.replyLoops.latest()}
-			r.synced(machine.Event{Durable: r.core.logs.synced(w, seq)})
+			r.synced(reactor.Event{Durable: r.core.logs.synced(w, seq)})
 		}
 		w.gate = n.Doze
 		m.writers = append(m.writers, w)

@@ -78,7 +78,7 @@ func (n *Node) watchDisk() {
 			continue
 		}
 		if n.updateDiskStatus() {
-			n.machine.DiskChanged(n.disk.status())
+			n.reactor.DiskChanged(n.disk.status())
 		}
 		untilSpent := time.Duration(n.disk.spendable()/(fillBytesPerSecond/1000)) * time.Millisecond
 		interval = min(max(untilSpent, minDiskInterval), maxDiskInterval)

@@ -1,5 +1,5 @@
 // Package node runs the cores and the router: it has the goroutines, the log writers and the clocks around these pure
-// state machines. internal/node/machine decides what follows from their effects.
+// state machines. internal/node/reactor decides what follows from their effects.
 //
 // A node with an empty data directory waits, and answers only administrators. Once package membership has made it a
 // member, it runs one loop for each core. Features with their own state, such as backups and pub/sub, are components in

@@ -33,7 +33,7 @@ type executorHost struct {
 }
 
 // ClusterTime returns the time on which the nodes agree.
-func (h executorHost) ClusterTime() (now int64, agreed bool) { return h.machine.ClusterTime() }
+func (h executorHost) ClusterTime() (now int64, agreed bool) { return h.reactor.ClusterTime() }
 
 // Compute implements [executor.Host]. It calls run, which executes cross-shard commands, with a snapshot of the local
 // engine, and keeps the engine open meanwhile. If the engine is not open or the node is stopping, run gets nil and

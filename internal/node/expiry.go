@@ -5,12 +5,12 @@ import (
 	"sync"
 
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/expiry"
 )
 
-// SearchExpired implements [machine.Core]. A read error stops the node.
+// SearchExpired implements [reactor.Core]. A read error stops the node.
 func (l *coreLoop) SearchExpired(search *expiry.Search) {
 	n, m := l.node, l.node.backend.Load()
 	n.group.Start(func() {
@@ -24,7 +24,7 @@ func (l *coreLoop) SearchExpired(search *expiry.Search) {
 			n.Fail(fmt.Errorf("%v: %w", search.Shard, err))
 			return
 		}
-		l.Put(machine.Searched(search))
+		l.Put(reactor.Searched(search))
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
@@ -67,7 +67,7 @@ func (f *flusher) run(stop <-chan struct{}) error {
 func (n *Node) StateBytes() int64 { return n.disk.dataBytes.Load() }
 
 // Routed returns how many batches of clients the node has routed: all writes, but no reads under a lease.
-func (n *Node) Routed() uint64 { return n.machine.Routed() }
+func (n *Node) Routed() uint64 { return n.reactor.Routed() }
 
 // EmptyCaches flushes the state engine and drops its caches, so that an idle node can return the memory to the
 // operating system. The work runs in the node's goroutine group, which keeps the engine open. The caller stops waiting
@@ -120,7 +120,7 @@ func (f *flusher) release() error {
 	}
 	byLog := make([][]release, len(f.backend.writers))
 	for i := range metas {
-		core := machine.CoreOf(metas[i].Shard, len(byLog))
+		core := reactor.CoreOf(metas[i].Shard, len(byLog))
 		byLog[core] = append(byLog[core], release{
 			shard: metas[i].Shard, replica: metas[i].Replica, upTo: metas[i].Applied,
 		})

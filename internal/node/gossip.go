@@ -14,7 +14,7 @@ import (
 )
 
 // Own returns the fields of this node's gossip message that come from its components, such as the disk status, the
-// archive lag and the replicas' sizes. [machine.Machine.Gossip] adds the rest and sends the message.
+// archive lag and the replicas' sizes. [reactor.Reactor.Gossip] adds the rest and sends the message.
 func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
 	disk, m := h.disk.status(), h.Topology().Map
@@ -37,7 +37,7 @@ func (n *Node) gossipOf(id katakv.NodeID) *wire.Gossip {
 	if id == n.Topology().Self {
 		return new(host{n}.Own())
 	}
-	return cmp.Or(n.machine.LastGossip(id), &wire.Gossip{})
+	return cmp.Or(n.reactor.LastGossip(id), &wire.Gossip{})
 }
 
 // VersionOf returns the program version of a node; empty if it has reported none.
@@ -50,12 +50,12 @@ func (n *Node) IndexBuildsOf(id katakv.NodeID) (count, percent int) {
 }
 
 // ClockOffsetOf returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
-func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.machine.ClockOffset(id) }
+func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.reactor.ClockOffset(id) }
 
 // ClockStepsOf returns two jumps of a node's wall clock: held is one that key expiry does not follow yet, and recent is
 // the latest recent one.
 func (n *Node) ClockStepsOf(id katakv.NodeID) (held, recent time.Duration) {
-	steps := n.machine.ClockSteps(id)
+	steps := n.reactor.ClockSteps(id)
 	return steps.Held, steps.Recent
 }
 

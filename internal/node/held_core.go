@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -16,7 +16,7 @@ func (l *coreLoop) attend(busy *katakv.Error) {
 	l.markBusy(replica.BusyGrace)
 	l.dropRaftBacklog()
 	var refused []replica.Completion
-	urgent := func(e machine.Event) bool { return e.Observes || busy != nil && fromClient(e.Request) }
+	urgent := func(e reactor.Event) bool { return e.Observes || busy != nil && fromClient(e.Request) }
 	for _, e := range l.takeIf(urgent) {
 		if e.Observes {
 			l.node.Fail(e.Do(l.core))

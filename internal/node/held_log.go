@@ -3,7 +3,7 @@ package node
 import (
 	"slices"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -24,9 +24,9 @@ type heldLog struct {
 }
 
 // decide must precede add and release in each pass.
-func (h *heldLog) decide(events []machine.Event, fx *core.Effects) {
+func (h *heldLog) decide(events []reactor.Event, fx *core.Effects) {
 	provisional := func(c replica.Completion) bool { return c.Provisional }
-	releases := func(e machine.Event) bool {
+	releases := func(e reactor.Event) bool {
 		answers := func(c replica.Completion) bool { return c.Request == e.Request }
 		leaves := func(c *replica.LongRead) bool { return c.Request() == e.Request }
 		return e.Durable == 0 && !e.Observes && !slices.ContainsFunc(fx.Completions, answers) &&

@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -15,11 +15,11 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// host implements [machine.Host], and the Host interfaces of the components.
+// host implements [reactor.Host], and the Host interfaces of the components.
 type host struct{ *Node }
 
 // Cores returns the core loops.
-func (h host) Cores() []machine.Core {
+func (h host) Cores() []reactor.Core {
 	if m := h.backend.Load(); m != nil {
 		return m.cores
 	}
@@ -36,7 +36,7 @@ func (host) Boot() time.Duration { return clock.Boot() }
 func (h host) Time() replica.Time {
 	uptime := clock.Boot()
 	return replica.Time{
-		Monotonic: uptime, Wall: clock.Wall().UnixMilli(), JustBooted: uptime < machine.BootPeriod,
+		Monotonic: uptime, Wall: clock.Wall().UnixMilli(), JustBooted: uptime < reactor.BootPeriod,
 		LoadTime: h.cfg.LoadTime,
 	}
 }
@@ -64,7 +64,7 @@ func (h host) Peers() (all, suspects []katakv.NodeID) {
 	if t.Map == nil {
 		return nil, nil
 	}
-	suspects, _ = h.machine.PeerStates()
+	suspects, _ = h.reactor.PeerStates()
 	return t.Map.Others(t.Self), suspects
 }
 
@@ -84,14 +84,14 @@ func (h host) Leading() []wire.Leading {
 // ReportWritten turns the cores' reports of written keys on or off. Client-side caching needs them for invalidations.
 func (h host) ReportWritten(wanted bool) {
 	for _, c := range h.backend.Load().loops {
-		c.Put(machine.Event{Do: func(state *core.Core) error { state.ReportWritten(wanted); return nil }})
+		c.Put(reactor.Event{Do: func(state *core.Core) error { state.ReportWritten(wanted); return nil }})
 	}
 }
 
 // HistoryRead lets a shard trim its change history before an index.
 func (h host) HistoryRead(shard katakv.ShardID, next katakv.Index) {
 	cores := h.Cores()
-	cores[machine.CoreOf(shard, len(cores))].Put(machine.Event{Do: func(c *core.Core) error {
+	cores[reactor.CoreOf(shard, len(cores))].Put(reactor.Event{Do: func(c *core.Core) error {
 		c.HistoryRead(shard, next)
 		return nil
 	}})
@@ -138,21 +138,21 @@ func (h host) Grants() map[katakv.NodeID]replica.Grant { return *h.grants.Load()
 
 // ClockChanged logs a jump of the wall clock, and what key expiry does about it: it ignores the jump at first, and
 // follows the new time only if the jump lasts.
-func (h host) ClockChanged(change machine.ClockChange) {
+func (h host) ClockChanged(change reactor.ClockChange) {
 	log := h.cfg.Logger.With("step", change.Distance.Round(time.Second))
 	switch change.Outcome {
-	case machine.ClockHeld:
+	case reactor.ClockHeld:
 		log.Warn("the wall clock has stepped; key expiry keeps the previous time until the step proves to last: " +
 			"check NTP")
-	case machine.ClockReverted:
+	case reactor.ClockReverted:
 		log.Info("the wall clock is back at the previous time; key expiry did not follow its step")
-	case machine.ClockFollowed:
+	case reactor.ClockFollowed:
 		log.Warn("the step of the wall clock has lasted; this node uses the new time")
 	}
 }
 
 // Judged is called when the failure detector begins or ceases to suspect a node. It logs the change and notifies
-// package steering.
+// package clientaffinity.
 func (h host) Judged(v liveness.Verdict) {
 	h.Steering.SignalMembersChanged()
 	if v.Suspect {

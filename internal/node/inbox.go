@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
 )
 
@@ -22,7 +22,7 @@ type inbox struct {
 
 	mu struct {
 		sync.Mutex
-		events  []machine.Event
+		events  []reactor.Event
 		batches int           // Raft frames among them
 		closed  bool          // events are dropped
 		since   time.Duration // when the oldest event arrived, by clock.Boot
@@ -38,7 +38,7 @@ func newInbox(delivering func() bool) *inbox {
 }
 
 // Put adds an event. It returns false if the inbox is closed. It blocks only for Raft batches, while too many wait.
-func (b *inbox) Put(e machine.Event) bool {
+func (b *inbox) Put(e reactor.Event) bool {
 	added := b.add(e)
 	if added {
 		b.Wake()
@@ -48,7 +48,7 @@ func (b *inbox) Put(e machine.Event) bool {
 
 // add queues an event for the core without waking its loop, and returns false if the inbox is closed. For a batch of
 // Raft messages it blocks while maxInboxBatches are queued, which applies backpressure to the peer's connection.
-func (b *inbox) add(e machine.Event) bool {
+func (b *inbox) add(e reactor.Event) bool {
 	b.mu.Lock()
 	if e.Raft != nil {
 		for b.mu.batches >= maxInboxBatches && !b.mu.closed {
@@ -168,7 +168,7 @@ func (b *inbox) Wake() { b.wake.ring() }
 // take removes all queued events for the core's next pass, and returns them with the arrival time of the oldest. spare
 // is the slice of the previous pass, which is reused for the next events. Producers that were blocked at
 // maxInboxBatches are woken.
-func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.Duration) {
+func (b *inbox) take(spare []reactor.Event) (events []reactor.Event, since time.Duration) {
 	clear(spare)
 	b.mu.Lock()
 	events, since = b.mu.events, b.mu.since
@@ -182,11 +182,11 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 }
 
 // takeIf removes and returns the selected events, which must not be Raft batches. Deferred writes are included.
-func (b *inbox) takeIf(selected func(machine.Event) bool) (taken []machine.Event) {
+func (b *inbox) takeIf(selected func(reactor.Event) bool) (taken []reactor.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stampLocked()
-	b.mu.events = slices.DeleteFunc(b.mu.group.release(b.mu.events), func(e machine.Event) bool {
+	b.mu.events = slices.DeleteFunc(b.mu.group.release(b.mu.events), func(e reactor.Event) bool {
 		takes := selected(e)
 		if takes {
 			taken = append(taken, e)
@@ -202,7 +202,7 @@ func (b *inbox) dropRaftBacklog() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.mu.batches >= maxInboxBatches {
-		b.mu.events = slices.DeleteFunc(b.mu.events, func(e machine.Event) bool { return e.Raft != nil })
+		b.mu.events = slices.DeleteFunc(b.mu.events, func(e reactor.Event) bool { return e.Raft != nil })
 		b.mu.batches = 0
 		b.notFull.Broadcast()
 	}
@@ -210,7 +210,7 @@ func (b *inbox) dropRaftBacklog() {
 
 // close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that no
 // pass has taken, including deferred writes, so that the caller can reject their requests.
-func (b *inbox) close() []machine.Event {
+func (b *inbox) close() []reactor.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.closed = true

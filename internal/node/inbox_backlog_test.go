@@ -4,17 +4,17 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 func TestHeldCoreDoesNotBlockItsPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newInbox(func() bool { return false })
-		b.Put(machine.Event{Durable: 7})
+		b.Put(reactor.Event{Durable: 7})
 		go func() {
 			for range maxInboxBatches + 1 {
-				b.Put(machine.Event{Raft: &wire.RaftBatch{}})
+				b.Put(reactor.Event{Raft: &wire.RaftBatch{}})
 			}
 		}()
 		synctest.Wait()

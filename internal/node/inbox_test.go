@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -23,7 +23,7 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 		b.mu.group.writtenAt += 1000 * maxGroupDelay // the sync stays young, however slow the test is
 	}
 	synced := func() {
-		b.Put(machine.Event{Durable: 1})
+		b.Put(reactor.Event{Durable: 1})
 		b.releaseDue(b.mu.group.since)
 	}
 	deliver := func() { delivering = true }
@@ -37,7 +37,7 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 		{"during a sync", []func(){sync, write, write}, 0},
 		{"after the sync", []func(){sync, write, write, synced}, 2},
 		{"a read", []func(){sync, write, func() { b.putRequests(request("get", key)) }}, 2},
-		{"a tick", []func(){sync, write, func() { b.Put(machine.Event{Do: func(*core.Core) error { return nil }}) }}, 1},
+		{"a tick", []func(){sync, write, func() { b.Put(reactor.Event{Do: func(*core.Core) error { return nil }}) }}, 1},
 		{"a full group", []func(){sync, write, func() { b.putRequests(request("set", key, make([]byte, maxGroupBytes))) }}, 2},
 		{"a stalled sync", []func(){sync, func() { b.mu.group.writtenAt = clock.BootByNow() - maxGroupDelay }, write}, 1},
 		{"during a delivery", []func(){sync, write, deliver, synced}, 0},

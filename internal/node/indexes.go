@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/indexing"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
@@ -21,7 +21,7 @@ func (n *Node) openIndexes(m *backend) (err error) {
 		Barrier: n.Sync,
 		Resume: func(shard katakv.ShardID) {
 			resume := func(c *core.Core) error { c.BacklogEnded(shard); return nil }
-			m.cores[machine.CoreOf(shard, len(m.cores))].Put(machine.Event{Do: resume})
+			m.cores[reactor.CoreOf(shard, len(m.cores))].Put(reactor.Event{Do: resume})
 		},
 	})
 	return err
@@ -35,15 +35,15 @@ func (n *Node) reindexing() []katakv.ShardID {
 	return nil
 }
 
-// ExpectSnapshot implements [snapshots.Host].
+// ExpectSnapshot implements [statetransfer.Host].
 func (h host) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	h.backend.Load().indexes.ExpectSnapshot(shard, index)
-	h.machine.GossipSoon()
+	h.reactor.GossipSoon()
 }
 
 // IndexSources implements [indexing.Cluster].
 func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
-	return h.machine.IndexSources(shard)
+	return h.reactor.IndexSources(shard)
 }
 
 // ReserveBandwidth implements [indexing.Cluster].

@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/standby"
-	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/node/standbynode"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
@@ -99,13 +99,13 @@ func (n *Node) Metrics() Metrics {
 	if measured := n.survey.counted.Load(); measured != nil {
 		out.Measured = *measured
 	}
-	out.Gaps, out.Delay = n.machine.Gaps()
-	out.Refused, out.Transactions = n.machine.Refused(), n.machine.Transactions()
+	out.Gaps, out.Delay = n.reactor.Gaps()
+	out.Refused, out.Transactions = n.reactor.Refused(), n.reactor.Transactions()
 	out.Databases, out.Evicted = n.limited.databases(), n.limited.evicted.Load()
 	out.Engine, out.Copied = m.engine.Metrics(), n.sender.Sent()
 	out.WritePressure, out.WriteDelay = n.writePressure(), time.Duration(n.writePacer.delayed.Load())
 	out.Audits, out.ArchiveAge = n.auditor.counts(), n.Archive.Age()
-	out.Peers, out.Probes = n.transport.Stats(), n.machine.Probes()
+	out.Peers, out.Probes = n.transport.Stats(), n.reactor.Probes()
 	for _, w := range m.writers {
 		out.Logs = append(out.Logs, *w.stats.Load())
 		out.Writes = append(out.Writes, w.writes.report())
@@ -182,7 +182,7 @@ func (n *Node) PeerStatuses() []PeerStatus {
 		return nil
 	}
 	var peers []PeerStatus
-	suspects, _ := n.machine.PeerStates()
+	suspects, _ := n.reactor.PeerStates()
 	links := n.transport.Stats()
 	for _, id := range t.Map.Others(t.Self) {
 		s := PeerStatus{Node: id, Suspected: slices.Contains(suspects, id)}
@@ -249,7 +249,7 @@ func followInfo(f *link.Status) []Field {
 		state = "down"
 	}
 	seconds := int64(-1)
-	if age := standby.Lag(f); age >= 0 {
+	if age := standbynode.Lag(f); age >= 0 {
 		seconds = int64(age / time.Second)
 	}
 	return []Field{

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -52,7 +52,7 @@ type inlineRunner struct {
 
 // runnerFor returns the runner for a shard's core. replies may be nil for [inlineRunner.evaluate].
 func (m *backend) runnerFor(shard katakv.ShardID, replies *replyLoop) inlineRunner {
-	return inlineRunner{core: m.loops[machine.CoreOf(shard, len(m.loops))], log: m.writers[0], replies: replies}
+	return inlineRunner{core: m.loops[reactor.CoreOf(shard, len(m.loops))], log: m.writers[0], replies: replies}
 }
 
 // write runs all steps of a lone write, which start gives to the core. The core is free during the append, so a stalled
@@ -75,7 +75,7 @@ func (r inlineRunner) write(start func()) {
 
 // synced runs on the log writer's goroutine, after a sync that no other core had a part in. It applies and answers the
 // entries, and then evaluates the writes that the [commitGroup] has deferred meanwhile.
-func (r inlineRunner) synced(durable machine.Event) {
+func (r inlineRunner) synced(durable reactor.Event) {
 	queued := r.core.add(durable)
 	if !queued { // the core has stopped
 		return
@@ -117,7 +117,7 @@ func (r inlineRunner) evaluate(start func(), next heldAlarms) (evaluated bool) {
 func (r inlineRunner) appendToLog() (durable bool) {
 	onDurable := func(core int, seq uint64) {
 		if core == r.core.index {
-			durable = r.core.add(machine.Event{Durable: seq})
+			durable = r.core.add(reactor.Event{Durable: seq})
 		} else {
 			r.log.durable(core, seq) // wakes that core
 		}

@@ -36,7 +36,7 @@ func (n *Node) namesOf(shard katakv.ShardID, replicas []uint64) []string {
 // announced a graceful shutdown. Nothing is logged for a peer that was removed from the cluster.
 func (n *Node) logSuspected(id katakv.NodeID) {
 	address, known := n.Directory.Resolve(id)
-	switch gossip := n.machine.LastGossip(id); {
+	switch gossip := n.reactor.LastGossip(id); {
 	case !known: // it was removed
 	case gossip != nil && gossip.Stopping:
 		n.cfg.Logger.Info("a node has shut down gracefully", "node", id)

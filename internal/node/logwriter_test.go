@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -44,7 +44,7 @@ func TestLargeBatchIsNoStall(t *testing.T) {
 		go func() { written <- w.write(w.durable) }()
 		<-syncing
 		w.began.Store(int64(clock.Monotonic() - busyFor))
-		if got := w.stalled(machine.StallLimit); got != tt.stalled {
+		if got := w.stalled(reactor.StallLimit); got != tt.stalled {
 			t.Errorf("with a batch of %d bytes: stalled %v, want %v", tt.valueBytes, got, tt.stalled)
 		}
 		on.Off()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
 )
 
@@ -43,7 +43,7 @@ const congestionPoll = 5 * time.Millisecond
 
 var errNoTurn = katakv.Exhaustedf("too many large reads are queued on this node: retry")
 
-// RunLongRead implements [machine.Core]. It executes a read that would take too much time or memory on the core, such
+// RunLongRead implements [reactor.Core]. It executes a read that would take too much time or memory on the core, such
 // as KEYS or the read of a large collection, on a new goroutine once it has its turn. Searches have their own path.
 func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 	if c.Request().Searches() {
@@ -71,8 +71,8 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		}
 		l.answerLongRead(c, asked)
 		// The turn lasts while the send queues to other nodes are full, since another answer would only take memory.
-		for c.Reads() && n.ctx.Err() == nil && n.machine.Clogged() {
-			<-clock.After(machine.RouterInterval)
+		for c.Reads() && n.ctx.Err() == nil && n.reactor.Clogged() {
+			<-clock.After(reactor.RouterInterval)
 		}
 	})
 	if !started { // the node stops
@@ -101,7 +101,7 @@ func awaitTurn(ctx context.Context, limiter *semaphore.Weighted, c *replica.Long
 func (l *coreLoop) answerLongRead(c *replica.LongRead, asked time.Duration) {
 	n := l.node
 	abandoned := func(after time.Duration) bool {
-		return clock.BootByNow()-asked > after && !n.machine.Awaited(c.Request())
+		return clock.BootByNow()-asked > after && !n.reactor.Awaited(c.Request())
 	}
 	if abandoned(longQueueWait) {
 		n.coreAnswered([]replica.Completion{c.Drop()})

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/node/channels"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
@@ -23,7 +23,7 @@ import (
 // are about to submit requests can do so, and one pass handles them all. Measured, that gives a third more throughput.
 const yields = 2
 
-// coreLoop runs one core. It implements [machine.Core]; of those methods only Put may block.
+// coreLoop runs one core. It implements [reactor.Core]; of those methods only Put may block.
 type coreLoop struct {
 	*inbox
 	node  *Node
@@ -33,7 +33,7 @@ type coreLoop struct {
 	// owner is held during a pass, by run or by an [inlineRunner].
 	owner sync.Mutex
 	core  *core.Core
-	spare []machine.Event
+	spare []reactor.Event
 	next  heldAlarms
 	held  heldLog
 	// stopped is set once no pass may run any more, and failure if the node must stop because of that.
@@ -95,7 +95,7 @@ func (l *coreLoop) pass() (running bool) {
 	if len(l.spare) > 0 {
 		l.queued.record(1, began-since)
 	}
-	if err := l.node.machine.RunPass(l, l.core, l.spare); err != nil {
+	if err := l.node.reactor.RunPass(l, l.core, l.spare); err != nil {
 		l.stopped, l.failure = true, err
 		return false
 	}
@@ -116,7 +116,7 @@ func (l *coreLoop) Submit(requests []*replica.Request) {
 }
 
 // PutLater puts an event after a time.
-func (l *coreLoop) PutLater(after time.Duration, e machine.Event) {
+func (l *coreLoop) PutLater(after time.Duration, e reactor.Event) {
 	l.node.group.Start(func() {
 		if clock.Sleep(l.node.ctx, after) == nil {
 			l.Put(e)
@@ -124,7 +124,7 @@ func (l *coreLoop) PutLater(after time.Duration, e machine.Event) {
 	})
 }
 
-// Passed implements [machine.Core]. It distributes a pass's side effects to the node's components: log messages,
+// Passed implements [reactor.Core]. It distributes a pass's side effects to the node's components: log messages,
 // snapshots pinned for backups, keyspace events, cache invalidations and statistics. It runs before the pass's replies
 // are sent, so a pinned snapshot is stored before its requester can ask for it.
 func (l *coreLoop) Passed(fx core.Effects) {
@@ -176,15 +176,15 @@ func (l *coreLoop) Stream(s core.SnapshotSend) { l.node.sender.Start(l, s) }
 // Audit computes a checksum in its own goroutine.
 func (l *coreLoop) Audit(a *replica.Audit) { l.node.auditor.start(l, *a) }
 
-// Do implements [machine.Core]. It runs disk work that would block the core on a new goroutine, such as installing a
+// Do implements [reactor.Core]. It runs disk work that would block the core on a new goroutine, such as installing a
 // Raft snapshot or making a split durable, and reports the completion to the core. An error stops the node.
-func (l *coreLoop) Do(w *machine.Work) {
+func (l *coreLoop) Do(w *reactor.Work) {
 	l.node.group.Start(func() {
 		if err := w.Run(l.node.backend.Load().engine); err != nil {
 			l.node.Fail(err)
 			return
 		}
-		l.node.machine.Finished(l, w)
+		l.node.reactor.Finished(l, w)
 	})
 }
 
@@ -192,10 +192,10 @@ func (l *coreLoop) Do(w *machine.Work) {
 // router. It first waits while the send queues to other nodes are full, since another large reply would only take
 // memory.
 func (n *Node) answerSearch(c *replica.LongRead) {
-	gone := func() bool { return !n.machine.Awaited(c.Request()) }
+	gone := func() bool { return !n.reactor.Awaited(c.Request()) }
 	started := n.group.Start(func() {
-		for n.ctx.Err() == nil && n.machine.Clogged() && !gone() { // the answer could not be sent yet
-			<-clock.After(machine.RouterInterval)
+		for n.ctx.Err() == nil && n.reactor.Clogged() && !gone() { // the answer could not be sent yet
+			<-clock.After(reactor.RouterInterval)
 		}
 		n.coreAnswered([]replica.Completion{c.Search(func(op *command.Operation, latest int64) command.Reply {
 			return n.Search.Answer(op, c.Request().Shard, latest, gone)
@@ -206,7 +206,7 @@ func (n *Node) answerSearch(c *replica.LongRead) {
 	}
 }
 
-// Measure implements [machine.Core]. It scans a shard on a new goroutine to find the sizes of the databases that have a
+// Measure implements [reactor.Core]. It scans a shard on a new goroutine to find the sizes of the databases that have a
 // size limit, and passes the result to the core. It shares the limit of maxCounts with the requests that count keys. A
 // read error stops the node.
 func (l *coreLoop) Measure(m *dbsize.Measure) {
@@ -222,7 +222,7 @@ func (l *coreLoop) Measure(m *dbsize.Measure) {
 		case err != nil:
 			n.Fail(fmt.Errorf("measure the database sizes of %v: %w", m.Shard, err))
 		default:
-			l.Put(machine.Event{Do: func(c *core.Core) error { c.Measured(measured); return nil }})
+			l.Put(reactor.Event{Do: func(c *core.Core) error { c.Measured(measured); return nil }})
 		}
 	})
 	if !started { // the node stops
@@ -233,7 +233,7 @@ func (l *coreLoop) Measure(m *dbsize.Measure) {
 // coreAnswered passes replies to the router that were produced for a core outside of its passes.
 func (n *Node) coreAnswered(completions []replica.Completion) {
 	n.survey.completed(completions)
-	n.machine.Answered(nil, completions)
+	n.reactor.Answered(nil, completions)
 }
 
 // rejectStopped fails requests that arrived after their core had stopped. They were not executed, so the error is "not

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -23,9 +23,9 @@ import (
 type Node struct {
 	cfg     Config
 	dir     *datadir.Dir
-	machine *machine.Machine
+	reactor *reactor.Reactor
 	components
-	// Doze paces all periodic work. See [machine.DozeInterval].
+	// Doze paces all periodic work. See [reactor.DozeInterval].
 	Doze *doze.Gate
 
 	inflight       inflight
@@ -68,7 +68,7 @@ type Node struct {
 
 	routerMu sync.Mutex
 	router   *router.Router
-	watchMu  sync.Mutex // of the machine's watch over other nodes
+	watchMu  sync.Mutex // of the reactor's watch over other nodes
 
 	readMemory readMemory
 
@@ -108,7 +108,7 @@ func Open(cfg Config) (*Node, error) {
 	n.topology.Store(n.router.Topology())
 	n.survey.own.Store(&wire.Measured{})
 	n.grants.Store(&map[katakv.NodeID]replica.Grant{})
-	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
+	n.reactor = reactor.New(host{n}, n.router, reactor.Locks{Router: &n.routerMu, Watch: &n.watchMu})
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())
 	}
@@ -202,7 +202,7 @@ func askCores[T any](n *Node, read func(*core.Core) T) (answers []T) {
 	}
 	for _, l := range m.loops {
 		answer := make(chan T, 1)
-		if !l.Put(machine.Event{Observes: true, Do: func(c *core.Core) error { answer <- read(c); return nil }}) {
+		if !l.Put(reactor.Event{Observes: true, Do: func(c *core.Core) error { answer <- read(c); return nil }}) {
 			return nil
 		}
 		select {
@@ -216,4 +216,4 @@ func askCores[T any](n *Node, read func(*core.Core) T) (answers []T) {
 }
 
 // Health returns which shards and nodes of the cluster work, as far as this node knows.
-func (n *Node) Health() machine.Health { return n.machine.Health() }
+func (n *Node) Health() reactor.Health { return n.reactor.Health() }

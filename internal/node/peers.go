@@ -17,7 +17,7 @@ import (
 const adoptInterval = time.Second
 
 // Receive dispatches a message from a peer to the component that handles its type. Raft messages, forwarded requests
-// and all other types go to the machine. Several components take their part of a gossip message first. The transport
+// and all other types go to the reactor. Several components take their part of a gossip message first. The transport
 // calls Receive, which drops all messages until this node is a member of a cluster.
 func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 	if n.backend.Load() == nil {
@@ -51,16 +51,16 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		if m.Clients.SentinelUsed {
 			n.Steering.MarkSentinelUsed()
 		}
-		n.machine.Receive(from, m)
+		n.reactor.Receive(from, m)
 	default:
-		n.machine.Receive(from, m)
+		n.reactor.Receive(from, m)
 	}
 }
 
 // PeerUp is called by transport when a connection is established.
 func (n *Node) PeerUp(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassControl {
-		n.machine.Connected(node)
+		n.reactor.Connected(node)
 	}
 }
 
@@ -74,19 +74,19 @@ func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 			m.indexes.PeerDown(node)
 		}
 	}
-	n.machine.PeerDown(node, class)
+	n.reactor.PeerDown(node, class)
 }
 
 // PeerRefused is called by transport when a node's address refuses connections.
 func (n *Node) PeerRefused(node katakv.NodeID) {
-	n.machine.Watch(func(w *liveness.Watch) { w.Refused(clock.Boot(), node) })
+	n.reactor.Watch(func(w *liveness.Watch) { w.Refused(clock.Boot(), node) })
 }
 
 // peerReaddressed is called by the transport when a peer has restarted with another IP address. That matters to cluster
 // clients only if they dial the peer by name.
 func (n *Node) peerReaddressed(id katakv.NodeID) {
 	if peer := n.Topology().Node(id); peer != nil && transport.HasHostName(peer.Addresses.Cluster) {
-		n.machine.Readdressed(id)
+		n.reactor.Readdressed(id)
 	}
 }
 
@@ -137,8 +137,8 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	// If the map changes users, this node must not confirm its epoch until blocked clients have been checked against
 	// the new permissions. That check blocks, so it runs on another goroutine.
 	enforce := n.Changes.BeginEnforcing(before.Map, clusterMap)
-	n.machine.SetMap(clusterMap)
-	n.machine.ApplyMap(before.Self, clusterMap)
+	n.reactor.SetMap(clusterMap)
+	n.reactor.ApplyMap(before.Self, clusterMap)
 	n.group.Start(func() {
 		enforce()
 		n.announceEpoch(before.Map, clusterMap)
@@ -154,9 +154,9 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 // once.
 func (n *Node) announceEpoch(before, now *placement.Map) {
 	if !mapchange.ClientAwaits(before, now) {
-		n.machine.GossipSoon()
+		n.reactor.GossipSoon()
 		return
 	}
-	n.machine.AnnounceEpoch(now.Epoch)
+	n.reactor.AnnounceEpoch(now.Epoch)
 	notify(n.announced)
 }

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/loader"
+	"github.com/katakv/katakv/internal/node/readahead"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -12,7 +12,7 @@ import (
 // readerFor returns what a batch reads under leases. While reads wait for the disk, it first loads the batch's records,
 // many at a time. If several commands then need more, a miss sends them to the core, whose warm-up loads that in
 // parallel too. So does any miss of a peer's batch, which would hold up the peer's connection.
-func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *loader.Loan) engine.Reader {
+func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *readahead.Loan) engine.Reader {
 	if !m.engine.WaitsForDisk() || m.readLeases.closed.Load() {
 		return m.engine
 	}
@@ -30,7 +30,7 @@ func (m *backend) readerFor(batch *router.Batch, t *router.Topology, ahead *load
 type subkeyLoader struct {
 	of *backend
 	// loan is nil until it is needed, unless it is that of a warm-up.
-	loan *loader.Loan
+	loan *readahead.Loan
 }
 
 // WaitsForDisk reports whether the engine is in disk mode.

@@ -112,7 +112,7 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	}
 	answer, ok := router.AnswerForward(from, f, batch)
 	if ok {
-		h.machine.Reply(answer)
+		h.reactor.Reply(answer)
 	}
 	return ok
 }

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/retained"
@@ -36,10 +36,10 @@ func (d retentionDisk) Create() (retained.File, error) {
 	return disk.Evictable{File: file}, nil
 }
 
-// Retain implements [machine.Core]. It runs the job on a new goroutine.
+// Retain implements [reactor.Core]. It runs the job on a new goroutine.
 func (l *coreLoop) Retain(job replica.RetentionJob) {
 	l.node.group.Start(func() {
 		job.Run()
-		l.Put(machine.Event{Do: func(c *core.Core) error { c.RetentionFinished(job); return nil }})
+		l.Put(reactor.Event{Do: func(c *core.Core) error { c.RetentionFinished(job); return nil }})
 	})
 }

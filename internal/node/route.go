@@ -241,7 +241,7 @@ func (n *Node) route(ctx context.Context, w *waiter) {
 	if w.batch.Client == nil {
 		w.ctx, w.batch.Client = ctx, w
 	}
-	n.machine.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
+	n.reactor.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
 }
 
 // awaitBlocking routes a blocking command, such as BLPOP, and waits for its reply. It does not count toward
@@ -257,7 +257,7 @@ func (n *Node) awaitBlocking(ctx context.Context, w *waiter) {
 		if errors.Is(context.Cause(ctx), router.ErrUnblocked) {
 			end = (*router.Router).Unblock
 		}
-		n.machine.Route(func(r *router.Router) { end(r, clock.Monotonic(), &w.batch) })
+		n.reactor.Route(func(r *router.Router) { end(r, clock.Monotonic(), &w.batch) })
 		<-w.done
 	}
 	w.ctx = nil
@@ -267,7 +267,7 @@ func (n *Node) awaitBlocking(ctx context.Context, w *waiter) {
 func (n *Node) Topology() *router.Topology { return n.topology.Load() }
 
 // Conflicts returns the keys for which this node's transactions over several slots have competed most.
-func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts() }
+func (n *Node) Conflicts() []coordinator.Conflict { return n.reactor.Conflicts() }
 
 // publishScripts sends the pub/sub messages of scripts that have called PUBLISH. The messages come back in the scripts'
 // replies, so that they are sent only once the scripts have taken effect. It also moves the lists of keys that the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -127,7 +127,7 @@ func (n *Node) stopAll() {
 	m := n.backend.Load()
 	if m != nil && !n.failing.Load() {
 		n.evacuate()
-		n.machine.Gossip() // so that the others send nothing more here, even if they know no new leader yet
+		n.reactor.Gossip() // so that the others send nothing more here, even if they know no new leader yet
 	}
 	if m != nil {
 		n.closeCores(m)
@@ -163,8 +163,8 @@ func (n *Node) stopGroup() {
 // failRequestsUntil fails the requests that wait in the router, by ticking it one request timeout into the future,
 // until ended is closed.
 func (n *Node) failRequestsUntil(ended <-chan struct{}) {
-	for clock.SleepUnless(ended, machine.RouterInterval) {
-		n.machine.Route(func(r *router.Router) {
+	for clock.SleepUnless(ended, reactor.RouterInterval) {
+		n.reactor.Route(func(r *router.Router) {
 			r.EndOvertime()
 			r.Tick(clock.Monotonic() + n.cfg.RequestTimeout)
 		})
@@ -176,7 +176,7 @@ func (n *Node) failRequestsUntil(ended <-chan struct{}) {
 // evacuateTimeout, after evacuateStall without progress, or when all other nodes are stopping too.
 func (n *Node) evacuate() {
 	n.stopping.Store(true)
-	n.machine.Evacuate()
+	n.reactor.Evacuate()
 	start := clock.Monotonic()
 	least, changed := len(n.Topology().Map.Shards)+1, start
 	for now := start; now-start < evacuateTimeout && now-changed < evacuateStall; now = clock.Monotonic() {
@@ -214,11 +214,11 @@ func (n *Node) unsettled() int {
 // the other nodes' lease grants expire and they elect new leaders, and invalidates the read leases. Each core then
 // closes in a pass of its own loop, and the requests that are left in its inbox are rejected.
 func (n *Node) closeCores(m *backend) {
-	n.machine.StopProbing()
+	n.reactor.StopProbing()
 	m.readLeases.closed.Store(true)
 	for _, l := range m.loops {
 		done := make(chan struct{})
-		if !l.Put(machine.Event{Do: func(c *core.Core) error {
+		if !l.Put(reactor.Event{Do: func(c *core.Core) error {
 			fx := c.Close()
 			n.coreAnswered(fx.Completions)
 			close(done)

@@ -105,7 +105,7 @@ func (n *Node) trySubmit(ctx context.Context, batch *router.Batch, done func()) 
 // start gives the batch to the router. A reply loop may then finish s and return it to the pool, even before start
 // returns.
 func (s *submission) start() {
-	s.node.machine.Route(func(r *router.Router) {
+	s.node.reactor.Route(func(r *router.Router) {
 		s.begun = clock.Monotonic()
 		r.Start(s.begun, &s.stage)
 	})

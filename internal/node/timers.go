@@ -6,23 +6,23 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// The gate must not stretch timers further than the machine expects.
-const _ = uint64(machine.DozeInterval - doze.Interval)
+// The gate must not stretch timers further than the reactor expects.
+const _ = uint64(reactor.DozeInterval - doze.Interval)
 
 // runClock drives the node's timers until the node stops: the Raft ticks, and the router's deadlines and gossip.
 func (n *Node) runClock() {
 	ticks := n.Doze.NewTicker(n.cfg.TickInterval)
 	defer ticks.Stop()
-	routes := clock.NewTimer(machine.RouterInterval)
+	routes := clock.NewTimer(reactor.RouterInterval)
 	defer routes.Stop()
 	tick := func() {
-		n.machine.Tick(n.cfg.TickInterval)
-		n.writePacer.ofPeers.Store(uint32(n.machine.PeerPressure()))
+		n.reactor.Tick(n.cfg.TickInterval)
+		n.writePacer.ofPeers.Store(uint32(n.reactor.PeerPressure()))
 		n.executor.Tick()
 	}
 	for {
@@ -35,17 +35,17 @@ func (n *Node) runClock() {
 		case <-n.announced:
 			routes.Reset(0)
 		case <-routes.C:
-			routes.Reset(n.machine.CheckDeadlines())
+			routes.Reset(n.reactor.CheckDeadlines())
 		}
 		// On an idle node, both timers are replaced by the rare wake-ups that all periodic work shares, to save CPU.
 		if n.Doze.Dozing() {
 			ticks.Stop()
 			routes.Stop()
-			for n.Doze.Dozing() && n.Doze.Sleep(n.group.Stopped(), machine.RouterInterval) {
+			for n.Doze.Dozing() && n.Doze.Sleep(n.group.Stopped(), reactor.RouterInterval) {
 				tick()
-				n.machine.CheckDeadlines()
+				n.reactor.CheckDeadlines()
 			}
-			routes.Reset(machine.RouterInterval)
+			routes.Reset(reactor.RouterInterval)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (n *Node) runClock() {
 // also runs while the computer is suspended, and a lock that is never held for long.
 func (n *Node) pulse() {
 	for {
-		next := n.machine.Pulse()
+		next := n.reactor.Pulse()
 		if !n.Doze.Sleep(n.group.Stopped(), next-clock.Boot()) {
 			return
 		}
@@ -66,7 +66,7 @@ func (n *Node) pulse() {
 // the recent log writes, and how late this goroutine was scheduled. It requests a probe write if the detector needs one
 // to measure an idle disk, and logs when the node becomes slow or recovers.
 func (n *Node) monitorLatency() {
-	monitor := machine.LatencyMonitor{Machine: n.machine, Packets: n.transport.ControlPackets}
+	monitor := reactor.LatencyMonitor{Reactor: n.reactor, Packets: n.transport.ControlPackets}
 	var before wire.Latency
 	var syncs syncMeter
 	for {

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/snapshots"
+	"github.com/katakv/katakv/internal/node/statetransfer"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
@@ -155,7 +155,7 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var refused []string
-	catchUps := snapshots.NewCatchUps(n.cfg.Logger)
+	catchUps := statetransfer.NewCatchUps(n.cfg.Logger)
 	for round := 0; ; round++ {
 		if round%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -173,7 +173,7 @@ func (n *Node) measure() {
 		}
 		if lines := n.refusalGossip(); !slices.Equal(lines, refused) {
 			refused = lines
-			n.machine.GossipSoon()
+			n.reactor.GossipSoon()
 		}
 		n.backend.Load().indexes.LimitMemory()
 		now.Copies = n.copyLags()
@@ -182,7 +182,7 @@ func (n *Node) measure() {
 		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||
 			!slices.Equal(before.Copies, now.Copies) {
 			n.survey.own.Store(new(now))
-			n.machine.GossipSoon()
+			n.reactor.GossipSoon()
 		}
 		select {
 		case <-n.ctx.Done():
@@ -253,7 +253,7 @@ func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
 // Survey returns the sizes and load of the cluster's shards, as the nodes have reported them in gossip. It adds what
 // this node knows locally: the rate limit of replica copies, the archive's last verification, and a standby's progress.
 func (n *Node) Survey() usage.Survey {
-	s := n.machine.Survey()
+	s := n.reactor.Survey()
 	s.CopyLimit = float64(n.cfg.SnapshotBytesPerSecond)
 	if verified := n.Archive.LastVerified(); verified != nil {
 		s.Verified = verified.Time
@@ -270,7 +270,7 @@ func (n *Node) Survey() usage.Survey {
 func (n *Node) copyLags() []wire.Copy {
 	t := n.Topology()
 	moves := func(s placement.Shard) bool { return s.MoveStage() == placement.MoveCopying }
-	if !slices.ContainsFunc(t.Map.Shards, moves) && !n.machine.LeadsLagging() {
+	if !slices.ContainsFunc(t.Map.Shards, moves) && !n.reactor.LeadsLagging() {
 		return nil
 	}
 	var copies []wire.Copy
@@ -298,12 +298,12 @@ func (n *Node) isFollower(shard katakv.ShardID, node katakv.NodeID) bool {
 	}
 	_, hasReplica := s.ReplicaOn(node)
 	leads := slices.ContainsFunc(host{n}.Leading(), func(l wire.Leading) bool { return l.Shard == shard })
-	suspects, _ := n.machine.PeerStates()
+	suspects, _ := n.reactor.PeerStates()
 	return hasReplica && leads && !slices.Contains(suspects, node)
 }
 
-// measureLoad passes this node's cumulative client operations, CPU time and cache misses to package steering, which
-// gossips the resulting load if it has changed. The placement of leaders near their clients depends on it.
+// measureLoad passes this node's cumulative client operations, CPU time and cache misses to package clientaffinity,
+// which gossips the resulting load if it has changed. The placement of leaders near their clients depends on it.
 func (n *Node) measureLoad(meter *affinity.Meter) {
 	s := affinity.Sample{At: clock.Monotonic(), CPU: clock.CPU(), Processors: runtime.GOMAXPROCS(0)}
 	reads, writes := n.Traffic()

@@ -4,12 +4,12 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/node/loader"
+	"github.com/katakv/katakv/internal/node/readahead"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// WarmUp implements [machine.Core]. The parts of a warm-up run in parallel, and the last one informs the core.
+// WarmUp implements [reactor.Core]. The parts of a warm-up run in parallel, and the last one informs the core.
 func (l *coreLoop) WarmUp(w replica.WarmUp) {
 	m, parts := l.node.backend.Load(), w.Parts()
 	loaded := make([]kv.Loaded, len(parts))
@@ -36,7 +36,7 @@ func (l *coreLoop) WarmUp(w replica.WarmUp) {
 }
 
 // load runs one part of a warm-up. It does nothing once the node stops.
-func (m *backend) load(part kv.WarmUpPart, loan *loader.Loan) kv.Loaded {
+func (m *backend) load(part kv.WarmUpPart, loan *readahead.Loan) kv.Loaded {
 	defer loan.Repay()
 	defer panics.Recover("warm-up", nil)
 	m.readLeases.reading.RLock() // keeps the engine open

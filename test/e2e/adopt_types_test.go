@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"

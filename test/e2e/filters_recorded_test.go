@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/dump"
 	"github.com/katakv/katakv/internal/store/rdb"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"

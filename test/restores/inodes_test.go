@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // renumber makes the recorded inode numbers of Redis's files differ from the present ones, as gVisor does. Those of

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )

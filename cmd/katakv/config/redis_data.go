@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 

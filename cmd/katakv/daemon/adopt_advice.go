@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // adviseOnFiles logs the choices that load Redis's files, for a node that starts with other data than theirs. current

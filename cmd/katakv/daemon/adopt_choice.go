@@ -10,7 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 

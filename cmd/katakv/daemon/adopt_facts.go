@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
 )

@@ -11,11 +11,11 @@ import (
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/node/backups"
+	"github.com/katakv/katakv/internal/node/backupsource"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/standby"
+	"github.com/katakv/katakv/internal/node/standbynode"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/search/definitions"
@@ -71,8 +71,8 @@ func (b plainBackend) StartBatch(ctx context.Context, batch *router.Batch, done 
 type backend struct {
 	*node.Node
 	*mapchange.Changer
-	*backups.Service
-	*standby.Standby
+	*backupsource.Service
+	*standbynode.Standby
 	config     *Config
 	advertised placement.Addresses
 	series     metrics.Source

@@ -64,8 +64,8 @@ func (p *clusterPassword) apply(ctx context.Context, n *node.Node, wasEmpty bool
 		return err
 	}
 	if !users.Users(n.Topology().Map).Default().AcceptsHash(hash) {
-		p.logger.Warn("the cluster keeps its password, which was set in another way and differs from KATAKV_PASSWORD: " +
-			"correct the variable, or change the password with CONFIG SET requirepass")
+		p.logger.Warn("the cluster keeps its password, which was set in another way and differs from " +
+			"KATAKV_PASSWORD: correct the variable, or change the password with CONFIG SET requirepass")
 	}
 	startsToControl := !recorded && (wasEmpty || wasOpen)
 	if startsToControl || changed {

@@ -12,9 +12,9 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
-	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/replay"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/searchindex"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/replay"
 )
 
 // convertMemoryBytes is the memory of the node that replays an AOF for an import. It is enough for search indexes.

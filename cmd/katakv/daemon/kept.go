@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/kubernetes"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/node/steering"
+	"github.com/katakv/katakv/internal/node/clientaffinity"
 	"github.com/katakv/katakv/internal/ops/affinity"
 )
 
@@ -44,7 +44,7 @@ func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger)
 	} else {
 		n.Steering.Leave()
 	}
-	options := steering.ShutdownOptions{
+	options := clientaffinity.ShutdownOptions{
 		Delay: cfg.ShutdownDelay, QuorumWait: cfg.ShutdownQuorumWait, Failed: n.Failed(),
 	}
 	if cfg.StatefulSet != "" {

@@ -19,8 +19,8 @@ import (
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/replay"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/replay"
 	"github.com/katakv/katakv/internal/placement"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 )
 
 // stallTimeout is how long a member's final snapshot may write nothing while nodes are missing. It covers an election.
@@ -20,7 +20,7 @@ const stallTimeout, stallInterval = 3 * time.Second, 100 * time.Millisecond
 var errStalled = errors.New("it needs other nodes, which have stopped or are unreachable")
 
 // saveAsMember takes the final snapshot of a node that is one of several. That is never known to have all data.
-func (r *redisServer) saveAsMember(n *node.Node, how saving.Shutdown) (err error) {
+func (r *redisServer) saveAsMember(n *node.Node, how bgsave.Shutdown) (err error) {
 	r.host.leavesCluster.Store(true)
 	r.logger.Info("this node is one of several, so its files lack the writes that other nodes accept after its stop. " +
 		"Before you go back to Redis, run 'katakv shrink'")
@@ -30,7 +30,7 @@ func (r *redisServer) saveAsMember(n *node.Node, how saving.Shutdown) (err error
 	return err
 }
 
-// Release implements [saving.Host]. The files of a member stay guarded, since the others go on accepting writes.
+// Release implements [bgsave.Host]. The files of a member stay guarded, since the others go on accepting writes.
 func (h *snapshotHost) Release() error {
 	if h.leavesCluster.Load() {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -50,7 +50,7 @@ type native struct {
 func (native) adjustPort(*server.Config) {}
 
 func (native) answerPeers(n *node.Node) {
-	answerSavingQueries(n, func(saving.Request) saving.Report { return saving.Report{Role: saving.RoleNoFiles} })
+	answerSavingQueries(n, func(bgsave.Request) bgsave.Report { return bgsave.Report{Role: bgsave.RoleNoFiles} })
 }
 
 func (native) renames() *access.Renames { return nil }

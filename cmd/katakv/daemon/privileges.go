@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/privileges"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // dropsRoot reports whether the process should become another user. SKIP_DROP_PRIVS is the official image's switch.

@@ -23,12 +23,12 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/reconfig"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
-	"github.com/katakv/katakv/internal/api/loading"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/api/startupserver"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
@@ -47,7 +47,7 @@ type redisServer struct {
 
 	shutdown *shutdownRequests
 	found    foundFiles
-	saver    *saving.Saver
+	saver    *bgsave.Saver
 	members  savingMembers
 	host     *snapshotHost
 }
@@ -64,12 +64,12 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	r := &redisServer{cfg: cfg, logger: logger, users: users, dataPath: cfg.Data}
 	r.shutdown = &shutdownRequests{stop: shutdown, how: redis.OnSignal}
 	r.maxClients = min(redis.MaxClients, server.MostConnections())
-	r.saver = saving.New(saving.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger)
+	r.saver = bgsave.New(bgsave.Schedule{Points: redis.SavePoints, AppendOnly: redis.AppendOnly}, logger)
 	r.directives = server.Directives{
 		Renames: &redis.Renames, Databases: redis.Databases,
 		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
 		Shutdown: r.shutdown.add, Reported: redis.Reported(),
-		Savers: saving.NewCluster(r.saver, &r.members),
+		Savers: bgsave.NewCluster(r.saver, &r.members),
 	}
 	r.directives.ProtectedMode.Store(redis.ProtectedMode)
 	r.saver.Compress.Store(redis.RDBCompression)
@@ -148,7 +148,7 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 		if ports.keeper != nil { // the port refuses clients instead
 			return
 		}
-		loading.Serve(ctx, loading.Config{
+		startupserver.Serve(ctx, startupserver.Config{
 			Listener: ports.plain.share(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
 			Renames:        r.directives.Renames,
 			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),

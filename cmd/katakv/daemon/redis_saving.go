@@ -13,8 +13,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -28,12 +28,12 @@ type shutdownRequests struct {
 	stop func()
 
 	mu      sync.Mutex
-	how     saving.Shutdown
+	how     bgsave.Shutdown
 	clients []net.Conn
 }
 
 // add implements [server.Directives.Shutdown]. If clients disagree, the first one decides.
-func (s *shutdownRequests) add(how saving.Shutdown, client net.Conn) {
+func (s *shutdownRequests) add(how bgsave.Shutdown, client net.Conn) {
 	s.mu.Lock()
 	if s.clients = append(s.clients, client); len(s.clients) == 1 {
 		s.how = how
@@ -42,7 +42,7 @@ func (s *shutdownRequests) add(how saving.Shutdown, client net.Conn) {
 	s.stop()
 }
 
-func (s *shutdownRequests) read() (saving.Shutdown, []net.Conn) {
+func (s *shutdownRequests) read() (bgsave.Shutdown, []net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.how, s.clients

@@ -4,9 +4,9 @@ import (
 	"github.com/katakv/katakv/internal/api/sentinel"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/clientaffinity"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
-	"github.com/katakv/katakv/internal/node/steering"
 )
 
 // newSentinel builds the server that emulates Redis Sentinel. A node without a Sentinel port has one too, because it
@@ -19,7 +19,7 @@ func newSentinel(
 	backend := struct {
 		*node.Node
 		*mapchange.Changer
-		*steering.Director
+		*clientaffinity.Director
 		*membership.Directory
 	}{n, n.Changes, n.Steering, n.Directory}
 	disconnect := plain.Disconnect

@@ -15,10 +15,10 @@ import (
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/node/backups"
+	"github.com/katakv/katakv/internal/node/backupsource"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -30,7 +30,7 @@ type rdbWriter struct {
 	cfg    *Config
 	valkey bool
 	// saver, unless nil, has the setting rdbcompression.
-	saver *saving.Saver
+	saver *bgsave.Saver
 	// written, unless nil, counts the bytes of all snapshots.
 	written *atomic.Int64
 }
@@ -54,7 +54,7 @@ func (w rdbWriter) write(ctx context.Context, file *os.File, insist bool) (backu
 // throttle returns the function to call before each write to a file, or to one beside it. That yields to clients, and
 // fails if the write would use the disk reserve.
 func (w rdbWriter) throttle(ctx context.Context, file *os.File) func(bytes int) error {
-	var pace saving.Pace
+	var pace bgsave.Pace
 	sharesDisk := w.sharesDisk(file)
 	return func(bytes int) error {
 		if w.written != nil {
@@ -92,29 +92,29 @@ func (w rdbWriter) temporary(ctx context.Context) (io.ReadSeekCloser, error) {
 	return file, nil
 }
 
-// snapshotHost implements [saving.Host] with Redis's files.
+// snapshotHost implements [bgsave.Host] with Redis's files.
 type snapshotHost struct {
 	rdbWriter
 	*redisfiles.Publisher
-	savers    *saving.Cluster
+	savers    *bgsave.Cluster
 	logger    *slog.Logger
 	indexNote sync.Once
 
-	remote backups.RemoteChanges
+	remote backupsource.RemoteChanges
 	// savedReceived is [node.Node.ReceivedSnapshots] at the beginning of the last complete snapshot.
 	savedReceived atomic.Uint64
 	// leavesCluster is set when a node stops while others may go on accepting writes.
 	leavesCluster atomic.Bool
 }
 
-// KeyWrites implements [saving.Host].
+// KeyWrites implements [bgsave.Host].
 func (h *snapshotHost) KeyWrites() (writes uint64, complete bool) {
 	writes, complete = h.node.KeyWrites()
 	complete = complete && !h.leavesCluster.Load() && h.node.ReceivedSnapshots() == h.savedReceived.Load()
 	return writes + h.remote.Count(), complete
 }
 
-// Recount implements [saving.Host].
+// Recount implements [bgsave.Host].
 func (h *snapshotHost) Recount(ctx context.Context, exact bool) {
 	if h.leavesCluster.Load() {
 		return
@@ -124,7 +124,7 @@ func (h *snapshotHost) Recount(ctx context.Context, exact bool) {
 	}
 }
 
-// Snapshot implements [saving.Host]. If it lacks space, it deletes older snapshots of its own, and names what only the
+// Snapshot implements [bgsave.Host]. If it lacks space, it deletes older snapshots of its own, and names what only the
 // operator may delete.
 func (h *snapshotHost) Snapshot(
 	ctx context.Context, files redisfiles.Selection, insist bool,

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // Bitnami's images build their configuration from these sources, and a later one overrides an earlier one:

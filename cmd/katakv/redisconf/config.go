@@ -17,8 +17,8 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -45,9 +45,9 @@ type Config struct {
 	Dir, DBFilename, AppendFilename, AppendDirname string
 	AppendOnly, AOFLoadTruncated, RDBChecksum      bool
 	RDBCompression                                 bool
-	SavePoints                                     saving.Points
+	SavePoints                                     bgsave.Points
 	// OnSignal says whether a stop by a signal takes a snapshot.
-	OnSignal saving.Shutdown
+	OnSignal bgsave.Shutdown
 
 	Databases    int
 	MaxMemory    placement.DatabaseLimit // maxmemory and its policy
@@ -117,7 +117,7 @@ func defaults() (*Config, error) {
 		Port: defaultPort, Bind: []BindAddress{{Host: "0.0.0.0"}, {Host: "::", Optional: true}},
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
 		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
-		SavePoints: saving.DefaultPoints(), RDBCompression: true,
+		SavePoints: bgsave.DefaultPoints(), RDBCompression: true,
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
 		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
 		// script-timeout is not reset: a configuration that Redis must also accept cannot contain it.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/redisdata/redisfiles"
 )
 
 // readBypassed handles the sources of Redis Stack's entrypoint in a container that has another command. Neither Redis

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -295,7 +295,7 @@ func renameCommand(c *Config, _ string, args []string) error {
 // addSavePoints applies the directive save. As in Redis, the first one replaces the defaults, later ones add to it, and
 // an empty one removes all.
 func addSavePoints(c *Config, name string, args []string) error {
-	points, err := saving.ParsePoints(strings.Join(listOf(args), " "))
+	points, err := bgsave.ParsePoints(strings.Join(listOf(args), " "))
 	if points == nil || !c.Given(name) {
 		c.SavePoints = nil
 	}
@@ -306,18 +306,18 @@ func addSavePoints(c *Config, name string, args []string) error {
 // setOnSignal applies the directive shutdown-on-sigterm. Its other flags concern replicas and failed snapshots, for
 // which a stop never waits.
 func setOnSignal(c *Config, _ string, args []string) error {
-	c.OnSignal = saving.SaveIfEnabled
+	c.OnSignal = bgsave.SaveIfEnabled
 	for flag := range strings.FieldsSeq(strings.ToLower(strings.Join(args, " "))) {
 		switch flag {
 		case "save":
-			c.OnSignal = saving.ForceSave
+			c.OnSignal = bgsave.ForceSave
 		case "nosave":
-			c.OnSignal = saving.NoSave
+			c.OnSignal = bgsave.NoSave
 		}
 	}
 	return nil
 }
 
 func getOnSignal(c *Config) string {
-	return cmp.Or(map[saving.Shutdown]string{saving.ForceSave: "save", saving.NoSave: "nosave"}[c.OnSignal], "default")
+	return cmp.Or(map[bgsave.Shutdown]string{bgsave.ForceSave: "save", bgsave.NoSave: "nosave"}[c.OnSignal], "default")
 }

@@ -20,10 +20,10 @@ import (
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -50,8 +50,8 @@ type fakeBackend struct {
 	meanwhile  []placement.Change // what else changes the cluster before the next Change does
 }
 
-func (b *fakeBackend) Health() machine.Health {
-	return machine.Health{Map: b.clusterMap, Down: b.down, Leaderless: b.down, Suspects: b.silent, Lagging: b.lagging, Locked: b.locked}
+func (b *fakeBackend) Health() reactor.Health {
+	return reactor.Health{Map: b.clusterMap, Down: b.down, Leaderless: b.down, Suspects: b.silent, Lagging: b.lagging, Locked: b.locked}
 }
 
 func (*fakeBackend) ExpectedPeers() []string { return nil }
@@ -131,8 +131,8 @@ func (b *fakeBackend) AuditReport(katakv.ShardID) (internode.AuditReport, error)
 	return b.report, b.sumErr
 }
 
-func (b *fakeBackend) TakeSnapshot(context.Context) (internode.SnapshotID, []cuts.Pinned, error) {
-	return 7, []cuts.Pinned{{Position: cuts.Position{Shard: 1, Index: 20}, Node: 1}}, nil
+func (b *fakeBackend) TakeSnapshot(context.Context) (internode.SnapshotID, []consistentcut.Pinned, error) {
+	return 7, []consistentcut.Pinned{{Position: consistentcut.Position{Shard: 1, Index: 20}, Node: 1}}, nil
 }
 
 func (b *fakeBackend) SendChanges(_ context.Context, request *standby.Request, w io.Writer) error {

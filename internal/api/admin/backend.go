@@ -7,10 +7,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -23,7 +23,7 @@ import (
 // Backend is the node as the HTTP port uses it. All methods may be called from any goroutine.
 type Backend interface {
 	// Health returns which shards and nodes do not answer, as far as this node knows.
-	Health() machine.Health
+	Health() reactor.Health
 
 	// Readiness returns why the node is not ready, or nil.
 	Readiness() error
@@ -85,7 +85,7 @@ type Backend interface {
 
 	// TakeSnapshot makes the leaders of all shards pin one consistent snapshot. SendSnapshot is Backup for the shards
 	// that this node has pinned. Their errors may be a *katakv.Error.
-	TakeSnapshot(ctx context.Context) (internode.SnapshotID, []cuts.Pinned, error)
+	TakeSnapshot(ctx context.Context) (internode.SnapshotID, []consistentcut.Pinned, error)
 	SendSnapshot(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error
 
 	// SendChanges and SendCopy answer a standby cluster with encoded messages. SendCopy needs a replica of the shard on

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -200,7 +200,7 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
 	if err := h.backend.Readiness(); err != nil {
 		body := status{Status: "waiting", Reason: err.Error()}
-		if errors.Is(err, machine.ErrDrained) {
+		if errors.Is(err, reactor.ErrDrained) {
 			body.Detail = adminapi.DetailDrained
 		}
 		writeJSON(w, http.StatusServiceUnavailable, body)

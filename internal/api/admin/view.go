@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -132,7 +132,7 @@ func progressOf(c *wire.Copy) *adminapi.CopyProgress {
 // addNodeHealth completes the nodes' rows of the cluster status, which place has by node id: whether a node's disk or
 // network is slow, how many of its replicas lag, and how many have search indexes that are not ready. Reports about
 // nodes without a row are ignored.
-func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *machine.Health) {
+func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *reactor.Health) {
 	for _, s := range health.Slow {
 		if n := place[s.Node]; n != nil {
 			n.SlowDisk, n.SlowNetwork = slownessOf(s.Disk), slownessOf(s.Network)

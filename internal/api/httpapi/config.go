@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -77,7 +77,7 @@ type Config struct {
 	FollowAge func() (age time.Duration, follows bool)
 	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
 	// atomic feeds are refused.
-	DrainedCut func(context.Context) (cuts.Cut, error)
+	DrainedCut func(context.Context) (consistentcut.Cut, error)
 	// Search executes the FT.* commands. Without it, the search routes are refused.
 	Search Searcher
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/socket"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -36,9 +36,9 @@ type Directives struct {
 	// ACLLoaded, unless nil, is called once ACL LOAD has committed the users.
 	ACLLoaded func(users []*access.User) error
 	// Savers write snapshots into Redis's files.
-	Savers *saving.Cluster
+	Savers *bgsave.Cluster
 	// Shutdown asks the node to stop, and returns at once. It takes over the connection of the client that has asked.
-	Shutdown func(how saving.Shutdown, client net.Conn)
+	Shutdown func(how bgsave.Shutdown, client net.Conn)
 	// Reported has further parameters for CONFIG.
 	Reported parameters.Directives
 }

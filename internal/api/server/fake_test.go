@@ -21,8 +21,8 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/executor"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/pipeline"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -104,10 +104,10 @@ func (b *fakeBackend) Conflicts() []coordinator.Conflict {
 	return []coordinator.Conflict{{DB: 3, Key: "hot", Count: 7}}
 }
 
-func (b *fakeBackend) Health() machine.Health {
+func (b *fakeBackend) Health() reactor.Health {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return machine.Health{Map: b.topo.Map, Down: b.down}
+	return reactor.Health{Map: b.topo.Map, Down: b.down}
 }
 
 func (b *fakeBackend) Info() []monitoring.InfoSection { return b.info }

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/api/server/control"
-	"github.com/katakv/katakv/internal/ops/migrate"
+	"github.com/katakv/katakv/internal/ops/redisdata/migrate"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/keyspace"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 )
 
 // warningInterval limits the warnings about commands that a script or a replica may repeat every second.
@@ -23,7 +23,7 @@ func (r *request) warnRarely(message string) {
 }
 
 // savers returns nil unless the node runs as `katakv redis-server`.
-func (s *Server) savers() *saving.Cluster {
+func (s *Server) savers() *bgsave.Cluster {
 	if d := s.config.Directives; d != nil {
 		return d.Savers
 	}
@@ -86,11 +86,11 @@ func (r *request) startSnapshot(rewrite bool, subject string) {
 // shutdown is SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. As in Redis, the connection stays open without a reply
 // until the process exits, so a script can copy the final snapshot when redis-cli returns.
 func (r *request) shutdown() {
-	how, choices := saving.SaveIfEnabled, map[string]saving.Shutdown{"save": saving.ForceSave, "nosave": saving.NoSave}
+	how, choices := bgsave.SaveIfEnabled, map[string]bgsave.Shutdown{"save": bgsave.ForceSave, "nosave": bgsave.NoSave}
 	for _, arg := range r.Args[1:] {
 		option := strings.ToLower(string(arg))
 		switch choice, chooses := choices[option]; {
-		case chooses && (how == saving.SaveIfEnabled || how == choice):
+		case chooses && (how == bgsave.SaveIfEnabled || how == choice):
 			how = choice
 		case option == "now", option == "force":
 		case option == "abort":

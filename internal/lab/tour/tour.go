@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/lab/localcluster"
-	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/ops/bulkload"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -208,16 +208,16 @@ func (t *tour) loadKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	config := load.Config{Key: "name", ProgressInterval: 100 * time.Millisecond}
+	config := bulkload.Config{Key: "name", ProgressInterval: 100 * time.Millisecond}
 	for _, n := range t.cluster.Nodes {
 		config.Addrs = append(config.Addrs, n.Plain)
 	}
 	all := len(t.functions)
-	config.OnProgress = func(p load.Progress) {
+	config.OnProgress = func(p bulkload.Progress) {
 		t.screen.progress("Loading keys  %-30s %d of %d", bar(float64(p.Records)/float64(all), 30), p.Records, all)
 	}
 	began := clock.Monotonic()
-	if _, err := load.Write(ctx, strings.NewReader(text), config); err != nil {
+	if _, err := bulkload.Write(ctx, strings.NewReader(text), config); err != nil {
 		return fmt.Errorf("load the keys: %w", err)
 	}
 	took := clock.Monotonic() - began

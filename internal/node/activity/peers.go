@@ -40,13 +40,13 @@ const (
 	queryEndFeed
 	// QueryCursor reads a search cursor. Package ft defines its bodies.
 	QueryCursor
-	// QuerySnapshot reads a pinned snapshot. Package backups defines its bodies.
+	// QuerySnapshot reads a pinned snapshot. Package backupsource defines its bodies.
 	QuerySnapshot
 	// QueryKillScripts kills scripts. Package supervisor defines its bodies.
 	QueryKillScripts
 	// QueryAdmin is a request of the admin API. Package admin defines its bodies.
 	QueryAdmin
-	// QueryStopPhase asks for the progress of a final snapshot. See package backups.
+	// QueryStopPhase asks for the progress of a final snapshot. See package backupsource.
 	QueryStopPhase
 	// QueryClients executes a CLIENT command. Package server defines its bodies.
 	QueryClients

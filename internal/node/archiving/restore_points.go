@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archiver"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
@@ -32,7 +32,7 @@ type cutStorer struct {
 	writer   *archive.CutWriter
 	every    time.Duration
 
-	last    cuts.Cut           // that was stored
+	last    consistentcut.Cut  // that was stored
 	located []archive.Position // those of last
 	checked time.Time          // when the store was last known to have the earlier restore points
 	failing bool
@@ -55,7 +55,7 @@ func (s *cutStorer) run(ctx context.Context) {
 // take handles a restore point that this node has found: it writes the point to the archive, but at most one in each
 // interval s.every. While no shard has new entries, one in each idleCutInterval is enough. It also checks the store and
 // deletes expired restore points when those are due. Only the first of consecutive failures is logged.
-func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
+func (s *cutStorer) take(ctx context.Context, cut consistentcut.Cut) {
 	now := clock.Monotonic()
 	if now >= s.check {
 		s.check = now + archiver.ProbeInterval
@@ -73,8 +73,9 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	if !ok { // a shard is between two leaders; the archive's lag shows if that lasts
 		return
 	}
-	// Restore points arrive once in each cuts.Interval. The slack keeps jitter from skipping the one that is due.
-	s.next = now + s.every - cuts.Interval/2
+	// Restore points arrive once in each consistentcut.Interval. The slack keeps jitter from skipping the one that is
+	// due.
+	s.next = now + s.every - consistentcut.Interval/2
 	err := s.store(ctx, archive.Cut{Time: cut.Time, Shards: located})
 	if err == nil {
 		s.last, s.located = cut, located
@@ -104,7 +105,7 @@ func (s *cutStorer) checkStore(ctx context.Context) {
 		s.archiver.ReportLoss(fmt.Errorf("restore points: %w", err), s.checked)
 	}
 	if err != nil {
-		s.last, s.next = cuts.Cut{}, 0
+		s.last, s.next = consistentcut.Cut{}, 0
 		return
 	}
 	s.checked = began
@@ -113,7 +114,7 @@ func (s *cutStorer) checkStore(ctx context.Context) {
 // locate converts the log positions of a restore point into archive positions, by adding each shard's timeline. A
 // rollback begins a new timeline, so an index alone is ambiguous. It queries only the shards whose position has changed
 // since the last stored restore point, and returns false if one of them cannot answer yet.
-func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Position, bool) {
+func (s *cutStorer) locate(ctx context.Context, cut consistentcut.Cut) ([]archive.Position, bool) {
 	located := make([]archive.Position, len(cut.Shards))
 	var queries []command.Operation
 	var asked []*archive.Position

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archiver"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -44,7 +44,7 @@ type Config struct {
 	Keys           *archive.Keys // nil: nothing is encrypted
 	BytesPerSecond int           // limits base copies
 	// Consistent reports whether a restore point may be stored. On a standby, not all may.
-	Consistent func(context.Context, cuts.Cut) bool
+	Consistent func(context.Context, consistentcut.Cut) bool
 	// LagChanged is called when [Service.Gossip] has changed.
 	LagChanged func()
 }
@@ -54,7 +54,7 @@ type Service struct {
 	cfg Config
 
 	// cuts passes on the restore points that this node finds while it leads the meta shard.
-	cuts chan cuts.Cut
+	cuts chan consistentcut.Cut
 	// writer writes the archive; nil: none does.
 	writer atomic.Pointer[archiver.Archiver]
 	// points tracks the restore points that this node has stored.
@@ -69,7 +69,7 @@ type Service struct {
 
 // New returns a service that has started nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, cuts: make(chan cuts.Cut)}
+	return &Service{cfg: cfg, cuts: make(chan consistentcut.Cut)}
 }
 
 // WantsCuts reports whether the cluster needs restore points, which it does while it has an archive.
@@ -77,7 +77,7 @@ func WantsCuts(m *placement.Map) bool { return m.Settings.Archive != "" && m.Kep
 
 // FoundCut hands a restore point over for storing. It does not block: the point is dropped if the previous one is still
 // being stored.
-func (s *Service) FoundCut(cut cuts.Cut) {
+func (s *Service) FoundCut(cut consistentcut.Cut) {
 	select {
 	case s.cuts <- cut:
 	default:

@@ -6,14 +6,14 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 // Config configures a [Changer].
 type Config struct {
 	Node    Node
-	Machine *machine.Machine
+	Reactor *reactor.Reactor
 	Logger  *slog.Logger
 	// Admit makes the checks that need more than the cluster map.
 	Admit func(context.Context, *placement.Change) error

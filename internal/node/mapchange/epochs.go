@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
 )
@@ -33,20 +33,20 @@ func (x *Changer) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
 // map of an epoch. After a timeout or cancellation it returns [katakv.CodeUnknown]: the change is committed, but may
 // not be in force everywhere.
 func (x *Changer) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, ignored ...katakv.NodeID) error {
-	deadline := clock.Monotonic() + adoptTimeout + machine.GossipDelay(x.cfg.Node.Topology().Map)
+	deadline := clock.Monotonic() + adoptTimeout + reactor.GossipDelay(x.cfg.Node.Topology().Map)
 	var detection time.Duration // extends the deadline, so that a failed node is suspected first
 	for {
 		behind := x.NodesBehind(epoch, slices.Concat(x.Silent(), ignored))
 		if len(behind) == 0 {
 			return nil
 		}
-		detection = max(detection, x.cfg.Machine.ExtendIfDelayed(liveness.DefaultTimeout))
+		detection = max(detection, x.cfg.Reactor.ExtendIfDelayed(liveness.DefaultTimeout))
 		if ctx.Err() != nil || x.ctx.Err() != nil || clock.Monotonic() > deadline+detection {
 			return katakv.Errorf(katakv.CodeUnknown, "the change is committed, but nodes %v have not confirmed it: "+
 				"retry, and check their logs and disks if this persists", behind)
 		}
 		// Nodes that share no shard with this one are probed only on demand.
-		x.cfg.Machine.Watch(func(w *liveness.Watch) { w.StartProbing(clock.Boot(), behind) })
+		x.cfg.Reactor.Watch(func(w *liveness.Watch) { w.StartProbing(clock.Boot(), behind) })
 		<-clock.After(ConfirmInterval)
 	}
 }
@@ -71,7 +71,7 @@ func (x *Changer) AllKnow(epoch katakv.Epoch, but []katakv.NodeID) bool {
 
 // Silent returns the nodes that this node's failure detector suspects.
 func (x *Changer) Silent() []katakv.NodeID {
-	silent, _ := x.cfg.Machine.PeerStates()
+	silent, _ := x.cfg.Reactor.PeerStates()
 	return silent
 }
 
@@ -80,7 +80,7 @@ func (x *Changer) Silent() []katakv.NodeID {
 func (x *Changer) NodesBehind(epoch katakv.Epoch, ignored []katakv.NodeID) []katakv.NodeID {
 	t := x.cfg.Node.Topology()
 	behind := slices.DeleteFunc(t.Map.Others(t.Self), func(id katakv.NodeID) bool {
-		gossip := x.cfg.Machine.LastGossip(id)
+		gossip := x.cfg.Reactor.LastGossip(id)
 		return gossip != nil && gossip.Epoch >= epoch || slices.Contains(ignored, id)
 	})
 	if x.Confirmed(t.Map) < epoch {
@@ -91,7 +91,7 @@ func (x *Changer) NodesBehind(epoch katakv.Epoch, ignored []katakv.NodeID) []kat
 
 // ClientAwaits reports whether two cluster maps differ by a change whose client waits in [Changer.AwaitEpoch] for all
 // nodes to confirm it. The node then gossips its new epoch at once. This affects only latency: other epochs are
-// reported within [machine.GossipDelay], which saves messages during a rebalance.
+// reported within [reactor.GossipDelay], which saves messages during a rebalance.
 func ClientAwaits(before, now *placement.Map) bool {
 	stateChanged := func(was placement.Node) bool {
 		node := now.Node(was.ID)
@@ -111,7 +111,7 @@ func (x *Changer) CatchUp(ctx context.Context) {
 			return
 		}
 		pending := slices.DeleteFunc(t.Map.Others(t.Self), func(id katakv.NodeID) bool {
-			gossip := x.cfg.Machine.LastGossip(id)
+			gossip := x.cfg.Reactor.LastGossip(id)
 			return gossip != nil && gossip.Epoch <= t.Map.Epoch || slices.Contains(silent, id) ||
 				t.Map.Node(id).State == placement.NodeDead
 		})

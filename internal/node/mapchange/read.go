@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -53,7 +53,7 @@ func Current(ctx context.Context, n Node) (*placement.Map, error) {
 // Latest is a best-effort [Current] for reads that must stay available. It gives this node's cluster map up to
 // readTimeout to catch up with the meta shard, and does not wait if that shard has no leader. Then it returns the
 // node's copy, which may be stale, and is nil outside a cluster.
-func Latest(ctx context.Context, n Node, health machine.Health) *placement.Map {
+func Latest(ctx context.Context, n Node, health reactor.Health) *placement.Map {
 	if !slices.Contains(health.Leaderless, katakv.MetaShard) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
@@ -80,7 +80,7 @@ func Await(ctx context.Context, n Node, epoch katakv.Epoch) (*placement.Map, err
 }
 
 func send(ctx context.Context, n Node, change placement.Change) command.Reply {
-	batch := machine.Propose(change).Batch
+	batch := reactor.Propose(change).Batch
 	n.Run(ctx, batch)
 	return batch.Calls[0].Reply
 }

@@ -48,7 +48,7 @@ func (x *Changer) silentToAll() []katakv.NodeID {
 				if other.ID == x.cfg.Node.Topology().Self || slices.Contains(silent, other.ID) {
 					return false
 				}
-				gossip := x.cfg.Machine.LastGossip(other.ID)
+				gossip := x.cfg.Reactor.LastGossip(other.ID)
 				return gossip == nil || !slices.Contains(gossip.Suspects, id)
 			})
 	})

@@ -253,8 +253,8 @@ func (a *Admission) bothAlone(ctx context.Context, address string) bool {
 // counts, because either map may be stale.
 func (a *Admission) admitLevel(hello *wire.Hello) string {
 	if hello.MaxFeatureLevel < katakv.MinFeatureLevel {
-		return fmt.Sprintf("node %v runs a program of feature level %d, and node %v needs at least %d: start the newer "+
-			"katakv on all nodes, or go back and upgrade through each release in turn",
+		return fmt.Sprintf("node %v runs a program of feature level %d, and node %v needs at least %d: start the "+
+			"newer katakv on all nodes, or go back and upgrade through each release in turn",
 			hello.From, hello.MaxFeatureLevel, a.cfg.Transport.Identity().Self, katakv.MinFeatureLevel)
 	}
 	level, _ := a.directory.MapVersion()

@@ -102,7 +102,7 @@ func (d *Directory) Unheard() (missing, heard []katakv.NodeID) {
 	if t.Map == nil {
 		return nil, nil
 	}
-	_, heard = d.cfg.Machine.PeerStates()
+	_, heard = d.cfg.Reactor.PeerStates()
 	for _, id := range t.Map.Others(t.Self) {
 		if t.Map.Node(id).State != placement.NodeDead && !slices.Contains(heard, id) {
 			missing = append(missing, id)

@@ -230,7 +230,7 @@ func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	if req.Token == "" {
 		return &wire.JoinReply{Map: j.directory.mapWithKnownAddresses(m).Encode()}
 	}
-	changes, err := controller.PlanJoin(m, j.cfg.Machine.Liveness(m), &placement.AddNode{
+	changes, err := controller.PlanJoin(m, j.cfg.Reactor.Liveness(m), &placement.AddNode{
 		Token: req.Token, Zone: req.Zone, Weight: int(req.Weight), Addresses: req.Addresses,
 		FeatureLevel: req.FeatureLevel,
 	})

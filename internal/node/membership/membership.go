@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/group"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
@@ -31,7 +31,7 @@ type Host interface {
 // Config is shared by the components of this package.
 type Config struct {
 	Host    Host
-	Machine *machine.Machine
+	Reactor *reactor.Reactor
 	Group   *group.Group
 	Logger  *slog.Logger
 	Change  func(context.Context, placement.Change) error

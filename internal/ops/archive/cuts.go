@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// Cut is a restore point: a moment at which all shards can be restored together. Package cuts finds them.
+// Cut is a restore point: a moment at which all shards can be restored together. Package consistentcut finds them.
 type Cut struct {
 	Time   time.Time  `json:"time"`
 	Shards []Position `json:"shards"`

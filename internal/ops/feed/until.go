@@ -3,12 +3,12 @@ package feed
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/session"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
 // StopAt makes the reader leave out changes after a cut, which must not be before its position.
-func (r *Reader) StopAt(cut cuts.Cut) {
+func (r *Reader) StopAt(cut consistentcut.Cut) {
 	r.until = make(map[katakv.ShardID]katakv.Index, len(cut.Shards))
 	for _, p := range cut.Shards {
 		r.until[p.Shard] = p.Index
@@ -41,7 +41,7 @@ func clip(page *cdc.Page, from session.Place, last katakv.Index) {
 // BeginAt sets the position to just after a cut, a consistent point of all shards, and makes the reader stop there
 // until [Reader.StopAt] names a later cut. A cut has only log indexes, so BeginAt asks each shard for the timeline of
 // its index. As with [Reader.Begin], a retry may succeed after katakv.CodeTryAgain.
-func (r *Reader) BeginAt(c Cluster, cut cuts.Cut) *katakv.Error {
+func (r *Reader) BeginAt(c Cluster, cut consistentcut.Cut) *katakv.Error {
 	position := session.Position{}
 	for i, answer := range c.Ask(cut.Locate(), katakv.Consistency{}) {
 		page, err := changesIn(&answer.Reply)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -118,7 +118,7 @@ func (c *cluster) sweep() {
 }
 
 // execute passes an operation through its wire form, and executes it.
-func (c *cluster) execute(op command.Operation) cuts.Answer {
+func (c *cluster) execute(op command.Operation) consistentcut.Answer {
 	op, _, err := command.DecodeOperation(command.AppendOperation(nil, &op))
 	must(c.t, err)
 	var s *kv.ShardState
@@ -128,9 +128,9 @@ func (c *cluster) execute(op command.Operation) cuts.Answer {
 		s = c.shardAt(op.Slot())
 	}
 	if op.Writes() {
-		return cuts.Answer{Reply: c.write(s, op)[0]}
+		return consistentcut.Answer{Reply: c.write(s, op)[0]}
 	}
-	return cuts.Answer{Reply: s.Read(c.engine, &op), Index: s.Meta().Applied}
+	return consistentcut.Answer{Reply: s.Read(c.engine, &op), Index: s.Meta().Applied}
 }
 
 func operation(database uint8, name string, args ...any) command.Operation {
@@ -169,7 +169,7 @@ type asSource struct {
 
 func (s asSource) Map() *placement.Map { return s.m }
 
-func (s asSource) Ask(ops []command.Operation) (answers []cuts.Answer) {
+func (s asSource) Ask(ops []command.Operation) (answers []consistentcut.Answer) {
 	for _, op := range ops {
 		s.between()
 		answers = append(answers, s.execute(op))
@@ -177,12 +177,12 @@ func (s asSource) Ask(ops []command.Operation) (answers []cuts.Answer) {
 	return answers
 }
 
-func (s asSource) Cut() (cuts.Cut, error) {
+func (s asSource) Cut() (consistentcut.Cut, error) {
 	s.now++
 	s.contents[s.now] = s.content()
-	cut := cuts.Cut{Time: time.UnixMilli(s.now)}
+	cut := consistentcut.Cut{Time: time.UnixMilli(s.now)}
 	for _, shard := range s.shards {
-		cut.Shards = append(cut.Shards, cuts.Position{Shard: shard.Shard(), Index: shard.Meta().Applied, Slots: *shard.Meta().Slots})
+		cut.Shards = append(cut.Shards, consistentcut.Position{Shard: shard.Shard(), Index: shard.Meta().Applied, Slots: *shard.Meta().Slots})
 	}
 	return cut, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 )
@@ -89,10 +89,10 @@ func ReadFenceRecord() command.Operation {
 // WasOpenAt reports whether a restore point of the standby itself, cut, is consistent: the read fence was open then, so
 // no cut of the primary was partly applied. reply is a later reply to [ReadFenceRecord]. If the fence was written after
 // the restore point, its value at that point is unknown, and the result is false.
-func WasOpenAt(cut cuts.Cut, reply *command.Reply) bool {
+func WasOpenAt(cut consistentcut.Cut, reply *command.Reply) bool {
 	record, found, err := kata.DecodeRecord(reply)
 	return err == nil && (!found || !Fence(record.Value).Closed() &&
-		slices.ContainsFunc(cut.Shards, func(p cuts.Position) bool {
+		slices.ContainsFunc(cut.Shards, func(p consistentcut.Position) bool {
 			return p.Slots.Contains(slot.In(slot.Followed, nil)) && record.Revision.Index() <= p.Index
 		}))
 }

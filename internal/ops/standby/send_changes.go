@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
@@ -31,9 +31,9 @@ type Source interface {
 	// Map returns the cluster map.
 	Map() *placement.Map
 	// Ask executes strong reads, all at once, and returns their answers in order.
-	Ask(operations []command.Operation) []cuts.Answer
+	Ask(operations []command.Operation) []consistentcut.Answer
 	// Cut returns a cut that has all acknowledged writes and no open cross-shard transaction.
-	Cut() (cuts.Cut, error)
+	Cut() (consistentcut.Cut, error)
 }
 
 // SendChanges runs on the primary, and streams to a standby the changes after the request's cursors, as key patches. If
@@ -48,7 +48,7 @@ func SendChanges(source Source, request *Request, emit func(*Message) error) err
 		source: source, cursors: slices.Clone(request.Cursors), until: map[katakv.ShardID]katakv.Index{},
 		batch: newBatch(source, request, emit),
 	}
-	var cut cuts.Cut
+	var cut consistentcut.Cut
 	if _, partial := s.cursors.uncovered(); !partial {
 		var err error
 		if cut, err = source.Cut(); err != nil {
@@ -302,7 +302,7 @@ func (b *batch) send(cursors Cursors) error {
 // cursorsAt takes a new cut (a consistent position across all shards) of a cluster, and returns a replication cursor
 // for each shard just after it. A switchover uses them: a standby that has exactly the data of the cut can replicate
 // from there without a base copy. It fails unless every shard keeps its change log.
-func cursorsAt(source Source) (Cursors, cuts.Cut, error) {
+func cursorsAt(source Source) (Cursors, consistentcut.Cut, error) {
 	cut, err := source.Cut()
 	if err != nil {
 		return nil, cut, err

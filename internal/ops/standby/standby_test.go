@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -139,8 +139,8 @@ func TestRestorePointsOfAStandby(t *testing.T) {
 	before := p.standby.content()
 	p.primary.do("set", "a", 1)
 	p.primary.do("set", "b", 1)
-	var points []cuts.Cut
-	open := func(point cuts.Cut) bool {
+	var points []consistentcut.Cut
+	open := func(point consistentcut.Cut) bool {
 		return standby.WasOpenAt(point, new(p.standby.execute(standby.ReadFenceRecord()).Reply))
 	}
 	deliver := p.deliver

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/sweeplead"
+	"github.com/katakv/katakv/internal/store/kv/lookahead"
 )
 
 // requestTable stores the replies to requests with an id, and deletes them after their retention time.
@@ -17,7 +17,7 @@ type requestTable struct {
 	*view
 	shard  katakv.ShardID
 	budget RequestBudget
-	lead   sweeplead.Lead
+	lead   lookahead.Lead
 }
 
 // discard forgets what is stored under an id, if anything, so that the id can be used again.

@@ -3,7 +3,7 @@ package kv
 import (
 	"math"
 
-	"github.com/katakv/katakv/internal/store/kv/sweeplead"
+	"github.com/katakv/katakv/internal/store/kv/lookahead"
 )
 
 // WarmUpSweeps returns the warm-up for the next batches of the sweeps, or nil if none is due. now is the shard's time.
@@ -30,5 +30,5 @@ func (e *Evaluator) WarmUpSweeps(now int64) *WarmUp {
 
 func sweepRequestsAhead(scratch *Evaluator) {
 	scratch.pending.state.Remembered = math.MaxInt64 // the engine may already have more than the copied state counts
-	scratch.requests.sweep(sweeplead.Steps)
+	scratch.requests.sweep(lookahead.Steps)
 }

@@ -32,7 +32,7 @@ func (n *Node) reportClients() {
 		l.sample.At = n.now()
 		if load := l.meter.Step(l.sample); load != l.gossip.Load {
 			l.gossip.Load = load
-			n.machine.GossipSoon()
+			n.reactor.GossipSoon()
 		}
 	})
 }

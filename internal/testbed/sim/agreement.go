@@ -53,7 +53,7 @@ func (c *Cluster) misreported() error {
 		if !n.reachable() {
 			continue
 		}
-		health := n.machine.Health()
+		health := n.reactor.Health()
 		if err := health.Problem(); err != nil {
 			return fmt.Errorf("%v says: %w", n.id, err)
 		}

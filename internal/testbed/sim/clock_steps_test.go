@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
@@ -193,7 +193,7 @@ func TestLastingLeapIsFollowed(t *testing.T) {
 		c.setWallClocks(off)
 		c.run(time.Second)
 		c.set("during", 10*time.Minute)
-		c.run(machine.LeapProbation + time.Second)
+		c.run(reactor.LeapProbation + time.Second)
 		c.deadlines["before"] -= off
 		c.deadlines["long"] -= off
 		c.check(off)
@@ -250,7 +250,7 @@ func TestCorrectionOfAStaleClockExpiresKeys(t *testing.T) {
 				c.run(time.Second)
 				c.set("after", time.Hour)
 				c.check(outage)
-				c.run(machine.LeapProbation + time.Second)
+				c.run(reactor.LeapProbation + time.Second)
 				c.check(outage)
 			})
 		})

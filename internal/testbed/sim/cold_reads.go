@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
@@ -83,7 +83,7 @@ func (h host) WarmUp(w replica.WarmUp) {
 		w.Finish(loaded)
 		h.after(between(c.rng, 0, c.opts.Disk.MaxSync), kindWarmUp, func() {
 			c.witness.blocked.returned(h.Node, w.Request)
-			h.Put(machine.Event{Request: w.Request})
+			h.Put(reactor.Event{Request: w.Request})
 		})
 	})
 }
@@ -99,6 +99,6 @@ func (h host) SearchExpired(search *expiry.Search) {
 			readers.Load = func(rehearse func(engine.Reader)) { rehearse(h.loader.Loading()) }
 		}
 		c.fail(search.Run(readers))
-		h.after(between(c.rng, 0, longest), kindWarmUp, func() { h.Put(machine.Searched(search)) })
+		h.after(between(c.rng, 0, longest), kindWarmUp, func() { h.Put(reactor.Searched(search)) })
 	})
 }

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 )
 
 // control lets the node's controller take its next steps.
@@ -19,7 +19,7 @@ func (n *Node) controlSoon() {
 }
 
 // Run sends the controller's proposals to the router.
-func (h host) Run(e *machine.Task) {
+func (h host) Run(e *reactor.Task) {
 	n, c := h.Node, h.cluster
 	n.after(0, kindMove, func() {
 		n.Execute(&e.Batch, func() {

@@ -204,7 +204,7 @@ func (c *Crowd) Agree(epoch katakv.Epoch) bool {
 }
 
 func (c *Crowd) knowsWhoIsDown(n *crowdNode) bool {
-	suspects, _ := n.machine.PeerStates()
+	suspects, _ := n.reactor.PeerStates()
 	down := 0
 	for _, other := range c.nodes {
 		if other.down {
@@ -225,7 +225,7 @@ func (c *Crowd) Healthy() bool {
 		if n.down {
 			continue
 		}
-		if h := n.machine.Health(); h.Problem() != nil {
+		if h := n.reactor.Health(); h.Problem() != nil {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -22,18 +22,18 @@ import (
 // crowdTimeout is how long routers wait for a leader.
 const crowdTimeout = 5 * time.Second
 
-// crowdNode is a node of a [Crowd]. It implements [machine.Host] and [machine.Core]. What it never needs, since there
+// crowdNode is a node of a [Crowd]. It implements [reactor.Host] and [reactor.Core]. What it never needs, since there
 // are no snapshots and clients, fails the simulation.
 type crowdNode struct {
 	crowd    *Crowd
 	id       katakv.NodeID
 	down     bool
-	machine  *machine.Machine
+	reactor  *reactor.Reactor
 	core     *core.Core
 	topology *router.Topology
 	grants   map[katakv.NodeID]replica.Grant
 
-	events  []machine.Event
+	events  []reactor.Event
 	wakes   bool
 	durable uint64 // the log batch that is durable in the next step
 
@@ -71,8 +71,8 @@ func newCrowdNode(c *Crowd, id katakv.NodeID) (*crowdNode, error) {
 	r := router.New(crowdTimeout, 1)
 	r.SetMap(id, c.first)
 	n.topology = r.Topology()
-	n.machine = machine.New(n, r, machine.Locks{})
-	n.machine.StartProbing(liveness.Config{Boot: 1, Firm: true})
+	n.reactor = reactor.New(n, r, reactor.Locks{})
+	n.reactor.StartProbing(liveness.Config{Boot: 1, Firm: true})
 	// Timers of different nodes are not in step.
 	offset := time.Duration(id) * 7 % 100 * time.Millisecond
 	n.pulseAt, n.ticksAt = offset/2, offset
@@ -86,31 +86,31 @@ func (n *crowdNode) step() {
 	}
 	now := n.crowd.now
 	for _, id := range n.refused {
-		n.machine.Watch(func(w *liveness.Watch) { w.Refused(now, id) })
+		n.reactor.Watch(func(w *liveness.Watch) { w.Refused(now, id) })
 	}
 	n.refused = nil
 	for _, m := range n.arrived {
-		n.machine.Receive(m.from, m.message)
+		n.reactor.Receive(m.from, m.message)
 	}
 	clear(n.arrived)
 	if now >= n.pulseAt {
-		n.pulseAt = n.machine.Pulse()
+		n.pulseAt = n.reactor.Pulse()
 	}
 	if now >= n.ticksAt {
 		n.ticksAt += 100 * time.Millisecond
-		n.machine.Tick(100 * time.Millisecond)
+		n.reactor.Tick(100 * time.Millisecond)
 	}
 	if now >= n.deadlinesAt {
-		n.deadlinesAt = now + n.machine.CheckDeadlines()
+		n.deadlinesAt = now + n.reactor.CheckDeadlines()
 	}
 	if n.durable > 0 {
-		n.Put(machine.Event{Durable: n.durable})
+		n.Put(reactor.Event{Durable: n.durable})
 		n.durable = 0
 	}
 	if len(n.events) > 0 || n.wakes {
 		events := n.events
 		n.events, n.wakes = nil, false
-		if err := n.machine.RunPass(n, n.core, events); err != nil {
+		if err := n.reactor.RunPass(n, n.core, events); err != nil {
 			n.fail(err)
 		}
 	}
@@ -123,12 +123,12 @@ func (n *crowdNode) fail(err error) {
 func (n *crowdNode) unexpected(what string) { n.fail(fmt.Errorf("%s in a cluster without data", what)) }
 
 func (n *crowdNode) propose(change placement.Change) {
-	task := machine.Propose(change)
+	task := reactor.Propose(change)
 	n.Run(&task)
 }
 
 // Cores returns the node's only core.
-func (n *crowdNode) Cores() []machine.Core { return []machine.Core{n} }
+func (n *crowdNode) Cores() []reactor.Core { return []reactor.Core{n} }
 
 // Monotonic reads a clock of which a long time has passed after the first step, so that the nodes rest.
 func (n *crowdNode) Monotonic() time.Duration {
@@ -170,10 +170,10 @@ func (n *crowdNode) Acknowledged(katakv.NodeID, *wire.SnapshotAck) {
 	n.unexpected("a snapshot was sent")
 }
 func (n *crowdNode) Stream(core.SnapshotSend) { n.unexpected("a snapshot is sent") }
-func (n *crowdNode) Do(*machine.Work)         { n.unexpected("a replica was installed or destroyed") }
+func (n *crowdNode) Do(*reactor.Work)         { n.unexpected("a replica was installed or destroyed") }
 
 // SearchExpired ends at once: the shards have no keys.
-func (n *crowdNode) SearchExpired(search *expiry.Search) { n.Put(machine.Searched(search)) }
+func (n *crowdNode) SearchExpired(search *expiry.Search) { n.Put(reactor.Searched(search)) }
 
 func (n *crowdNode) Measure(*dbsize.Measure)       { n.unexpected("a database has a limit") }
 func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
@@ -182,9 +182,9 @@ func (n *crowdNode) Retain(replica.RetentionJob)   { n.unexpected("log entries a
 func (n *crowdNode) Audit(*replica.Audit)          { n.unexpected("an audit runs") }
 
 // Run lets the router carry out a batch.
-func (n *crowdNode) Run(task *machine.Task) {
+func (n *crowdNode) Run(task *reactor.Task) {
 	task.Batch.Caller = task.Done
-	n.machine.Route(func(r *router.Router) { r.Start(n.Monotonic(), &task.Batch) })
+	n.reactor.Route(func(r *router.Router) { r.Start(n.Monotonic(), &task.Batch) })
 }
 
 // Answer calls whoever waits for a batch.
@@ -206,7 +206,7 @@ func (n *crowdNode) SetGrants(grants map[katakv.NodeID]replica.Grant) { n.grants
 func (n *crowdNode) Grants() map[katakv.NodeID]replica.Grant          { return n.grants }
 
 // ClockChanged does nothing.
-func (n *crowdNode) ClockChanged(machine.ClockChange) {}
+func (n *crowdNode) ClockChanged(reactor.ClockChange) {}
 
 // SetDozing does nothing: a crowd has many nodes.
 func (n *crowdNode) SetDozing(bool) {}
@@ -232,8 +232,8 @@ func (n *crowdNode) AdoptMap(m *placement.Map) {
 		m = c.newest
 	}
 	if m.Epoch > n.topology.Map.Epoch {
-		n.machine.SetMap(m)
-		n.machine.ApplyMap(n.id, m)
+		n.reactor.SetMap(m)
+		n.reactor.ApplyMap(n.id, m)
 	}
 }
 
@@ -243,18 +243,18 @@ func (n *crowdNode) Own() wire.Gossip {
 }
 
 // Put queues an event for the next pass.
-func (n *crowdNode) Put(e machine.Event) bool {
+func (n *crowdNode) Put(e reactor.Event) bool {
 	n.events = append(n.events, e)
 	return true
 }
 
 // PutLater is not needed.
-func (n *crowdNode) PutLater(time.Duration, machine.Event) { n.unexpected("an event for later") }
+func (n *crowdNode) PutLater(time.Duration, reactor.Event) { n.unexpected("an event for later") }
 
 // Submit queues requests.
 func (n *crowdNode) Submit(requests []*replica.Request) {
 	for _, r := range requests {
-		n.Put(machine.Event{Request: r})
+		n.Put(reactor.Event{Request: r})
 	}
 }
 

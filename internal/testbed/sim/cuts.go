@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/node/reactor"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
@@ -34,10 +34,10 @@ const (
 // takeCuts makes a node look for cuts while it leads the meta shard.
 func (n *Node) takeCuts() {
 	c := n.cluster
-	look := machine.Cuts{
-		Machine: n.machine,
+	look := reactor.Cuts{
+		Reactor: n.reactor,
 		Wanted:  func(*placement.Map) bool { return true },
-		Found: func(cut cuts.Cut) {
+		Found: func(cut consistentcut.Cut) {
 			found := simcheck.Indexes{}
 			for _, p := range cut.Shards {
 				found[p.Shard] = p.Index
@@ -46,7 +46,7 @@ func (n *Node) takeCuts() {
 			c.logf("%v has found the cut %v", n.id, found)
 		},
 	}
-	n.every(machine.ControlInterval, kindMove, look.Look)
+	n.every(reactor.ControlInterval, kindMove, look.Look)
 }
 
 // carrier is a client that writes to one shard after it has read or written in others.

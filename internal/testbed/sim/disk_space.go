@@ -66,6 +66,6 @@ func (n *Node) setDiskStatus(status space.Status) {
 	}
 	n.disk.nearlyFull, n.disk.reserve = status.NearlyFull, status.Reserve
 	if n.up {
-		n.machine.GossipSoon()
+		n.reactor.GossipSoon()
 	}
 }

@@ -17,7 +17,7 @@
 // down to single bytes. Most plans keep the state in the in-memory engine; some use real Pebble on the same disk, which
 // then flushes only when the simulator tells it to.
 //
-// The reactions to events come from internal/node/machine, as in a real node. The work that a real node does in other
+// The reactions to events come from internal/node/reactor, as in a real node. The work that a real node does in other
 // goroutines is simulated by events that take time: the log writer, snapshot streams, checksums, the adoption of a
 // cluster map, the controller's loop. Tests with real processes cover the real versions of these.
 // In plans with [Plan.Search], the indexer's jobs and the searches block, and run as coroutines: see task.go.

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 )
 
 // SetDozing slows the node's timers down, or runs those that were slowed.
@@ -29,15 +29,15 @@ func (t *slowedTimer) fire() {
 }
 
 // afterPeriodic schedules the next run of periodic work, after d. While the node dozes that is at the next multiple of
-// [machine.DozeInterval], or when the dozing ends.
+// [reactor.DozeInterval], or when the dozing ends.
 func (n *Node) afterPeriodic(d time.Duration, k kind, run func()) {
-	if !n.dozing || d >= machine.DozeInterval {
+	if !n.dozing || d >= reactor.DozeInterval {
 		n.after(d, k, run)
 		return
 	}
 	timer := &slowedTimer{k, run}
 	n.slowedTimers = append(n.slowedTimers, timer)
-	n.after(n.clock.takes(machine.DozeInterval-n.now()%machine.DozeInterval)+time.Microsecond, k, timer.fire)
+	n.after(n.clock.takes(reactor.DozeInterval-n.now()%reactor.DozeInterval)+time.Microsecond, k, timer.fire)
 }
 
 // Ticks returns how often the node's timer for ticks has fired.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -91,7 +91,7 @@ func (l *evicting) limit(rng *rand.Rand) {
 }
 
 func (l *evicting) propose(n *Node, change placement.Change) {
-	e := machine.Propose(change)
+	e := reactor.Propose(change)
 	n.Execute(&e.Batch, func() {})
 }
 

@@ -13,7 +13,7 @@ import (
 const stepDelay = 30 * time.Microsecond
 
 // ClusterTime implements [executor.Host].
-func (h host) ClusterTime() (now int64, agreed bool) { return h.machine.ClusterTime() }
+func (h host) ClusterTime() (now int64, agreed bool) { return h.reactor.ClusterTime() }
 
 // Compute implements [executor.Host]. The engine does not change during an event, so it serves as its own snapshot.
 func (h host) Compute(run func(engine.Reader)) { run(h.disk.engine) }

@@ -183,7 +183,7 @@ func (f *failovers) lastFault(shard *placement.Shard, s *failover) time.Duration
 			}
 		}
 		// The node lacks the latest members, or lost probes make it suspect a working node.
-		suspects, _ := n.machine.PeerStates()
+		suspects, _ := n.reactor.PeerStates()
 		known := n.coreMap.Shard(shard.ID)
 		if known == nil || known.Configured != shard.Configured ||
 			slices.ContainsFunc(m.quorum, func(other *Node) bool { return slices.Contains(suspects, other.id) }) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -163,6 +163,6 @@ func (s *strike) moveAddress(n *Node) {
 		ID: n.id, Addresses: addresses(int(n.id), n.moves),
 		FeatureLevel: katakv.MaxFeatureLevel,
 	}}
-	e := machine.Propose(change)
+	e := reactor.Propose(change)
 	n.Execute(&e.Batch, func() { s.logf("%v asked for a new address: %v", n.id, outcome(e.Batch.Calls[0].Reply.Err)) })
 }

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -68,7 +68,7 @@ func (c *Cluster) switchHistoryOn(rng *rand.Rand) {
 			return
 		}
 		if n := c.anyNode(rng); n != nil {
-			e := machine.Propose(placement.Change{SetArchive: &placement.SetArchive{Archive: "/archive"}})
+			e := reactor.Propose(placement.Change{SetArchive: &placement.SetArchive{Archive: "/archive"}})
 			n.Execute(&e.Batch, func() {})
 		}
 		c.switchHistoryOn(rng)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
@@ -18,12 +18,12 @@ import (
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
-// host implements [machine.Host] and [machine.Core] for a simulated node, which has one core. It shows all effects to
+// host implements [reactor.Host] and [reactor.Core] for a simulated node, which has one core. It shows all effects to
 // the witness.
 type host struct{ *Node }
 
 // Cores returns the node's core.
-func (h host) Cores() []machine.Core { return []machine.Core{h} }
+func (h host) Cores() []reactor.Core { return []reactor.Core{h} }
 
 // Monotonic reads the node's clock.
 func (h host) Monotonic() time.Duration { return h.now() }
@@ -77,7 +77,7 @@ func (h host) SetGrants(grants map[katakv.NodeID]replica.Grant) { h.grants = gra
 func (h host) Grants() map[katakv.NodeID]replica.Grant { return h.grants }
 
 // ClockChanged logs a step of the wall clock.
-func (h host) ClockChanged(change machine.ClockChange) {
+func (h host) ClockChanged(change reactor.ClockChange) {
 	h.cluster.logf("the clock of %v: %+v", h.id, change)
 }
 
@@ -107,12 +107,12 @@ func (h host) AdoptMap(m *placement.Map) {
 			return
 		}
 		n.savedMap = m
-		n.machine.SetMap(m)
+		n.reactor.SetMap(m)
 		n.tellCore(func(*core.Core) { n.coreMap = m })
 		n.cluster.witness.mapAdopted(n)
 		n.adoptLater(func() {
 			if m.Epoch > n.router.Topology().Map.Epoch {
-				n.machine.ApplyMap(n.id, m)
+				n.reactor.ApplyMap(n.id, m)
 				n.controlSoon()
 			}
 		})
@@ -128,7 +128,7 @@ func (n *Node) adoptLater(step func()) {
 	step()
 }
 
-// Own returns the part of the node's gossip that the machine does not know.
+// Own returns the part of the node's gossip that the reactor does not know.
 func (h host) Own() wire.Gossip {
 	return wire.Gossip{
 		Stopping: h.stopping, Measured: h.measured, DiskNearlyFull: h.disk.nearlyFull, Clients: h.clientLoad.gossip,
@@ -137,7 +137,7 @@ func (h host) Own() wire.Gossip {
 }
 
 // Put queues an event for the next pass.
-func (h host) Put(e machine.Event) bool {
+func (h host) Put(e reactor.Event) bool {
 	if len(h.events) == 0 {
 		h.oldestEvent = h.now()
 	}
@@ -147,7 +147,7 @@ func (h host) Put(e machine.Event) bool {
 }
 
 // PutLater puts an event after a time by the node's clock.
-func (h host) PutLater(after time.Duration, e machine.Event) {
+func (h host) PutLater(after time.Duration, e reactor.Event) {
 	h.after(h.clock.takes(after), kindPass, func() { h.Put(e) })
 }
 
@@ -164,14 +164,14 @@ func (h host) WaitingSince() time.Duration {
 
 // tellCore runs a function on the core in the next pass.
 func (n *Node) tellCore(f func(*core.Core)) {
-	host{n}.Put(machine.Event{Do: func(c *core.Core) error { f(c); return nil }})
+	host{n}.Put(reactor.Event{Do: func(c *core.Core) error { f(c); return nil }})
 }
 
 // Submit queues requests for the next pass.
 func (h host) Submit(requests []*replica.Request) {
 	for _, r := range requests {
 		h.cluster.witness.submitted(h.Node, r)
-		h.Put(machine.Event{Request: r})
+		h.Put(reactor.Event{Request: r})
 	}
 }
 
@@ -192,7 +192,7 @@ func (h host) Wake() {
 func (n *Node) runPass() {
 	events := n.events
 	n.events = nil
-	if err := n.machine.RunPass(host{n}, n.core, events); err != nil {
+	if err := n.reactor.RunPass(host{n}, n.core, events); err != nil {
 		n.cluster.fail(fmt.Errorf("%v: %w", n.id, err))
 		return
 	}
@@ -230,10 +230,10 @@ func (h host) RunLongRead(c *replica.LongRead) {
 	}
 	done := c.Answer(func() bool { return true })
 	if c.NeedsLeader() {
-		h.Put(machine.Event{Request: done.Request})
+		h.Put(reactor.Event{Request: done.Request})
 		return
 	}
-	h.machine.Answered(nil, []replica.Completion{done})
+	h.reactor.Answered(nil, []replica.Completion{done})
 }
 
 // Measure counts what databases hold after a random delay, so that writes come between.
@@ -249,7 +249,7 @@ func (h host) Measure(m *dbsize.Measure) {
 func (h host) Stalled(limit time.Duration) bool { return h.writing && h.now()-h.syncBegan > limit }
 
 // Do executes background work, such as the installation of a snapshot, after a random delay.
-func (h host) Do(w *machine.Work) {
+func (h host) Do(w *reactor.Work) {
 	n, c := h.Node, h.cluster
 	takes := between(c.rng, c.opts.Disk.MinSync, 10*c.opts.Disk.MaxSync)
 	if w.Install != nil {
@@ -275,13 +275,13 @@ func (h host) Do(w *machine.Work) {
 			if w.Install != nil {
 				n.tellCore(func(*core.Core) { delete(n.replaced, w.Install.Shard) })
 			}
-			n.machine.Finished(h, w)
+			n.reactor.Finished(h, w)
 		})
 	})
 }
 
 // workDurable shows the witness the state that finished work has made durable.
-func (n *Node) workDurable(w *machine.Work) {
+func (n *Node) workDurable(w *reactor.Work) {
 	c := n.cluster
 	if w.Install != nil {
 		meta, err := layout.ReadMeta(n.disk.engine, w.Install.Shard)

@@ -105,7 +105,9 @@ func (b *bookkeeper) act() {
 
 // read reads some keys together, and records what it got. done learns whether there was an answer.
 func (l *ledger) read(rng *rand.Rand, keys []string, level katakv.Consistency, done func(bool)) {
-	e := &request{cluster: l.cluster, rng: rng, number: firstBookkeeper, patience: maxPatience, crossShard: l.crossShard}
+	e := &request{
+		cluster: l.cluster, rng: rng, number: firstBookkeeper, patience: maxPatience, crossShard: l.crossShard,
+	}
 	if l.databases != nil {
 		level = katakv.Consistency{} // others do not read several shards together
 		e.atomic = &atomicCommands{commands: l.commands("get", keys)}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -29,7 +29,7 @@ func (n *Node) reportFeatureLevel() {
 	if self == nil || self.FeatureLevel == katakv.MaxFeatureLevel {
 		return
 	}
-	e := machine.Propose(placement.Change{UpdateNode: &placement.UpdateNode{
+	e := reactor.Propose(placement.Change{UpdateNode: &placement.UpdateNode{
 		ID: n.id, Addresses: addresses(int(n.id), n.moves), FeatureLevel: katakv.MaxFeatureLevel,
 	}})
 	n.Execute(&e.Batch, func() { n.after(reportInterval, kindMove, n.reportFeatureLevel) })

@@ -68,12 +68,12 @@ func (n *Node) Terminate() {
 	}
 	n.stopping = true
 	n.cluster.logf("%v is asked to stop", n.id)
-	n.machine.Evacuate()
+	n.reactor.Evacuate()
 	n.after(evacuateTime, kindFault, func() {
 		n.runPass()
 		fx := n.core.Close()
 		host{n}.Passed(fx)
-		n.machine.Answered(nil, fx.Completions)
+		n.reactor.Answered(nil, fx.Completions)
 		if n.up {
 			n.end(endProcess)
 		}

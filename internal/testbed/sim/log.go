@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
@@ -53,7 +53,7 @@ func (n *Node) synced() {
 	if n.crashIfAt(crashAfterSync) {
 		return
 	}
-	host{n}.Put(machine.Event{Durable: done[len(done)-1].seq})
+	host{n}.Put(reactor.Event{Durable: done[len(done)-1].seq})
 	n.write()
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/placement"
@@ -131,7 +131,7 @@ func (m *mover) addNodeAt(n *Node, at placement.Addresses) {
 			return
 		}
 		// The next request makes the next change.
-		if changes, err := controller.PlanJoin(n.savedMap, n.machine.Liveness(n.savedMap), add); err == nil {
+		if changes, err := controller.PlanJoin(n.savedMap, n.reactor.Liveness(n.savedMap), add); err == nil {
 			m.change(n, changes[0], func() {})
 		}
 	}
@@ -297,7 +297,7 @@ func (m *mover) change(n *Node, change placement.Change, done func()) {
 	if !n.up {
 		return
 	}
-	e := machine.Propose(change)
+	e := reactor.Propose(change)
 	n.Execute(&e.Batch, func() {
 		err := e.Batch.Calls[0].Reply.Err
 		m.cluster.logf("%v: %v", change, outcome(err))

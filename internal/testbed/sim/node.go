@@ -7,7 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/executor"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/controller"
@@ -54,11 +54,11 @@ type Node struct {
 
 	core        *core.Core
 	router      *router.Router
-	machine     *machine.Machine
+	reactor     *reactor.Reactor
 	executor    *executor.Executor
 	port        *redisPort      // nil until a Redis client connects
 	search      *searchNode     // nil without Options.Search
-	events      []machine.Event // for the next pass
+	events      []reactor.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
 	grants      map[katakv.NodeID]replica.Grant
 	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
@@ -74,7 +74,7 @@ type Node struct {
 	inflight  []pendingBatch // batches of the running sync
 	waiting   []pendingBatch // batches for the next sync
 
-	staged   map[streamKey]*machine.Incoming
+	staged   map[streamKey]*reactor.Incoming
 	replaced map[katakv.ShardID]bool // shards with an installed snapshot of which the core does not know yet
 	sending  map[uint64]*core.SnapshotSend
 	streams  uint64
@@ -90,7 +90,7 @@ type Node struct {
 	cached  *tracking.Table
 	written tracking.Reports
 
-	controller machine.Controller // used if Options.Controlled is set
+	controller reactor.Controller // used if Options.Controlled is set
 
 	// The measurements of this node, for controllers that split shards.
 	meter    usage.Meter
@@ -136,7 +136,7 @@ func (n *Node) SetWall(off time.Duration) { n.clock.wallOff = off }
 
 // BootWithWall starts the node on a machine that has just booted with a wall clock that is wrong by off.
 func (n *Node) BootWithWall(off time.Duration) {
-	n.clock.wallOff, n.clock.bootingUntil = off, n.now()+machine.BootPeriod
+	n.clock.wallOff, n.clock.bootingUntil = off, n.now()+reactor.BootPeriod
 	n.Start()
 }
 
@@ -154,12 +154,12 @@ func (n *Node) Start() {
 		return
 	}
 	n.up, n.pauseState, n.stopping, n.startAgain = true, pauseState{}, false, false
-	n.controller = machine.Controller{
-		Machine: n.machine, Limits: controller.Limits{Splits: c.opts.Splits, SplitPause: splitPause},
+	n.controller = reactor.Controller{
+		Reactor: n.reactor, Limits: controller.Limits{Splits: c.opts.Splits, SplitPause: splitPause},
 	}
 	n.meter, n.load, n.measured = usage.Meter{}, make(map[katakv.ShardID]*replicaLoad), wire.Measured{}
 	n.passing, n.writing, n.waiting, n.crashAt = false, false, nil, crashNowhere
-	n.staged, n.sending = make(map[streamKey]*machine.Incoming), make(map[uint64]*core.SnapshotSend)
+	n.staged, n.sending = make(map[streamKey]*reactor.Incoming), make(map[uint64]*core.SnapshotSend)
 	n.replaced = make(map[katakv.ShardID]bool)
 	c.logf("%v starts for the %d. time", n.id, n.life)
 	n.startTimers()
@@ -180,7 +180,7 @@ func (n *Node) recover() error {
 		return fmt.Errorf("list replicas: %w", err)
 	}
 	log, recovered, err := raftlog.Open(logDir, raftlog.Options{
-		FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes, Applied: machine.AppliedIndexes(metas),
+		FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes, Applied: reactor.AppliedIndexes(metas),
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
@@ -219,9 +219,9 @@ func (n *Node) recover() error {
 	n.core.SetMap(n.savedMap)
 	n.router = router.New(c.opts.Timeout, katakv.BootID(n.life))
 	n.router.SetMap(n.id, n.savedMap)
-	n.events, n.grants, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
+	n.events, n.grants, n.reactor = nil, nil, reactor.New(host{n}, n.router, reactor.Locks{})
 	n.executor = executor.New(executor.Config{Host: host{n}, Boot: katakv.BootID(n.life), Timeout: c.opts.Timeout})
-	n.machine.StartProbing(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
+	n.reactor.StartProbing(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
 	return c.witness.started(n, recovered.Replicas, metas)
 }
 
@@ -265,10 +265,10 @@ func (n *Node) startTimers() {
 	n.every(n.cluster.opts.TickInterval, kindTick, func() {
 		n.observeSoon = true
 		n.ticks++
-		n.machine.Tick(n.cluster.opts.TickInterval)
+		n.reactor.Tick(n.cluster.opts.TickInterval)
 		n.executor.Tick()
 	})
-	n.checkDeadlinesAfter(machine.RouterInterval)
+	n.checkDeadlinesAfter(reactor.RouterInterval)
 	n.pulse()
 	n.monitorLatency()
 	n.followCaches()
@@ -277,7 +277,7 @@ func (n *Node) startTimers() {
 		n.every(time.Second, kindSync, n.syncDeferred)
 	}
 	if n.cluster.opts.Controlled {
-		n.every(machine.ControlInterval, kindMove, n.control)
+		n.every(reactor.ControlInterval, kindMove, n.control)
 	}
 	if n.cluster.opts.Affinity {
 		n.reportClients()
@@ -293,7 +293,7 @@ func (n *Node) startTimers() {
 // checkDeadlinesAfter lets the router check its deadlines after a delay, and then whenever the router asks for it.
 func (n *Node) checkDeadlinesAfter(after time.Duration) {
 	n.afterPeriodic(n.clock.takes(after), kindRoutes, func() {
-		if next := n.machine.CheckDeadlines(); n.up {
+		if next := n.reactor.CheckDeadlines(); n.up {
 			n.checkDeadlinesAfter(next)
 		}
 	})
@@ -311,7 +311,7 @@ func (n *Node) Execute(b *router.Batch, done func()) {
 // route passes a batch to the router.
 func (n *Node) route(b *router.Batch, done func()) {
 	b.Caller, b.Received = done, n.now()
-	n.machine.Route(func(r *router.Router) { r.Start(n.now(), b) })
+	n.reactor.Route(func(r *router.Router) { r.Start(n.now(), b) })
 }
 
 // diskFailed ends the node after a disk error. A full disk can be used again later. After any other error the contents

@@ -17,20 +17,20 @@ func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 		if transfer, ok := m.(*wire.IndexTransfer); ok {
 			n.search.receiveTransfer(from, transfer)
 		} else if !n.receiveWritten(from, m) {
-			n.machine.Receive(from, m)
+			n.reactor.Receive(from, m)
 		}
 	})
 }
 
 // pulse sends probes, ends the lease grants that have expired, and schedules its next call.
 func (n *Node) pulse() {
-	next := n.machine.Pulse()
+	next := n.reactor.Pulse()
 	n.afterPeriodic(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up
 }
 
 // refused records that a node refuses connections.
 func (n *Node) refused(node katakv.NodeID) {
-	n.machine.Watch(func(w *liveness.Watch) { w.Refused(n.now(), node) })
+	n.reactor.Watch(func(w *liveness.Watch) { w.Refused(n.now(), node) })
 }
 
 // peerDown handles the loss of the connections to a node.
@@ -41,7 +41,7 @@ func (n *Node) peerDown(peer katakv.NodeID) {
 	n.admit(sourceOf(peer), func() {
 		n.cluster.network.catchUps.disconnected(n, peer)
 		n.streamsDown(peer)
-		n.machine.PeerDown(peer, wire.ClassLog)
-		n.machine.PeerDown(peer, wire.ClassBulk)
+		n.reactor.PeerDown(peer, wire.ClassLog)
+		n.reactor.PeerDown(peer, wire.ClassBulk)
 	})
 }

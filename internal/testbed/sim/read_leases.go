@@ -106,17 +106,17 @@ func (r *leaseRead) answered(b *router.Batch) {
 	}
 }
 
-// Read implements [machine.Host]: it answers a peer's reads under read leases, without a core. It returns false if the
+// Read implements [reactor.Host]: it answers a peer's reads under read leases, without a core. It returns false if the
 // leases do not allow that.
 func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	b := router.ForwardedReads(f)
 	if b == nil {
 		return false
 	}
-	forward := func() { h.machine.Forward(from, f) }
+	forward := func() { h.reactor.Forward(from, f) }
 	return h.readWithLeases(b, func() {
 		if answer, ok := router.AnswerForward(from, f, b); ok {
-			h.machine.Reply(answer)
+			h.reactor.Reply(answer)
 		} else {
 			forward()
 		}

@@ -101,7 +101,7 @@ func (e *request) sendTo(n *Node) {
 		e.finishAttempt(katakv.OutcomeUnknown, nil)
 		if n.up && n.life == life { // the client closes its connection
 			n.admit(sourceOfClient(e.number),
-				func() { n.machine.Route(func(r *router.Router) { r.Cancel(n.now(), b) }) })
+				func() { n.reactor.Route(func(r *router.Router) { r.Cancel(n.now(), b) }) })
 		}
 	})
 	if c.trace.hasLog() {

@@ -162,7 +162,7 @@ func (s *searchNode) answerLater(c *replica.LongRead) {
 			return s.answer(op, c.Request().Shard, latest)
 		})
 		if !s.ended {
-			s.node.machine.Answered(nil, []replica.Completion{done})
+			s.node.reactor.Answered(nil, []replica.Completion{done})
 		}
 	})
 }

@@ -15,7 +15,7 @@ func (s *searchNode) Sources(shard katakv.ShardID) []katakv.NodeID {
 	if s.ended {
 		return nil
 	}
-	return s.node.machine.IndexSources(shard)
+	return s.node.reactor.IndexSources(shard)
 }
 
 // Ask implements [indexer.Peers].

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
@@ -35,7 +35,7 @@ const (
 
 // monitorLatency runs the detector of slowness, as a real node does.
 func (n *Node) monitorLatency() {
-	monitor := machine.LatencyMonitor{Machine: n.machine, Packets: n.controlPackets}
+	monitor := reactor.LatencyMonitor{Reactor: n.reactor, Packets: n.controlPackets}
 	n.logWrites = slowness.Writes{}
 	n.every(slowness.Interval, kindTick, func() {
 		_, probeDisk := monitor.Step(n.logWrites, 0)
@@ -59,7 +59,7 @@ func (n *Node) slowDown(component SlowComponent, latency time.Duration) {
 
 // slowNodes returns the nodes that this one reports as slow.
 func (n *Node) slowNodes() (ids []katakv.NodeID) {
-	for _, s := range n.machine.Health().Slow {
+	for _, s := range n.reactor.Health().Slow {
 		ids = append(ids, s.Node)
 	}
 	return ids

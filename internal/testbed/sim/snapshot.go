@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -46,7 +46,7 @@ func (n *Node) sendSnapshot(s core.SnapshotSend) {
 
 // readChunks returns all chunks of a snapshot.
 func (n *Node) readChunks(stream uint64, s *core.SnapshotSend) (chunks []*wire.SnapshotChunk, err error) {
-	out, err := machine.NewOutgoing(stream, s)
+	out, err := reactor.NewOutgoing(stream, s)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (n *Node) snapshotEnds(stream uint64, ok bool) {
 		return
 	}
 	delete(n.sending, stream)
-	machine.Sent(host{n}, out, ok)
+	reactor.Sent(host{n}, out, ok)
 }
 
 // streamsDown ends the streams from and to a node whose connection broke.
@@ -122,7 +122,7 @@ func (n *Node) receiveChunk(from katakv.NodeID, chunk *wire.SnapshotChunk) {
 		n.answerStream(key, fmt.Errorf("%d snapshots are being received", maxIncoming))
 		return
 	default:
-		in = &machine.Incoming{}
+		in = &reactor.Incoming{}
 		n.staged[key] = in
 		n.expireStaged(key, in)
 	}
@@ -139,13 +139,13 @@ func (n *Node) receiveChunk(from katakv.NodeID, chunk *wire.SnapshotChunk) {
 			n.cluster.fail(fmt.Errorf("%v takes a snapshot of %v from %v for whole that was damaged on its way",
 				n.id, chunk.Shard, from))
 		}
-		n.machine.Received(from, in)
+		n.reactor.Received(from, in)
 	}
 	n.answerStream(key, err)
 }
 
 // expireStaged drops a stream that receives no chunk for snapshotPatience.
-func (n *Node) expireStaged(key streamKey, in *machine.Incoming) {
+func (n *Node) expireStaged(key streamKey, in *reactor.Incoming) {
 	seen := in.Next
 	n.after(snapshotPatience, kindStream, func() {
 		switch {

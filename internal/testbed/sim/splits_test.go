@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/sim"
@@ -14,7 +14,7 @@ import (
 // changeMap has the map changed through node 0.
 func changeMap(t *testing.T, c *sim.Cluster, change placement.Change) {
 	t.Helper()
-	e := machine.Propose(change)
+	e := reactor.Propose(change)
 	done := false
 	c.Node(0).Execute(&e.Batch, func() { done = true })
 	must(t, c.RunUntil(10*time.Second, func() bool { return done }))

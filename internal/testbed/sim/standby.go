@@ -11,9 +11,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/ops/cuts"
+	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -102,7 +102,7 @@ func (s *simulatedStandby) replicate(suspend func(struct{}) bool) {
 			continue
 		}
 		if !s.Map().Settings.Feed {
-			e := machine.Propose(placement.Change{SetFeed: &placement.SetFeed{Feed: true}})
+			e := reactor.Propose(placement.Change{SetFeed: &placement.SetFeed{Feed: true}})
 			s.execute(&e.Batch)
 			continue
 		}
@@ -143,16 +143,16 @@ func (s *simulatedStandby) execute(b *router.Batch) (answered bool) {
 func (s *simulatedStandby) Map() *placement.Map { return s.node.savedMap }
 
 // Ask implements [standby.Source].
-func (s *simulatedStandby) Ask(operations []command.Operation) []cuts.Answer {
+func (s *simulatedStandby) Ask(operations []command.Operation) []consistentcut.Answer {
 	b := &router.Batch{Mode: router.Forward}
 	for _, op := range operations {
 		b.Calls = append(b.Calls, router.Call{Operation: op})
 	}
-	answers := slices.Repeat([]cuts.Answer{{Reply: command.ErrorReply(errNoAnswer)}}, len(operations))
+	answers := slices.Repeat([]consistentcut.Answer{{Reply: command.ErrorReply(errNoAnswer)}}, len(operations))
 	if s.execute(b) {
 		for i := range answers {
 			call := &b.Calls[i]
-			answers[i] = cuts.Answer{Index: call.Served.Index, Node: call.Served.Node, Reply: call.Reply}
+			answers[i] = consistentcut.Answer{Index: call.Served.Index, Node: call.Served.Node, Reply: call.Reply}
 		}
 	}
 	return answers
@@ -160,10 +160,10 @@ func (s *simulatedStandby) Ask(operations []command.Operation) []cuts.Answer {
 
 // Cut implements [standby.Source]. For each shard that has a replica exactly at the cut, it stores a digest of the
 // records, which checkCut later compares with the standby's.
-func (s *simulatedStandby) Cut() (cuts.Cut, error) {
+func (s *simulatedStandby) Cut() (consistentcut.Cut, error) {
 	s.attempts++
-	cut := cuts.Cut{Time: time.UnixMilli(s.attempts)}
-	shards, err := cuts.TakeDrainedCut(internode.SnapshotID(s.attempts), 0, s.Map(), s.Ask)
+	cut := consistentcut.Cut{Time: time.UnixMilli(s.attempts)}
+	shards, err := consistentcut.TakeDrainedCut(internode.SnapshotID(s.attempts), 0, s.Map(), s.Ask)
 	for _, p := range shards {
 		cut.Shards = append(cut.Shards, p.Position)
 		if view := s.viewOf(p.Shard, p.Index, p.Index); view != nil {

@@ -24,7 +24,7 @@ func (c loadedCluster) failLinks(nodes ...int) {
 func (c loadedCluster) wantReliable(when string) {
 	c.t.Helper()
 	for i, n := range c.nodes {
-		got := c.nodes[(i+1)%len(c.nodes)].machine.LastGossip(n.id).Latency.Reliability
+		got := c.nodes[(i+1)%len(c.nodes)].reactor.LastGossip(n.id).Latency.Reliability
 		if got != (wire.Reliability{}) {
 			c.t.Errorf("%s: %v reports %+v", when, n.id, got)
 		}

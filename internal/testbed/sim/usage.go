@@ -82,7 +82,7 @@ func (n *Node) measure() {
 	}
 	if rows := n.meter.Step(replicas); !slices.Equal(rows, n.measured.Usages) {
 		n.measured = wire.Measured{Usages: rows}
-		n.machine.GossipSoon()
+		n.reactor.GossipSoon()
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -21,7 +21,7 @@ type Cluster struct{ Backend Backend }
 // Backend is the node's failure detection.
 type Backend interface {
 	// Health returns which shards and nodes do not answer, as far as this node knows.
-	Health() machine.Health
+	Health() reactor.Health
 	// Peers returns the other nodes of the cluster.
 	Peers() []Peer
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -33,7 +33,7 @@ type InfoConfig struct {
 	// LimitedBytes, unless nil, returns the size that a limit of all databases applies to.
 	LimitedBytes func() (bytes int64, counted bool)
 	// Savers is nil unless the node writes snapshots.
-	Savers *saving.Cluster
+	Savers *bgsave.Cluster
 }
 
 // Backend is the node as INFO uses it.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 )
 
 // snapshotInfo returns the fields of the section Persistence for a node that writes snapshots into Redis's files.
-func snapshotInfo(savers *saving.Cluster) []InfoField {
+func snapshotInfo(savers *bgsave.Cluster) []InfoField {
 	s, saver := savers.Status(context.Background()), savers.Local // each query has a short timeout
 	flag := func(name string, set bool) InfoField {
 		if set {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 )
 
 // savingParameters returns the parameters about Redis's files. Only `katakv redis-server` writes those.
@@ -16,18 +16,18 @@ func (c *Config) savingParameters() []parameter {
 		}
 	}
 	s := c.Savers.Local
-	parsePoints := func(value string) (_ saving.Points, wrong string) {
-		points, err := saving.ParsePoints(value)
+	parsePoints := func(value string) (_ bgsave.Points, wrong string) {
+		points, err := bgsave.ParsePoints(value)
 		if err != nil {
 			wrong = "Invalid save parameters"
 		}
 		return points, wrong
 	}
-	points := func() saving.Points { return s.Schedule().Points }
+	points := func() bgsave.Points { return s.Schedule().Points }
 	return []parameter{
 		variable("appendonly", func() bool { return s.Schedule().AppendOnly }, s.SetAppendOnly, yesNo, parseYesNo),
 		variable("rdbcompression", s.Compress.Load, s.Compress.Store, yesNo, parseYesNo),
-		variable("save", points, s.SetPoints, saving.Points.String, parsePoints),
+		variable("save", points, s.SetPoints, bgsave.Points.String, parsePoints),
 		c.rewritePercentage(),
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
-	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/mapchange"
+	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/tracking"
-	"github.com/katakv/katakv/internal/ops/saving"
+	"github.com/katakv/katakv/internal/ops/redisdata/bgsave"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -40,7 +40,7 @@ type Config struct {
 	// SharedMaxMemory makes maxmemory and its policy cover all databases.
 	SharedMaxMemory bool
 	ProtectedMode   *atomic.Bool
-	Savers          *saving.Cluster
+	Savers          *bgsave.Cluster
 	Directives      Directives
 }
 
@@ -53,7 +53,7 @@ type IdleTimeout interface {
 // Backend is the node as CONFIG uses it.
 type Backend interface {
 	auth.Cluster
-	Health() machine.Health
+	Health() reactor.Health
 	Tracking() *tracking.Table
 	// Change changes the cluster map, and waits until reachable nodes enforce it. An error is a [*katakv.Error].
 	Change(ctx context.Context, change placement.Change) error

@@ -77,7 +77,9 @@ func Fetch(key, query []byte) command.Operation { return command.New("fetch", ke
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
 	ValueOverhead: command.MaxValueOverhead,
-	Exec:          func(tx command.Tx, args [][]byte) command.Reply { return tx.Internode().(Shard).Fetch(args[1], args[2]) },
+	Exec: func(tx command.Tx, args [][]byte) command.Reply {
+		return tx.Internode().(Shard).Fetch(args[1], args[2])
+	},
 })
 
 // LastChange returns the operation that asks the shard of a slot for [Shard.LastChange]. The reply is an array of the

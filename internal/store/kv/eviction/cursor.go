@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/sweeplead"
+	"github.com/katakv/katakv/internal/store/kv/lookahead"
 	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
@@ -32,7 +32,7 @@ type cursor struct {
 	sampled, lastSampled int
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.
 	credit float64
-	lead   sweeplead.Lead
+	lead   lookahead.Lead
 }
 
 func (c *cursor) paused(now int64) bool { return c.noVictims && c.retryAt > now }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/sweeplead"
+	"github.com/katakv/katakv/internal/store/kv/lookahead"
 )
 
 // Evicting a key reads its record and the subkeys of a small collection, which sampling has not read. If those are not
@@ -105,7 +105,7 @@ func (e *Evictor) WarmUps() (loads []func(engine.Reader)) {
 
 // scanAhead reads spans, one after the other, for the steps of a warm-up.
 func scanAhead(r engine.Reader, spans ...engine.Span) {
-	steps := sweeplead.Steps
+	steps := lookahead.Steps
 	for i := 0; i < len(spans) && steps > 0; i++ {
 		_ = r.Scan(spans[i], func(_, value []byte) bool {
 			steps -= 1 + len(value)/readBytesPerStep

@@ -1,0 +1,84 @@
+package reactor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/controller"
+	"github.com/katakv/katakv/internal/ops/usage"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// Liveness collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
+// report. It includes the suspicions in the peers' gossip, so that a node counts as silent only if a majority cannot
+// reach it.
+func (m *Reactor) Liveness(clusterMap *placement.Map) controller.Liveness {
+	suspects, heard := m.PeerStates()
+	l := controller.NewLiveness(clusterMap, suspects, heard, func(id katakv.NodeID) []katakv.NodeID {
+		if gossip := m.LastGossip(id); gossip != nil {
+			return gossip.Suspects
+		}
+		return nil
+	})
+	l.NearlyFull = m.nearlyFull(clusterMap)
+	l.Reports = m.reports(clusterMap, &l)
+	return l
+}
+
+// Survey returns the size and load of all shards and nodes, for automatic splits and status reports. It combines this
+// node's measurements with those in the peers' gossip. Suspected nodes are left out, because their metrics are stale.
+func (m *Reactor) Survey() usage.Survey {
+	t := m.host.Topology()
+	if t.Map == nil {
+		return usage.Survey{}
+	}
+	suspects, _ := m.PeerStates()
+	s := usage.Combine(t.Map, t.Leaders, func(id katakv.NodeID) *wire.Measured {
+		gossip := m.gossipOf(t.Self, id)
+		if gossip == nil || slices.Contains(suspects, id) {
+			return nil
+		}
+		return &gossip.Measured
+	})
+	s.Suspects = suspects
+	s.NearlyFull = m.nearlyFull(t.Map)
+	s.Unarchived = m.unarchived(t.Map, suspects)
+	return s
+}
+
+// unarchived returns the nodes whose gossip reports changes that are not in the archive yet, each with the time up to
+// which its changes are archived. Suspected nodes are left out, because their gossip is stale.
+func (m *Reactor) unarchived(clusterMap *placement.Map, suspects []katakv.NodeID) (found []usage.Unarchived) {
+	self := m.host.Topology().Self
+	for i := range clusterMap.Nodes {
+		id := clusterMap.Nodes[i].ID
+		gossip := m.gossipOf(self, id)
+		if gossip != nil && gossip.ArchivedUntil != 0 && !slices.Contains(suspects, id) {
+			since := time.Unix(int64(gossip.ArchivedUntil), 0).UTC()
+			found = append(found, usage.Unarchived{Node: id, Since: since, Problem: gossip.ArchiveProblem})
+		}
+	}
+	return found
+}
+
+// nearlyFull returns the nodes of a map whose disks are nearly full, in the map's order.
+func (m *Reactor) nearlyFull(clusterMap *placement.Map) (full []katakv.NodeID) {
+	self := m.host.Topology().Self
+	for i := range clusterMap.Nodes {
+		id := clusterMap.Nodes[i].ID
+		if gossip := m.gossipOf(self, id); gossip != nil && gossip.DiskNearlyFull {
+			full = append(full, id)
+		}
+	}
+	return full
+}
+
+// gossipOf returns what a node, which may be this one, says of itself; nil: nothing yet.
+func (m *Reactor) gossipOf(self, id katakv.NodeID) *wire.Gossip {
+	if id == self {
+		return new(m.host.Own())
+	}
+	return m.LastGossip(id)
+}

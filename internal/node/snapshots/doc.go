@@ -1,8 +1,0 @@
-// Package snapshots streams Raft snapshots of shards between nodes, with flow control and a rate limit. [CatchUps]
-// reports how far replicas are with a snapshot and the log after it.
-//
-// # Concurrency
-//
-// Any goroutine may use a [Sender] or a [Receiver]. Each stream has its own goroutine, which ends with the stream or
-// with Stop. Only Stop blocks.
-package snapshots

@@ -1,0 +1,153 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
+)
+
+// clusterTarget is the [keycopy.Target] of an import: a KataKV cluster, reached through the Go client.
+type clusterTarget struct{ client *client.Client }
+
+// ToCluster writes to a cluster.
+func ToCluster(c *client.Client) keycopy.Target { return clusterTarget{c} }
+
+func (c clusterTarget) Name() string      { return "the cluster" }
+func (c clusterTarget) ExactExpiry() bool { return true }
+
+// Run executes independent commands on the cluster in one pipeline, and returns a result for each.
+func (c clusterTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
+	var batch client.Batch
+	replies := make([]*client.Result[client.Value], len(commands))
+	for i, args := range commands {
+		replies[i] = batch.Do(args...)
+	}
+	// These commands are safe to repeat, so they need no request ids. An id for each key would exhaust the memory that
+	// the cluster has for request ids. Errors are taken from the individual replies.
+	_ = c.client.With(client.Database(database), client.WithoutRequestID()).Run(ctx, &batch)
+	results := make([]remote.Result, len(commands))
+	for i, reply := range replies {
+		results[i].Value, results[i].Err = reply.Value()
+	}
+	return results
+}
+
+func (c clusterTarget) Do(ctx context.Context, database int, args []any) error {
+	_, err := c.client.With(client.Database(database)).Do(ctx, args...)
+	return err
+}
+
+func (c clusterTarget) Executor(database int) remote.Executor {
+	return c.client.With(client.Database(database), client.WithoutRequestID()).Do
+}
+
+// Transact executes commands on the cluster as one transaction. If the transaction ran but one of its commands failed,
+// the error includes [remote.ErrPartial], because the other commands are not rolled back.
+func (c clusterTarget) Transact(ctx context.Context, database int, commands [][]any) error {
+	var batch client.Batch
+	for _, args := range commands {
+		batch.Do(args...)
+	}
+	executed, err := c.client.With(client.Database(database)).Transact(ctx, &batch)
+	if executed && err != nil {
+		return errors.Join(remote.ErrPartial, err)
+	}
+	return err
+}
+
+func (c clusterTarget) TransactAll(ctx context.Context, database int, transactions [][][]any) []error {
+	results := make([]error, len(transactions))
+	for i, commands := range transactions {
+		results[i] = c.Transact(ctx, database, commands)
+	}
+	return results
+}
+
+func (c clusterTarget) Keys(ctx context.Context, database int) iter.Seq2[string, error] {
+	return c.client.With(client.Database(database)).Keys(ctx, "*")
+}
+
+func (c clusterTarget) Count(ctx context.Context, database int) (int64, error) {
+	return c.client.With(client.Database(database)).Count(ctx)
+}
+
+// watchedCluster is a clusterTarget that implements [keycopy.Restartable], so that the import detects a restart of the
+// cluster.
+type watchedCluster struct {
+	clusterTarget
+	// nodes begins with the node that was last found running, so that a node that hangs delays only one check.
+	nodes []*remote.Pool
+}
+
+// ToWatchedCluster is like [ToCluster]. It also compares all keys again after the nodes in the configuration have
+// restarted, and stops the import if they belong to another cluster.
+func ToWatchedCluster(c *client.Client, config *client.Config) keycopy.Target {
+	w := &watchedCluster{clusterTarget: clusterTarget{c}}
+	for _, addr := range config.Addresses {
+		source := remote.Server{Addr: addr, TLS: config.TLS, User: config.User, Password: config.Password}
+		w.nodes = append(w.nodes, remote.NewPool(source, 1))
+	}
+	return w
+}
+
+func (w *watchedCluster) Durable() bool { return true }
+
+// Processes returns the run_id of the cluster's nodes by address, and reports whether the cluster has restarted: no
+// node that answers still has its run_id from known, the previous result. The import then compares all keys again,
+// since the nodes' disks may have been rolled back. One surviving process shows that the cluster as a whole did not
+// restart.
+func (w *watchedCluster) Processes(ctx context.Context, known map[string]string) (map[string]string, bool, error) {
+	now, survivor := map[string]string{}, -1
+	var failures []error
+	for i, node := range w.nodes {
+		addr := node.Addr
+		id, err := w.process(ctx, node, known[addr])
+		if remote.IsPermanent(err) {
+			return nil, false, err
+		}
+		if remote.HasPrefix(err, "NOPERM") {
+			return known, false, nil // INFO is optional for an import: skip the check
+		}
+		switch {
+		case err != nil:
+			failures = append(failures, err)
+			continue
+		case id == known[addr] && i == 0:
+			return known, false, nil
+		case id == known[addr]:
+			survivor = i
+		}
+		now[addr] = id
+	}
+	if len(now) == 0 {
+		return nil, false, errors.Join(failures...)
+	}
+	// Move a reachable node, preferably a survivor, to the front, so that the next call needs only one request.
+	first := max(survivor, slices.IndexFunc(w.nodes, func(n *remote.Pool) bool { return now[n.Addr] != "" }))
+	w.nodes[0], w.nodes[first] = w.nodes[first], w.nodes[0]
+	return now, len(known) > 0 && survivor < 0, nil
+}
+
+// process returns the run_id of a node. If that differs from known, the node is new or has restarted. It is then
+// checked to belong to the cluster that the keys were copied to, and the error is permanent if it does not.
+func (w *watchedCluster) process(ctx context.Context, node *remote.Pool, known string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, remote.NodeTimeout)
+	defer cancel()
+	info, err := node.Section(ctx, "server")
+	if err != nil || info["node_run_id"] == known {
+		return known, err
+	}
+	if info, err = node.Section(ctx, "default"); err != nil {
+		return "", err
+	}
+	if id := info[remote.ClusterIDField]; id != "" && id != w.client.Cluster().String() {
+		return "", remote.Permanentf("%s now belongs to cluster %s, and the keys were copied to cluster %v: "+
+			"start the import again with --restart", node.Addr, id, w.client.Cluster())
+	}
+	return info["node_run_id"], nil
+}
