@@ -43,12 +43,17 @@ func (f configRecord) write(record *reconfig.Record) error {
 	if old, err := os.ReadFile(string(f)); err == nil && bytes.Equal(old, data) {
 		return nil
 	}
-	err := disk.Replace(string(f), data, 0o600)
+	return writeRecord(string(f), "configuration", data)
+}
+
+// writeRecord durably replaces the file that records something of a start, which what names.
+func writeRecord(path, what string, data []byte) error {
+	err := disk.Replace(path, data, 0o600)
 	if err == nil {
-		err = disk.SyncDir(filepath.Dir(string(f)))
+		err = disk.SyncDir(filepath.Dir(path))
 	}
 	if err != nil {
-		return fmt.Errorf("record the configuration: %w", err)
+		return fmt.Errorf("record the %s: %w", what, err)
 	}
 	return nil
 }

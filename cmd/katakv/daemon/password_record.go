@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/katakv/katakv/internal/store/datadir"
-	"github.com/katakv/katakv/internal/store/disk"
 )
 
 // passwordRecord is what a node remembers of its watch-password-file or KATAKV_PASSWORD.
@@ -39,12 +38,5 @@ func (f passwordRecordFile) read() (record passwordRecord, found bool, err error
 
 func (f passwordRecordFile) write(record passwordRecord) error {
 	data, _ := json.Marshal(record) // a string and a bool always encode
-	err := disk.Replace(string(f), data, 0o600)
-	if err == nil {
-		err = disk.SyncDir(filepath.Dir(string(f)))
-	}
-	if err != nil {
-		return fmt.Errorf("record the password: %w", err)
-	}
-	return nil
+	return writeRecord(string(f), "password", data)
 }

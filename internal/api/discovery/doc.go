@@ -6,7 +6,7 @@
 //
 // A [Resolver] replaces an address only if the new one has answered as the same node or cluster. Behind a port mapping
 // an announced address may belong to another server, which must receive neither commands nor passwords. In every other
-// case the address is used as given: it may be a proxy, a Redis, a node of an earlier release, or a node that is down.
+// case the address is used as given: it may be a proxy, a Redis, or a node that is down.
 //
 // # Concurrency
 //

@@ -27,7 +27,7 @@ type Place struct {
 //	count (uvarint), then for each shard, ascending: shard, next index (uvarints)
 //
 // With timelinesVersion, each shard's timeline (uvarint) follows its index. A position without any timeline has
-// positionVersion, which nodes below feature level 11 can read.
+// positionVersion.
 const positionVersion, timelinesVersion = 0x81, 0x82
 
 // HasTimelines reports whether the change-log cursor names a timeline of any shard. A timeline distinguishes the
@@ -44,7 +44,6 @@ func (p Position) HasTimelines() bool {
 // Text encodes the position as an opaque cursor, with which a reader of the change log resumes later. The cursor is
 // valid for one cluster.
 func (p Position) Text(cluster katakv.ClusterID) string {
-	// The older version is used whenever it suffices, because nodes below feature level 11 read only that one.
 	version := byte(positionVersion)
 	if p.HasTimelines() {
 		version = timelinesVersion

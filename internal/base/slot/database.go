@@ -15,7 +15,7 @@ const Functions = Scripts + 1
 // Followed is like Scripts, for how far the cluster follows another one.
 const Followed = Functions + 1
 
-// Indexes is like Scripts, for the definitions of search indexes. It needs feature level 12.
+// Indexes is like Scripts, for the definitions of search indexes.
 const Indexes = Followed + 1
 
 // Internal reports whether clients cannot see a database.

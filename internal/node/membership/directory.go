@@ -156,7 +156,7 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 	}
 	reply, ok := answer.(*wire.JoinReply)
 	if !ok || reply.Error != "" {
-		return // an older version
+		return
 	}
 	told, err := placement.Decode(reply.Map)
 	if err != nil {

@@ -8,7 +8,7 @@ type HandOffError struct{ Node katakv.NodeID }
 // Error returns the text of the wrapped error.
 func (e *HandOffError) Error() string { return e.Unwrap().Error() }
 
-// Unwrap returns the error for clients. Earlier releases of 'katakv remove' match its text, which must not change.
+// Unwrap returns the error for clients.
 func (e *HandOffError) Unwrap() error {
 	return katakv.Errorf(katakv.CodeTryAgain,
 		"node %v is still handing off its clients: retry after its shutdown-delay", e.Node)

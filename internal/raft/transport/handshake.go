@@ -206,23 +206,15 @@ const (
 	redirectReadBytes = 64 << 10
 )
 
-// firstRolling is the first protocol version whose nodes can be replaced by newer ones while the others run.
-const firstRolling = 6
-
 // checkVersions returns an error text if this node and the sender of hello have no peer protocol version in common, and
-// "" otherwise. The text advises a rolling upgrade, or a restart of the whole cluster if one version is too old for
-// that. Both sides may show the text.
+// "" otherwise. Both sides may show the text.
 func checkVersions(hello *wire.Hello) string {
 	own := &wire.Hello{Version: wire.Version, Oldest: wire.OldestVersion}
 	if _, ok := wire.CommonVersion(own, hello); ok {
 		return ""
 	}
-	advice := "start the newer katakv in place of the older one"
-	if min(own.Version, hello.Version) < firstRolling {
-		advice = "stop all nodes of the cluster, then start the newer katakv on each"
-	}
-	return fmt.Sprintf("incompatible peer protocol versions %d to %d and %d to %d: %s",
-		hello.Oldest, hello.Version, own.Oldest, own.Version, advice)
+	return fmt.Sprintf("incompatible peer protocol versions %d to %d and %d to %d: start the newer katakv in place of "+
+		"the older one", hello.Oldest, hello.Version, own.Oldest, own.Version)
 }
 
 // checkPeer checks the identities in the Hello of a node that wants to send peer messages: it must be another member of

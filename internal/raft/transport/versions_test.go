@@ -35,7 +35,7 @@ func TestVersionsAreNegotiated(t *testing.T) {
 		{own, own + 1, ""},
 		{own - 1, own, ""},
 		{own + 1, own + 2, "start the newer katakv in place of the older one"},
-		{5, 5, "stop all nodes of the cluster, then start the newer katakv on each"},
+		{5, 5, "start the newer katakv in place of the older one"},
 	} {
 		other := &wire.Hello{Oldest: c.oldest, Version: c.newest, Cluster: testCluster, From: 2, To: 1}
 		where := &addresses{}

@@ -108,8 +108,7 @@ type NodeStatus struct {
 	Files bool
 	// Snapshot is the cluster of which an empty node has a snapshot that it does not load, or zero.
 	Snapshot katakv.ClusterID
-	// Process is a random name of the process, which tells apart the nodes behind one host name. Releases before
-	// feature level 15 send neither it nor LastWrite.
+	// Process is a random name of the process, which tells apart the nodes behind one host name.
 	Process string
 	// LastWrite is the time of the last write in the log, in milliseconds since 1970, or zero if there is none. It is
 	// set only with Starting, by a node that can serve alone.

@@ -83,8 +83,8 @@ func (m *Map) canSample(live int) bool { return m.hasSubkeys() && live >= m.size
 
 // sample is [Map.Random] for a map with subkeys. It does not count the elements.
 func (m *Map) sample(random func() uint64) (name, value []byte, found bool) {
-	// Below feature level 12, where there is no budget, an older leader may have to repeat the draw. So the draw must
-	// use that leader's method, which follows.
+	// A stored participant from before feature level 12 has no budget. It must repeat the draw of its trial run, whose
+	// method follows.
 	if m.isSet && m.store.Budget() != nil {
 		if m.store.Skim(func() { name, found = m.randomMember(random) }); found {
 			return name, nil, true

@@ -18,8 +18,7 @@ type Meter interface {
 	CanRead(subkeys int) bool
 	// CanReturn reports whether a reply may hold this many values and bytes, and refuses the command if not.
 	CanReturn(values, bytes int) bool
-	// Skim passes over what read scans. Below feature level 14, where reads are limited, it also raises that limit. So
-	// it is only for the scans that older releases skim too.
+	// Skim passes over what read scans.
 	Skim(read func())
 	// Budget returns the budget that all commands of the transaction or script share. It is nil if the store needs
 	// all elements removed one by one.

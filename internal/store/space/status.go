@@ -12,10 +12,9 @@ const (
 // Status is the condition of a node's disk. The zero value is a disk with enough space.
 type Status struct {
 	NearlyFull bool
-	// Reserve is zero unless the disk is nearly full. It is also zero for nodes below feature level 13.
+	// Reserve is zero unless the disk is nearly full.
 	Reserve Reserve
-	// HistoryBudget is [Marks.HistoryBudget]. It is zero if the free space is unknown, and for nodes below feature
-	// level 14.
+	// HistoryBudget is [Marks.HistoryBudget]. It is zero if the free space is unknown.
 	HistoryBudget int64
 }
 

@@ -20,7 +20,7 @@ func goneError(reason string) error {
 	case "cluster":
 		return errOtherCluster
 	}
-	return errGone // earlier releases give no reason: then presentPosition detects another cluster
+	return errGone
 }
 
 var errOtherCluster = sourceChanged("another cluster answers in place of the one that was copied")
