@@ -194,6 +194,7 @@ func testMap(t *testing.T) *placement.Map {
 	t.Helper()
 	nodes := make([]placement.Node, 3)
 	for i := range nodes {
+		nodes[i].FeatureLevel = katakv.MinFeatureLevel
 		nodes[i].Addresses = placement.Addresses{
 			Peer: fmt.Sprintf("h:%d", 10+i), Cluster: fmt.Sprintf("h:%d", 20+i), Plain: fmt.Sprintf("h:%d", 30+i), HTTP: fmt.Sprintf("h:%d", 40+i),
 		}

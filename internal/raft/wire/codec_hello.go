@@ -61,7 +61,9 @@ func (m *Login) appendTo(dst []byte) []byte {
 	return appendText(appendText(dst, m.User), m.Password)
 }
 
-func decodeLogin(d *decoder) Message { return &Login{Member: d.bool(), User: d.text(), Password: d.text()} }
+func decodeLogin(d *decoder) Message {
+	return &Login{Member: d.bool(), User: d.text(), Password: d.text()}
+}
 
 // appendTo encodes a node's answer to a NodeStatusRequest on an admin connection.
 func (m *NodeStatus) appendTo(dst []byte) []byte {
