@@ -268,7 +268,7 @@ func TestAnswers(t *testing.T) {
 		{waiting, "GET", "/v1/audit?shard=1", 503, `"loading"`},
 		{lame, "GET", "/v1/cluster", 200, `"ready": false,\s*"problem": "1 of 3 shards take no writes: s2"`},
 		{waiting, "GET", "/v1/cluster", 503, `"loading"`},
-		{member, "GET", "/v1/cluster", 200, `"version": "1.2.3",\s*"featureLevel": 0`},
+		{member, "GET", "/v1/cluster", 200, `"version": "1.2.3",\s*"featureLevel": 16`},
 		{member, "GET", "/nowhere", 404, `"not-found"`},
 		{member, "GET", "/v1/kv/k", 503, `"cluster-down","message":"no data here","outcome":"not-applied"`},
 		{member, "GET", "/v1/kv//../k", 503, `"cluster-down"`},
