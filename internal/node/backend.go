@@ -75,8 +75,7 @@ func (n *Node) assemble() error {
 	// The peers' last known starts reveal a peer that connects from an old copy of its data directory.
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
-	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
-	// applied like any others once they are known to be committed.
+	// each replica continues in the Raft log.
 	if err := n.openEngine(m); err != nil {
 		return adviseOnDamage(err)
 	}
@@ -93,7 +92,13 @@ func (n *Node) assemble() error {
 	}
 	var logged []raftlog.RecoveredReplica
 	if err == nil {
-		logged, err = n.openLogs(m, metas)
+		logged, err = n.openLogs(m)
+	}
+	if err == nil { // the logs may have changed the map and split shards
+		clusterMap, err = inventory.NewestMap(m.engine, clusterMap), checkOwnMap(m.engine)
+	}
+	if err == nil {
+		metas, err = inventory.ListMetas(m.engine)
 	}
 	if err == nil && len(clusterMap.Nodes) == 1 {
 		err = n.dir.CheckApplied(lastIndexes(metas, logged))
@@ -167,7 +172,10 @@ func (n *Node) openEngine(m *backend) error {
 	if m.engine, err = pebble.Open(n.dir.StatePath(), options); err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
-	m.flusher = &flusher{backend: m, disk: &n.disk, gate: n.Doze, wake: make(chan struct{}, 1)}
+	m.flusher = &flusher{
+		backend: m, disk: &n.disk, gate: n.Doze, wake: make(chan struct{}, 1),
+		maxLiveRecords: n.cfg.MemoryBytes / memoryPerLiveRecord,
+	}
 	return nil
 }
 

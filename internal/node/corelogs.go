@@ -1,13 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/katakv/katakv/internal/node/reactor"
-	"github.com/katakv/katakv/internal/store/kv/inventory"
+	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -70,15 +72,18 @@ func (l *coreLogs) stalled(limit time.Duration) bool {
 
 // openLogs opens and recovers the node's Raft logs, adds a log writer for each to m, and returns the Raft state that
 // they hold for each replica. There is one log, except in directories of earlier releases, which have Identity.Cores
-// logs. metas are the replicas in the engine.
-func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raftlog.RecoveredReplica, err error) {
+// logs. Committed entries that do not fit into the memory for log entries are applied to the engine here. The others go
+// to Raft.
+func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err error) {
 	// On a small disk, the next segments of all logs together must fit into one step, a fraction of the disk reserve.
 	// The size is rounded down to whole MiB.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
-	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
-	// check that the log continues the state.
-	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, reactor.AppliedIndexes(metas)
+	options.Unsynced = n.cfg.LoadTime != 0
+	options.Replay = reactor.ReplayAtStart(replica.Replay{
+		Engine: m.engine, Observer: m.indexes,
+		KeptBytes: cmp.Or(n.cfg.WindowBytes, core.DefaultWindowBytes) / max(n.dir.Identity().Cores, 1),
+	})
 	if n.cfg.tuneLog != nil {
 		n.cfg.tuneLog(&options)
 	}

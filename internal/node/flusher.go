@@ -19,6 +19,9 @@ const (
 	// logPressureBytes is the size of a log above which the engine is flushed at once. It limits what a restart
 	// must replay and what the log takes on disk.
 	logPressureBytes = 512 << 20
+	// memoryPerLiveRecord is the node's memory for each entry that a log may have before the engine is flushed at
+	// once. The log holds some 16 bytes for each, and small writes to few keys never fill a memtable.
+	memoryPerLiveRecord = 512
 	// logPressureInterval is how often the size of the logs is checked.
 	logPressureInterval = 2 * time.Second
 )
@@ -29,9 +32,11 @@ type flusher struct {
 	disk    *diskWatch
 	gate    *doze.Gate
 	wake    chan struct{} // has a token when a flush has ended
+	// maxLiveRecords is the number of entries in a log above which the engine is flushed at once.
+	maxLiveRecords int64
 }
 
-// run flushes the state engine when a Raft log exceeds logPressureBytes and periodically, until stop is
+// run flushes the state engine when a Raft log is too large and periodically, until stop is
 // closed. The engine has no write-ahead log, so log entries can be deleted only once their effects are flushed. After
 // each flush run therefore truncates the logs.
 func (f *flusher) run(stop <-chan struct{}) error {
@@ -88,9 +93,12 @@ func (n *Node) EmptyCaches() {
 	}
 }
 
-// logTooLarge reports whether a log has grown beyond logPressureBytes.
+// logTooLarge reports whether a log has grown beyond logPressureBytes or maxLiveRecords.
 func (f *flusher) logTooLarge() bool {
-	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
+	large := func(w *logWriter) bool {
+		stats := w.stats.Load()
+		return stats.DiskBytes > logPressureBytes || stats.LiveRecords > f.maxLiveRecords
+	}
 	return slices.ContainsFunc(f.backend.writers, large)
 }
 

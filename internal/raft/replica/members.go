@@ -231,10 +231,26 @@ func (m *membership) change() *raftpb.ConfChangeV2 {
 	return change
 }
 
-// applyConf applies a committed membership change to Raft and to the shard's state. An empty change leaves a joint
-// configuration. A change whose map epoch is not newer than the last applied one only advances the applied index, so
-// that a leader with an old cluster map cannot bring a removed replica back.
+// applyConf applies a committed membership change to Raft and to the shard's state.
 func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
+	return applyConfEntry(m.raft.state, e, w, func(change *raftpb.ConfChangeV2) *raftpb.ConfState {
+		m.lease.ResetReadLease()
+		conf, index := m.raft.ApplyConfChange(change), katakv.Index(e.GetIndex())
+		// No snapshot from before changed may be sent, and removed replicas are kept until an entry after lastAtChange
+		// is applied.
+		m.changed, m.lastAtChange = index, katakv.Index(m.raft.window.last())
+		m.reconfigured = append(m.reconfigured,
+			Reconfigured{Shard: m.raft.shard, Replica: m.raft.id, Index: index, Members: conf})
+		return conf
+	})
+}
+
+// applyConfEntry applies a committed membership change to a shard's state. applyToRaft returns the configuration after
+// the change. An empty change leaves a joint configuration. A change whose map epoch is not newer than the last applied
+// one only advances the applied index, so that a leader with an old cluster map cannot bring a removed replica back.
+func applyConfEntry(
+	state *kv.ShardState, e *raftpb.Entry, w *kv.Writer, applyToRaft func(*raftpb.ConfChangeV2) *raftpb.ConfState,
+) error {
 	change := &raftpb.ConfChangeV2{}
 	if t := e.GetType(); t != raftpb.EntryConfChangeV2 {
 		return fmt.Errorf("entry of type %v", t)
@@ -243,7 +259,7 @@ func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 		return fmt.Errorf("decode configuration change: %w", err)
 	}
 	index, term := katakv.Index(e.GetIndex()), katakv.Term(e.GetTerm())
-	meta := m.raft.state.Meta()
+	meta := state.Meta()
 	configured := meta.Configured
 	if len(change.Changes) > 0 {
 		if len(change.Context) != epochBytes {
@@ -251,18 +267,11 @@ func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 		}
 		epoch := katakv.Epoch(binary.BigEndian.Uint64(change.Context))
 		if epoch <= configured {
-			return w.ApplyConf(m.raft.state, index, term, meta.ConfState, configured) // Raft need not be told
+			return w.ApplyConf(state, index, term, meta.ConfState, configured) // Raft need not be told
 		}
 		configured = epoch
 	}
-	m.lease.ResetReadLease()
-	conf := m.raft.ApplyConfChange(change)
-	// No snapshot from before changed may be sent, and removed replicas are kept until an entry after lastAtChange is
-	// applied.
-	m.changed, m.lastAtChange = index, katakv.Index(m.raft.window.last())
-	m.reconfigured = append(m.reconfigured,
-		Reconfigured{Shard: m.raft.shard, Replica: m.raft.id, Index: index, Members: conf})
-	return w.ApplyConf(m.raft.state, index, term, conf, configured)
+	return w.ApplyConf(state, index, term, applyToRaft(change), configured)
 }
 
 // epochBytes is the length of a change's context, which holds the epoch.

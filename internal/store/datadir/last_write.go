@@ -1,7 +1,7 @@
 package datadir
 
 import (
-	"slices"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -13,27 +13,34 @@ import (
 // segment also when the engine has all entries. A log that cannot be read is left for the node to report.
 func LastWrite(path string, id *Identity) (millis int64) {
 	d := &Dir{path: path}
-	for core := range id.Cores {
-		logged, _ := raftlog.Read(d.LogPath(core), raftlog.Options{})
-		for _, replica := range logged.Replicas {
-			if replica.Shard != katakv.MetaShard {
-				millis = max(millis, lastWriteOf(&replica))
+	findLatest := func(log *raftlog.Contents) (map[raftlog.ReplicaKey]katakv.Index, error) {
+		spans, seen := make(map[raftlog.ReplicaKey]raftlog.Span), make(map[raftlog.ReplicaKey]katakv.Index)
+		for _, r := range log.Replicas() {
+			seen[r.Key] = r.Entries.Last
+			if r.Key.Shard != katakv.MetaShard {
+				spans[r.Key] = r.Entries
 			}
 		}
+		return seen, log.Scan(spans, func(_ raftlog.ReplicaKey, e *raftpb.Entry) error {
+			millis = max(millis, writeTime(e))
+			return nil
+		})
+	}
+	for core := range id.Cores {
+		_, _ = raftlog.Read(d.LogPath(core), raftlog.Options{Replay: findLatest})
 	}
 	return millis
 }
 
-func lastWriteOf(replica *raftlog.RecoveredReplica) (millis int64) {
-	for _, e := range slices.Backward(replica.Entries) {
-		if len(e.GetData()) == 0 {
-			continue
-		}
-		head, err := layout.DecodeEntry(e.GetData()) // fails for a change of members
-		hasEffects := err == nil && head.Flags&layout.EntryWithoutEffects == 0 && len(head.Data) > 0
-		if hasEffects {
-			return head.Stamp.Time
-		}
+// writeTime returns the time of an entry that changes keys, and otherwise zero.
+func writeTime(e *raftpb.Entry) (millis int64) {
+	if len(e.GetData()) == 0 {
+		return 0
 	}
-	return 0
+	head, err := layout.DecodeEntry(e.GetData()) // fails for a change of members
+	hasEffects := err == nil && head.Flags&layout.EntryWithoutEffects == 0 && len(head.Data) > 0
+	if !hasEffects {
+		return 0
+	}
+	return head.Stamp.Time
 }

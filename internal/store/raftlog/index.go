@@ -62,6 +62,7 @@ func (l *Log) segmentOf(p location) *segment {
 func (l *Log) addLive(p location) {
 	if s := l.segmentOf(p); s != nil {
 		s.live += int64(p.bytes)
+		l.counters.LiveRecords++
 	}
 }
 
@@ -70,6 +71,7 @@ func (l *Log) addLive(p location) {
 func (l *Log) dropLive(p location) {
 	if s := l.segmentOf(p); s != nil {
 		s.live -= int64(p.bytes)
+		l.counters.LiveRecords--
 		if s.live < 0 {
 			invariant.Check(false, "raft log: segment %d has %d live bytes", s.id, s.live)
 		}

@@ -77,9 +77,10 @@ type Options struct {
 	Logger *slog.Logger
 	// Unsynced makes no write durable. The caller syncs the files after Close, and discards them after a crash.
 	Unsynced bool
-	// Applied has, for some replicas, the index up to which the caller has applied the entries. [Open] returns those
-	// entries without their data: released entries stay on the disk for a while, and may be most of the log.
-	Applied map[ReplicaKey]katakv.Index
+	// Replay is called by [Open] and [Read] once the log is verified, and may apply entries. It returns, for some
+	// replicas, the index up to which they are applied. Only the later entries are loaded, because a log may be much
+	// larger than the memory. With nil, all are.
+	Replay func(*Contents) (applied map[ReplicaKey]katakv.Index, err error)
 
 	direct bool // write past the page cache, see [disk.SyncedWriter]
 }

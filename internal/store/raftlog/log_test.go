@@ -421,13 +421,15 @@ func TestAppliedEntriesTakeNoMemory(t *testing.T) {
 	}
 	must(t, l.Close())
 
-	opts.Applied = map[raftlog.ReplicaKey]katakv.Index{{Shard: 1, Replica: 2}: count - 1}
+	opts.Replay = func(*raftlog.Contents) (map[raftlog.ReplicaKey]katakv.Index, error) {
+		return map[raftlog.ReplicaKey]katakv.Index{{Shard: 1, Replica: 2}: count - 1}, nil
+	}
 	var rec raftlog.Recovered
 	require.AllocBelow(t, 4*segmentBytes, func() { _, rec, err = raftlog.Open(dir, opts) })
 	must(t, err)
 	got := rec.Replicas[0].Entries
-	if len(got) != count || got[count-2].GetTerm() != 1 || got[count-2].GetData() != nil || len(got[count-1].GetData()) != entryBytes {
-		t.Errorf("got %d entries, want %d with terms, and data only in the last", len(got), count)
+	if len(got) != 2 || got[0].GetTerm() != 1 || got[0].GetData() != nil || len(got[1].GetData()) != entryBytes {
+		t.Errorf("got %d entries, want the term of the applied one, and the data of the next", len(got))
 	}
 	if data := rec.Replicas[1].Entries[0].GetData(); string(data) != "other replica" {
 		t.Errorf("the entry of another replica has the data %q", data)

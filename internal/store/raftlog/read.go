@@ -20,7 +20,9 @@ func Read(dir string, opts Options) (Recovered, error) {
 		return Recovered{}, fmt.Errorf("read raft log %s: %w", dir, err)
 	}
 	l.segments = found.segments
-	recovered := p.finish(l)
-	recovered.TornBytes = found.tornBytes
+	recovered, err := p.finish(l, found)
+	if err != nil {
+		return Recovered{}, fmt.Errorf("read raft log %s: %w", dir, err)
+	}
 	return recovered, nil
 }

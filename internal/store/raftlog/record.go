@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -185,27 +186,52 @@ func (d *decoder) entries(rec *record, first, count uint64) error {
 	}
 	rec.first = katakv.Index(first)
 	for range count {
-		e, v := rawEntry{start: d.at}, [3]uint64{}
-		if err := d.uvarints(v[:]); err != nil {
+		e, err := d.entry()
+		if err != nil {
 			return err
 		}
-		e.entryType, e.term = v[0], v[1]
-		if e.entryType > maxEntryType {
-			return fmt.Errorf("%w: entry type %d", errRecord, e.entryType)
-		}
-		// The stored size is the length plus one. 0 means nil data.
-		if v[2] > 0 {
-			size := v[2] - 1
-			if size > uint64(len(d.in)-d.at) {
-				return fmt.Errorf("%w: entry of %d bytes in %d", errRecord, size, len(d.in)-d.at)
-			}
-			e.data = d.in[d.at : d.at+int(size) : d.at+int(size)]
-			d.at += int(size)
-		}
-		e.end = d.at
 		rec.entries = append(rec.entries, e)
 	}
 	return nil
+}
+
+// entry decodes the next entry of a record.
+func (d *decoder) entry() (rawEntry, error) {
+	e, v := rawEntry{start: d.at}, [3]uint64{}
+	err := d.uvarints(v[:])
+	if err != nil {
+		return e, err
+	}
+	e.entryType, e.term = v[0], v[1]
+	if e.entryType > maxEntryType {
+		return e, fmt.Errorf("%w: entry type %d", errRecord, e.entryType)
+	}
+	// The stored size is the length plus one. 0 means nil data.
+	if v[2] > 0 {
+		size := v[2] - 1
+		if size > uint64(len(d.in)-d.at) {
+			return e, fmt.Errorf("%w: entry of %d bytes in %d", errRecord, size, len(d.in)-d.at)
+		}
+		e.data = d.in[d.at : d.at+int(size) : d.at+int(size)]
+		d.at += int(size)
+	}
+	e.end = d.at
+	return e, nil
+}
+
+// build returns the decoded entry as a Raft entry with the given index. It copies the data, because recovery reuses the
+// buffer for the next segment.
+func (e *rawEntry) build(index katakv.Index) *raftpb.Entry {
+	// One allocation holds the message and the values that it points to.
+	box := &struct {
+		entry     raftpb.Entry
+		term      uint64
+		index     uint64
+		entryType raftpb.EntryType
+	}{term: e.term, index: uint64(index), entryType: raftpb.EntryType(e.entryType)}
+	box.entry.Term, box.entry.Index, box.entry.Type = &box.term, &box.index, &box.entryType
+	box.entry.Data = bytes.Clone(e.data)
+	return &box.entry
 }
 
 // maxEntryType is the largest value of the protobuf enumeration.

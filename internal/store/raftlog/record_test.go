@@ -236,10 +236,13 @@ func TestReplayOrder(t *testing.T) {
 		r := p.replicas[key]
 		got := r.lastRun()
 		var terms []uint64
-		for i, e := range got.entries {
-			if terms = append(terms, e.entry.GetTerm()); e.entry.GetIndex() != uint64(got.first)+uint64(i) {
-				t.Errorf("%s: got index %d at %d", c.name, e.entry.GetIndex(), i)
+		for _, at := range got.entries {
+			d := decoder{in: c.records[at.segment-1], at: int(at.offset) - batchHeaderBytes}
+			e, err := d.entry()
+			if err != nil {
+				t.Fatalf("%s: %v", c.name, err)
 			}
+			terms = append(terms, e.term)
 		}
 		if len(c.terms) > 0 && (uint64(got.first) != c.first || uint64(got.end()-1) != c.last) || !slices.Equal(terms, c.terms) {
 			t.Errorf("%s: got %v from %d, want %v from %d", c.name, terms, got.first, c.terms, c.first)

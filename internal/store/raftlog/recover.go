@@ -35,7 +35,7 @@ type RecoveredReplica struct {
 	Snapshot  SnapshotMark
 	// Entries are contiguous and end at the last index. They begin after Snapshot.Index, or later if released entries
 	// were removed, but no later than the last released index. They may contain entries that were released before the
-	// restart. Those that [Options.Applied] covers have no data.
+	// restart. Of those that [Options.Replay] reports as applied, only the last one is here, without its data.
 	Entries []*raftpb.Entry
 }
 
@@ -77,8 +77,6 @@ func (l *Log) open() (Recovered, error) {
 		return Recovered{}, err
 	}
 	p := newReplay()
-	// The replay omits the data of entries that the caller has applied already, to save memory.
-	p.applied = l.opts.Applied
 	found, err := l.read(ids, p)
 	if err != nil {
 		return Recovered{}, err
@@ -115,9 +113,7 @@ func (l *Log) open() (Recovered, error) {
 	// A segment is removed only after this process has written a batch that allows it.
 	l.durableOldest.Store(l.segments[0].id)
 	l.endsWithEmptyBatch = p.lastBatchEmpty || len(found.segments) == 0
-	rec := p.finish(l)
-	rec.TornBytes = found.tornBytes
-	return rec, nil
+	return p.finish(l, found)
 }
 
 // load reads a whole segment file into memory, for recovery. It overwrites buffer if that is large enough, so that one
@@ -160,7 +156,12 @@ func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 		start--
 	}
 	needed := ids[start:]
-	newest, err := l.checkNewest(needed[len(needed)-1])
+	var err error
+	out.tail, err = l.load(needed[len(needed)-1], nil)
+	if err != nil {
+		return out, err
+	}
+	newest, err := l.checkNewest(out.tail)
 	if err != nil {
 		return out, err
 	}
@@ -210,16 +211,12 @@ const (
 
 // checkNewest reports how far the newest segment file was written before the process ended. Recovery needs that to tell
 // an interrupted rollover, which is harmless, from lost data.
-func (l *Log) checkNewest(id uint64) (newestState, error) {
-	img, err := l.load(id, nil)
-	if err != nil {
-		return unfinished, err
-	}
-	_, headerErr := parseSegmentHeader(img.data, id)
+func (l *Log) checkNewest(img segmentFile) (newestState, error) {
+	_, headerErr := parseSegmentHeader(img.data, img.id)
 	if errors.Is(headerErr, ErrVersion) {
 		return unfinished, l.damaged(img.name, 0, headerErr)
 	}
-	_, batches := findBatch(img.data, segmentHeaderBytes-1, id)
+	_, batches := findBatch(img.data, segmentHeaderBytes-1, img.id)
 	// The header is synced before any batch is written. So an invalid header is damage if batches follow it, and
 	// otherwise the trace of a crash while the file was created.
 	switch {
@@ -237,7 +234,7 @@ func (l *Log) checkNewest(id uint64) (newestState, error) {
 // so that the log continues in the next one. If it is not sealed, it is the tail of the log, and a successor must never
 // have been used.
 func (l *Log) readSegment(id uint64, successors int, newest newestState, p *replay, out *scan) (bool, error) {
-	img, err := l.load(id, out.tail.data) // the replay has copied what it keeps of the previous segment
+	img, err := l.load(id, out.tail.data) // the replay keeps no bytes of the previous segment
 	if err != nil {
 		return false, err
 	}

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// replay rebuilds the replicas from the records of the log, in order.
+// replay rebuilds the replicas from the records of the log, in order. Of an entry it keeps only the location.
 //
 // A normal record replaces older ones: a HardState the previous one, a snapshot mark all entries before it in the log,
 // and entries those from their first index on. A moved record only fills a gap. The package comment explains why that
@@ -23,8 +22,6 @@ type replay struct {
 	tombstones     map[ReplicaKey]uint64
 	oldest         uint64 // the oldest segment needed, according to the last batch
 	lastBatchEmpty bool   // and it records that everything before it was synced
-	// applied is [Options.Applied].
-	applied map[ReplicaKey]katakv.Index
 }
 
 // replayedReplica is the state of one replica while its records are read.
@@ -39,12 +36,7 @@ type replayedReplica struct {
 // run is a sequence of entries with consecutive indexes. It is never empty.
 type run struct {
 	first   katakv.Index
-	entries []replayedEntry
-}
-
-type replayedEntry struct {
-	entry    *raftpb.Entry
-	location location
+	entries []location
 }
 
 // end is the index after the last entry.
@@ -108,14 +100,8 @@ func (p *replay) record(segment uint64, base int, rec *record) {
 		if !rec.moved {
 			r.truncateFrom(rec.first)
 		}
-		applied := p.applied[rec.key]
 		for i, e := range rec.entries {
-			index := rec.first + katakv.Index(i)
-			// The caller does not need the data of applied entries, which may be most of the log.
-			if index <= applied {
-				e.data = nil
-			}
-			r.addIfAbsent(index, &e, at(e.start, e.end))
+			r.addIfAbsent(rec.first+katakv.Index(i), at(e.start, e.end))
 		}
 	}
 }
@@ -136,7 +122,7 @@ func (r *replayedReplica) truncateFrom(first katakv.Index) {
 // addIfAbsent adds a replayed entry unless the replica already has one at its index. Compaction copies old entries to
 // the end of the log, so entries can arrive out of order or twice. They are therefore kept in sorted runs of
 // consecutive indexes: the entry extends a run or begins a new one.
-func (r *replayedReplica) addIfAbsent(index katakv.Index, e *rawEntry, at location) {
+func (r *replayedReplica) addIfAbsent(index katakv.Index, at location) {
 	// after is the first run that ends at or above index: the only one that can hold it or be extended by it.
 	after := sort.Search(len(r.runs), func(i int) bool { return r.runs[i].end() >= index })
 	if after < len(r.runs) && r.runs[after].first <= index && index < r.runs[after].end() {
@@ -147,28 +133,13 @@ func (r *replayedReplica) addIfAbsent(index katakv.Index, e *rawEntry, at locati
 		next = after + 1
 		// Adjacent runs are not merged yet, so the next run may begin with this index and hold the entry already.
 		if next == len(r.runs) || r.runs[next].first > index {
-			r.runs[after].entries = append(r.runs[after].entries, replayedEntry{e.build(index), at})
+			r.runs[after].entries = append(r.runs[after].entries, at)
 		}
 		return
 	}
 	r.runs = append(r.runs, run{})
 	copy(r.runs[next+1:], r.runs[next:])
-	r.runs[next] = run{first: index, entries: []replayedEntry{{e.build(index), at}}}
-}
-
-// build returns the decoded entry as a Raft entry with the given index. It copies the data, because recovery reuses the
-// buffer for the next segment.
-func (e *rawEntry) build(index katakv.Index) *raftpb.Entry {
-	// One allocation holds the message and the values that it points to.
-	box := &struct {
-		entry     raftpb.Entry
-		term      uint64
-		index     uint64
-		entryType raftpb.EntryType
-	}{term: e.term, index: uint64(index), entryType: raftpb.EntryType(e.entryType)}
-	box.entry.Term, box.entry.Index, box.entry.Type = &box.term, &box.index, &box.entryType
-	box.entry.Data = bytes.Clone(e.data)
-	return &box.entry
+	r.runs[next] = run{first: index, entries: []location{at}}
 }
 
 // lastRun returns the entries that recovery hands to Raft: the longest sequence without a gap that ends at the last
@@ -195,17 +166,13 @@ func (r *replayedReplica) lastRun() run {
 	return merged
 }
 
-// recovered returns a replayed replica as [Open] reports it: its HardState, its snapshot mark and the given entries,
-// which are those of lastRun.
+// recovered returns a replayed replica as [Open] reports it: its HardState and its snapshot mark. entries are those
+// of lastRun.
 func (r *replayedReplica) recovered(key ReplicaKey, entries run) RecoveredReplica {
 	out := RecoveredReplica{Shard: key.Shard, Replica: key.Replica, Snapshot: r.mark}
 	last := r.mark.Index
-	if n := len(entries.entries); n > 0 {
+	if len(entries.entries) > 0 {
 		last = entries.end() - 1
-		out.Entries = make([]*raftpb.Entry, n)
-		for i, e := range entries.entries {
-			out.Entries[i] = e.entry
-		}
 	}
 	if r.hardStateAt.segment != 0 {
 		// Raft would panic if Commit were above the last index. That happens when committed entries were released and
@@ -218,8 +185,8 @@ func (r *replayedReplica) recovered(key ReplicaKey, entries run) RecoveredReplic
 
 // finish ends recovery. It builds l's in-memory index of live records from the replayed replicas, and returns their
 // Raft state for the caller of Open. l.segments must be set, because the live bytes are counted for each segment.
-func (p *replay) finish(l *Log) Recovered {
-	var out Recovered
+func (p *replay) finish(l *Log, found scan) (Recovered, error) {
+	out := Recovered{TornBytes: found.tornBytes}
 	for _, key := range sortedKeys(p.replicas) {
 		from := p.replicas[key]
 		entries := from.lastRun()
@@ -228,21 +195,21 @@ func (p *replay) finish(l *Log) Recovered {
 		r.hardState, r.snapshot, r.mark = from.hardStateAt, from.markAt, from.mark
 		l.addLive(r.hardState)
 		l.addLive(r.snapshot)
-		// The log continues after the snapshot mark, or at the first recovered entry if that is later. pushEntry then
-		// advances r.next.
+		// The log continues after the snapshot mark, or at the first recovered entry if that is later.
 		if from.mark.Index != 0 {
 			r.first, r.next = from.mark.Index+1, from.mark.Index+1
 		}
 		if len(entries.entries) > 0 {
-			r.first, r.next = entries.first, entries.first
+			r.first, r.next, r.entries = entries.first, entries.end(), entries.entries
 		}
-		for _, e := range entries.entries {
-			l.pushEntry(r, e.location)
+		for _, at := range r.entries {
+			l.addLive(at)
 		}
 	}
 	l.tombstones = p.tombstones
 	out.Tombstones = sortedKeys(p.tombstones)
-	return out
+	contents := &Contents{log: l, replicas: out.Replicas, buffer: found.tail.data}
+	return out, contents.load()
 }
 
 // sortedKeys returns the keys of m by shard, then replica.

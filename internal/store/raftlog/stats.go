@@ -8,6 +8,8 @@ type Stats struct {
 	DiskBytes int64
 	// LiveBytes is the size of all live records.
 	LiveBytes int64
+	// LiveRecords is their number, with each entry as one. The log holds their locations in memory.
+	LiveRecords int64
 	// Tombstones is the number of destroyed replicas that the log still knows.
 	Tombstones int
 

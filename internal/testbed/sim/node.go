@@ -175,17 +175,22 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	metas, err := inventory.ListMetas(e)
+	indexes, err := n.openIndexes()
 	if err != nil {
-		return fmt.Errorf("list replicas: %w", err)
+		return err
 	}
+	replay := replica.Replay{Engine: e, Observer: indexes, KeptBytes: c.opts.keptAtStart()}
 	log, recovered, err := raftlog.Open(logDir, raftlog.Options{
-		FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes, Applied: reactor.AppliedIndexes(metas),
+		FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes, Replay: reactor.ReplayAtStart(replay),
 	})
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
 	n.log = log
+	metas, err := inventory.ListMetas(e)
+	if err != nil {
+		return fmt.Errorf("list replicas: %w", err)
+	}
 	if err := log.DeferSyncs(c.opts.DeferredSyncs); err != nil {
 		return fmt.Errorf("choose the sync mode: %w", err)
 	}
@@ -197,10 +202,6 @@ func (n *Node) recover() error {
 	shards := make([]katakv.ShardID, len(metas))
 	for i := range metas {
 		shards[i] = metas[i].Shard
-	}
-	indexes, err := n.openIndexes()
-	if err != nil {
-		return err
 	}
 	leases := n.savedMap.Settings.Leases()
 	n.readLeases, n.retention, n.loader = newReadLeases(n), &retentionDisk{node: n}, newLoader(n, e)

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"io"
+	"math"
 	"time"
 
 	"github.com/katakv/katakv/internal/placement"
@@ -123,4 +124,12 @@ func (d *Disk) setDefaults() {
 	d.MinSync = cmp.Or(d.MinSync, 100*time.Microsecond)
 	d.MaxSync = cmp.Or(d.MaxSync, 3*time.Millisecond)
 	d.StallTime = cmp.Or(d.StallTime, 3*time.Second)
+}
+
+// keptAtStart returns [replica.Replay.KeptBytes]. With every eighth seed it is so small that a start replays the log.
+func (o *Options) keptAtStart() int {
+	if o.Seed%8 == 7 {
+		return 1 << 10
+	}
+	return math.MaxInt
 }

@@ -32,9 +32,6 @@ type logs map[raftlog.ReplicaKey]*raftlog.RecoveredReplica
 // acknowledged. The original files stay unchanged.
 func copyState(dir *datadir.Rebuild, fatal func(error)) (*state, error) {
 	s := &state{logs: logs{}, suspect: dir.Suspect}
-	if err := s.readLogs(dir); err != nil {
-		return nil, err
-	}
 	path, err := dir.Begin()
 	if err != nil {
 		return nil, err
@@ -45,18 +42,23 @@ func copyState(dir *datadir.Rebuild, fatal func(error)) (*state, error) {
 	if s.Engine, err = pebble.Open(path, pebble.Options{Fatal: fatal}); err != nil {
 		return nil, err
 	}
-	if err := s.replay(); err != nil {
+	err = s.readLogs(dir)
+	if err == nil {
+		err = s.replay()
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// readLogs reads the Raft logs of all cores of a stopped node, for a recovery. A damaged or missing log is no error:
-// its replicas continue from the engine's state alone. The node is then suspect, since it may have acknowledged more.
+// readLogs reads the Raft logs of all cores of a stopped node, for a recovery, and applies the entries that are known
+// to be committed. A damaged or missing log is no error: its replicas continue from the engine's state alone. The node
+// is then suspect, since it may have acknowledged more.
 func (s *state) readLogs(dir *datadir.Rebuild) error {
 	id := dir.Identity()
 	for core := range id.Cores {
-		recovered, err := raftlog.Read(dir.LogPath(core), raftlog.Options{})
+		recovered, err := raftlog.Read(dir.LogPath(core), raftlog.Options{Replay: replica.Replay{Engine: s}.Run})
 		var damaged *raftlog.DamagedError
 		if errors.As(err, &damaged) {
 			s.suspect = fmt.Sprintf("its log is damaged: %s at offset %d: %v", damaged.File, damaged.Offset,
