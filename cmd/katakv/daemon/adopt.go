@@ -197,7 +197,12 @@ func (a *adoption) decide(ctx context.Context, cfg *Config, logger *slog.Logger)
 func hasNoKeys(ctx context.Context, cfg *Config, logger *slog.Logger) bool {
 	alone := *cfg
 	alone.Formation.Peers = ""
-	n, err := openRestored(&alone, &openPorts{peer: merge()}, slog.New(errorsOnly{logger.Handler()}))
+	quiet := slog.New(errorsOnly{logger.Handler()})
+	guard, err := newPeerGuard(&alone, quiet)
+	if err != nil {
+		return false
+	}
+	n, err := openRestored(&alone, &openPorts{peer: merge(), guard: guard}, quiet)
 	if err != nil {
 		return false
 	}

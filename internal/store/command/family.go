@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 )
 
@@ -16,6 +17,8 @@ type Family struct {
 	Category string
 	// Module is the name of the Redis module that has the commands, if any.
 	Module string
+	// FeatureLevel is the lowest level of the commands for clients.
+	FeatureLevel katakv.FeatureLevel
 
 	public, internal []*Spec
 }
@@ -28,7 +31,7 @@ type Family struct {
 // A command that says nothing about its keys has one: the first argument after its name.
 func (f *Family) Add(specs ...*Spec) struct{} {
 	for _, s := range specs {
-		s.Group = cmp.Or(s.Group, f.Group)
+		s.Group, s.FeatureLevel = cmp.Or(s.Group, f.Group), max(s.FeatureLevel, f.FeatureLevel)
 		for _, sub := range s.Subcommands {
 			sub.Group = s.Group
 		}
