@@ -26,6 +26,14 @@ func startOlderSample(t *testing.T, host string) (r *release, older string) {
 		return nil
 	}
 	r.Cluster = harness.Start(t, options)
+	harness.Eventually(t, func() error { // at first, the map has the addresses with which the sample was made
+		for i, n := range harness.View(t, r.Nodes[0]).Nodes {
+			if n.Addresses.Plain != r.Nodes[i].Plain {
+				return fmt.Errorf("the map has %v at %s", n.ID, n.Addresses.Plain)
+			}
+		}
+		return nil
+	})
 	return r, older
 }
 
