@@ -76,7 +76,10 @@ type kept struct {
 }
 
 func (k *kept) Look(context.Context) (*backup.Cluster, error) {
-	return &backup.Cluster{ID: "kept", Settings: placement.Settings{MaxValueBytes: 1 << 20}, Addresses: []string{"here"}}, nil
+	return &backup.Cluster{
+		ID: "kept", FeatureLevel: katakv.MaxFeatureLevel, Settings: placement.Settings{MaxValueBytes: 1 << 20},
+		Addresses: []string{"here"},
+	}, nil
 }
 
 func (k *kept) Count(context.Context) (map[uint8]int64, error) {

@@ -114,7 +114,7 @@ func TestCopiesKeepTextRulesAndTheDialect(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	harness.Change(t, source, "backup", backup)
 	var manifest struct{ Format int }
-	if data, err := os.ReadFile(filepath.Join(backup, "manifest.json")); err != nil || json.Unmarshal(data, &manifest) != nil || manifest.Format != 5 {
+	if data, err := os.ReadFile(filepath.Join(backup, "manifest.json")); err != nil || json.Unmarshal(data, &manifest) != nil || manifest.Format < 5 {
 		t.Errorf("got format %d, %v; want one that earlier releases reject", manifest.Format, err)
 	}
 	harness.Change(t, target, "restore", backup)

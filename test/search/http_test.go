@@ -75,7 +75,7 @@ func TestSearchOverHTTP(t *testing.T) {
 		search {"index":"shop","params":{"q":[null]}} -> 400 array of numbers
 		activity -> 200 hot_keys`)
 
-	d.run(`ACL SETUSER reader on >secret ~p:* +@search
+	d.run(`ACL SETUSER reader on >secret ~p:* +@search +select
 		ACL SETUSER other on >secret ~* +@all -@search`)
 	as := func(user string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":secret")) }
 	wantHTTP(t, c.Nodes[0], `indexes -> 200 {"indexes":["shop"]}
