@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -61,6 +62,13 @@ type Receiver interface {
 	// Claim takes over the spooled replies of calls from the nodes that have served them, and may block. It postpones
 	// a read whose reply is lost.
 	Claim(calls []Call)
+}
+
+// Loan is an account.Loan.
+type Loan interface {
+	Lend(total int) int
+	AwaitDenied(context.Context) bool
+	Repay()
 }
 
 // AnySpooled reports whether a reply waits in a spool.

@@ -319,6 +319,9 @@ func TestOverdueWritesAreSentAgain(t *testing.T) {
 				h.router.Suspect(2)
 			}
 			for fx := h.router.Effects(); len(fx.Submit) == 1; fx = h.router.Effects() {
+				if waited := fx.Submit[0].Waited; waited != h.now-began {
+					t.Errorf("after %v, the request says that it has waited for %v", h.now-began, waited)
+				}
 				h.tick(began + fx.Submit[0].Until - received - h.now)
 				h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Err: katakv.Errorf(subcode.Overdue, "overdue")}})
 			}

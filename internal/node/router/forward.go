@@ -25,7 +25,7 @@ func (r *Router) send(g *group, node katakv.NodeID) {
 	r.out.Frames = append(r.out.Frames, Frame{To: node, Message: &wire.Forward{
 		ID: g.forward, Shard: g.request.Shard, Epoch: r.cluster.topology.Map.Epoch,
 		Read: g.request.Read, Index: cmp.Or(g.request.Index, r.deadlineAt(g, node)), Operations: g.request.Operations,
-		Journey: g.request.Leg != nil,
+		Journey: g.request.Leg != nil, Waited: g.request.Waited,
 	}})
 }
 
@@ -127,7 +127,7 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	// The count of client traffic keeps the node from going idle.
 	r.countTaken(&m.Operations[0])
 	g := &group{
-		request: replica.Request{Shard: m.Shard, Operations: m.Operations},
+		request: replica.Request{Shard: m.Shard, Operations: m.Operations, Waited: m.Waited},
 		origin:  from, originID: m.ID, timing: timing{deadline: now + r.deadlines.timeout},
 		ids: noIDs, // only the peer's router may retry it
 	}

@@ -71,6 +71,9 @@ type Batch struct {
 	Urgent bool
 	// Receiver takes spooled replies; nil: all replies are built in memory. The router does not use it.
 	Receiver Receiver
+	// Loan, unless nil, is the memory for reads under leases. The caller repays it once it has charged the replies.
+	// The router does not use it.
+	Loan Loan
 	// Provisional, unless nil, allows provisional replies. Read must be strong then, and no call may block.
 	Provisional *Provisional
 	// Caller is for the submitter; the router does not use it.
@@ -521,6 +524,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		r.fail(g, err)
 	default:
 		if overdue && r.deadlines.adjust(g, sendByPassed) {
+			g.request.Waited = r.now - g.start(r.deadlines.timeout) // it keeps its place in the leader's queue
 			r.routeUnlessAbandoned(g)
 			return
 		}

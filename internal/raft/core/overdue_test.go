@@ -31,6 +31,60 @@ func TestOverdueWritesAreNotProposed(t *testing.T) {
 	}
 }
 
+// Otherwise a write that is sent again with little time would always be overdue behind newer ones.
+func TestOverdueWriteKeepsItsPlace(t *testing.T) {
+	h := newHarness(t, 3, 1)
+	h.elect()
+	leader := h.cores[h.leader(1)]
+	leader.SetTime(replica.Time{Monotonic: 10 * time.Second})
+	newest, older, oldest := h.request(1, "incr"), h.request(1, "incr"), h.request(1, "incr")
+	older.Waited, oldest.Waited = 2*time.Second, 3*time.Second
+	for _, r := range []*replica.Request{newest, oldest, older} {
+		leader.Submit(r)
+	}
+	h.settle()
+	want := map[*replica.Request]int64{oldest: 1, older: 2, newest: 3}
+	for _, d := range h.take(3) {
+		if d.Err != nil || d.Replies[0].Int != want[d.Request] {
+			t.Errorf("after a wait of %v: got %+v, %v, want %d", d.Request.Waited, d.Replies, d.Err, want[d.Request])
+		}
+	}
+}
+
+// A slow command must not begin while the first in the queue is on its way back, or that would be overdue again.
+func TestLeaderAwaitsAnOverdueWrite(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		h := newHarness(t, 3, 1)
+		h.elect()
+		leader := h.cores[h.leader(1)]
+		leader.SetTime(replica.Time{Monotonic: 10 * time.Second})
+		newer, first := h.request(1, "incr"), h.request(1, "incr")
+		first.Waited, first.Until = 2*time.Second, 10*time.Second
+		leader.Submit(newer)
+		leader.Submit(first)
+		h.settle()
+		if d := h.take(1)[0]; d.Request != first || d.Err == nil {
+			t.Fatalf("got %+v, want only the refusal", d)
+		}
+		want := []*replica.Request{first, newer}
+		if returns {
+			first.Until += time.Second
+			leader.Submit(first)
+		} else {
+			want = want[1:]
+			for range 3 {
+				leader.Tick()
+			}
+		}
+		h.settle()
+		for i, d := range h.take(len(want)) {
+			if d.Request != want[i] || d.Err != nil {
+				t.Errorf("returns %v: answer %d is %+v", returns, i, d)
+			}
+		}
+	}
+}
+
 // What a leader proposes that hears no majority may take effect much later. One node that is silent stops nobody.
 func TestLeadersWithoutAMajorityProposeNothing(t *testing.T) {
 	h := newHarness(t, 3, 1)

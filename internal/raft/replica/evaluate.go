@@ -67,12 +67,12 @@ func (w *writePath) hasWork() bool {
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
 // have committed, no split or clock step is about to be applied, writes are not paused for a restore point or a
-// consistent snapshot, no very large entry waits to be applied, and the replies that it and its node hold are
-// within their limits.
+// consistent snapshot, no very large entry waits to be applied, the replies that it and its node hold are within their
+// limits, and no overdue write is about to return to its place.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
 		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < w.heldReplyLimit() &&
-		(w.cfg.Congested == nil || !w.cfg.Congested())
+		(w.cfg.Congested == nil || !w.cfg.Congested()) && !w.proposals.absent.areAwaited()
 }
 
 // heldReplyLimit returns maxHeldReplyBytes, or less on a node with little memory.

@@ -21,7 +21,7 @@ func (w *writePath) refuseOverdue() {
 	}
 	now := w.cfg.now().Monotonic
 	refuse := func(req *Request) bool {
-		over := req.Until != 0 && now >= req.Until && !req.waits() // a request that waits for elements gets a nil reply
+		over := req.isOverdue(now)
 		if over && req.reserved {
 			w.refuse(req, txn.ErrReserved)
 		} else if over {
@@ -30,9 +30,33 @@ func (w *writePath) refuseOverdue() {
 		req.reserved = req.reserved && !over
 		return over
 	}
-	w.proposals.queue = slices.DeleteFunc(w.proposals.queue, refuse)
+	p := &w.proposals
+	queued, wasBusy := len(p.queue), now-p.checked > slowPass
+	missedItsTurn := wasBusy && queued > 0 && p.queue[0].Waited > 0 && p.queue[0].isOverdue(now)
+	p.queue, p.checked = slices.DeleteFunc(p.queue, refuse), now
+	if missedItsTurn {
+		p.absent = absentWrites{count: queued - len(p.queue), ticks: returnTicks}
+	}
 	w.blocked.requests = slices.DeleteFunc(w.blocked.requests, refuse)
 }
+
+// isOverdue reports whether a write may no longer be proposed. One that waits for elements gets a nil reply instead.
+func (r *Request) isOverdue(now time.Duration) bool {
+	return r.Until != 0 && now >= r.Until && !r.waits()
+}
+
+const (
+	// slowPass is the time without a tick or a pass from which the core counts as having been busy.
+	slowPass = 250 * time.Millisecond
+	// returnTicks is how long a leader waits for overdue writes. The first tick may be due already.
+	returnTicks = 3
+)
+
+// absentWrites are overdue writes that their routers are expected to send again. They then have less time than a slow
+// command takes. If the leader began a newer command meanwhile, the oldest write would always miss its turn.
+type absentWrites struct{ count, ticks int }
+
+func (a absentWrites) areAwaited() bool { return a.count > 0 && a.ticks > 0 }
 
 // longSilence is how long after its node's lease grant has expired a member counts as silent. When CPUs are busy, a
 // node is suspected later than that. But to refuse a queued write costs little, while a proposed one may take effect in

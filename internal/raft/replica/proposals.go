@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"slices"
+	"time"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
@@ -29,6 +32,22 @@ type proposals struct {
 	unnumbered []proposal
 	numbered   []proposal
 	replyBytes int // bytes of the replies in unnumbered and numbered
+	absent     absentWrites
+	checked    time.Duration // when overdue writes were last looked for
+}
+
+// enqueue adds a submitted request to the queue. One that was overdue returns to its place. At the end it would be
+// overdue again before its turn, while newer requests, which have more time, got theirs.
+func (p *proposals) enqueue(req *Request, now time.Duration) {
+	req.arrived = now - req.Waited
+	if req.Waited > 0 {
+		p.absent.count--
+	}
+	at := len(p.queue)
+	for req.Waited > 0 && at > 0 && p.queue[at-1].arrived > req.arrived {
+		at--
+	}
+	p.queue = slices.Insert(p.queue, at, req)
 }
 
 // proposed records that Raft accepted the entry for these requests. The entry is expected to get that index.

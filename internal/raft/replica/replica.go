@@ -270,7 +270,7 @@ func (r *Replica) Submit(req *Request, out *Output) {
 	case req.Provisional && !writes && slices.ContainsFunc(req.Operations, listsKeys):
 		r.reads.pending.queueFork(req)
 	case writes, req.Provisional:
-		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
+		r.writes.proposals.enqueue(req, r.cfg.now().Monotonic)
 		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.
 		r.Pause.endHoldFor(req)
 		r.Pause.thawFor(req)
@@ -297,6 +297,7 @@ func (r *Replica) Tick() {
 	r.members.ticksSinceChange++
 	r.Election.revoke()
 	r.writes.reportBacklog()
+	r.writes.proposals.absent.ticks--
 	r.writes.refuseOverdue()
 	r.writes.refuseWithoutQuorum()
 	r.writes.retryReserved()

@@ -31,6 +31,11 @@ type Request struct {
 	// Until is the deadline for proposing writes, by the core's clock: later they are refused, unless they are in the
 	// log already. For an operation that waits for elements it is the end of the wait. Zero: none.
 	Until time.Duration
+	// Waited is how long ago a write was first submitted, if it was refused as overdue since. It goes ahead of those
+	// that have come later.
+	Waited time.Duration
+	// arrived is the time by which a write is queued.
+	arrived time.Duration
 	// Leg records, for KATA JOURNEY, what happens to the request here until it is completed; nil: it is not traced.
 	Leg *journey.Leg
 	// Cancels is an earlier request whose client has gone. A request with this field has no other purpose, and gets no

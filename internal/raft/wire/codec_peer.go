@@ -16,10 +16,10 @@ import (
 // appendTo encodes a request that is forwarded to another node's replica:
 //
 //	kind id shard epoch (uvarints) read index count (uvarints) operation* journey(1 B)
-//	[table(1 B) count (operation entry)* (uvarints)]
+//	table(1 B) count (operation entry)* [waited] (uvarints)
 //
-// read is the consistency level, as in codec_read.go. The optional trailer lists the scripts that use the
-// [ScriptTable].
+// read is the consistency level, as in codec_read.go. The second list has the scripts that use the [ScriptTable].
+// waited is in nanoseconds.
 func (m *Forward) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindForward))
 	dst = appendUvarints(dst, m.ID, uint64(m.Shard), uint64(m.Epoch))
@@ -33,7 +33,7 @@ func (m *Forward) appendTo(dst []byte) []byte {
 	for _, s := range m.Scripts {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Operation)), uint64(s.Entry))
 	}
-	return dst
+	return binary.AppendUvarint(dst, uint64(m.Waited))
 }
 
 // decodeForward decodes a request that another node has forwarded. An operation that is well framed but that this
@@ -67,6 +67,9 @@ func decodeForward(d *decoder) Message {
 			break
 		}
 		m.Scripts = append(m.Scripts, ScriptEntry{Operation: int(operation), Entry: int(entry)})
+	}
+	if d.more() {
+		m.Waited = max(time.Duration(d.uvarint()), 0)
 	}
 	return m
 }

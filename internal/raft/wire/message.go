@@ -98,6 +98,8 @@ type Forward struct {
 	Operations []command.Operation
 	// Journey asks for a report of how the operations were executed.
 	Journey bool
+	// Waited is how long a write had waited at a leader that has refused it as overdue; zero: it has not.
+	Waited time.Duration
 	// Scripts is only set between the two [ScriptTable]s of a connection.
 	Scripts []ScriptEntry
 	// Invalid is set by the decoder if this program cannot execute one of the operations. The receiver must answer with

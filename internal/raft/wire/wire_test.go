@@ -109,11 +109,11 @@ func messages(rng *rand.Rand) []wire.Message {
 			{Shard: 1, Message: drawRaft(rng)},
 			{Shard: 2, Message: drawRaft(rng), Series: wire.GrantSeries{Boot: katakv.BootID(number()), Count: number()}},
 		}},
-		&wire.Forward{ID: number(), Shard: katakv.ShardID(number()), Epoch: katakv.Epoch(number()), Read: drawRead(rng), Index: katakv.Index(number()), Operations: []command.Operation{
+		&wire.Forward{ID: number(), Waited: time.Duration(number()>>2 + 1), Shard: katakv.ShardID(number()), Epoch: katakv.Epoch(number()), Read: drawRead(rng), Index: katakv.Index(number()), Operations: []command.Operation{
 			command.New("set", drawBytes(rng), drawBytes(rng), []byte("nx")),
 			command.New("mget", drawBytes(rng), drawBytes(rng)),
 		}},
-		&wire.Forward{ID: number(), Shard: 1, Journey: true, Scripts: []wire.ScriptEntry{{Operation: 1, Entry: 7}}, Operations: []command.Operation{command.New("get", drawBytes(rng)), command.New("eval", []byte("return 1"), []byte("0"))}},
+		&wire.Forward{ID: number(), Waited: time.Duration(number()>>2 + 1), Shard: 1, Journey: true, Scripts: []wire.ScriptEntry{{Operation: 1, Entry: 7}}, Operations: []command.Operation{command.New("get", drawBytes(rng)), command.New("eval", []byte("return 1"), []byte("0"))}},
 		&wire.ForwardReply{ID: number(), Index: 1, Replies: []command.Reply{command.OKReply()}, Journey: report},
 		&wire.ForwardReply{ID: number(), Err: failure, Journey: report},
 		&wire.ForwardReply{ID: number(), Index: katakv.Index(number()), Consistency: 1 + drawRead(rng).Level%3, Age: time.Duration(rng.Int64()) - 1, Replies: []command.Reply{
