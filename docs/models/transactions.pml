@@ -226,7 +226,7 @@ proctype coordinator(byte t) {
 #endif
 
 /* Once the client has its reply, each slot may apply its participant, before or after the primary. The next transaction
- * can then lock the slot. Below feature level 12 this step is never taken. */
+ * can then lock the slot. */
 proctype early(byte t; byte s) {
 end:	atomic { told[t] == COMMITTED && THERE(t, s) ->
 		assert(!(s == 1 && written));

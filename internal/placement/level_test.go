@@ -109,6 +109,18 @@ func TestLevelRisesToTheMinimumDespiteDeadNodesAndALimit(t *testing.T) {
 	}
 }
 
+func TestLimitBelowTheMinimumHoldsDuringARollingUpgrade(t *testing.T) {
+	m := newMap(t, 3, 4, 3)
+	m.Settings.MaxFeatureLevel = 1
+	m = mustApply(t, m, report(m, 1, katakv.MaxFeatureLevel))
+	m = mustApply(t, m, report(m, 2, minimum))
+	m = mustApply(t, m, report(m, 3, minimum))
+	raise, refusal := placement.PlanLevel(m), m.MinLevelError(1)
+	if raise != nil || !strings.Contains(refusal.Message, "max-feature-level=0") {
+		t.Errorf("got %v and %v, want no change, and advice about the limit", raise, refusal)
+	}
+}
+
 // TestNewerMapsAreRefused decodes maps of a program that knows more than this one.
 func TestNewerMapsAreRefused(t *testing.T) {
 	m := newMap(t, 3, 4, 3)

@@ -26,17 +26,29 @@ func (m *Map) MinLevelError(self katakv.NodeID) *katakv.Error {
 		return katakv.Errorf(katakv.CodeLoading, "the cluster's feature level is being raised from %d to %d, "+
 			"which needs a majority of the nodes", m.FeatureLevel, katakv.MinFeatureLevel)
 	}
+	limit := ""
+	if m.limitedBelowMinLevel() {
+		limit = " Nodes of the previous release raise the level after 'katakv set max-feature-level=0' on one of them."
+	}
 	return katakv.Errorf(katakv.CodeLoading, "the cluster is at feature level %d, and this program needs %d: start it "+
-		"on %s too, or run 'katakv dead' for a node that is lost. To go back, start the earlier program here",
-		m.FeatureLevel, katakv.MinFeatureLevel, strings.Join(names, ", "))
+		"on %s too, or run 'katakv dead' for a node that is lost.%s To go back, start the earlier program here",
+		m.FeatureLevel, katakv.MinFeatureLevel, strings.Join(names, ", "), limit)
+}
+
+func (m *Map) limitedBelowMinLevel() bool {
+	return m.Settings.MaxFeatureLevel != 0 && m.Settings.MaxFeatureLevel < katakv.MinFeatureLevel
 }
 
 // outdatedNodes returns the nodes that keep the map below the minimum. Dead nodes do not, since removing them needs
-// the data shards.
+// the data shards. A lower max-feature-level is overruled only once all nodes run this program.
 func (m *Map) outdatedNodes() (ids []katakv.NodeID) {
+	needed := katakv.MinFeatureLevel
+	if m.limitedBelowMinLevel() {
+		needed = katakv.MaxFeatureLevel
+	}
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
-		if n.FeatureLevel < katakv.MinFeatureLevel && n.State != NodeDead {
+		if n.FeatureLevel < needed && n.State != NodeDead {
 			ids = append(ids, n.ID)
 		}
 	}

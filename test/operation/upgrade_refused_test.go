@@ -56,7 +56,7 @@ func awaitLoading(t *testing.T, n *localcluster.Node, nodes string) {
 		err := tryPassword(t, n.Plain, "")
 		refused := err != nil && strings.Contains(err.Error(), "LOADING") && strings.Contains(err.Error(), "start it on "+nodes+" too")
 		if !refused {
-			return fmt.Errorf("node %d: got %v, want LOADING for %s", n.ID, err, nodes)
+			return fmt.Errorf("node %d: got %q, want LOADING for %s", n.ID, fmt.Sprint(err), nodes)
 		}
 		return nil
 	})
@@ -75,6 +75,10 @@ func TestUpgradeFromAnOlderReleaseIsRolledBack(t *testing.T) {
 	r.restartWith(t, r.Nodes[0], harness.Executable)
 	awaitLoading(t, r.Nodes[0], "n2, n3")
 	harness.WaitForLog(t, r.Nodes[0], "upgrade through each release in turn")
+	status := harness.RunKatakv(t, "status", "--addr", r.Nodes[0].HTTP)
+	if !strings.Contains(status.Stdout, "This node waits for an upgrade") {
+		t.Errorf("the status does not name the cause: %+v", status)
+	}
 	harness.WriteAll(t, r.Nodes[2].Plain, "meanwhile ")
 	r.restartWith(t, r.Nodes[1], harness.Executable)
 	awaitLoading(t, r.Nodes[1], "n3") // so the two have changed the cluster map

@@ -75,8 +75,9 @@ func TestChangeMeetsAnother(t *testing.T) {
 // TestMoveByHand leaves out what the operator need not know.
 func TestMoveByHand(t *testing.T) {
 	m := testMap(t)
-	m, err := m.Apply(placement.Change{AddNode: &placement.AddNode{FeatureLevel: katakv.MinFeatureLevel,
-		Token: "t", Addresses: placement.Addresses{Peer: "h:13", Cluster: "h:23", Plain: "h:33", HTTP: "h:43"},
+	m, err := m.Apply(placement.Change{AddNode: &placement.AddNode{
+		FeatureLevel: katakv.MinFeatureLevel,
+		Token:        "t", Addresses: placement.Addresses{Peer: "h:13", Cluster: "h:23", Plain: "h:33", HTTP: "h:43"},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -150,8 +151,9 @@ func TestClusterShowsMoves(t *testing.T) {
 
 func TestPlanTellsCost(t *testing.T) {
 	m := testMap(t)
-	join := placement.Change{AddNode: &placement.AddNode{FeatureLevel: katakv.MinFeatureLevel,
-		Token: "t", Addresses: placement.Addresses{Peer: "h:13", Cluster: "h:23", Plain: "h:33", HTTP: "h:43"},
+	join := placement.Change{AddNode: &placement.AddNode{
+		FeatureLevel: katakv.MinFeatureLevel,
+		Token:        "t", Addresses: placement.Addresses{Peer: "h:13", Cluster: "h:23", Plain: "h:33", HTTP: "h:43"},
 	}}
 	backend := &fakeBackend{clusterMap: m}
 	address := serve(t, backend)

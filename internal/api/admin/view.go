@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ func missingPeers(m *placement.Map, listed []string) (missing []string) {
 // map with what this node knows of health, load, clocks and the archive. The caller adds problems and planned moves.
 func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	m, health, survey := t.Map, backend.Health(), backend.Survey()
-	problem := health.Problem()
+	problem := viewProblem(t, health.Problem())
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
 		FeatureLevel: m.FeatureLevel, FeatureLevelNote: levelNote(m), PreferredNode: m.Preferred(),
@@ -183,3 +184,11 @@ func newReplicaRows(rows []core.Status) []adminapi.ReplicaRow {
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64(d.Round(time.Second).Seconds()) }
+
+// viewProblem returns why the cluster is not ready, or nil. An unfinished upgrade is the cause of unavailable shards.
+func viewProblem(t *router.Topology, unavailable error) error {
+	if t.Map.BelowMinLevel() {
+		return errors.New(t.Map.MinLevelError(t.Self).Message)
+	}
+	return unavailable
+}

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -13,6 +14,9 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote, MissingPeers: v.MissingPeers,
 		Standby: problems.Standby{ReplicatedUntil: v.FollowedUntil, Error: v.FollowProblem, Excluded: v.FollowLeftOut},
 		Nodes:   make([]problems.Node, len(v.Nodes)), Shards: make([]problems.Shard, len(v.Shards)),
+	}
+	if v.FeatureLevel < katakv.MinFeatureLevel {
+		facts.UpgradeAdvice = v.Problem
 	}
 	for i := range v.Nodes {
 		n := &v.Nodes[i]

@@ -16,6 +16,8 @@ type Facts struct {
 	Standby  Standby
 	// FeatureLevelNote says why the feature level is lower than some node supports.
 	FeatureLevelNote string
+	// UpgradeAdvice is set while the observer serves no data, because the feature level is below its minimum.
+	UpgradeAdvice string
 	// MissingPeers are the listed nodes that must join before the data is replicated.
 	MissingPeers []string
 }

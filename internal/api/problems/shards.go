@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// shardsUnavailable reports the shards that accept no writes, or returns nil. It names the most likely cause: a lost
-// quorum, otherwise full disks, otherwise an unfinished copy, otherwise a missing leader.
+// shardsUnavailable reports the shards that accept no writes, or returns nil. It names the most likely cause: an
+// unfinished upgrade, otherwise a lost quorum, full disks, an unfinished copy or a missing leader, in this order.
 func shardsUnavailable(c *cluster) *Problem {
 	shards := c.shards(func(s *Shard) bool { return s.Unavailable })
 	if len(shards) == 0 {
@@ -30,6 +30,10 @@ func shardsUnavailable(c *cluster) *Problem {
 			slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return slices.Contains(full, r.Node) })
 	}
 	switch {
+	case c.UpgradeAdvice != "":
+		p.Cause = "This node waits for an upgrade: " + c.UpgradeAdvice + "."
+		p.Risk = "It serves no data. Nodes with the earlier program do while they are a majority."
+		p.Action = "Upgrade the other nodes, or roll this one back."
 	case c.quorumLost():
 		p.Cause = "Quorum is lost: too many replicas are down, or this node is partitioned from them."
 		p.Action = "Restart the nodes or repair the network. If their disks are lost, see 'katakv recover --help'."
