@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/daemon"
 )
 
 // newRootCommand builds the tree of commands. *began becomes true once cobra has accepted a command line and runs its
@@ -27,8 +28,11 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 		Version:       versionString(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
 			*began = true
+			if cmd.GroupID != "local" { // a node sizes itself
+				daemon.LimitToolHeap()
+			}
 		},
 	}
 	root.SetFlagErrorFunc(suggestFlag)

@@ -37,6 +37,7 @@ type backend struct {
 	cores      []reactor.Core // the loops again, for the reactor
 	writers    []*logWriter
 	flusher    *flusher
+	caches     *cacheYield
 	readLeases *readLeases
 	loader     *readahead.Loader
 	indexes    *indexing.Service
@@ -172,6 +173,9 @@ func (n *Node) openEngine(m *backend) error {
 	if m.engine, err = pebble.Open(n.dir.StatePath(), options); err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
+	m.caches = &cacheYield{
+		memory: n.Memory, engine: m.engine, cacheBytes: cmp.Or(n.cfg.CacheBytes, pebble.DefaultCacheBytes),
+	}
 	m.flusher = &flusher{
 		backend: m, disk: &n.disk, gate: n.Doze, wake: make(chan struct{}, 1),
 		maxLiveRecords: n.cfg.MemoryBytes / memoryPerLiveRecord,
@@ -206,7 +210,7 @@ func (n *Node) buildCore(
 	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
-		BriefBytes: n.cfg.ReadBytes / briefShare,
+		BriefBytes: n.cfg.Account.Reads / briefShare,
 	}
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }

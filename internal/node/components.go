@@ -30,7 +30,7 @@ import (
 )
 
 // retainedPublicationsShare sizes the pub/sub messages that are kept for retransmission, as a divisor of
-// [Config.ReadBytes]. With 1 GiB of memory, they last for 2 s at 8 MiB/s, which is enough to find a relay.
+// the budget for reads. With 1 GiB of memory, they last for 2 s at 8 MiB/s, which is enough to find a relay.
 const retainedPublicationsShare = 4
 
 // components are the parts of a node that have their own state. The client ports use the exported ones directly.
@@ -74,7 +74,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.Refusals = refusals.New()
 	n.Spool = spool.New(n.ctx, spool.Config{
-		MemoryBytes: n.cfg.ReadBytes / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
+		MemoryBytes: n.cfg.Account.Reads / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,
 		Timeout: n.cfg.RequestTimeout, Self: func() katakv.NodeID { return n.Topology().Self },
 		Send: h.Send, Go: n.group.Start, Relieved: n.reactor.Relieved,
 		Suspected: func(id katakv.NodeID) bool {
@@ -83,7 +83,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		},
 	})
 	n.Invalidations = tracking.NewReporter(h, tracking.DefaultMaxKeys(n.cfg.MemoryBytes))
-	n.PubSub = channels.NewBroker(h, boot, n.cfg.ReadBytes/retainedPublicationsShare)
+	n.PubSub = channels.NewBroker(h, boot, n.cfg.Account.Reads/retainedPublicationsShare)
 	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
@@ -124,7 +124,7 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	})
 	n.Archive = archiving.New(archiving.Config{
 		Host: h, Logger: log, Keys: archiveKeys, BytesPerSecond: rate, Consistent: n.Standby.BetweenCuts,
-		LagChanged: n.reactor.GossipSoon,
+		LagChanged: n.reactor.GossipSoon, Memory: &n.Memory.Jobs,
 	})
 	n.Steering = clientaffinity.New(n.ctx, clientaffinity.Config{
 		Topology: n.Topology, Reactor: n.reactor, Group: n.group, Logger: log, Sentinel: n.cfg.Sentinel,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/ops/standby/link"
@@ -23,10 +24,6 @@ const (
 	// DefaultTickInterval is the unit of Raft time: with ten ticks an election timeout, a dead leader is
 	// replaced within one to two seconds.
 	DefaultTickInterval = 100 * time.Millisecond
-
-	// DefaultInflightBytes limits the operations of clients and peers that are in progress on a node, and so the memory
-	// of its queues.
-	DefaultInflightBytes = 128 << 20
 
 	// DefaultSnapshotBytesPerSecond leaves most of a gigabit network, and of any disk, to clients.
 	DefaultSnapshotBytesPerSecond = 64 << 20
@@ -62,14 +59,15 @@ type Config struct {
 
 	TickInterval           time.Duration
 	RequestTimeout         time.Duration
-	InflightBytes          int
 	CacheBytes             int64
 	MemTableBytes          int64
 	WindowBytes            int
 	SnapshotBytesPerSecond int
 
-	// ReadBytes is the memory of the reads that run without waiting, and HeldBytes is [kv.CommandMemory.HeldBytes].
-	ReadBytes, HeldBytes int
+	// Account has the sizes of [Node.Memory].
+	Account account.Limits
+	// HeldBytes is [kv.CommandMemory.HeldBytes].
+	HeldBytes int
 
 	// MemoryBytes is the limit for the whole process, within which search indexes must stay.
 	MemoryBytes int64
@@ -120,8 +118,8 @@ func (cfg *Config) setDefaults() {
 	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)
 	cfg.ScriptMemory.HeldBytes = cmp.Or(cfg.ScriptMemory.HeldBytes, defaultScriptBytes)
 	cfg.ScriptCacheBytes = cmp.Or(cfg.ScriptCacheBytes, scriptsource.DefaultMaxBytes)
-	cfg.ReadBytes = cmp.Or(cfg.ReadBytes, defaultReadBytes)
-	cfg.InflightBytes = cmp.Or(cfg.InflightBytes, DefaultInflightBytes)
+	cfg.Account.Reads = cmp.Or(cfg.Account.Reads, defaultReadBytes)
+	cfg.Account.Operations = cmp.Or(cfg.Account.Operations, defaultMemoryBytes)
 	cfg.SnapshotBytesPerSecond = cmp.Or(cfg.SnapshotBytesPerSecond, DefaultSnapshotBytesPerSecond)
 	cfg.Sync = cmp.Or(cfg.Sync, SyncAlways)
 	if cfg.Dial == nil {

@@ -52,6 +52,7 @@ func (f *flusher) run(stop <-chan struct{}) error {
 		case <-f.wake:
 			err = f.release()
 		case <-pressure.Next():
+			f.backend.caches.adjust()
 			// Every flush ends with a token in wake, also those that the engine starts by itself.
 			if now := clock.Monotonic(); f.logTooLarge() {
 				last, checked, err = now, now, f.backend.engine.Flush()

@@ -11,7 +11,7 @@ import (
 )
 
 // maxInboxBatches limits the Raft batches that wait for a core. At the limit, the readers of the peers' connections
-// wait, and so the peers do. Config.InflightBytes limits the requests, and other events are few.
+// wait, and so the peers do. The account limits the requests, and other events are few.
 const maxInboxBatches = 1024
 
 // inbox is the queue in front of a core loop: many producers, one consumer that takes everything at once.

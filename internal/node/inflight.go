@@ -3,44 +3,56 @@ package node
 import (
 	"context"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
-// inflight enforces [Config.InflightBytes], first come, first served. Slow batches get only half of it, and queue for
-// that half separately, so that they do not hold up other requests. Those are writes of indexed documents, which may
-// wait long for search indexes, and reads with so many arguments that they may take a minute.
+// inflightPatience is how long the queue for memory may stand still before its batches are refused. Requests in
+// progress end sooner, also with overtime.
+const inflightPatience = time.Minute
+
+// inflight reserves the memory of batches in progress. Slow batches get only half of the budget, and queue for that
+// half separately, so that they do not hold up other requests. Those are writes of indexed documents, which may wait
+// long for search indexes, and reads with so many arguments that they may take a minute.
 type inflight struct {
-	limit     int64
-	all, slow *semaphore.Weighted
+	memory *account.Account
+	slow   *semaphore.Weighted
 }
 
 // inflightShare is what one batch reserves.
 type inflightShare struct {
-	bytes int64
-	slow  bool
+	memory account.Reservation
+	bytes  int
+	// slowBytes is its part of the half for slow batches; zero: it is not slow.
+	slowBytes int64
 }
 
-func newInflight(limit int64) inflight {
-	return inflight{limit: limit, all: semaphore.NewWeighted(limit), slow: semaphore.NewWeighted(limit / 2)}
+func newInflight(memory *account.Account) inflight {
+	return inflight{memory: memory, slow: semaphore.NewWeighted(int64(memory.Operations.Limit() / 2))}
 }
 
-// shareOf returns what the calls must reserve. That is capped at their limit, so that a larger batch can still run,
-// alone. indexed is nil without search indexes.
-func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) (s inflightShare) {
+// shareOf returns what the calls must reserve. indexed is nil without search indexes.
+func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) inflightShare {
+	s, slow := inflightShare{memory: f.memory.Operations.Reserve()}, false
 	for i := range calls {
 		op := &calls[i].Operation
-		s.bytes += int64(op.Bytes())
+		s.bytes += op.MemoryBytes()
 		isLongRead := len(op.Args) > replica.MaxQuickArguments && !op.Writes()
-		s.slow = s.slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
+		slow = slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
 	}
-	if s.bytes = min(s.bytes, f.limit); s.slow {
-		s.bytes = min(s.bytes, f.limit/2)
+	if s.bytes > s.memory.Limit() {
+		// The rest is for the batch's own input, and for that of the requests which wait behind it.
+		s.bytes = min(s.bytes, f.memory.Attainable()/8*5)
+	}
+	if slow {
+		s.slowBytes = int64(min(s.bytes, s.memory.Limit()/2))
 	}
 	return s
 }
@@ -62,35 +74,37 @@ func mayWriteDocuments(op *command.Operation, indexed *dirtykeys.Filter) bool {
 	return false
 }
 
-// acquire waits until it has reserved a share, or ctx ends.
-func (f *inflight) acquire(ctx context.Context, s inflightShare) error {
-	if s.slow {
-		if err := f.slow.Acquire(ctx, s.bytes); err != nil {
+// acquire waits until it has reserved a share.
+func (f *inflight) acquire(ctx context.Context, s *inflightShare) error {
+	if s.slowBytes > 0 {
+		err := f.slow.Acquire(ctx, s.slowBytes)
+		if err != nil {
 			return err
 		}
 	}
-	err := f.all.Acquire(ctx, s.bytes)
-	if err != nil && s.slow {
-		f.slow.Release(s.bytes)
+	err := s.memory.Resize(ctx, s.bytes, inflightPatience)
+	if err != nil {
+		f.release(s)
 	}
 	return err
 }
 
 // tryAcquire reserves a share if that needs no waiting.
-func (f *inflight) tryAcquire(s inflightShare) bool {
-	if s.slow && !f.slow.TryAcquire(s.bytes) {
+func (f *inflight) tryAcquire(s *inflightShare) bool {
+	if s.slowBytes > 0 && !f.slow.TryAcquire(s.slowBytes) {
 		return false
 	}
-	ok := f.all.TryAcquire(s.bytes)
-	if !ok && s.slow {
-		f.slow.Release(s.bytes)
+	ok := s.memory.TryResize(s.bytes)
+	if !ok {
+		f.release(s)
 	}
 	return ok
 }
 
-func (f *inflight) release(s inflightShare) {
-	if f.all.Release(s.bytes); s.slow {
-		f.slow.Release(s.bytes)
+func (f *inflight) release(s *inflightShare) {
+	s.memory.Release()
+	if s.slowBytes > 0 {
+		f.slow.Release(s.slowBytes)
 	}
 }
 

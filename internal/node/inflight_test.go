@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
@@ -14,32 +15,35 @@ import (
 
 func TestIndexedWritesLeaveCapacityForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const limit = 4096
-		f, indexed := newInflight(limit), dirtykeys.NewFilter([]dirtykeys.Scope{{Prefixes: []string{"doc:"}}})
-		shareOf := func(line string) inflightShare {
+		const limit = 1 << 20
+		f, indexed := newInflight(account.New(account.Limits{Operations: limit})), dirtykeys.NewFilter([]dirtykeys.Scope{{Prefixes: []string{"doc:"}}})
+		shareOf := func(line string) *inflightShare {
 			words := bytes.Fields([]byte(line))
-			return f.shareOf([]router.Call{{Operation: command.New(string(words[0]), words[1:]...)}}, indexed)
+			return new(f.shareOf([]router.Call{{Operation: command.New(string(words[0]), words[1:]...)}}, indexed))
 		}
-		load := shareOf("hset doc:1 f " + string(make([]byte, limit)))
-		if !f.tryAcquire(load) {
+		large := "hset doc:1 f " + string(make([]byte, limit))
+		load := shareOf(large)
+		if f.acquire(t.Context(), load) != nil {
 			t.Fatal("a large batch cannot run")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		go func() { _ = f.acquire(ctx, load) }()
+		go func() { _ = f.acquire(ctx, shareOf(large)) }()
 		synctest.Wait()
 		for line, want := range map[string]bool{
 			"set doc:2 v": true, "hset other f doc:2": true, "hget doc:1 f": true, "eval s 1 other": true,
 			"hset doc:2 f v": false, "json.set doc:2 $ 1": false, "copy a doc:2": false, "eval s 0 doc:2": false,
 		} {
-			if got := f.tryAcquire(shareOf(line)); got != want {
+			share := shareOf(line)
+			if got := f.tryAcquire(share); got != want {
 				t.Errorf("%s: got %v, want %v", line, got, want)
 			} else if got {
-				f.release(shareOf(line))
+				f.release(share)
 			}
 		}
 		cancel()
 		synctest.Wait()
-		if f.release(load); !f.all.TryAcquire(limit) || !f.slow.TryAcquire(limit/2) {
+		f.release(load)
+		if f.memory.Used() != 0 || !f.slow.TryAcquire(limit/2) {
 			t.Error("capacity has leaked")
 		}
 	})
@@ -47,15 +51,14 @@ func TestIndexedWritesLeaveCapacityForOthers(t *testing.T) {
 
 func TestLongReadsLeaveCapacityForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newInflight(4096)
-		shareOf := func(name string, args int) inflightShare {
-			return f.shareOf([]router.Call{{Operation: command.New(name, slices.Repeat([][]byte{{'k'}}, args)...)}}, nil)
+		f := newInflight(account.New(account.Limits{Operations: 1 << 20}))
+		shareOf := func(name string, args int) *inflightShare {
+			return new(f.shareOf([]router.Call{{Operation: command.New(name, slices.Repeat([][]byte{{'k'}}, args)...)}}, nil))
 		}
-		long := shareOf("smismember", 100_000)
-		if !f.tryAcquire(long) {
+		if f.acquire(t.Context(), shareOf("smismember", 100_000)) != nil {
 			t.Fatal("a long read cannot run")
 		}
-		go func() { _ = f.acquire(t.Context(), long) }()
+		go func() { _ = f.acquire(t.Context(), shareOf("smismember", 100_000)) }()
 		synctest.Wait()
 		if !f.tryAcquire(shareOf("set", 2)) || !f.tryAcquire(shareOf("get", 1)) {
 			t.Error("short commands wait for long reads")

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/reactor"
@@ -27,6 +28,8 @@ type Node struct {
 	components
 	// Doze paces all periodic work. See [reactor.DozeInterval].
 	Doze *doze.Gate
+	// Memory is the account from which requests and jobs reserve what they hold.
+	Memory *account.Account
 
 	inflight       inflight
 	writePacer     writePacer
@@ -70,8 +73,6 @@ type Node struct {
 	router   *router.Router
 	watchMu  sync.Mutex // of the reactor's watch over other nodes
 
-	readMemory readMemory
-
 	// dirMu is held during administrators' requests and changes of the map: they replace files in the data directory.
 	dirMu sync.Mutex
 	boot  katakv.BootID
@@ -85,11 +86,13 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close())
 	}
+	memory := account.New(cfg.Account)
 	n := &Node{
 		cfg:       cfg,
 		dir:       dir,
 		Doze:      new(doze.Gate),
-		inflight:  newInflight(int64(cfg.InflightBytes)),
+		inflight:  newInflight(memory),
+		Memory:    memory,
 		group:     group.New(),
 		failed:    make(chan error, 1),
 		newMap:    make(chan struct{}, 1),
@@ -97,7 +100,6 @@ func Open(cfg Config) (*Node, error) {
 		tasks:     make(chan func()),
 
 		readingScripts: make(chan struct{}, maxReadingScripts),
-		readMemory:     readMemory{total: cfg.ReadBytes},
 		engineFailed:   make(chan struct{}),
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}

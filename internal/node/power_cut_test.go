@@ -28,7 +28,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/node"
-	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
@@ -284,7 +283,10 @@ func (l *lone) checkLog(r *remains) {
 	l.must(err)
 	metas, err := inventory.ListMetas(e)
 	l.must(errors.Join(err, e.Close()))
-	applied := reactor.AppliedIndexes(metas)
+	applied := make(map[raftlog.ReplicaKey]katakv.Index)
+	for i := range metas {
+		applied[raftlog.ReplicaKey{Shard: metas[i].Shard, Replica: metas[i].Replica}] = metas[i].Applied
+	}
 	for _, replica := range log.Replicas {
 		last := replica.Snapshot.Index
 		for _, e := range replica.Entries {

@@ -83,8 +83,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 		return false
 	}
 	w.prefetch(m, batch.Calls)
-	w.loan.from, r.Lender = &n.readMemory, &w.loan
-	defer w.loan.repay()
+	r.Lender = w.loanFor(batch)
 	r.Ahead = nil
 	if !batch.FromPeer() { // a wait would hold up the peer's connection
 		w.subkeys.of, r.Ahead = m, &w.subkeys
@@ -105,8 +104,8 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	if batch == nil {
 		return false
 	}
-	w := waiters.Get().(*waiter)
-	defer waiters.Put(w)
+	w := h.newWaiter()
+	defer w.release()
 	if !h.read(batch, w, clock.Wall()) {
 		return false
 	}

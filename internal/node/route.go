@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/channels"
@@ -33,7 +34,8 @@ type waiter struct {
 	ctx     context.Context
 	batch   router.Batch
 	reading *router.LocalRead
-	loan    loan
+	loan    account.Loan
+	share   inflightShare
 	subkeys subkeyLoader
 	keys    [][]byte      // memory for prefetch
 	done    chan struct{} // receives one token when the batch has its replies
@@ -48,6 +50,17 @@ var (
 	}}
 	waitersMade atomic.Uint64
 )
+
+func (n *Node) newWaiter() *waiter {
+	w, _ := waiters.Get().(*waiter)
+	w.loan = n.Memory.Reads.NewLoan()
+	return w
+}
+
+func (w *waiter) release() {
+	w.loan.Repay()
+	waiters.Put(w)
+}
 
 // answered implements [caller].
 func (w *waiter) answered() { w.done <- struct{}{} }
@@ -168,34 +181,38 @@ func (n *Node) tryRead(batch *router.Batch) bool {
 			return false
 		}
 	}
-	w := waiters.Get().(*waiter)
+	w := n.newWaiter()
+	defer w.release()
 	begun := clock.Wall()
-	answered := n.read(batch, w, begun)
-	waiters.Put(w)
-	if answered {
-		// SCRIPT EXISTS must also find the scripts that are only in this node's cache.
-		n.scripts.Observe(batch.Calls)
-		n.traffic.record(batch.Mode, batch.Calls, clock.Since(begun))
+	if !n.read(batch, w, begun) {
+		w.loanFor(batch).Repay()
+		return false
 	}
-	return answered
+	// SCRIPT EXISTS must also find the scripts that are only in this node's cache.
+	n.scripts.Observe(batch.Calls)
+	n.traffic.record(batch.Mode, batch.Calls, clock.Since(begun))
+	return true
 }
 
 var errOverloaded = katakv.Exhaustedf("the node is overloaded: try again later")
 
 // readOrRoute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
 func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
-	w := waiters.Get().(*waiter)
+	w := n.newWaiter()
 	w.batch = *batch
-	if !n.read(&w.batch, w, clock.Wall()) {
+	answered := n.read(&w.batch, w, clock.Wall())
+	for !answered && w.loanFor(batch).AwaitDenied(ctx) { // each loan is larger than the last
+		answered = n.read(&w.batch, w, clock.Wall())
+	}
+	if !answered {
 		n.awaitReplies(ctx, w)
 	}
 	w.batch = router.Batch{}
-	waiters.Put(w)
+	w.release()
 }
 
-// awaitReplies passes a batch to the router, and waits until it has its replies. The batch first reserves its size from
-// [Config.InflightBytes], which bounds the memory of requests in progress. If ctx ends before that, the batch fails as
-// overloaded. Blocking commands are exempt, since they may wait indefinitely.
+// awaitReplies passes a batch to the router, and waits until it has its replies. The batch first reserves its memory.
+// If it gets none, it fails as overloaded. Blocking commands are exempt, since they may wait indefinitely.
 func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	// The request trace and the arrival time start here, so that they include the wait for capacity below.
 	if w.batch.Journey != nil {
@@ -212,20 +229,24 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		return
 	}
 	var indexed *dirtykeys.Filter
-	if m := n.backend.Load(); m != nil {
+	m := n.backend.Load()
+	if m != nil {
 		indexed = m.indexes.Filter()
 	}
-	share := n.inflight.shareOf(w.batch.Calls, indexed)
-	if ctx.Err() != nil || !n.inflight.tryAcquire(share) {
-		if err := n.inflight.acquire(ctx, share); err != nil {
+	w.share = n.inflight.shareOf(w.batch.Calls, indexed)
+	if ctx.Err() != nil || !n.inflight.tryAcquire(&w.share) {
+		if ctx.Err() != nil || n.inflight.acquire(ctx, &w.share) != nil {
 			w.batch.Refuse(errOverloaded)
 			return
 		}
-		if share.slow && mayStartLate(&w.batch) { // a bulk load must slow down, not fail
+		if m != nil && w.share.bytes > w.share.memory.Limit() {
+			m.caches.adjust()
+		}
+		if mayStartLate(&w.batch) { // a bulk load must slow down, not fail
 			w.batch.Received = clock.BootByNow()
 		}
 	}
-	defer n.inflight.release(share)
+	defer n.inflight.release(&w.share)
 	if w.batch.Provisional != nil {
 		n.routeInline(ctx, w)
 	} else {
@@ -244,8 +265,8 @@ func (n *Node) route(ctx context.Context, w *waiter) {
 	n.reactor.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
 }
 
-// awaitBlocking routes a blocking command, such as BLPOP, and waits for its reply. It does not count toward
-// InflightBytes. When ctx ends, it cancels the command, or ends it like a timeout if the cause is
+// awaitBlocking routes a blocking command, such as BLPOP, and waits for its reply. It reserves no memory.
+// When ctx ends, it cancels the command, or ends it like a timeout if the cause is
 // [router.ErrUnblocked]. It waits for the router's reply even then, because the router uses the batch until it has
 // answered.
 func (n *Node) awaitBlocking(ctx context.Context, w *waiter) {

@@ -26,7 +26,7 @@ type submission struct {
 	scripted bool
 	// counted is set if [loneWrites] counts it.
 	counted bool
-	// share is its part of [Config.InflightBytes].
+	// share is its part of the memory for operations.
 	share inflightShare
 	begun time.Duration
 }
@@ -78,18 +78,19 @@ func (n *Node) trySubmit(ctx context.Context, batch *router.Batch, done func()) 
 	if !ok || !n.writePacer.tryPass(batch.Calls) {
 		return nil, false
 	}
-	share := n.inflight.shareOf(batch.Calls, m.indexes.Filter())
-	if !n.inflight.tryAcquire(share) {
-		return nil, false
-	}
 	s, _ := submissions.Get().(*submission)
-	s.sequence = pipeline.New(*batch)
-	if s.stage, ok = s.sequence.SingleStage(n.Topology()); !ok {
-		n.inflight.release(share)
+	s.share = n.inflight.shareOf(batch.Calls, m.indexes.Filter())
+	if !n.inflight.tryAcquire(&s.share) {
 		s.release()
 		return nil, false
 	}
-	s.node, s.loop, s.ctx, s.done, s.scripted, s.share = n, n.replyLoops.next(), ctx, done, scripted, share
+	s.sequence = pipeline.New(*batch)
+	if s.stage, ok = s.sequence.SingleStage(n.Topology()); !ok {
+		n.inflight.release(&s.share)
+		s.release()
+		return nil, false
+	}
+	s.node, s.loop, s.ctx, s.done, s.scripted = n, n.replyLoops.next(), ctx, done, scripted
 	s.stage.Caller, s.stage.Received = s, clock.BootByNow()
 	t := n.Topology()
 	s.counted = len(t.Map.Nodes) == 1 && len(m.writers) == 1
@@ -117,7 +118,7 @@ func (s *submission) answered() { s.loop.put(s) }
 // finish completes a batch from [Node.StartBatch] after the router has answered it. It runs on a reply loop that many
 // clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
-	s.node.inflight.release(s.share)
+	s.node.inflight.release(&s.share)
 	if s.counted {
 		s.node.loneWrites.end(now)
 	}

@@ -14,7 +14,7 @@ func TestPanicOnAReplyLoopFailsOneSubmission(t *testing.T) {
 	loop := &replyLoop{wake: newAlarm(), all: new(replyLoops)}
 	for _, calls := range [][]router.Call{calls, nil} {
 		loop.put(&submission{
-			node: &Node{inflight: newInflight(1)}, stage: router.Batch{Calls: calls}, done: func() { delivered++ },
+			node: &Node{}, stage: router.Batch{Calls: calls}, done: func() { delivered++ },
 		})
 	}
 	loop.deliver()

@@ -190,7 +190,7 @@ func TestMemoryFits(t *testing.T) {
 		cfg := config.Default()
 		cfg.MemoryBytes = bytes
 		m := cfg.Memory()
-		engine, others := m.CacheBytes+2*m.MemTableBytes, 6*int64(m.InflightBytes)+int64(m.WindowBytes)
+		engine, others := m.CacheBytes+2*m.MemTableBytes, int64(m.Account.Operations)+int64(m.WindowBytes)
 		most := bytes / 8 * 7 // the runtime's limit, and with cgo what the engine takes beside it
 		if engine+others > most || m.GoLimitBytes > most {
 			t.Errorf("%s: engine %s, others %s, limit of the runtime %s", bytesize.Format(bytes), bytesize.Format(engine),

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/bytesize"
 	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/store/command"
@@ -130,8 +131,8 @@ func (c *Config) MemoryProblem(limit int64) string {
 	// The container limit of which MemoryBytes is the default share, rounded up to whole MiB.
 	enough := (c.MemoryBytes/containerNumerator*containerDenominator + 1<<20 - 1) >> 20 << 20
 	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", bytesize.Format(enough))
-	if least := int64(MinSmallMemoryBytes / containerNumerator * containerDenominator); limit < least {
-		advice = fmt.Sprintf("give the container at least %s", bytesize.Format(least))
+	if limit < minContainerBytes {
+		advice = fmt.Sprintf("give the container at least %s", bytesize.Format(minContainerBytes))
 	}
 	return fmt.Sprintf("the node may use up to %s of memory, but its container is limited to %s: "+
 		"under load the kernel will kill it; %s",
@@ -149,23 +150,20 @@ type Memory struct {
 	// CacheBytes is the size of the state engine's block cache, and MemTableBytes that of one memtable. Memtables are
 	// not part of the cache.
 	CacheBytes, MemTableBytes int64
-	// InflightBytes limits the operations in progress, and WindowBytes the log entries that are kept for followers.
-	InflightBytes, WindowBytes int
-	// InputBytes limits the unfinished commands at each of the two Redis ports, and the values that the HTTP port
-	// holds. CommandBytes limits one command or transaction, and UnreadBytes the large replies that wait for clients
-	// (zero: the default).
-	InputBytes, CommandBytes, UnreadBytes int
-	// BacklogBytes limits the commands that each Redis port buffers for clients that read no replies, and ListedBytes
-	// the reply to KEYS (zero: the default).
-	BacklogBytes, ListedBytes int
+	// Account has the budgets of requests and jobs.
+	Account account.Limits
+	// WindowBytes limits the log entries that are kept for followers.
+	WindowBytes int
+	// CommandBytes limits one command or transaction, and ListedBytes the reply to KEYS (zero: the default).
+	CommandBytes, ListedBytes int
 	// PushBytes limits the messages that wait for subscribers, monitors and tracking clients.
 	PushBytes int64
 	// Script is what one script may take.
 	Script command.ScriptMemory
 	// ScriptSourceBytes limits the cache of scripts for EVALSHA, and CompiledScriptBytes that of their compiled forms.
 	ScriptSourceBytes, CompiledScriptBytes int
-	// ReadBytes is for the reads that run without waiting. HeldBytes limits what one command holds (zero: the default).
-	ReadBytes, HeldBytes int
+	// HeldBytes limits what one command holds (zero: the default).
+	HeldBytes int
 	// Small is set below MinMemoryBytes. Such a node keeps its memory low at some cost in speed, and empties its caches
 	// when it is idle. Only maxmemory, a container's limit or the setting itself makes a node small.
 	Small bool
@@ -183,6 +181,10 @@ const smallUncountedBytes = 44 << 20
 
 // A command needs commandCopies times its size, in addition to commandBaseBytes for the rest of a small node.
 const commandCopies, commandBaseBytes = 6, 72 << 20
+
+// idleNodeBytes is what a node needs besides requests and caches: the part of the program that is in use, its
+// memtables, and what the kernel holds for it. minContainerBytes is the smallest container for a node.
+const idleNodeBytes, minContainerBytes = 48 << 20, MinSmallMemoryBytes / containerNumerator * containerDenominator
 
 // scriptEighths is the part of a node's memory that one script may hold: about what the caches leave.
 const scriptEighths = 3
@@ -205,9 +207,9 @@ const pushShare = 4
 // minCommandBytes is a value of the default size with its key. Every node accepts that.
 const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.DefaultMaxValueBytes
 
-// copiesInFlight is how many copies of a write exist at a time: in the client's buffer, the entry, the frames to two
-// followers, and the batches of the log and the engine.
-const copiesInFlight = 6
+// maxReplyBytes holds the largest reply with capacity to spare, and maxBacklogBytes a pipeline of some two million
+// small commands.
+const maxReplyBytes, maxBacklogBytes = 256 << 20, 64 << 20
 
 // usualBytes is the memory up to which all budgets grow with the node's. Of what is beyond, a half (extraCacheShare)
 // goes to the cache alone. The rest must hold the garbage between two collections, too.
@@ -217,18 +219,23 @@ const usualBytes, extraCacheShare = 1 << 30, 2
 // little.
 const maxWindowBytes = 64 << 20
 
-// Memory divides MemoryBytes among the components. Their budgets are limits that are seldom reached together. Their sum
-// is less than the runtime's limit, except where the largest command needs more than the share of InputBytes.
+// Memory divides MemoryBytes among the components. Their budgets are limits that are seldom reached together. A large
+// command, a long pipeline or many connections may exceed MemoryBytes, but not what the kernel allows: that is the
+// total of the account.
 func (c *Config) Memory() Memory {
 	m := divideMemory(c.MemoryBytes)
 	m.SearchBytes = c.MemoryBytes + c.SpareBytes
 	m.GoCeilingBytes = max(divideMemory(m.SearchBytes).GoLimitBytes, m.GoLimitBytes)
-	// A large command may exceed the memory target for a moment, but not what the kernel allows.
+	if c.MachineBytes > 0 {
+		m.Account.Total = int(max(c.MachineBytes, minContainerBytes) - idleNodeBytes)
+	}
+	m.Account.Connections = cmp.Or(m.Account.Total/8*7, math.MaxInt)
 	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
-	m.ReadBytes = int(min(c.MemoryBytes/readShare, maxReadBytes))
+	m.Account.Reads = int(min(c.MemoryBytes/readShare, maxReadBytes))
+	m.Account.Spills = m.Account.Reads
 	m.ScriptSourceBytes = int(min(c.MemoryBytes/scriptSourceShare, scriptsource.DefaultMaxBytes))
 	m.CompiledScriptBytes = int(min(c.MemoryBytes/compiledScriptShare, lualib.DefaultCacheBytes))
 	m.PushBytes = (c.MemoryBytes + c.SpareBytes) / pushShare
@@ -241,12 +248,11 @@ func (c *Config) Memory() Memory {
 		m.Script.ChangeBytes = m.CommandBytes
 		m.HeldBytes = 2 * m.CommandBytes // the largest value and a copy
 	}
+	m.Account.Backlogs = maxBacklogBytes
 	if m.SearchBytes < fullBuffersBytes {
-		m.BacklogBytes = int(m.SearchBytes / bufferShare)
-		m.ListedBytes = m.BacklogBytes
+		m.Account.Backlogs = int(m.SearchBytes / bufferShare)
+		m.ListedBytes = m.Account.Backlogs
 	}
-	// The input budget must admit the largest command, however small the node is.
-	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)
 	if engineAllocatesInC {
 		// The Go runtime does not count memory from C's allocator, so its limits must leave that much unused.
 		blocks := pebble.BlockBytes(m.CacheBytes, m.MemTableBytes)
@@ -264,7 +270,7 @@ func divideMemory(bytes int64) Memory {
 		return Memory{
 			GoLimitBytes: min(bytes/goLimitDenominator*goLimitNumerator, bytes-smallUncountedBytes),
 			CacheBytes:   m / 8 * 3, MemTableBytes: max(m/40, 1<<20),
-			InflightBytes: int(m / 4 / copiesInFlight), WindowBytes: int(m / 64), UnreadBytes: int(m / 4), Small: true,
+			Account: divideAccount(int(m)), WindowBytes: int(m / 64), Small: true,
 		}
 	}
 	extraCache := max(bytes-usualBytes, 0) / extraCacheShare
@@ -273,8 +279,12 @@ func divideMemory(bytes int64) Memory {
 		GoLimitBytes:  min(bytes/goLimitDenominator*goLimitNumerator, bytes-minUncountedBytes),
 		CacheBytes:    m/8*3 + extraCache,
 		MemTableBytes: min(m/48, pebble.DefaultMemTableBytes), // further memtables, in bursts, replace cached blocks
-		InflightBytes: int(m / 4 / copiesInFlight),
+		Account:       divideAccount(int(m)),
 		WindowBytes:   min(int(m/12), maxWindowBytes),
-		InputBytes:    int(m / 8),
 	}
+}
+
+// divideAccount returns the budgets that grow with the memory that a node has for its work, in bytes.
+func divideAccount(m int) account.Limits {
+	return account.Limits{Input: m / 8, Operations: m / 4, Replies: min(m/4, maxReplyBytes), Jobs: m / 8}
 }

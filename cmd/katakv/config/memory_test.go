@@ -32,7 +32,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 		cfg.FitMemory(config.Capacity{MachineBytes: 8 * gib, ContainerBytes: test.container}, true)
 		m := cfg.Memory()
 		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||
-			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.InputBytes < 2*m.CommandBytes ||
+			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.Account.Total < 6*m.CommandBytes ||
 			m.GoCeilingBytes < m.GoLimitBytes || m.GoCeilingBytes >= test.search {
 			t.Errorf("%+v: got %s, %+v", test, bytesize.Format(cfg.MemoryBytes), m)
 		}
@@ -40,15 +40,15 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 }
 
 func TestLimitsFollowMemory(t *testing.T) {
-	// All in MiB. A buffer of zero has the default.
-	for _, test := range []struct{ memory, sources, compiled, buffers int }{
-		{96, 3, 6, 48}, {192, 6, 12, 0}, {256, 8, 16, 0}, {1024, 32, 64, 0}, {65536, 32, 64, 0},
+	// All in MiB. A listing of zero has the default.
+	for _, test := range []struct{ memory, sources, compiled, backlogs, listing int }{
+		{96, 3, 6, 48, 48}, {192, 6, 12, 64, 0}, {256, 8, 16, 64, 0}, {1024, 32, 64, 64, 0}, {65536, 32, 64, 64, 0},
 	} {
 		cfg := config.Default()
 		cfg.MemoryBytes = int64(test.memory) << 20
 		m := cfg.Memory()
-		got := [...]int{m.ScriptSourceBytes >> 20, m.CompiledScriptBytes >> 20, m.BacklogBytes >> 20, m.ListedBytes >> 20}
-		if want := [...]int{test.sources, test.compiled, test.buffers, test.buffers}; got != want {
+		got := [...]int{m.ScriptSourceBytes >> 20, m.CompiledScriptBytes >> 20, m.Account.Backlogs >> 20, m.ListedBytes >> 20}
+		if want := [...]int{test.sources, test.compiled, test.backlogs, test.listing}; got != want {
 			t.Errorf("%d MiB: got %v, want %v", test.memory, got, want)
 		}
 	}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -71,6 +72,20 @@ func limitHeap(memory config.Memory) {
 		}
 		last, before = now, allocated
 	})
+}
+
+// A command-line tool may share its container with a node. It begins with 1/toolShare of the container's limit, which
+// the node leaves free, and takes more only as far as its live data needs it.
+const toolShare = 8
+
+// LimitToolHeap configures the garbage collector of a command that runs no node, if it is in a container with a memory
+// limit and the variable GOMEMLIMIT is not set.
+func LimitToolHeap() {
+	limit := config.FindCapacity(os.DirFS("/"), "").ContainerBytes
+	hasLimit := limit > 0 && limit < math.MaxInt64/2 // control groups of version 1 have a huge number for none
+	if hasLimit && os.Getenv("GOMEMLIMIT") == "" {
+		limitHeap(config.Memory{GoLimitBytes: limit / toolShare, GoCeilingBytes: limit / 4 * 3, Small: true})
+	}
 }
 
 // runtimeBytes reads a size from the metrics of the Go runtime.

@@ -54,7 +54,7 @@ func startLoader(
 	l := &loader{listener: merge(), loadTime: clock.Wall().UnixMilli()}
 	n, err := node.Open(node.Config{
 		Dir: dir, Cores: 1, Listener: merge(), Zone: cfg.Zone, Logger: logger, LoadTime: l.loadTime,
-		TickInterval: loaderTickInterval, RequestTimeout: loaderTimeout, InflightBytes: memory.InflightBytes,
+		TickInterval: loaderTickInterval, RequestTimeout: loaderTimeout, Account: memory.Account,
 		CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes, WindowBytes: memory.WindowBytes,
 		MachineBytes: cfg.MachineBytes, MemoryBytes: memory.SearchBytes, SnapshotBytesPerSecond: math.MaxInt32,
 		ScriptMemory: memory.Script, ScriptCacheBytes: memory.ScriptSourceBytes,
@@ -66,8 +66,7 @@ func startLoader(
 	l.server = server.New(server.Config{
 		Listener: l.listener, Mode: router.Forward, Logger: logger, Activity: n.Activity, WriteTimeout: loaderTimeout,
 		Backend: redisBackend{n, n.Changes, n.PubSub, n.Invalidations}, DropIndexes: n.Search.DropAll,
-		Search:        ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes),
-		MaxInputBytes: 2 * katakv.MaxCommandBytes,
+		Search: ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes),
 	})
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go func() {

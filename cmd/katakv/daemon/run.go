@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
@@ -136,8 +135,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
 			DropIndexes: n.Search.DropAll, Reclaim: func() { httpServer.Reclaim() },
 			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
+			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes,
 		}
-		limitPort(&port, &memory)
 		mode.adjustPort(&port)
 		return server.New(port)
 	}
@@ -155,7 +154,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		},
 	}
 	kv := httpapi.New(httpapi.Config{
-		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
+		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge,
 		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
 	})
 	httpServer = admin.New(admin.Config{
@@ -195,13 +194,6 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 // 1 GiB holds fewer of them than of Redis clients by default.
 func mostHTTPConnections(cfg *Config) int {
 	return int((cfg.MemoryBytes + cfg.SpareBytes) / 3 / admin.ConnectionBytes)
-}
-
-// limitPort gives a Redis port its shares of the node's memory.
-func limitPort(port *server.Config, memory *config.Memory) {
-	port.MaxInputBytes, port.MaxCommandBytes = memory.InputBytes, memory.CommandBytes
-	port.MaxBacklogBytes, port.MaxUnreadBytes = memory.BacklogBytes, memory.UnreadBytes
-	port.MaxListedBytes = memory.ListedBytes
 }
 
 // awaitStop blocks until ctx ends or the node fails, and notifies systemd. For a requested stop, it also moves clients
@@ -290,8 +282,8 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: ports.dial, Advertised: ports.advertised,
 		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
-		ReadBytes: memory.ReadBytes, HeldBytes: memory.HeldBytes,
-		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
+		Account: memory.Account, HeldBytes: memory.HeldBytes,
+		CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: memory.SearchBytes,

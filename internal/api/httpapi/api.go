@@ -77,7 +77,6 @@ var keyMethods = []keyMethod{
 // API serves the key-value routes. Make it with New, and call Stop before the node stops.
 type API struct {
 	config Config
-	memory memoryBudget
 	feeds  chan struct{} // a semaphore: one token for each open change feed
 	cuts   sharedCuts
 
@@ -90,14 +89,14 @@ type API struct {
 	drained chan struct{} // closed when the last request ends after Stop
 }
 
-// New returns the handler of the HTTP key-value API. Its requests share one memory budget, and at most maxFeeds change
+// New returns the handler of the HTTP key-value API. Its requests reserve their memory, and at most maxFeeds change
 // feeds may be open. Atomic feeds share their consistent cuts. stopped and drained signal that [API.Stop] was called,
 // and that the last request has ended after that.
 func New(config Config) *API {
 	config = config.withDefaults()
 	return &API{
-		config: config, memory: newMemoryBudget(config.MaxMemoryBytes, config.MemoryWait),
-		feeds: make(chan struct{}, maxFeeds), cuts: sharedCuts{lock: make(chan struct{}, 1)},
+		config: config,
+		feeds:  make(chan struct{}, maxFeeds), cuts: sharedCuts{lock: make(chan struct{}, 1)},
 		stopped: make(chan struct{}), drained: make(chan struct{}),
 	}
 }

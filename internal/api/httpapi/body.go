@@ -47,7 +47,7 @@ func (x *exchange) readRawValue(held *share) ([]byte, *Problem) {
 
 // readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but
 // refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
-// which the caller must shrink when the value is no longer needed.
+// which the caller must release when the value is no longer needed.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
 	if problem := RefuseForm(r); problem != nil {
 		return nil, problem
@@ -69,7 +69,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 			if capacity >= declared {
 				capacity = declared + 1 // one byte more, to see the end
 			}
-			if !held.grow(r.Context(), capacity) {
+			if !held.holdInput(r.Context(), capacity) {
 				return nil, problemOf(errNoMemory)
 			}
 			value = append(make([]byte, 0, capacity), value...)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/memnet"
 )
@@ -197,10 +198,12 @@ func TestSlowClientsAreServed(t *testing.T) {
 	})
 }
 
-// TestMemoryIsBounded lets bodies take all memory: other requests are refused and change nothing until some is free.
+// TestMemoryIsBounded lets bodies take all memory: other large requests are refused and change nothing until some is free.
 func TestMemoryIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := openInMemory(t, httpapi.Config{MaxMemoryBytes: katakv.MaxValueBytes, MemoryWait: 20 * time.Millisecond})
+		d := openInMemory(t, httpapi.Config{
+			Memory: account.New(account.Limits{Total: katakv.MaxValueBytes}), MemoryWait: 20 * time.Millisecond,
+		})
 		large := strings.Repeat("x", maxValueBytes)
 		d.ask("PUT", "/v1/kv/large", large).want(t, "PUT", 200, "")
 		const holders = katakv.MaxValueBytes / maxValueBytes
@@ -225,7 +228,8 @@ func TestMemoryIsBounded(t *testing.T) {
 				t.Fatal("a holder did not arrive")
 			}
 		}
-		d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT without capacity", 503, "busy with large values")
+		d.ask("PUT", "/v1/kv/k", large).want(t, "PUT without capacity", 503, "busy with large values")
+		d.ask("PUT", "/v1/kv/tiny", "x").want(t, "a small PUT", 200, "")
 		d.ask("GET", "/v1/kv/large", "").want(t, "GET without capacity", 503, "busy with large values")
 		d.ask("HEAD", "/v1/kv/small", "").want(t, "HEAD of nothing", 404, "")
 		close(release)

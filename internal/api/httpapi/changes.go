@@ -58,7 +58,7 @@ func (x *exchange) serveChanges() *Problem {
 		return problemOf(katakv.Exhaustedf(
 			"this node has reached its limit of %d change feeds: connect to another node", maxFeeds))
 	}
-	defer f.held.shrink(0) // releases the last page's share of the memory budget
+	defer f.held.release() // releases the last page's share of the memory budget
 	more, problem := f.read()
 	if problem != nil {
 		return problem
@@ -128,8 +128,7 @@ func (f *feed) read() (more bool, problem *Problem) {
 	for i := range f.Pages {
 		size += len(f.Pages[i].Changes)
 	}
-	f.held.shrink(size)
-	if size > chunkBytes && !f.held.grow(x.r.Context(), size) {
+	if !f.held.holdReply(x.r.Context(), size) {
 		return false, problemOf(errNoMemory)
 	}
 	return more, nil

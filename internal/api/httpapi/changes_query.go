@@ -12,7 +12,7 @@ import (
 // newFeed builds a change feed from the parameters of GET /v1/changes, and checks that the user's permissions allow
 // them. The feed resumes at the position in "after", or else starts with the next change.
 func (x *exchange) newFeed() (*feed, *Problem) {
-	f := &feed{exchange: x, held: share{memory: &x.api.memory}, positionSent: clock.Monotonic()}
+	f := &feed{exchange: x, held: x.api.newShare(), positionSent: clock.Monotonic()}
 	// The reader's periodic check that its replicas are not stale is timed from now.
 	f.Checked, f.Query.Database = f.positionSent, cdc.AllDatabases
 	values, err := url.ParseQuery(x.r.URL.RawQuery)

@@ -151,8 +151,8 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	if !f.Query.Values || !f.HasLatest(c) {
 		return nil
 	}
-	held := share{memory: &f.exchange.api.memory}
-	defer held.shrink(0)
+	held := f.exchange.api.newShare()
+	defer held.release()
 	f.exchange.database = c.Database
 	var problem *Problem
 	if read, ok := kata.GetText(c.Type, c.Key); ok {
@@ -176,7 +176,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 // key's current value. If the key has another revision by now, it writes nothing: the value comes with a later event.
 func (f *feed) writeValue(out *bufio.Writer, c *cdc.KeyChange, read command.Operation, held *share) *Problem {
 	x := f.exchange
-	if !held.grow(x.r.Context(), c.Size) {
+	if !held.holdReply(x.r.Context(), c.Size) {
 		return problemOf(errNoMemory)
 	}
 	reply := &x.execute(read).Reply

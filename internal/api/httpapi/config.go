@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
@@ -16,11 +17,7 @@ import (
 
 // Limits and times of requests.
 const (
-	// DefaultMaxMemoryBytes bounds the memory for values of all requests together. Two of the largest size fit.
-	DefaultMaxMemoryBytes = 2 * katakv.MaxValueBytes
-
-	// DefaultMemoryWait is how long a request waits for memory. Without a limit, requests could wait for each other for
-	// ever.
+	// DefaultMemoryWait is how long a queue for memory may stand still before its requests are refused.
 	DefaultMemoryWait = 5 * time.Second
 
 	// DefaultStall is how long a client may take to send the next chunkBytes of a body, or to accept writeChunkBytes:
@@ -30,7 +27,7 @@ const (
 	// DefaultStopGrace is how long Stop waits for running requests: a little less than the timeout of a request.
 	DefaultStopGrace = 4 * time.Second
 
-	// chunkBytes is the unit of the memory budget, and the size of a body's first buffer.
+	// chunkBytes is the size of a body's first buffer.
 	chunkBytes = 64 << 10
 
 	// writeChunkBytes is how much is written under one deadline. So a slow client can still receive a large value.
@@ -63,8 +60,8 @@ type Searcher interface {
 // Config configures an [API]. Backend is required. The other fields have defaults, which replace zero.
 type Config struct {
 	Backend Backend
-	// MaxMemoryBytes must be at least katakv.MaxValueBytes, or the largest values could never be read or written.
-	MaxMemoryBytes int
+	// Memory is the node's account; nil: the port has its own.
+	Memory *account.Account
 	// MaxCommandBytes is the largest write that the node's memory allows.
 	MaxCommandBytes int
 	MemoryWait      time.Duration
@@ -82,16 +79,16 @@ type Config struct {
 	Search Searcher
 }
 
-// withDefaults replaces zero values by defaults. It panics without a backend, or if the memory budget cannot hold one
-// value of the maximum size.
+// withDefaults replaces zero values by defaults. It panics without a backend.
 func (c Config) withDefaults() Config {
-	c.MaxMemoryBytes = cmp.Or(c.MaxMemoryBytes, DefaultMaxMemoryBytes)
 	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, katakv.MaxCommandBytes)
 	c.MemoryWait = cmp.Or(c.MemoryWait, DefaultMemoryWait)
 	c.Stall = cmp.Or(c.Stall, DefaultStall)
 	c.StopGrace = cmp.Or(c.StopGrace, DefaultStopGrace)
-	invariant.Check(c.Backend != nil && c.MaxMemoryBytes >= katakv.MaxValueBytes,
-		"httpapi: config is incomplete: %d bytes", c.MaxMemoryBytes)
+	invariant.Check(c.Backend != nil, "httpapi: config is incomplete")
+	if c.Memory == nil {
+		c.Memory = account.New(account.Limits{})
+	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})
 	}

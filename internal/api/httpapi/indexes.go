@@ -49,7 +49,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	reply := x.metered(command.Operation{Spec: call.Spec, Args: call.Args}, func(calls []router.Call) {
 		calls[0].Reply = x.api.config.Search.Execute(x.r.Context(), call)
 	}).Reply
-	switch size, limit := reply.Bytes(), x.api.config.MaxMemoryBytes; {
+	switch size, limit := reply.Bytes(), max(x.api.config.Memory.Replies.Limit(), katakv.MaxValueBytes); {
 	case call.NoIndex:
 		return nil, NewProblem(http.StatusNotFound, codeNotFound,
 			"no such index in this database: GET "+indexesPath+" lists the indexes")
@@ -58,7 +58,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	case size > limit:
 		return nil, problemOf(katakv.Errorf(katakv.CodeTooLarge,
 			`the result exceeds %d MiB: use a smaller "limit", or "return" fewer fields`, limit>>20))
-	case size > chunkBytes && !held.grow(x.r.Context(), size):
+	case !held.holdReply(x.r.Context(), size):
 		return nil, problemOf(errNoMemory)
 	}
 	h := x.w.Header()
@@ -72,9 +72,9 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 // awaitCapacity delays a query while the memory budget is exhausted. Otherwise replies that wait for memory would pile
 // up.
 func (x *exchange) awaitCapacity() error {
-	probe := share{memory: &x.api.memory}
-	defer probe.shrink(0)
-	if !probe.grow(x.r.Context(), chunkBytes) {
+	probe := x.api.newShare()
+	defer probe.release()
+	if !probe.holdReply(x.r.Context(), chunkBytes) {
 		return errNoMemory
 	}
 	return nil
@@ -100,8 +100,8 @@ func (x *exchange) listIndexes() *Problem {
 	if problem := x.onlyParameters(); problem != nil {
 		return problem
 	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	reply, problem := x.executeOnIndexes(&ft.Call{Args: appendWords(nil, "ft._list")}, &held)
 	if problem != nil {
 		return problem
@@ -160,8 +160,8 @@ func (x *exchange) describeIndex() *Problem {
 	if len(names) != 1 {
 		return problemOf(katakv.Errorf(katakv.CodeInvalid, "name one index, as in %s?%s=books", indexPath, paramName))
 	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	var body indexBody
 	info, problem := x.executeOnIndexes(&ft.Call{
 		Args:    appendWords(nil, "ft.info", names[0]),

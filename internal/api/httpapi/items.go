@@ -76,8 +76,8 @@ func (x *exchange) items(key []byte) *Problem {
 	x.journey = nil
 	record, problem := descriptionOf(x.executeAndDescribe(describe))
 	x.journey = traced
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	page := &itemsPage{record: record, kind: command.ItemsOf(record.Type.String()), wanted: ask}
 	if problem == nil && page.kind != nil && !page.kind.IsStart(ask.start) {
 		problem = problemOf(errStart(ask.start))
@@ -124,7 +124,7 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 			if problem != nil {
 				return problem
 			}
-			if size := items.Bytes(); size > chunkBytes && !held.grow(x.r.Context(), size) {
+			if !held.holdReply(x.r.Context(), items.Bytes()) {
 				return problemOf(errNoMemory)
 			}
 			if page.record = record; !page.read(items) {

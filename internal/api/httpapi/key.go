@@ -28,7 +28,17 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	if err := x.checkAccess(op); err != nil {
 		return problemOf(err)
 	}
-	w, r, reply := x.w, x.r, x.executeAndDescribe(op)
+	w, r, held := x.w, x.r, x.api.newShare()
+	defer held.release()
+	reply := x.executeAndDescribe(op)
+	size := reply.Bytes()
+	if !held.tryHoldReply(size) {
+		*reply = command.Reply{} // the value must take no memory during the wait, so it is read again
+		if !held.holdReply(r.Context(), size) {
+			return problemOf(errNoMemory)
+		}
+		reply = x.executeAndDescribe(op)
+	}
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)
 	}
@@ -52,11 +62,6 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	if matchesETag(noneMatch, record.Revision, true) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
-	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
-	if len(record.Value) > chunkBytes && !held.grow(r.Context(), len(record.Value)) {
-		return problemOf(errNoMemory)
 	}
 	h.Set("Content-Type", contentType)
 	h.Set("Content-Length", strconv.Itoa(len(record.Value)))
@@ -123,8 +128,8 @@ func (x *exchange) storeBody(
 				"%s is not supported: send the complete value without encoding", name))
 		}
 	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	value, problem := read(&held)
 	if problem != nil {
 		return problem

@@ -60,7 +60,7 @@ func (x *exchange) list() *Problem {
 		return problemOf(err)
 	}
 	s := newScan(x, ask)
-	defer s.held.shrink(0) // releases the last page's share of the memory budget
+	defer s.held.release() // releases the last page's share of the memory budget
 	if problem := s.read(); problem != nil {
 		return problem
 	}
@@ -93,7 +93,7 @@ func (x *exchange) list() *Problem {
 func newScan(x *exchange, ask *listing) *scan {
 	s := &scan{
 		exchange: x, listing: ask, prefix: ask.prefix, last: katakv.SlotCount - 1, left: ask.limit,
-		held: share{memory: &x.api.memory},
+		held: x.api.newShare(),
 	}
 	if s.left == 0 {
 		s.left-- // no limit: the largest number
@@ -125,7 +125,7 @@ func (s *scan) ended() bool { return s.page.Next > int(s.last) }
 // budget. It checks the user's permission for each page, because a listing can last long.
 func (s *scan) read() *Problem {
 	s.page.Records = nil
-	s.held.shrink(0)
+	s.held.release()
 	if s.ended() {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (s *scan) read() *Problem {
 	for i := range page.Records {
 		size += len(page.Records[i].Key) + len(page.Records[i].Value)
 	}
-	if size > chunkBytes && !s.held.grow(s.exchange.r.Context(), size) {
+	if !s.held.holdReply(s.exchange.r.Context(), size) {
 		return problemOf(errNoMemory)
 	}
 	s.page = page

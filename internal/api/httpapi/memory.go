@@ -5,60 +5,43 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/account"
 )
 
 var errNoMemory = katakv.Exhaustedf("this node is busy with large values: try again later, or ask another node")
 
-// memoryBudget bounds the memory for values of all requests together. It is counted in chunks of chunkBytes.
-type memoryBudget struct {
-	chunks chan struct{} // holds one element for each chunk in use
-	wait   time.Duration
-}
+// freeBytes is the size of a body or a reply that needs no reservation, so that a small request never waits for memory.
+const freeBytes = 4 << 10
 
-func newMemoryBudget(bytes int, wait time.Duration) memoryBudget {
-	return memoryBudget{chunks: make(chan struct{}, bytes/chunkBytes), wait: wait}
-}
-
-// share is the part of the budget that one request uses.
+// share is what one request holds of the node's memory.
 type share struct {
-	memory *memoryBudget
-	chunks int
+	input, reply account.Reservation
+	patience     time.Duration
 }
 
-// grow enlarges a request's share of the HTTP memory budget to this many bytes, and waits for capacity if necessary. It
-// returns false if the wait times out or ctx ends. The share then keeps the chunks that it got, until the caller
-// shrinks it.
-func (s *share) grow(ctx context.Context, bytes int) bool {
-	want := (bytes + chunkBytes - 1) / chunkBytes
-	var timer *time.Timer
-	for s.chunks < want {
-		select {
-		case s.memory.chunks <- struct{}{}:
-			s.chunks++
-			continue
-		default:
-		}
-		// One timer bounds the wait for all chunks. It is created only if the budget is exhausted.
-		if timer == nil {
-			timer = clock.NewTimer(s.memory.wait)
-			defer timer.Stop()
-		}
-		select {
-		case s.memory.chunks <- struct{}{}:
-			s.chunks++
-		case <-timer.C:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
+func (a *API) newShare() share {
+	memory := a.config.Memory
+	return share{input: memory.Input.Reserve(), reply: memory.Replies.Reserve(), patience: a.config.MemoryWait}
 }
 
-// shrink returns the chunks that are not needed for this many bytes.
-func (s *share) shrink(bytes int) {
-	for want := (bytes + chunkBytes - 1) / chunkBytes; s.chunks > want; s.chunks-- {
-		<-s.memory.chunks
-	}
+// holdInput sets the memory for the request's body and what is made of it, and waits for its turn if necessary. It
+// returns false if the wait times out or ctx ends.
+func (s *share) holdInput(ctx context.Context, bytes int) bool {
+	return s.input.Resize(ctx, max(bytes-freeBytes, 0), s.patience) == nil
+}
+
+// holdReply is holdInput for the part of the response that is in memory.
+func (s *share) holdReply(ctx context.Context, bytes int) bool {
+	return s.reply.Resize(ctx, s.replyCharge(bytes), s.patience) == nil
+}
+
+// tryHoldReply is holdReply without waiting.
+func (s *share) tryHoldReply(bytes int) bool { return s.reply.TryResize(s.replyCharge(bytes)) }
+
+// replyCharge is at most the whole budget, so that a larger reply can still be sent, alone.
+func (s *share) replyCharge(bytes int) int { return min(max(bytes-freeBytes, 0), s.reply.Limit()) }
+
+func (s *share) release() {
+	s.input.Release()
+	s.reply.Release()
 }

@@ -34,15 +34,15 @@ func (x *exchange) search() *Problem {
 	if problem := x.onlyParameters(); problem != nil {
 		return problem
 	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	data, problem := x.api.readBody(x.w, x.r, maxSearchBytes, &held)
 	switch {
 	case problem != nil && problem.Status == http.StatusRequestEntityTooLarge:
 		return problemOf(errLargeSearch)
 	case problem != nil:
 		return problem
-	case !held.grow(x.r.Context(), searchExpansion*len(data)):
+	case !held.holdInput(x.r.Context(), searchExpansion*len(data)):
 		return problemOf(errNoMemory)
 	}
 	body, err := parseSearch(data)

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server/ft"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -24,7 +25,8 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 	mib := command.BulkReply(make([]byte, 1<<20))
 	meanwhile := make(chan func(), 1)
 	d := open(t, httpapi.Config{
-		MaxMemoryBytes: katakv.MaxValueBytes, MemoryWait: time.Millisecond,
+		Memory:     account.New(account.Limits{Total: katakv.MaxValueBytes, Replies: katakv.MaxValueBytes}),
+		MemoryWait: time.Millisecond,
 		Search: searcherFunc(func(call *ft.Call) (reply command.Reply) {
 			if bytes.Equal(call.Args[2], []byte("slow")) {
 				(<-meanwhile)()

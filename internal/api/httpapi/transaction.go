@@ -15,11 +15,9 @@ import (
 // more than the largest value.
 const maxTransactionBytes = katakv.MaxValueBytes / 2
 
-var (
-	errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
-		"the transaction exceeds %d MiB of JSON: "+
-			"write large values with separate PUT requests", maxTransactionBytes>>20)
-)
+var errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
+	"the transaction exceeds %d MiB of JSON: "+
+		"write large values with separate PUT requests", maxTransactionBytes>>20)
 
 // transact answers POST /v1/kv: it executes the operations in the JSON body as one transaction, if the body's
 // conditions hold, and responds with a result for each operation.
@@ -28,8 +26,8 @@ func (x *exchange) transact() *Problem {
 	if err != nil {
 		return problemOf(err)
 	}
-	held := share{memory: &x.api.memory}
-	defer held.shrink(0)
+	held := x.api.newShare()
+	defer held.release()
 	body, problem := x.api.readBody(x.w, x.r, maxTransactionBytes, &held)
 	if problem != nil {
 		if problem.Status == http.StatusRequestEntityTooLarge {
@@ -38,7 +36,7 @@ func (x *exchange) transact() *Problem {
 		return problem
 	}
 	// Parsing makes a decoded copy of the body.
-	if len(body) > chunkBytes && !held.grow(x.r.Context(), 2*len(body)) {
+	if !held.holdInput(x.r.Context(), 2*len(body)) {
 		return problemOf(errNoMemory)
 	}
 	t, steps, err := parseTransaction(body)
@@ -67,7 +65,7 @@ func (x *exchange) transact() *Problem {
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
 	// Without memory for the answer a read is refused. A write was applied, so its results are sent all the same.
-	if size := reply.Bytes(); size > chunkBytes && !held.grow(x.r.Context(), size) && !op.Writes() {
+	if !held.holdReply(x.r.Context(), reply.Bytes()) && !op.Writes() {
 		return problemOf(errNoMemory)
 	}
 	x.writeResults(steps, reply.Array)

@@ -30,6 +30,8 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.obligations.flush(r.w) {
 		return
 	}
+	r.reader.shed() // the wait may last for ever, and must not hold memory that others wait for
+	r.w.shed()
 	if op.Wait != nil && r.link.repliesLost { // the elements would be lost too
 		r.sequencer.End()
 		return

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/account"
 )
 
 // Many clients send a whole pipeline before they read the first reply. Once replies fill the socket buffers, such a
@@ -25,39 +27,38 @@ const crowdingBytes = 16 << 10
 // backlog holds commands that arrived while the client read no replies.
 type backlog struct {
 	chunks [][]byte
-	budget *inputBudget
+	budget *account.Budget
+	memory account.Reservation
 	// lost is set when the backlog was dropped because the budget was exhausted. The connection answers the commands
 	// before the backlog, then closes.
 	lost bool
 }
 
-// space returns a buffer for the next input of a client that is not reading its replies, or nil if the port's backlog
+func newBacklog(budget *account.Budget) backlog {
+	return backlog{budget: budget, memory: budget.Reserve()}
+}
+
+// space returns a buffer for the next input of a client that is not reading its replies, or nil if the node's backlog
 // budget is exhausted. The caller reports with add how many bytes it has filled.
 func (b *backlog) space() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
-		_, ok := b.grow()
-		if !ok {
+		if !b.memory.TryResize(b.nextBytes()) {
 			return nil
 		}
+		b.chunks = append(b.chunks, make([]byte, 0, backlogChunkBytes))
 	}
 	last := b.chunks[len(b.chunks)-1]
 	return last[len(last):cap(last)]
 }
 
-// grow adds an empty chunk. If the budget is exhausted, ok is false, and freed is closed when a retry may succeed.
-func (b *backlog) grow() (freed <-chan struct{}, ok bool) {
-	freed, ok = b.budget.tryResize(0, backlogChunkBytes)
-	if ok {
-		b.chunks = append(b.chunks, make([]byte, 0, backlogChunkBytes))
-	}
-	return freed, ok
-}
+// nextBytes returns the size of the backlog with one more chunk.
+func (b *backlog) nextBytes() int { return (len(b.chunks) + 1) * backlogChunkBytes }
 
 // hasSpareCapacity reports whether the backlog of a blocked client may grow. That may wait for ever, so such clients
 // together get no more than a quarter of the budget, and one of them no more than a socket can have in flight.
 func (b *backlog) hasSpareCapacity() bool {
 	const maxBlockedBytes = 8 << 20
-	return !b.lost && len(b.chunks)*backlogChunkBytes < maxBlockedBytes && b.budget.used() < b.budget.total/4
+	return !b.lost && len(b.chunks)*backlogChunkBytes < maxBlockedBytes && b.budget.Used() < b.budget.Limit()/4
 }
 
 func (b *backlog) add(n int) {
@@ -68,7 +69,7 @@ func (b *backlog) add(n int) {
 func (b *backlog) empty() bool { return len(b.chunks) == 0 || len(b.chunks[0]) == 0 }
 
 // take moves bytes from the front of the backlog (input that was read ahead) into a buffer, and returns their number.
-// The memory of an emptied chunk returns to the port's budget.
+// The memory of an emptied chunk returns to the budget.
 func (b *backlog) take(into []byte) int {
 	if len(b.chunks) == 0 {
 		return 0
@@ -76,14 +77,14 @@ func (b *backlog) take(into []byte) int {
 	n := copy(into, b.chunks[0])
 	if b.chunks[0] = b.chunks[0][n:]; len(b.chunks[0]) == 0 {
 		b.chunks[0], b.chunks = nil, b.chunks[1:]
-		b.budget.tryResize(backlogChunkBytes, 0)
+		b.memory.TryResize(len(b.chunks) * backlogChunkBytes)
 	}
 	return n
 }
 
 // drop discards the backlog and returns its memory to the budget.
 func (b *backlog) drop() {
-	b.budget.tryResize(len(b.chunks)*backlogChunkBytes, 0)
+	b.memory.Release()
 	b.chunks = nil
 }
 
@@ -106,21 +107,22 @@ func (t *socketTransport) WriteAll(replies []byte) (err error) {
 // commands into the backlog. progress must change while the client reads. It leaves a read deadline.
 func (t *socketTransport) readAheadDuring(progress func() int64, wait func()) {
 	_ = t.SetReadDeadline(time.Time{}) // if it fails, so does the write
-	delivered, ended := make(chan struct{}), make(chan struct{})
+	delivering, delivered := context.WithCancel(context.Background())
+	ended := make(chan struct{})
 	t.server.group.Go(func() {
 		defer close(ended)
-		t.readAhead(progress, delivered)
+		t.readAhead(delivering, progress)
 	})
 	wait()
-	close(delivered)
+	delivered()
 	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
 	t.wake()
 	<-ended
 }
 
-// readAhead reads the client's commands into the backlog until delivered is closed. Once the backlog was dropped for
+// readAhead reads the client's commands into the backlog until delivering ends. Once the backlog was dropped for
 // lack of memory, input is read and discarded, so that the client finishes sending and starts to read the replies.
-func (t *socketTransport) readAhead(progress func() int64, delivered <-chan struct{}) {
+func (t *socketTransport) readAhead(delivering context.Context, progress func() int64) {
 	var forgotten []byte
 	for {
 		space := forgotten
@@ -128,7 +130,7 @@ func (t *socketTransport) readAhead(progress func() int64, delivered <-chan stru
 			space = t.backlog.space()
 		}
 		if space == nil {
-			if !t.awaitReader(progress, delivered) {
+			if !t.awaitReader(delivering, progress) {
 				return
 			}
 			if t.backlog.lost {
@@ -137,7 +139,7 @@ func (t *socketTransport) readAhead(progress func() int64, delivered <-chan stru
 			continue
 		}
 		n, err := t.Read(space)
-		if isTimeout(err) && t.resumesReading(delivered) {
+		if isTimeout(err) && t.resumesReading(delivering) {
 			continue
 		}
 		if n == 0 || err != nil {
@@ -154,35 +156,23 @@ func (t *socketTransport) readAhead(progress func() int64, delivered <-chan stru
 
 // resumesReading follows a wake, and reports whether that had another reason than the end of the delivery, such as a
 // dismissal. The connection notices those by their flags.
-func (t *socketTransport) resumesReading(delivered <-chan struct{}) bool {
+func (t *socketTransport) resumesReading(delivering context.Context) bool {
 	_ = t.SetReadDeadline(time.Time{}) // before the check, or it could undo the wake that follows the delivery
-	select {
-	case <-delivered:
-		return false
-	default:
-		return true
-	}
+	return delivering.Err() == nil
 }
 
-// awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
+// awaitReader waits up to BacklogWait while the backlog budget is exhausted, and returns false once all replies are
 // delivered. A client that reads none in that time, and has more to send, will not read until it has sent everything.
 // So its buffered commands are dropped. A client with less than half of the budget waits twice as long, so that a
 // larger backlog is dropped first, and makes room for it.
-func (t *socketTransport) awaitReader(progress func() int64, delivered <-chan struct{}) bool {
-	freed, ok := t.backlog.grow()
-	if ok {
-		return true
-	}
-	before, wait := progress(), t.server.config.InputWait
-	if len(t.backlog.chunks)*backlogChunkBytes < t.backlog.budget.total/2 {
+func (t *socketTransport) awaitReader(delivering context.Context, progress func() int64) bool {
+	before, wait := progress(), t.server.config.BacklogWait
+	if t.backlog.memory.Bytes() < t.backlog.budget.Limit()/2 {
 		wait *= 2
 	}
-	select {
-	case <-delivered:
-		return false
-	case <-freed:
-		return true
-	case <-clock.After(wait):
+	err := t.backlog.memory.Resize(delivering, t.backlog.nextBytes(), wait)
+	if !errors.Is(err, account.ErrStalled) {
+		return err == nil
 	}
 	if progress() == before && t.mayHaveInput() {
 		t.backlog.lost = true

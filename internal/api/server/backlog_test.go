@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -49,7 +50,7 @@ func TestClientThatSendsAllBeforeItReads(t *testing.T) {
 // TestBacklogIsBounded sends more without reading than the server keeps: it is told which commands were not executed.
 func TestBacklogIsBounded(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-		config.MaxBacklogBytes, config.InputWait = 1<<20, 20*time.Millisecond
+		config.Memory, config.BacklogWait = account.New(account.Limits{Backlogs: 1 << 20}), 20*time.Millisecond
 	})
 	for range 2 { // the memory comes back
 		const commands = 2500

@@ -85,9 +85,12 @@ func (c *collector) useSettings(topology *router.Topology) {
 // not RESP. It returns true if it has stopped because no complete command is left.
 func (c *collector) addCommands(w *workspace) (last bool) {
 	paused := c.server.pauses.active()
-	for !w.full() && w.control == nil && w.malformed == nil {
+	for w.control == nil && w.malformed == nil {
 		if !c.parser.Pending() { // the usual end of a batch
 			return true
+		}
+		if !w.reserveCommand() {
+			return false
 		}
 		if paused && c.writeFollowsReads(w) {
 			return false // the pause would hold back their replies too

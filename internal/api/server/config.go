@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -40,6 +41,9 @@ const (
 	ownFiles      = 128
 	ownFilesShare = 0.4
 
+	// reservedBytes is what each connection reserves: for its state, the stack of its goroutine and its first buffer.
+	reservedBytes = 16 << 10
+
 	// DefaultStopGrace is how long Stop waits for running batches: a little less than the timeout of a request.
 	DefaultStopGrace = 4 * time.Second
 
@@ -50,19 +54,6 @@ const (
 	// DefaultWriteTimeout is how long a client may take to accept the next 256 KiB: far longer than any
 	// network that works, short enough that dead clients do not pile up.
 	DefaultWriteTimeout = 30 * time.Second
-
-	// DefaultMaxInputBytes bounds the memory of incomplete commands over all connections of a server; a
-	// connection over it waits for others to finish theirs. The largest command fits, and two ports take at
-	// most a quarter of what a node may use.
-	DefaultMaxInputBytes = 128 << 20
-
-	// DefaultMaxBacklogBytes bounds what all clients of a server together have sent while they read no replies:
-	// pipelines of some two million small commands.
-	DefaultMaxBacklogBytes = 64 << 20
-
-	// DefaultMaxUnreadBytes bounds the large replies that clients of a server have not read yet. Further large replies
-	// are read from the engine once there is capacity. The largest reply fits, with capacity to spare.
-	DefaultMaxUnreadBytes = 128 << 20
 
 	// maxBatchCommands bounds a batch: beyond a thousand commands packing gains nothing, and the commands after them
 	// would only wait longer for the first reply.
@@ -79,6 +70,11 @@ const (
 	// connections then take 40 MiB.
 	idleBufferBytes = 4 << 10
 
+	// freeCommandBytes is what a connection may hold of an incomplete command and an open transaction without a
+	// reservation: what one read into the first buffer can leave. freeBatchBytes is the same for a parsed batch, and
+	// freeReplyBytes for replies. So a small request never waits for memory, and touches no shared counter.
+	freeCommandBytes, freeBatchBytes, freeReplyBytes = 2 * idleBufferBytes, 2 << 10, 4 << 10
+
 	// DefaultIdleAfter is how long a connection is silent before its larger buffer is released.
 	DefaultIdleAfter = 2 * time.Second
 
@@ -88,9 +84,15 @@ const (
 	// stalled client is closed instead of them.
 	contendedStall = 3 * time.Second
 
-	// DefaultInputWait is how long a connection waits for capacity in the input budget before it is closed. Without a
-	// limit, unfinished commands could wait for each other for ever.
-	DefaultInputWait = 5 * time.Second
+	// DefaultInputWait is how long the queue for the input budget may stand still before its connections are closed.
+	// The largest command takes less, also on a slow disk.
+	DefaultInputWait = 30 * time.Second
+
+	// batchPatience is how long the queue for the input budget may stand still before a pipeline runs in short batches.
+	batchPatience = time.Second
+
+	// DefaultBacklogWait is how long a client may read no reply while its backlog cannot grow.
+	DefaultBacklogWait = 5 * time.Second
 
 	// lingerTimeout and lingerBytes bound how long a closing connection continues to read. Without that the kernel
 	// answers unread input with a reset, and the client may lose the last reply.
@@ -138,6 +140,8 @@ type Config struct {
 	Activity *activity.Hub
 	// Clients is shared by the ports of a node, and must use Activity; nil: the port has its own.
 	Clients *Clients
+	// Memory is the node's account; nil: the port has its own.
+	Memory *account.Account
 	// Pushes bounds the undelivered messages of all ports of a node; nil: the port has its own budget.
 	Pushes *pubsub.Budget
 	// Refusals gets the refusals at limits; it may be nil.
@@ -163,10 +167,8 @@ type Config struct {
 	// MaxOpen is shared like Open. It starts as MaxConnections, and CONFIG SET maxclients changes it.
 	MaxOpen         *atomic.Int64
 	MaxCommandBytes int // Of a command or transaction; at most, and by default, katakv.MaxCommandBytes.
-	MaxInputBytes   int // At least twice the largest value, or that can never be received.
 	InputWait       time.Duration
-	MaxBacklogBytes int
-	MaxUnreadBytes  int
+	BacklogWait     time.Duration
 	MaxListedBytes  int // Of the reply to KEYS; at most, and by default, keyspace.MaxListedBytes.
 	IdleAfter       time.Duration
 	WriteTimeout    time.Duration
@@ -207,11 +209,9 @@ func (c Config) withDefaults() Config {
 	c.MaxOpen = cmp.Or(c.MaxOpen, new(atomic.Int64))
 	c.MaxOpen.Store(int64(cmp.Or(c.MaxConnections, connectionsFor(disk.MaxOpenFiles()))))
 	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, katakv.MaxCommandBytes)
-	c.MaxInputBytes = cmp.Or(c.MaxInputBytes, DefaultMaxInputBytes)
-	c.MaxBacklogBytes = cmp.Or(c.MaxBacklogBytes, DefaultMaxBacklogBytes)
-	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, DefaultMaxUnreadBytes)
 	c.MaxListedBytes = cmp.Or(c.MaxListedBytes, keyspace.MaxListedBytes)
 	c.InputWait = cmp.Or(c.InputWait, DefaultInputWait)
+	c.BacklogWait = cmp.Or(c.BacklogWait, DefaultBacklogWait)
 	c.IdleAfter = cmp.Or(c.IdleAfter, DefaultIdleAfter)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, DefaultWriteTimeout)
 	c.StopGrace = cmp.Or(c.StopGrace, DefaultStopGrace)
@@ -226,6 +226,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})
+	}
+	if c.Memory == nil {
+		c.Memory = account.New(account.Limits{})
 	}
 	if c.Pushes == nil {
 		c.Pushes = pubsub.NewBudget(pubsub.DefaultBudgetBytes, c.Logger)

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/api/server/sequencer"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/socket"
 )
@@ -43,6 +44,7 @@ type conn struct {
 	link   link
 	gate   gate
 	push   *pubsub.Client
+	memory account.Reservation
 }
 
 // newConn builds a newly accepted connection: RESP2, database 0, and not yet authenticated. A nil transport means the
@@ -81,7 +83,11 @@ func newConn(s *Server, nc net.Conn, transport Transport) (*conn, *driver) {
 	d := &driver{
 		server: s, sequencer: seq, link: link, stats: stats, parser: parser, transaction: transaction, push: c.push,
 		gate: &c.gate, output: output, obligations: obligations, responder: responder,
-		reader: reader{server: s, link: link, stats: stats, parser: parser, transaction: transaction, push: c.push},
+		batchMemory: s.config.Memory.Input.Reserve(),
+		reader: reader{
+			server: s, link: link, stats: stats, parser: parser, transaction: transaction, push: c.push,
+			memory: s.config.Memory.Input.Reserve(),
+		},
 		collector: collector{
 			server: s, sequencer: seq, stats: stats, parser: parser, identity: identity, db: db, routing: routing,
 			transaction: transaction, push: c.push, syncs: output, responder: responder,
@@ -92,7 +98,7 @@ func newConn(s *Server, nc net.Conn, transport Transport) (*conn, *driver) {
 		},
 		encoder: encoder{sequencer: seq, stats: stats, output: output, responder: responder},
 	}
-	d.onInput, d.handover.done = d.received, d.completed
+	d.onInput, d.handover.done, responder.reader = d.received, d.completed, &d.reader
 	return c, d
 }
 

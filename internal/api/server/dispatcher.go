@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-// dispatcher runs the calls of a batch, and charges their replies to the port's budget.
+// dispatcher runs the calls of a batch, and charges their replies to the node's budget.
 //
 // The calls start in groups, one after the other. A group is what one [router.Batch] can express: its calls have the
 // same routing mode (forward or redirect) and envelope. Most batches are one group.
@@ -92,6 +92,9 @@ func (d *dispatcher) prepareGroup(w *workspace) {
 	o := d.routing.options(mode, d.order(w), e, w.topology)
 	o.Receiver, o.Probes = d.output.receiver(), true
 	d.submitter.SetBatch(&w.running, w.calls[due.From:end], &o)
+	if !w.writes { // otherwise the loan would be held while the writes wait
+		w.running.Loan = &d.output.replies.loan
+	}
 }
 
 // runsApart reports whether a call is a group of its own, as a KATA TRANSACTION over several slots is.
@@ -124,7 +127,7 @@ func (d *dispatcher) postpone(w *workspace) {
 	d.sequencer.Postponed()
 }
 
-// reserve charges the replies that are not encoded yet to the port's budget. If that is exhausted, reads drop their
+// reserve charges the replies that are not encoded yet to the node's budget. If that is exhausted, reads drop their
 // replies while they wait for a share. They then run again, and come here a second time with that share.
 func (d *dispatcher) reserve(w *workspace) sequencer.Reservation {
 	calls := w.unanswered()
@@ -139,7 +142,7 @@ func (d *dispatcher) reserve(w *workspace) sequencer.Reservation {
 		d.output.keepReplies(calls)
 		return sequencer.Covered
 	}
-	if d.output.replies.areSmall(calls) {
+	if d.output.replies.holdSmall(calls) {
 		return sequencer.Covered
 	}
 	dropped := d.output.holdReplies(calls)
@@ -149,11 +152,11 @@ func (d *dispatcher) reserve(w *workspace) sequencer.Reservation {
 	return sequencer.Covered
 }
 
-// tryReserve is reserve for the usual case, which does not block: the replies are final, and need no share of the
+// tryReserve is reserve for the usual case, which does not block: the replies are final and small, and fit into the
 // budget. Otherwise it does nothing, and returns false.
 func (d *dispatcher) tryReserve(w *workspace) (covered bool) {
 	final := !w.asksFrequency && d.output.shared == nil
-	if !final || !d.output.replies.areSmall(w.unanswered()) {
+	if !final || !d.output.replies.holdSmall(w.unanswered()) {
 		return false
 	}
 	d.countBatch(w)

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/api/server/sequencer"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -30,12 +31,16 @@ type driver struct {
 	// w is nil between turns.
 	w        *workspace
 	handover handover
+	// batchMemory is the workspace's part of the input budget.
+	batchMemory account.Reservation
 	// onInput is [driver.received] as a function value, so that a read allocates none.
 	onInput func(n int) []byte
 	// hasNewInput is set if the parser has input with which no turn has begun yet.
 	hasNewInput bool
 	// readAtOnce is set if the last turn had only reads, which were answered without waiting.
 	readAtOnce bool
+	// wasLarge is set if the last turn had a long batch or large replies.
+	wasLarge bool
 	// replied is set once the turn has had replies for [output.writeNow].
 	replied bool
 }
@@ -66,6 +71,7 @@ func (d *driver) advance(r runner) (idle bool) {
 func (d *driver) perform(effect sequencer.Effect) {
 	switch effect {
 	case sequencer.Collect:
+		d.awaitBatchMemory()
 		d.collect()
 	case sequencer.Start:
 		d.start()
@@ -105,7 +111,7 @@ func (d *driver) endTurn() {
 	if d.w == nil { // no turn is open: another runner may have ended it
 		return
 	}
-	d.w.release(d.readAtOnce)
+	d.wasLarge = d.w.release(d.readAtOnce)
 	d.w = nil
 	d.output.release()
 	d.gate.endTurn()
@@ -114,13 +120,33 @@ func (d *driver) endTurn() {
 	}
 }
 
+// expectedBatchBytes returns what a new turn should reserve before it parses its input.
+func (d *driver) expectedBatchBytes() int {
+	// A short command has about this size, and a batch has at most maxBatchCommands.
+	const commandBytes = 32
+	expected := min(d.parser.BufferedBytes()/commandBytes, maxBatchCommands) * callBytes
+	// A connection that holds memory must not wait for more: its batches end early instead.
+	holdsMemory := d.w != nil || d.reader.memory.Bytes() > 0
+	if holdsMemory || expected <= 2*freeBatchBytes {
+		return d.batchMemory.Bytes()
+	}
+	return expected
+}
+
+// awaitBatchMemory leaves a long pipeline unparsed until it is its turn, which takes much less memory than running it
+// in short batches. Those are used if the queue stands still, as behind clients that read no replies.
+func (d *driver) awaitBatchMemory() {
+	_ = d.batchMemory.Resize(d.server.ctx, d.expectedBatchBytes(), batchPatience)
+}
+
 // collect performs [sequencer.Collect].
 func (d *driver) collect() {
 	if d.w == nil {
-		d.w = takeWorkspace(d.output)
+		d.w = takeWorkspace(d.output, &d.batchMemory, d.wasLarge)
 	} else {
 		d.w.clear()
 		d.output.release()
+		d.reader.releaseAnswered() // now, because the replies to the next batch may wait for the client
 	}
 	w := d.w
 	// After a turn of reads the next is likely to be like it, so its arguments go into reusable memory.

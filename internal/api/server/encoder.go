@@ -47,7 +47,7 @@ func (e *encoder) encode(w *workspace) sequencer.Stop {
 			return sequencer.AtDueOutput
 		}
 	}
-	e.output.replies.release() // now, because a control command may follow that waits for long
+	e.output.replies.keepEncoded(w.writer.Len()) // now, because a control command may follow that waits for long
 	return sequencer.AtEnd
 }
 
@@ -61,7 +61,7 @@ func (e *encoder) encodeNextCall(w *workspace) {
 	if w.defers && pipeline.Interrupted(w.calls[i:i+1]) {
 		e.sequencer.EncodedFailedWrite()
 	}
-	if o.replies.taken > 0 {
+	if o.replies.memory.Bytes() > 0 {
 		o.replies.unwritten -= call.Reply.Bytes()
 	}
 	if call.KeepsMessages && call.Multi == router.NoMulti {

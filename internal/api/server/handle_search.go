@@ -31,7 +31,7 @@ func (r *request) search() {
 	}
 }
 
-// executeSearch executes an FT.* command in a database, and returns its reply, which is charged to the port's budget
+// executeSearch executes an FT.* command in a database, and returns its reply, which is charged to the node's budget
 // for unread replies. A denied permission is recorded in the ACL log.
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
 	// Search frameworks exit if a write fails, so the router retries this connection's writes from now on.
@@ -44,7 +44,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 		User: r.identity.user, Client: r.link.net, Forward: r.Forward, OnIndex: r.confirmDocuments,
 		AwaitCapacity: func() error {
 			// A transaction must not wait for its own share.
-			if r.output.replies.taken == 0 && !r.output.replies.awaitBudget() {
+			if r.output.replies.memory.Bytes() == 0 && !r.output.replies.awaitBudget() {
 				return errUnread
 			}
 			return nil

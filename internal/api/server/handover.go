@@ -64,6 +64,9 @@ func (h *handover) isRunning() bool { return h.state.Load() != returned }
 func (d *driver) tryPerform(effect sequencer.Effect, r runner) (continues bool) {
 	switch {
 	case effect == sequencer.Collect && r == inReceive: // a completion only finishes its own batch
+		if !d.batchMemory.TryResize(d.expectedBatchBytes()) {
+			return false
+		}
 		d.collect()
 	case effect == sequencer.CheckPushes:
 		d.obligations.meet(effect, d.w)
@@ -122,7 +125,7 @@ func (d *driver) tryWrite() (done bool) {
 // goroutine may then be stuck in a lone write, and the completion sends the timeout.
 func (d *driver) prepareHandover() bool {
 	onlyCalls := d.sequencer.StartsWholeTurn() && !d.parser.Pending() && !d.encoder.mayBlock(d.w)
-	repliesLeaveAtOnce := d.output.mayWriteNow() && !d.output.replies.budget.exceeded.Load()
+	repliesLeaveAtOnce := d.output.mayWriteNow() && !d.output.replies.budget.Exceeded()
 	if !onlyCalls || !repliesLeaveAtOnce || d.link.dismissed() {
 		return false
 	}

@@ -35,15 +35,18 @@ type output struct {
 func (o *output) init() {
 	s := o.server
 	o.protocol, o.outbox.Spool = resp.Protocol2, s.config.Spool
+	budget := &s.config.Memory.Replies
 	o.replies = replyShare{
-		ctx: s.ctx, outbox: &o.outbox, budget: s.unread, status: o.link.status, small: smallReplyBytes(s.unread),
+		ctx: s.ctx, outbox: &o.outbox, budget: budget, memory: budget.Reserve(), patience: s.config.WriteTimeout,
+		spilling: s.config.Memory.Spills.Reserve(), loan: s.config.Memory.Reads.NewLoan(),
+		status: o.link.status, small: smallReplyBytes(budget),
 	}
 	if o.replies.small < control.FlushBytes { // socket buffers count toward the memory of a container
 		o.link.net.limitUnsent(queuedFlushes * o.replies.small)
 	}
 }
 
-// release frees what the replies of the last batch hold of the spool and of the port's budget.
+// release frees what the replies of the last batch hold of the spool and of the node's budget.
 func (o *output) release() {
 	if o.outbox.InUse() || o.outbox.Len() > 0 {
 		o.outbox.Release()
@@ -57,7 +60,7 @@ func (o *output) isDue(w *resp.Writer) bool {
 }
 
 // makeRoom precedes further replies in w. It returns false if those in w must be sent first: the client's own messages
-// wait for them, or they are large. Large ones that exceed the port's budget move to the spool instead.
+// wait for them, or they are large. Large ones that exceed the node's budget move to the spool instead.
 func (o *output) makeRoom(w *resp.Writer) bool {
 	switch {
 	case o.push.MessagesDue():
@@ -68,15 +71,16 @@ func (o *output) makeRoom(w *resp.Writer) bool {
 	return o.shared == nil && o.spill(w)
 }
 
-// write sends all replies so far. Meanwhile large replies are charged to the port's budget for unread replies, and
+// write sends all replies so far. Meanwhile large replies are charged to the node's budget for unread replies, and
 // shown in CLIENT LIST. It returns false if the connection must end: see [link.fatal].
 func (o *output) write(w *resp.Writer) (connected bool) {
 	o.spill(w)
 	o.outbox.Expect(0) // what is left waits for the client
-	size := min(w.Len(), largestShare(o.server.unread))
-	if more := size - o.replies.taken; more > control.FlushBytes { // not reserved, such as the reply to KEYS
-		o.server.unread.take(more)
-		defer o.server.unread.tryResize(more, 0)
+	o.replies.loan.Repay()
+	o.replies.spilling.Release()
+	size := min(w.Len(), largestShare(o.replies.budget))
+	if size-o.replies.memory.Bytes() > freeReplyBytes { // not reserved, such as the reply to KEYS
+		o.replies.memory.Force(size)
 	}
 	if unsent := size + o.outbox.Len(); unsent >= shownReplyBytes {
 		o.link.status.held.unsent.Store(int64(unsent))

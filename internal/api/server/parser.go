@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -20,7 +22,7 @@ type parser struct {
 }
 
 func newParser(s *Server) *parser {
-	p := &parser{limits: commandLimits{s.config.Limits}, maxCommandBytes: s.config.MaxCommandBytes}
+	p := &parser{limits: commandLimits{s.config.Limits, s.config.Memory}, maxCommandBytes: s.config.MaxCommandBytes}
 	p.dropBuffer()
 	return p
 }
@@ -81,6 +83,20 @@ func (p *parser) tooLarge(err *resp.TooLargeError) *katakv.Error {
 // commandLimits are the size limits for the parsed commands of a connection.
 type commandLimits struct {
 	command.Limits
+	memory *account.Account
+}
+
+// manyArguments is the number of arguments from which a command's size says too little about its memory.
+const manyArguments = 1000
+
+// checkMemory returns an error if something that needs so many bytes could never run on this node.
+func (l *commandLimits) checkMemory(what string, bytes int) *katakv.Error {
+	attainable := l.memory.Attainable()
+	if bytes <= attainable {
+		return nil
+	}
+	return katakv.Errorf(katakv.CodeTooLarge, "the %s needs over %d MiB of memory, which is all that this node has "+
+		"for requests; nothing was changed: send less at a time, or give the node more memory", what, attainable>>20)
 }
 
 // checkOperation returns an error if the operation exceeds a limit or needs a higher feature level than the cluster
@@ -92,21 +108,26 @@ func (l *commandLimits) checkOperation(op *command.Operation, topology *router.T
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
+	if len(op.Args) >= manyArguments {
+		return cmp.Or(l.Check(op), l.checkMemory("command", op.MemoryBytes()))
+	}
 	return l.Check(op)
 }
 
 // checkTransaction checks the commands and watched keys of KATA TRANSACTION against the size limits and the cluster's
 // feature level.
 func (l *commandLimits) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
+	bytes := 0
 	for i := range t.Commands {
 		if err := l.checkOperation(&t.Commands[i], topology); err != nil {
 			return err
 		}
+		bytes += t.Commands[i].MemoryBytes()
 	}
 	for _, w := range t.Watched {
 		if err := l.CheckKey(w.Key); err != nil {
 			return err
 		}
 	}
-	return nil
+	return l.checkMemory("transaction", bytes)
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/socket"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -31,10 +32,8 @@ func connectTransport(t *testing.T, budgetBytes int) (*socketTransport, net.Conn
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = accepted.Close() })
-	s := &Server{
-		config:   Config{InputWait: time.Millisecond, WriteTimeout: time.Minute},
-		backlogs: newInputBudget(budgetBytes, 0),
-	}
+	memory := account.New(account.Limits{Backlogs: max(budgetBytes, 1)})
+	s := &Server{config: Config{BacklogWait: time.Millisecond, WriteTimeout: time.Minute, Memory: memory}}
 	transport := newSocketTransport(s, clientSocket{socket.Wrap(accepted)}, nil)
 	return &transport, client
 }
@@ -42,7 +41,7 @@ func connectTransport(t *testing.T, budgetBytes int) (*socketTransport, net.Conn
 func TestBacklogIsDroppedOnlyIfTheClientSendsMore(t *testing.T) {
 	transport, client := connectTransport(t, 0)
 	noProgress := func() int64 { return 0 }
-	transport.awaitReader(noProgress, nil)
+	transport.awaitReader(t.Context(), noProgress)
 	if transport.backlog.lost {
 		t.Fatal("the backlog of a client that has sent everything was dropped")
 	}
@@ -51,7 +50,7 @@ func TestBacklogIsDroppedOnlyIfTheClientSendsMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	require.Eventually(t, time.Minute, func() error {
-		transport.awaitReader(noProgress, nil)
+		transport.awaitReader(t.Context(), noProgress)
 		if !transport.backlog.lost {
 			return errors.New("the backlog of a client that only sends was kept")
 		}
@@ -74,16 +73,16 @@ func TestLargestBacklogIsDroppedFirst(t *testing.T) {
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		budget := newInputBudget(chunks*backlogChunkBytes, 0)
-		small.backlog.budget, large.backlog.budget = budget, budget
+		budget := &account.New(account.Limits{Backlogs: chunks * backlogChunkBytes}).Backlogs
+		small.backlog, large.backlog = newBacklog(budget), newBacklog(budget)
 		small.backlog.add(len(small.backlog.space()))
 		for range chunks - 1 {
 			large.backlog.add(len(large.backlog.space()))
 		}
 		var waiting sync.WaitGroup
 		for _, transport := range []*socketTransport{small, large} {
-			waiting.Go(func() { transport.awaitReader(func() int64 { return 0 }, nil) })
-			time.Sleep(small.server.config.InputWait / 2)
+			waiting.Go(func() { transport.awaitReader(t.Context(), func() int64 { return 0 }) })
+			time.Sleep(small.server.config.BacklogWait / 2)
 		}
 		waiting.Wait()
 		if small.backlog.lost || !large.backlog.lost {
@@ -113,9 +112,9 @@ func TestBacklogOfABlockedClientIsCapped(t *testing.T) {
 		gone := make(chan bool)
 		go func() { gone <- transport.awaitDisconnect(false) }()
 		require.Eventually(t, time.Minute, func() error {
-			capped := transport.backlog.budget.used() >= c.want && transport.hasInput(1)
+			capped := transport.backlog.budget.Used() >= c.want && transport.hasInput(1)
 			if !capped {
-				return fmt.Errorf("the backlog has %d bytes, or the socket is empty", transport.backlog.budget.used())
+				return fmt.Errorf("the backlog has %d bytes, or the socket is empty", transport.backlog.budget.Used())
 			}
 			return nil
 		})
@@ -123,7 +122,7 @@ func TestBacklogOfABlockedClientIsCapped(t *testing.T) {
 		if <-gone {
 			t.Error("a client that is still sending counts as disconnected")
 		}
-		used := transport.backlog.budget.used()
+		used := transport.backlog.budget.Used()
 		if used != c.want {
 			t.Errorf("with a budget of %d bytes the backlog has %d, want %d", c.budget, used, c.want)
 		}

@@ -6,10 +6,11 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/account"
 )
 
 // reader bounds the memory for a connection's input, and how long a silent client may keep it. A connection's first
-// buffer is free. A larger one, and an open transaction, are charged to the port's input budget.
+// buffer and a small command are free. More is charged to the node's input budget.
 type reader struct {
 	server      *Server
 	link        *link
@@ -18,8 +19,8 @@ type reader struct {
 	transaction *transaction
 	push        *pubsub.Client
 
-	// share is what the connection holds of the input budget, in bytes.
-	share int
+	// memory is what the connection holds of the input budget.
+	memory account.Reservation
 	// stalledFor is how long the client has sent nothing within a command or transaction, in steps of contendedStall.
 	stalledFor time.Duration
 }
@@ -28,12 +29,9 @@ type reader struct {
 // close.
 func (r *reader) prepare() bool {
 	r.parser.Space(readBytes) // grows the buffer now, so that its new size is charged
-	if !r.parser.Pending() {
-		// No command needs the buffer, so the connection does not wait for the budget in order to keep it.
-		fits := r.tryAccountInput()
-		if !fits {
-			r.parser.dropBuffer()
-		}
+	fits := r.memory.TryResize(r.heldInput())
+	if !fits || r.memory.DelaysOthers() { // a large buffer only saves system calls
+		r.parser.ShrinkBuffer()
 	}
 	charged := r.accountInput()
 	if !charged {
@@ -61,14 +59,14 @@ func (r *reader) received(n int) {
 
 // close returns the memory of the buffer and of the backlog to their budgets.
 func (r *reader) close() {
-	r.server.input.tryResize(r.share, 0)
+	r.memory.Release()
 	r.link.socket.backlog.drop()
 }
 
 // survives handles the error of a read, and reports whether the connection reads again.
 func (r *reader) survives(err error) bool {
 	if errors.Is(err, errBacklogLost) {
-		r.closeAtLimit(backlogError(r.server.config.MaxBacklogBytes))
+		r.closeAtLimit(backlogError(r.server.config.Memory.Backlogs.Limit()))
 		return false
 	}
 	if !isTimeout(err) {
@@ -92,8 +90,7 @@ func (r *reader) survives(err error) bool {
 // may keep its memory.
 func (r *reader) survivesStall() bool {
 	r.stalledFor += contendedStall
-	othersWait := r.server.input.waiters.Load() > 0
-	if othersWait || r.stalledFor >= stalledAfter {
+	if r.memory.DelaysOthers() || r.stalledFor >= stalledAfter {
 		r.stats.recordRefusal(nil, errStalledSender)
 		return false
 	}
@@ -103,51 +100,40 @@ func (r *reader) survivesStall() bool {
 // hasLargeBuffer reports whether the connection has a large buffer, or has had one at its last read. Only
 // [reader.prepare] charges that to the input budget, and sets the deadline that releases it.
 func (r *reader) hasLargeBuffer() bool {
-	return r.link.hasReadDeadline || r.share != 0 || r.heldInput() != 0
+	return r.link.hasReadDeadline || r.memory.Bytes() != 0 || r.heldInput() != 0
 }
 
-// unfinished reports whether an incomplete command or an open transaction takes more than the first buffer.
+// unfinished reports whether a command is incomplete, or an open transaction needs a reservation.
 func (r *reader) unfinished() bool {
-	return r.parser.Pending() || r.transaction.heldBytes() > idleBufferBytes
+	return r.parser.Pending() || r.transaction.heldBytes() > freeCommandBytes
 }
 
-// heldInput returns how many bytes the connection must take from the server's input budget.
+// heldInput returns how many bytes the connection must reserve of the input budget.
 func (r *reader) heldInput() int {
-	if held := r.parser.HeldBytes() + r.transaction.heldBytes(); held > idleBufferBytes {
-		return held
-	}
-	return 0
+	buffer := r.parser.BufferBytes()
+	commands := r.parser.HeldBytes() - buffer + r.transaction.heldBytes()
+	return max(buffer-idleBufferBytes, 0) + max(commands-freeCommandBytes, 0)
 }
 
-// tryAccountInput resizes the connection's share of the port's input budget to the memory of its buffered input and
-// open transaction. It returns false, without waiting, if the budget lacks the capacity.
-func (r *reader) tryAccountInput() bool {
-	held := r.heldInput()
-	if held == r.share {
-		return true
-	}
-	_, ok := r.server.input.tryResize(r.share, held)
-	if ok {
-		r.share = held
-	}
-	return ok
-}
-
-// accountInput resizes the connection's share of the port's input budget to the memory of its buffered input and open
-// transaction, and waits for capacity if necessary. If that takes too long, it sends the client an error and returns
-// false: the connection must close.
+// accountInput resizes the connection's reservation to the memory of its buffered input and open transaction, and waits
+// for its turn if necessary. If that takes too long, it sends the client an error and returns false: the connection
+// must close.
 func (r *reader) accountInput() bool {
-	held := r.heldInput()
-	if held == r.share {
-		return true
-	}
-	if !r.server.input.resize(r.server.ctx, r.share, held) {
+	err := r.memory.Resize(r.server.ctx, r.heldInput(), r.server.config.InputWait)
+	if err != nil {
 		r.closeAtLimit(errInputFull)
-		return false
 	}
-	r.share = held
-	return true
+	return err == nil
 }
+
+// shed returns the memory that the connection does not need while a command blocks.
+func (r *reader) shed() {
+	r.parser.ShrinkBuffer()
+	r.releaseAnswered()
+}
+
+// releaseAnswered returns the memory of the commands that have left the parser.
+func (r *reader) releaseAnswered() { r.memory.TryResize(min(r.heldInput(), r.memory.Bytes())) }
 
 // armReadDeadline bounds how long a connection with a share of the input budget may be silent. With an unfinished
 // command or transaction, the timeout may close the connection; otherwise it only releases the buffer. Other
@@ -155,9 +141,9 @@ func (r *reader) accountInput() bool {
 func (r *reader) armReadDeadline() {
 	until := time.Time{}
 	switch {
-	case r.share == 0 && !r.link.hasReadDeadline:
+	case r.memory.Bytes() == 0 && !r.link.hasReadDeadline:
 		return
-	case r.share == 0:
+	case r.memory.Bytes() == 0:
 	case r.unfinished():
 		until = deadline(contendedStall)
 	default:

@@ -42,6 +42,7 @@ func (d *driver) close() {
 	}
 	d.gate.setWriting(false)
 	d.endTurn()
+	d.batchMemory.Release() // if no turn has begun with it
 	d.transaction.end()
 	d.push.Close(lingerTimeout)
 	d.reader.close()

@@ -39,6 +39,11 @@ func (s *Server) RecordTooManyClients(client net.Addr) {
 	if s.config.Directives != nil {
 		raise = "maxclients, and the open file limit (ulimit -n) if necessary"
 	}
-	s.config.Refusals.Record(refusals.Connection, client.String(), katakv.Exhaustedf(
-		"too many clients, maxclients is %d: pool connections, or raise %s", s.config.MaxOpen.Load(), raise))
+	open, limit := s.config.Open.Load(), s.config.MaxOpen.Load()
+	err := katakv.Exhaustedf("too many clients, maxclients is %d: pool connections, or raise %s", limit, raise)
+	if open < limit {
+		err = katakv.Exhaustedf("too many clients, the node has no memory for more than %d: "+
+			"pool connections, or give it more memory", open)
+	}
+	s.config.Refusals.Record(refusals.Connection, client.String(), err)
 }

@@ -20,6 +20,7 @@ type responder struct {
 	status    *clientStatus
 	stats     *statistics
 	input     interface{ Pending() bool }
+	reader    interface{ shed() }
 	limits    *commandLimits
 
 	identity    *identity

@@ -26,11 +26,6 @@ import (
 // Server serves one Redis listener.
 type Server struct {
 	config Config
-	input  *inputBudget
-	// backlogs bounds what all clients together have sent while they read no replies.
-	backlogs *inputBudget
-	// unread bounds the large replies that clients have not read yet.
-	unread *inputBudget
 
 	// ctx is cancelled when running batches must stop.
 	ctx    context.Context
@@ -74,10 +69,7 @@ type Server struct {
 // New builds a server; it does nothing before [Server.Start].
 func New(config Config) *Server {
 	config = config.withDefaults()
-	s := &Server{config: config, input: newInputBudget(config.MaxInputBytes, config.InputWait)}
-	s.input.overdraft = config.MaxInputBytes / 2 // the largest command
-	s.backlogs = newInputBudget(config.MaxBacklogBytes, 0)
-	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // stalled readers are closed by then
+	s := &Server{config: config}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.pauses.now = config.Monotonic
 	s.mu.conns = make(map[uint64]*conn)
@@ -109,7 +101,7 @@ func New(config Config) *Server {
 		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Refusals: config.Refusals,
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
 		CountSent: s.recorder.CountSent, Find: config.Clients.find, Locate: s.locateClient,
-		QueuedReplyBytes: queuedFlushes * smallReplyBytes(s.unread),
+		QueuedReplyBytes: queuedFlushes * smallReplyBytes(&config.Memory.Replies),
 		Budget:           config.Pushes, CountOverLimit: s.recorder.CountOverOutputLimit,
 	}
 	config.Clients.addPort(s)
@@ -251,16 +243,18 @@ func (s *Server) Serve(nc net.Conn, transport Transport) {
 
 // serve runs a registered connection until it ends.
 func (s *Server) serve(c *conn, d *driver) {
+	defer c.memory.Release()
 	defer s.remove(c)
 	d.serve(c.status.id)
 }
 
 // add registers a new connection and gives it an id. It returns false if the ports of the node, which share the
-// counter, have too many connections.
+// counter and the memory, have too many connections.
 func (s *Server) add(c *conn) bool {
 	c.status.id = s.config.Clients.newID(s.config.Backend.Topology())
 	exceeded := s.config.Open.Add(1) > s.config.MaxOpen.Load()
-	if exceeded && !s.Reclaim() {
+	c.memory = s.config.Memory.Connections.Reserve()
+	if exceeded && !s.Reclaim() || !c.memory.TryResize(reservedBytes) {
 		s.config.Open.Add(-1)
 		return false
 	}
@@ -309,7 +303,7 @@ func (s *Server) modeName() string {
 func (s *Server) ClientCounts() monitoring.ClientCounts {
 	return monitoring.ClientCounts{
 		Connected: s.Connections(), Blocked: int(s.blocked.Load()), BlockingKeys: s.blockingKeys(),
-		InputBytes: s.input.used(), ReplyBytes: s.unread.used(),
+		InputBytes: s.config.Memory.Input.Used(), ReplyBytes: s.config.Memory.Replies.Used(),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
@@ -571,7 +572,8 @@ func TestStopEndsAStuckBatch(t *testing.T) {
 // TestClientThatDoesNotRead fills the client's socket until the server gives the connection up.
 func TestClientThatDoesNotRead(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-		config.WriteTimeout, config.InputWait, config.MaxBacklogBytes = 50*time.Millisecond, 50*time.Millisecond, 1<<20
+		config.WriteTimeout, config.BacklogWait = 50*time.Millisecond, 50*time.Millisecond
+		config.Memory = account.New(account.Limits{Backlogs: 1 << 20})
 	})
 	connect(t, n.address()).do("SET", "k", strings.Repeat("v", 1<<20))
 	deaf := connect(t, n.address())
@@ -590,11 +592,11 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestInputMemoryIsBounded lets an unfinished command take most of the budget: the next is refused in words, and
+// TestInputMemoryIsBounded lets an unfinished command take most of the memory: the next is refused in words, and
 // the first still finishes.
 func TestInputMemoryIsBounded(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-		config.MaxInputBytes = 3 << 19
+		config.Memory = account.New(account.Limits{Total: 3 << 19})
 		config.InputWait = 50 * time.Millisecond
 	})
 	value := strings.Repeat("v", 1<<20-100)
@@ -625,7 +627,7 @@ func TestInputMemoryIsBounded(t *testing.T) {
 
 func TestStalledUploadIsClosedBeforeThoseThatWait(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-		config.MaxInputBytes, config.InputWait = 3<<19, 20*time.Second
+		config.Memory, config.InputWait = account.New(account.Limits{Input: 1 << 19}), 20*time.Second
 	})
 	value := strings.Repeat("v", 1<<20-100)
 	whole := encode("SET", "k", value)
@@ -645,7 +647,7 @@ func TestStalledUploadIsClosedBeforeThoseThatWait(t *testing.T) {
 func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 	const clients, valueBytes = 6, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-		config.MaxInputBytes, config.IdleAfter = 2*valueBytes, time.Millisecond
+		config.Memory, config.IdleAfter = account.New(account.Limits{Input: 2 * valueBytes}), time.Millisecond
 	})
 	whole := encode("SET", "k", strings.Repeat("v", valueBytes-100))
 	prefix, watcher := whole[:valueBytes/5], connect(t, n.address())
@@ -663,7 +665,7 @@ func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 			}
 		})
 	}
-	waitForInput(t, watcher, clients*len(prefix))
+	waitForInput(t, watcher, clients*len(prefix)*9/10) // a part of each is free
 	close(ready)
 }
 

@@ -39,7 +39,7 @@ func (o *output) writeReply(w *resp.Writer, topology *router.Topology, reply *co
 	}
 }
 
-// absorb moves a large reply to the spool before it is encoded. It is for replies that exceed the port's budget.
+// absorb moves a large reply to the spool before it is encoded. It is for replies that exceed the node's budget.
 func (o *output) absorb(call *router.Call) {
 	switch {
 	case !o.maySpool():
@@ -52,7 +52,7 @@ func (o *output) absorb(call *router.Call) {
 	}
 }
 
-// spill moves the encoded replies to the spool if they exceed the port's budget, and reports whether it did.
+// spill moves the encoded replies to the spool if they exceed the node's budget, and reports whether it did.
 func (o *output) spill(w *resp.Writer) bool {
 	if !o.replies.excess || !o.maySpool() || !o.outbox.Spill(w.Bytes()) {
 		return false
@@ -74,22 +74,29 @@ func (o *output) sendSpooled() error {
 	return o.outbox.Send(o.replies.small, send)
 }
 
-// holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
-// budget and the spool are full, a read-only batch drops its replies and waits for capacity. holdReplies then returns
-// true: the calls must be executed again, and be passed to [output.keepReplies].
+// holdReplies charges the calls' replies to the node's budget for unread replies, until [replyShare.release]. If the
+// budget is full and the spool is full or lags, a read-only batch drops its replies and waits for its turn. holdReplies
+// then returns true: the calls must be executed again, and be passed to [output.keepReplies].
 func (o *output) holdReplies(calls []router.Call) (again bool) {
-	if size := replyMemory(calls); size <= o.replies.small || o.maySpool() && o.outbox.HasSpace(size) {
-		o.replies.force(size)
-	} else if o.replies.reserve(calls) {
-		return true
+	size := replyMemory(calls)
+	if size > freeReplyBytes && o.maySpool() && o.outbox.HasSpace(size) {
+		again = o.replies.reserveSpill(calls, size)
+	} else {
+		again = o.replies.reserve(calls)
 	}
-	o.keepReplies(calls)
-	return false
+	if !again {
+		o.keepReplies(calls)
+	}
+	return again
 }
 
 // keepReplies prepares replies for which the connection has its share of the budget.
 func (o *output) keepReplies(calls []router.Call) {
 	o.replies.unwritten = replyMemory(calls)
+	hasWaitedForSpool := o.replies.spilling.Bytes() > 0 && o.replies.memory.Bytes() == 0
+	if hasWaitedForSpool {
+		o.replies.force(o.replies.unwritten)
+	}
 	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.
 	if o.replies.unwritten > o.replies.small && !o.replies.excess {
 		detachValues(calls)

@@ -21,6 +21,7 @@ type transaction struct {
 	open, broken bool
 	commands     []queuedCommand
 	args, bytes  int  // of the commands
+	memory       int  // the sum of their [command.Operation.MemoryBytes]
 	writes       bool // one of the commands may change keys
 	// watched has the states of the watched keys; nil: none are watched.
 	watched      map[watchedKey]watchedState
@@ -116,7 +117,7 @@ func (r *request) inTransaction() {
 // fail makes EXEC refuse the open transaction, if there is one, because a command was refused.
 func (t *transaction) fail() {
 	if t.open {
-		t.broken, t.commands, t.args, t.bytes = true, nil, 0, 0
+		t.broken, t.commands, t.args, t.bytes, t.memory = true, nil, 0, 0, 0
 	}
 }
 
@@ -136,6 +137,11 @@ func (r *request) enqueue() *katakv.Error {
 	}
 	if limit := r.server.config.MaxCommandBytes; t.bytes > limit {
 		return command.TooLargeForMemory(fmt.Sprintf("transaction of %d bytes", t.bytes), limit)
+	}
+	t.memory += (&command.Operation{Spec: r.Spec, Args: r.Args}).MemoryBytes()
+	err := r.limits.checkMemory("transaction", t.memory)
+	if err != nil {
+		return err
 	}
 	t.writes = t.writes || r.Spec.Flags.Has(command.SpecWrite)
 	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})

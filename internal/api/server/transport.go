@@ -41,7 +41,7 @@ type socketTransport struct {
 var errBacklogLost = errors.New("the backlog was dropped")
 
 func newSocketTransport(s *Server, client clientSocket, stats *statistics) socketTransport {
-	return socketTransport{client, s, stats, backlog{budget: s.backlogs}, make(chan struct{}, 1)}
+	return socketTransport{client, s, stats, newBacklog(&s.config.Memory.Backlogs), make(chan struct{}, 1)}
 }
 
 // Receive implements [Transport]. Input that was read ahead into the backlog comes before the socket.

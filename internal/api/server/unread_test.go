@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 )
@@ -30,7 +31,7 @@ func TestLargeRepliesWaitForCapacity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
-				config.MaxUnreadBytes = 2 * half
+				config.Memory = account.New(account.Limits{Replies: 2 * half})
 			})
 			first, second, third := connect(t, n.address()), connect(t, n.address()), connect(t, n.address())
 			other := connect(t, n.address())
@@ -83,7 +84,9 @@ func TestWritesWaitForCapacityThatOthersExceed(t *testing.T) {
 		"a transaction": {encode("MULTI") + encode("INCR", "{large}n") + encode("GET", "large") + encode("EXEC"), 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) { config.MaxUnreadBytes = 2 * half })
+			n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+				config.Memory = account.New(account.Limits{Replies: 2 * half})
+			})
 			other, last := connect(t, n.address()), connect(t, n.address())
 			awaitInfo := func(line string) {
 				for !strings.Contains(string(other.value("INFO", "clients").Bytes), line+"\r\n") {
@@ -173,7 +176,7 @@ func TestSentRepliesNeedNoCapacity(t *testing.T) {
 func TestRepeatedReadsWaitForCapacity(t *testing.T) {
 	const values, size = 20, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
-		config.MaxUnreadBytes, b.capacity = 6*size, 4
+		config.Memory, b.capacity = account.New(account.Limits{Replies: 6 * size}), 4
 	})
 	connect(t, n.address()).do("SET", "large", strings.Repeat("x", size))
 	clients := []*testClient{connect(t, n.address()), connect(t, n.address()), connect(t, n.address())}

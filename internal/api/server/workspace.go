@@ -1,10 +1,12 @@
 package server
 
 import (
+	"reflect"
 	"sync"
 
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/sequencer"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -32,6 +34,10 @@ type workspace struct {
 	// arena is reusable memory for the arguments of reads. arenaLent is set if the parser has used it in this turn.
 	arena     *resp.Arena
 	arenaLent bool
+
+	// memory is the workspace's part of the input budget. wasLarge is set once the turn has needed more than is free.
+	memory   *account.Reservation
+	wasLarge bool
 }
 
 // batchState is the part of a workspace that is zero at the start of each batch.
@@ -60,28 +66,63 @@ type batchState struct {
 	running router.Batch
 }
 
-// workspaces is shared by all servers of the process. It holds about as many as there are busy connections.
-var workspaces = sync.Pool{New: func() any { return &workspace{writer: resp.NewWriter(nil, resp.Protocol2)} }}
+// The pools are shared by all servers of the process, and hold about as many workspaces as there are busy connections.
+// Those in largeWorkspaces keep so much memory that their use needs a reservation.
+var smallWorkspaces, largeWorkspaces sync.Pool
 
-// takeWorkspace returns an empty workspace that encodes replies for an output.
-func takeWorkspace(o *output) *workspace {
-	w := workspaces.Get().(*workspace)
+// takeWorkspace returns an empty workspace that encodes replies for an output. If a large turn is expected, it reuses
+// the memory of one, as far as the input budget allows.
+func takeWorkspace(o *output, memory *account.Reservation, expectsLarge bool) *workspace {
+	var w *workspace
+	if expectsLarge || memory.Bytes() > 0 {
+		w, _ = largeWorkspaces.Get().(*workspace)
+	}
+	if w == nil || !memory.TryResize(max(w.batchBytes()+w.writer.HeldBytes(), memory.Bytes())) {
+		w, _ = smallWorkspaces.Get().(*workspace)
+	}
+	if w == nil {
+		w = &workspace{writer: resp.NewWriter(nil, resp.Protocol2)}
+	}
+	w.memory = memory
 	w.writer.SetProtocol(o.protocol)
 	w.writer.SetRESP2Modules(o.resp2Modules)
 	return w
 }
 
-// release gives the workspace back to the pool, without the references of the last batch. Its slices are bounded by
-// maxBatchCommands; the writer bounds itself. readAtOnce says that the turn's commands were reads which never left the
-// connection. After any other turn, operations on other goroutines may still point into the arena.
-func (w *workspace) release(readAtOnce bool) {
+// release gives the workspace back to a pool, without the references of the last batch, and reports whether the turn
+// was large. readAtOnce says that its commands were reads which never left the connection. After any other turn,
+// operations on other goroutines may still point into the arena.
+func (w *workspace) release(readAtOnce bool) (wasLarge bool) {
 	if w.arenaLent && !readAtOnce {
 		w.arena = nil
 	}
-	w.arenaLent = false
 	w.clear()
-	w.writer.Reset()
-	workspaces.Put(w)
+	w.discardEncoded()
+	wasLarge = w.wasLarge
+	w.arenaLent, w.wasLarge = false, false
+	w.memory.Release()
+	w.memory = nil
+	if w.isLarge() {
+		largeWorkspaces.Put(w)
+	} else {
+		smallWorkspaces.Put(w)
+	}
+	return wasLarge
+}
+
+// isLarge reports whether the workspace keeps more than small turns leave, whose slices may have doubled.
+func (w *workspace) isLarge() bool {
+	return w.batchBytes()-w.bytes > 2*freeBatchBytes || w.writer.HeldBytes() > 2*freeReplyBytes
+}
+
+// shed frees the memory of a batch whose replies are sent, before its control command blocks.
+func (w *workspace) shed() {
+	if w.isLarge() {
+		w.calls, w.envelopes, w.deferred, w.running = nil, nil, nil, router.Batch{}
+		w.encodedCalls, w.encodedDeferred = 0, 0
+		w.writer.Free()
+	}
+	w.memory.Release()
 }
 
 // lendArena returns reusable memory for the arguments of this turn.
@@ -95,6 +136,7 @@ func (w *workspace) lendArena() *resp.Arena {
 
 // clear empties the batch and drops its references, so that the pool keeps no values alive.
 func (w *workspace) clear() {
+	w.wasLarge = w.wasLarge || len(w.calls)*callBytes > freeBatchBytes
 	w.topology, w.batchState = nil, batchState{}
 	clear(w.calls)
 	clear(w.envelopes)
@@ -114,8 +156,26 @@ func (w *workspace) add(op *command.Operation, e envelope) *router.Call {
 	return call
 }
 
-func (w *workspace) full() bool {
-	return len(w.calls)+len(w.deferred) >= maxBatchCommands || w.bytes >= maxBatchBytes
+// callBytes and deferredBytes are the memory of a command in a batch, without its arguments.
+var (
+	callBytes     = int(reflect.TypeFor[router.Call]().Size() + reflect.TypeFor[envelope]().Size())
+	deferredBytes = int(reflect.TypeFor[deferred]().Size())
+)
+
+// batchBytes returns the memory of the batch.
+func (w *workspace) batchBytes() int {
+	return cap(w.calls)*callBytes + cap(w.deferred)*deferredBytes + w.bytes
+}
+
+// reserveCommand reports whether the batch may take a further command. If memory is short, the batch ends early instead
+// of waiting, and the rest of the pipeline stays unparsed.
+func (w *workspace) reserveCommand() bool {
+	if len(w.calls)+len(w.deferred) >= maxBatchCommands || w.bytes >= maxBatchBytes {
+		return false
+	}
+	needed := len(w.calls)*callBytes + len(w.deferred)*deferredBytes + w.bytes
+	// A reservation covers the next doubling of the slices.
+	return needed < freeBatchBytes || needed < w.memory.Bytes() || w.memory.TryResize(2*needed)
 }
 
 // unanswered returns the calls whose replies are not encoded yet.
@@ -123,6 +183,7 @@ func (w *workspace) unanswered() []router.Call { return w.calls[w.encodedCalls:]
 
 // discardEncoded empties the writer.
 func (w *workspace) discardEncoded() {
+	w.wasLarge = w.wasLarge || w.writer.Peak() > freeReplyBytes
 	w.writer.Reset()
 	w.replyStart = 0
 }

@@ -122,6 +122,21 @@ func (p *Parser) Pending() bool { return p.argsLeft > 0 || len(p.in.unread()) > 
 // HeldBytes returns how much memory the buffer and the incomplete command take.
 func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 8*cap(p.marks) }
 
+// BufferBytes returns the part of [Parser.HeldBytes] that the buffer takes.
+func (p *Parser) BufferBytes() int { return cap(p.in.data) }
+
+// BufferedBytes returns the number of bytes in the buffer that are not parsed yet.
+func (p *Parser) BufferedBytes() int { return len(p.in.unread()) }
+
+// ShrinkBuffer replaces a buffer that has grown by one of the first size, if the unread bytes fit into half of that.
+func (p *Parser) ShrinkBuffer() {
+	unread := p.in.unread()
+	p.in.want = 0
+	if cap(p.in.data) > minBufferBytes && len(unread) <= minBufferBytes/2 {
+		p.in.data, p.in.read = append(make([]byte, 0, minBufferBytes), unread...), 0
+	}
+}
+
 // PendingBytes returns the number of bytes that were received and not returned as commands.
 func (p *Parser) PendingBytes() int { return len(p.in.unread()) + len(p.data) }
 

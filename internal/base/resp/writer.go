@@ -21,6 +21,7 @@ type Writer struct {
 	protocol     int
 	resp2Modules bool
 	buf          []byte
+	peak         int // the highest length of buf before a Discard
 	refusal      *katakv.Error
 	// released is the last large buffer, until the garbage collector frees it.
 	released weak.Pointer[[]byte]
@@ -60,12 +61,21 @@ func (w *Writer) Bytes() []byte { return w.buf }
 // Len returns the length of [Writer.Bytes].
 func (w *Writer) Len() int { return len(w.buf) }
 
+// HeldBytes returns the size of the buffer.
+func (w *Writer) HeldBytes() int { return cap(w.buf) }
+
+// Peak returns the highest [Writer.Len] since the last [Writer.Reset].
+func (w *Writer) Peak() int { return max(w.peak, len(w.buf)) }
+
+// Free releases the part of the buffer that is not in use.
+func (w *Writer) Free() { w.buf = append([]byte(nil), w.buf...) }
+
 // Reset removes what was written. It keeps the memory, unless that has grown large.
 func (w *Writer) Reset() {
 	if cap(w.buf) > maxRetainedBytes {
 		w.released, w.buf = weak.Make(new(w.buf)), nil
 	}
-	w.buf = w.buf[:0]
+	w.buf, w.peak = w.buf[:0], 0
 }
 
 // reclaim is called before n bytes are written. If they need a large buffer, it takes the released one back, unless
@@ -81,7 +91,10 @@ func (w *Writer) reclaim(n int) {
 }
 
 // Discard removes the first n bytes, which have been sent.
-func (w *Writer) Discard(n int) { w.buf = w.buf[:copy(w.buf, w.buf[n:])] }
+func (w *Writer) Discard(n int) {
+	w.peak = w.Peak()
+	w.buf = w.buf[:copy(w.buf, w.buf[n:])]
+}
 
 // NoteRefusal notes that the current reply contains a refusal at a limit. The note survives [Writer.Reset], since a
 // long reply is sent in parts.

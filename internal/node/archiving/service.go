@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/router"
@@ -43,6 +44,7 @@ type Config struct {
 	Logger         *slog.Logger
 	Keys           *archive.Keys // nil: nothing is encrypted
 	BytesPerSecond int           // limits base copies
+	Memory         *account.Budget
 	// Consistent reports whether a restore point may be stored. On a standby, not all may.
 	Consistent func(context.Context, consistentcut.Cut) bool
 	// LagChanged is called when [Service.Gossip] has changed.
@@ -129,7 +131,7 @@ func (s *Service) writeTo(ctx context.Context, url string) {
 	running.Go(func() { s.watchOrder(ctx, a) })
 	w := archiver.New(archiver.Config{
 		Archive: a, Source: source{s.cfg.Host}, Every: location.Every, Keep: s.retention,
-		BytesPerSecond: s.cfg.BytesPerSecond, Logger: s.cfg.Logger,
+		BytesPerSecond: s.cfg.BytesPerSecond, Memory: s.cfg.Memory, Logger: s.cfg.Logger,
 	})
 	storer := &cutStorer{service: s, archive: a, archiver: w, writer: archive.NewCutWriter(a), every: location.Every}
 	running.Go(func() { storer.run(ctx) })

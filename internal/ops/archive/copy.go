@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +13,12 @@ import (
 )
 
 const (
-	// CopyChunkBytes is the uncompressed size of a copy's chunks: large enough that a large shard has few of them, and
-	// small enough that one can be held in memory and sent again.
-	CopyChunkBytes = 32 << 20
+	// CopyChunkBytes is the most that a new chunk of a copy has, uncompressed: large enough that a request's round trip
+	// costs little, and small enough for a restore in a small container. Readers accept [MaxBodyBytes].
+	CopyChunkBytes = 8 << 20
+
+	// copyPieceBytes is how much of a chunk is passed on at a time, because the installer copies what it gets.
+	copyPieceBytes = 256 << 10
 
 	doneName = "done"
 )
@@ -111,7 +115,7 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	return c, nil
 }
 
-// ReadCopy downloads a shard's base copy and passes its snapshot stream to add, chunk by chunk. It stops at the first
+// ReadCopy downloads a shard's base copy and passes its snapshot stream to add, in pieces. It stops at the first
 // error, and fails if the total length differs from the copy's description.
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
@@ -121,8 +125,11 @@ func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) e
 			return err
 		}
 		size += int64(len(data))
-		if err := add(data); err != nil {
-			return err
+		for piece := range slices.Chunk(data, copyPieceBytes) {
+			err = add(piece)
+			if err != nil {
+				return err
+			}
 		}
 	}
 	if size != c.Bytes {

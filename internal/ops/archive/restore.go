@@ -96,7 +96,7 @@ func (a *Archive) rebuild(
 		return fmt.Errorf("create the restore's working directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(path)) }()
-	e, err := pebble.Open(path, pebble.Options{Fatal: o.Fatal})
+	e, err := pebble.Open(path, pebble.ToolOptions(o.Fatal))
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,6 @@
 package datadir
 
 import (
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -21,8 +19,8 @@ func LastWrite(path string, id *Identity) (millis int64) {
 				spans[r.Key] = r.Entries
 			}
 		}
-		return seen, log.Scan(spans, func(_ raftlog.ReplicaKey, e *raftpb.Entry) error {
-			millis = max(millis, writeTime(e))
+		return seen, log.Scan(spans, func(_ raftlog.ReplicaKey, e *raftlog.Entry) error {
+			millis = max(millis, writeTime(e.GetData()))
 			return nil
 		})
 	}
@@ -33,11 +31,11 @@ func LastWrite(path string, id *Identity) (millis int64) {
 }
 
 // writeTime returns the time of an entry that changes keys, and otherwise zero.
-func writeTime(e *raftpb.Entry) (millis int64) {
-	if len(e.GetData()) == 0 {
+func writeTime(entry []byte) (millis int64) {
+	if len(entry) == 0 {
 		return 0
 	}
-	head, err := layout.DecodeEntry(e.GetData()) // fails for a change of members
+	head, err := layout.DecodeEntry(entry) // fails for a change of members
 	hasEffects := err == nil && head.Flags&layout.EntryWithoutEffects == 0 && len(head.Data) > 0
 	if !hasEffects {
 		return 0

@@ -30,6 +30,9 @@ type StoredReplica struct {
 	Entries Span
 }
 
+// Entry is an entry of Raft, for readers of the log that use Raft no further.
+type Entry = raftpb.Entry
+
 // Span is the entries from First to Last. It is empty if Last is less than First.
 type Span struct{ First, Last katakv.Index }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/executor"
 	stages "github.com/katakv/katakv/internal/node/pipeline"
@@ -45,7 +46,7 @@ func newRedisPort(n *Node, publish func(data string)) *redisPort {
 	}
 	config := server.Config{
 		Listener: unusedListener{}, Mode: router.Forward, Backend: p, Logger: slog.New(slog.DiscardHandler),
-		MaxUnreadBytes: unreadBytes, Monotonic: c.Now,
+		Memory: account.New(account.Limits{Replies: unreadBytes}), Monotonic: c.Now,
 		Now: func() time.Time { return time.Unix(0, 0).Add(epoch + c.Now()) },
 	}
 	if !c.opts.DeferredSyncs {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -50,7 +51,9 @@ type Config struct {
 	Keep func() time.Duration
 	// BytesPerSecond limits how fast shards are read for copies.
 	BytesPerSecond int
-	Logger         *slog.Logger
+	// Memory is the budget from which objects are built.
+	Memory *account.Budget
+	Logger *slog.Logger
 }
 
 // Archiver writes the archive of the shards that one node leads.

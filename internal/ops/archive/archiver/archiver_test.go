@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archiver"
@@ -158,6 +159,7 @@ func (l *leader) start(a *archive.Archive) (stop func()) { return l.run(l.archiv
 
 func (l *leader) archiver(a *archive.Archive) *archiver.Archiver {
 	return archiver.New(archiver.Config{
+		Memory:  &account.New(account.Limits{}).Jobs,
 		Archive: a, Source: l, Every: time.Second, Keep: func() time.Duration { return l.keep }, BytesPerSecond: 1 << 20, Logger: slog.New(slog.NewTextHandler(l.t.Output(), nil)),
 	})
 }

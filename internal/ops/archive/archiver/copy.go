@@ -91,9 +91,15 @@ func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, er
 	c = &archive.Copy{
 		Shard: s.id, Index: meta.Applied, Timeline: timeline, Slots: *meta.Slots, Time: began, Digest: digest.Sum,
 	}
+	memory := a.cfg.Memory.Reserve()
+	defer memory.Release()
+	chunkBytes, err := a.reserveObject(ctx, &memory, archive.CopyChunkBytes)
+	if err != nil {
+		return nil, err
+	}
 	for final := false; !final; {
 		var chunk []byte
-		if chunk, final, err = stream.Next(archive.CopyChunkBytes); err != nil {
+		if chunk, final, err = stream.Next(chunkBytes); err != nil {
 			return nil, err
 		}
 		if err := a.withTimeout(ctx, func(ctx context.Context) error {

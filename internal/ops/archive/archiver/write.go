@@ -60,6 +60,12 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 		a.recordFirstMissing(s)
 		return true, err
 	}
+	memory := a.cfg.Memory.Reserve()
+	defer memory.Release()
+	fullBytes, err := a.reserveObject(ctx, &memory, objectBytes)
+	if err != nil {
+		return false, err
+	}
 	changes := archive.ChangesWriter{}
 	taken := clock.Wall()
 	r := a.cfg.Source.Reader()
@@ -67,7 +73,7 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	if err != nil {
 		return false, err
 	}
-	timeline, next, err := history.ReadTimeline(r, s.id, t, first, objectBytes, func(i katakv.Index, data []byte) bool {
+	timeline, next, err := history.ReadTimeline(r, s.id, t, first, fullBytes, func(i katakv.Index, data []byte) bool {
 		changes.Add(i, data)
 		return true
 	})
@@ -84,6 +90,7 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	if err != nil || next <= first {
 		return false, err
 	}
+	memory.Force(objectCopies * changes.Bytes()) // mostly much less, but one entry may exceed fullBytes
 	p := archive.ChangeObject{Shard: s.id, First: first, Last: next - 1, Timeline: timeline}
 	if err := a.recordTimeline(ctx, s, t, timeline); err != nil {
 		return false, err

@@ -39,7 +39,7 @@ func copyState(dir *datadir.Rebuild, fatal func(error)) (*state, error) {
 	if err := pebble.Clone(dir.StatePath(), path); err != nil {
 		return nil, err
 	}
-	if s.Engine, err = pebble.Open(path, pebble.Options{Fatal: fatal}); err != nil {
+	if s.Engine, err = pebble.Open(path, pebble.ToolOptions(fatal)); err != nil {
 		return nil, err
 	}
 	err = s.readLogs(dir)

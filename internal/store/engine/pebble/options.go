@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -141,6 +142,17 @@ type Options struct {
 
 	// tune changes Pebble's own options in tests, which check that results do not depend on them.
 	tune func(*pebble.Options)
+}
+
+// ToolOptions returns the options for an engine in a command-line tool. It takes at most about half of the Go runtime's
+// memory limit.
+func ToolOptions(fatal func(error)) Options {
+	const cacheShare, memTableShare, leastMemTableBytes = 4, 32, 1 << 20
+	limit := debug.SetMemoryLimit(-1) // only reads it
+	return Options{
+		Fatal: fatal, CacheBytes: min(limit/cacheShare, DefaultCacheBytes),
+		MemTableBytes: min(max(limit/memTableShare, leastMemTableBytes), DefaultMemTableBytes),
+	}
 }
 
 // counters are updated by Pebble's goroutines.

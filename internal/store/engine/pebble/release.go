@@ -20,3 +20,6 @@ func (e *Engine) EmptyCaches() error {
 	release()
 	return nil
 }
+
+// YieldCaches gives most of the cache of values to others, or with false takes it back.
+func (e *Engine) YieldCaches(yields bool) { e.values.Yield(yields) }

@@ -2,6 +2,7 @@ package valuecache
 
 import (
 	"hash/crc32"
+	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/store/engine"
 )
@@ -28,6 +29,8 @@ type Cache struct {
 	segments  []segment
 	deletions deletions
 	budget    int // of each segment, while nothing is reserved
+	reserved  atomic.Int64
+	yields    atomic.Bool
 	// maxEntryBytes is the size above which an entry is not kept.
 	maxEntryBytes int
 	// areas are those of the keys that were read through the cache. Changes of other keys are ignored.
@@ -51,11 +54,27 @@ func New(bytes int64) *Cache {
 // such as the table map. It replaces any earlier reservation. Nothing is evicted at once: the cache shrinks as values
 // are added.
 func (c *Cache) Reserve(bytes int64) {
-	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/4)
+	c.reserved.Store(bytes)
+	c.setBudgets()
+}
+
+// Yield empties the cache and limits it to a quarter of its budget, or with false ends that limit.
+func (c *Cache) Yield(yields bool) {
+	c.yields.Store(yields)
+	c.setBudgets()
+	if yields {
+		c.Clear()
+	}
+}
+
+func (c *Cache) setBudgets() {
 	for i := range c.segments {
 		s := &c.segments[i]
 		s.mu.Lock()
-		s.budget = budget
+		s.budget = c.budget / 4
+		if !c.yields.Load() {
+			s.budget = max(c.budget-int(c.reserved.Load())/len(c.segments), s.budget)
+		}
 		s.mu.Unlock()
 	}
 }

@@ -1,0 +1,169 @@
+package account_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/testbed/require"
+)
+
+const limit, patience = 1 << 20, time.Minute
+
+func reserve(t *testing.T, b *account.Budget, bytes int) *account.Reservation {
+	t.Helper()
+	r := b.Reserve()
+	err := r.Resize(t.Context(), bytes, patience)
+	if err != nil {
+		t.Fatalf("reserve %d bytes: %v", bytes, err)
+	}
+	return &r
+}
+
+func fits(b *account.Budget, bytes int) bool {
+	r := b.Reserve()
+	defer r.Release()
+	return r.TryResize(bytes)
+}
+
+func TestWaitingIsFirstComeFirstServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Replies: limit}).Replies
+		holder := reserve(t, b, limit/2)
+		served := make(chan int, 3)
+		for i, bytes := range []int{limit, limit / 4, limit} {
+			go func() {
+				r := reserve(t, b, bytes)
+				served <- i
+				r.Release()
+			}()
+			synctest.Wait()
+		}
+		if len(served) > 0 || fits(b, limit/4) {
+			t.Error("a later reservation has overtaken the first one")
+		}
+		if !fits(b, 100) || !holder.DelaysOthers() {
+			t.Error("a small reservation waits, or the holder does not know of the others")
+		}
+		holder.Release()
+		if order := []int{<-served, <-served, <-served}; !slices.IsSorted(order) {
+			t.Errorf("got the order %v", order)
+		}
+	})
+}
+
+func TestBudgetsShareTheTotal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: limit})
+		connections, backlog := reserve(t, &a.Connections, limit/4), reserve(t, &a.Backlogs, limit/2)
+		if a.Attainable() != limit/4*3 || a.Free() != limit/4 || fits(&a.Input, limit/2) {
+			t.Errorf("got %d attainable and %d free bytes", a.Attainable(), a.Free())
+		}
+		time.AfterFunc(time.Second, backlog.Release)
+		reserve(t, &a.Input, limit/2).Release()
+		connections.Release()
+		if a.Used() != 0 {
+			t.Errorf("%d bytes have leaked", a.Used())
+		}
+	})
+}
+
+func TestOneReservationMayExceedTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Input: limit}).Input
+		first, second := reserve(t, b, 3*limit), b.Reserve()
+		if !fits(b, limit) || !first.TryResize(4*limit) {
+			t.Error("the oversize reservation takes from the limit, or cannot grow")
+		}
+		err := second.Resize(t.Context(), 2*limit, patience)
+		if !errors.Is(err, account.ErrStalled) || second.Bytes() != 0 {
+			t.Errorf("a second one: got %v and %d bytes", err, second.Bytes())
+		}
+		first.TryResize(100)
+		reserve(t, b, 2*limit)
+	})
+}
+
+func TestPatienceLastsWhileTheQueueAdvances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Replies: limit}).Replies
+		var group sync.WaitGroup
+		for range 10 {
+			group.Go(func() {
+				r := reserve(t, b, limit)
+				time.Sleep(patience / 3)
+				r.Release()
+			})
+		}
+		group.Wait()
+	})
+}
+
+func TestForcedMemoryMakesOthersWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Replies: limit}).Replies
+		r := b.Reserve()
+		r.Force(2 * limit)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := b.AwaitCapacity(ctx, patience)
+		if !b.Exceeded() || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		time.AfterFunc(time.Second, r.Release)
+		err = b.AwaitCapacity(t.Context(), patience)
+		if err != nil || b.Used() != 0 {
+			t.Errorf("got %v, and %d used bytes", err, b.Used())
+		}
+	})
+}
+
+func TestDeniedLoanIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Reads: limit}).Reads
+		holder, loan := reserve(t, b, limit), b.NewLoan()
+		if loan.Lend(limit) != 0 || loan.AwaitDenied(t.Context()) {
+			t.Error("a loan that can never be given is given or awaited")
+		}
+		time.AfterFunc(time.Millisecond, holder.Release)
+		if loan.Lend(limit/8) != 0 || !loan.AwaitDenied(t.Context()) || loan.Lend(1) != limit/8 {
+			t.Error("the loan is not given once memory is free")
+		}
+	})
+}
+
+// TestGrowingReservationsNeverDeadlock has each reservation grow in steps while it holds memory, as a command does.
+func TestGrowingReservationsNeverDeadlock(t *testing.T) {
+	const largest = 3 * limit
+	for _, seed := range require.Seeds(t, 20) {
+		synctest.Test(t, func(t *testing.T) {
+			a := account.New(account.Limits{Input: limit})
+			var group sync.WaitGroup
+			for client := range uint64(50) {
+				group.Go(func() {
+					rng, r := rand.New(rand.NewPCG(seed, client)), a.Input.Reserve()
+					for range 10 {
+						for bytes, size := 1<<10, rng.IntN(largest>>rng.IntN(10)); bytes < size; bytes *= 2 {
+							err := r.Resize(t.Context(), bytes, patience)
+							if err != nil || a.Used() > limit+limit/8+largest {
+								t.Errorf("seed %d: got %v, and %d used bytes", seed, err, a.Used())
+							}
+							time.Sleep(time.Duration(rng.IntN(3)) * time.Millisecond)
+						}
+						r.Release()
+					}
+				})
+			}
+			group.Wait()
+			if a.Used() != 0 || a.Input.Used() != 0 {
+				t.Errorf("seed %d: %d bytes have leaked", seed, a.Used())
+			}
+		})
+	}
+}

@@ -1,0 +1,145 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// ErrStalled is the result of a wait during which no reservation in the queue has got its memory.
+var ErrStalled = errors.New("no memory became available")
+
+// waiter is a reservation that waits to grow. Until granted is closed, Account.mu guards the reservation.
+type waiter struct {
+	reservation *Reservation
+	want        int64
+	granted     chan struct{}
+}
+
+// Resize changes the size of the reservation, and waits for its turn if necessary. It waits for as long as the queue
+// advances, and returns [ErrStalled] if that stands still for patience. After an error the size is unchanged.
+func (r *Reservation) Resize(ctx context.Context, bytes int, patience time.Duration) error {
+	if r.TryResize(bytes) {
+		return nil
+	}
+	return r.await(ctx, r.budget.laneFor(int64(bytes)), int64(bytes), patience)
+}
+
+// AwaitCapacity waits like [Reservation.Resize] until the budget is not [Budget.Exceeded].
+func (b *Budget) AwaitCapacity(ctx context.Context, patience time.Duration) error {
+	if !b.Exceeded() {
+		return nil
+	}
+	r := b.Reserve()
+	defer r.Release()
+	return r.await(ctx, &b.large, b.large.limit/smallShare+1, patience) // the least that is not small
+}
+
+func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience time.Duration) error {
+	a, w := r.budget.account, &waiter{reservation: r, want: want, granted: make(chan struct{})}
+	if r.lane == &r.budget.oversize { // it waits only for the total, and others wait for it
+		l = &r.budget.oversize
+	}
+	grants := a.enqueue(l, w)
+	timer := clock.NewTimer(patience)
+	defer timer.Stop()
+	for {
+		select {
+		case <-w.granted:
+			return nil
+		case <-ctx.Done():
+			return a.giveUp(l, w, ctx.Err())
+		case <-timer.C:
+		}
+		before := grants
+		grants = a.grantsOf(l)
+		if grants == before {
+			return a.giveUp(l, w, ErrStalled)
+		}
+		timer.Reset(patience)
+	}
+}
+
+// enqueue adds a waiter to a lane, and returns [lane.grants].
+func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
+	a.mu.Lock()
+	defer a.unlock()
+	l.queue = append(l.queue, w)
+	l.waiting.Add(1)
+	a.waiting.Add(1)
+	a.grantLocked() // memory may have been returned before the waiter was counted
+	return l.grants
+}
+
+func (a *Account) grantsOf(l *lane) uint64 {
+	a.mu.Lock()
+	defer a.unlock()
+	a.grantLocked() // a failed TryResize holds bytes for a moment, and wakes nobody
+	return l.grants
+}
+
+// giveUp removes a waiter and returns cause, unless the waiter has got its memory meanwhile.
+func (a *Account) giveUp(l *lane, w *waiter, cause error) error {
+	a.mu.Lock()
+	defer a.unlock()
+	at := slices.Index(l.queue, w)
+	if at < 0 {
+		return nil
+	}
+	l.queue = slices.Delete(l.queue, at, at+1)
+	l.waiting.Add(-1)
+	a.waiting.Add(-1)
+	a.grantLocked() // the next one may need less
+	return cause
+}
+
+// wake follows a return of memory. It never blocks: if the lock is taken, its holder does the work.
+func (a *Account) wake() {
+	if a.waiting.Load() > 0 {
+		a.returned.Store(true)
+		a.grantReturned()
+	}
+}
+
+func (a *Account) unlock() {
+	a.mu.Unlock()
+	a.grantReturned()
+}
+
+func (a *Account) grantReturned() {
+	for a.returned.Load() && a.mu.TryLock() {
+		a.returned.Store(false)
+		a.grantLocked()
+		a.mu.Unlock()
+	}
+}
+
+// grantLocked gives memory to the waiters at the heads of all queues, as far as it reaches.
+func (a *Account) grantLocked() {
+	for _, b := range a.budgets {
+		// The small lane is last, because a reservation that becomes large makes room there.
+		for _, l := range [...]*lane{&b.oversize, &b.large, &b.small} {
+			for len(l.queue) > 0 && l.queue[0].tryGrow() {
+				close(l.queue[0].granted)
+				l.queue[0] = nil
+				l.queue = l.queue[1:]
+				l.grants++
+				l.waiting.Add(-1)
+				a.waiting.Add(-1)
+			}
+		}
+	}
+}
+
+// tryGrow gives the first waiter of a queue its memory, in the oversize lane if there is none elsewhere.
+func (w *waiter) tryGrow() bool {
+	r, b := w.reservation, w.reservation.budget
+	if r.grow(w.want) {
+		return true
+	}
+	mayOversize := b.allowsOversize && b.oversize.used.Load() == 0
+	return mayOversize && r.growIn(&b.oversize, w.want)
+}

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"sync"
+
+	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/store/engine/pebble"
+)
+
+// The caches yield once less than yieldBelow times their size is free in the account, and return above resumeAbove
+// times. The margin is for the garbage between two collections.
+const yieldBelow, resumeAbove = 2.0, 2.25
+
+// cacheYield shrinks the engine's caches while requests and connections need their memory. The account's total is all
+// that the kernel allows, so it includes the caches.
+type cacheYield struct {
+	memory     *account.Account
+	engine     *pebble.Engine
+	cacheBytes int64
+
+	mu     sync.Mutex
+	yields bool
+}
+
+// adjust is called regularly, and before a very large request runs.
+func (c *cacheYield) adjust() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	free := float64(c.memory.Free()) / float64(c.cacheBytes)
+	isShort := c.memory.Used() > int(c.cacheBytes/2) && (free < yieldBelow || c.yields && free < resumeAbove)
+	if isShort != c.yields {
+		c.yields = isShort
+		c.engine.YieldCaches(isShort)
+	}
+}

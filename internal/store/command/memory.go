@@ -1,0 +1,39 @@
+package command
+
+// What a command takes on its whole way through a node, in bytes. test/memory checks these against real nodes.
+const (
+	// byteCopies is how often an argument is in memory at a time: in the client's buffer, the effects, the entry, the
+	// frames to followers, and the batches of the log and the engine.
+	byteCopies = 6
+	// argumentBytes is for the slices that refer to an argument, and recordBytes for a pending write in the evaluator
+	// and in a memtable.
+	argumentBytes, recordBytes = 45, 180
+	// commandBytes is for the operation and its reply, in the forms that a transaction over several shards needs.
+	commandBytes = 850
+)
+
+// MemoryBytes estimates the most memory that a node holds for the operation, from its arguments. It does not include
+// what the operation reads.
+func (op *Operation) MemoryBytes() int {
+	bytes := commandBytes + len(op.Args)*argumentBytes + op.writtenRecords()*recordBytes
+	for _, arg := range op.Args {
+		bytes += byteCopies * len(arg)
+	}
+	return bytes
+}
+
+// writtenRecords estimates how many records the operation writes: one for each key and element, and two for a member
+// with a score.
+func (op *Operation) writtenRecords() int {
+	if !op.Spec.Flags.Has(SpecWrite) {
+		return 0
+	}
+	switch op.Spec.Group {
+	case GroupSet, GroupList, GroupSortedSet, GroupGeo:
+		return len(op.Args) - 1
+	case GroupHash:
+		return len(op.Args) / 2
+	default:
+		return op.NumKeys()
+	}
+}
