@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/bench/internal/fio"
-	"github.com/katakv/katakv/bench/internal/memgroup"
 	"github.com/katakv/katakv/bench/internal/servers"
 	"github.com/katakv/katakv/bench/internal/slowdisk"
+	"github.com/katakv/katakv/internal/testbed/memgroup"
 )
 
 // The names of the disks.

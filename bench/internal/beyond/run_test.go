@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/bench/internal/memgroup"
+	"github.com/katakv/katakv/internal/testbed/memgroup"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 

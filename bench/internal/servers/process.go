@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/katakv/katakv/bench/internal/memgroup"
 	"github.com/katakv/katakv/bench/internal/traffic"
 	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/base/system"
+	"github.com/katakv/katakv/internal/testbed/memgroup"
 )
 
 const (

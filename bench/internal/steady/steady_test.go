@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/bench/internal/memgroup"
 	"github.com/katakv/katakv/bench/internal/servers"
+	"github.com/katakv/katakv/internal/testbed/memgroup"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 

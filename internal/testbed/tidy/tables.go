@@ -260,6 +260,7 @@ var Packages = map[string]Rule{
 	"internal/testbed/crashfs":    {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
 	"internal/testbed/forgetful":  {OnlyFrom: []string{"internal/testbed/sim"}}, // and tests
 	"internal/testbed/manual":     {TestHelp: true},
+	"internal/testbed/memgroup":   {TestHelp: true},
 	"internal/testbed/searchload": {Pure: true},
 	"internal/testbed/sim":        {OnlyFrom: []string{"cmd/katasim"}},
 	"internal/testbed/simcheck":   {Pure: true},
@@ -285,7 +286,6 @@ var Packages = map[string]Rule{
 	"bench/internal/servers":  {Goroutines: true, TestHelp: true},
 	"bench/internal/traffic":  {TestHelp: true},
 	"bench/internal/fio":      {TestHelp: true},
-	"bench/internal/memgroup": {TestHelp: true},
 	"bench/internal/slowdisk": {TestHelp: true},
 
 	"test/chaos":         {Goroutines: true, TestHelp: true},
@@ -295,6 +295,7 @@ var Packages = map[string]Rule{
 	"test/failures":      {Goroutines: true, TestHelp: true},
 	"test/harness":       {Goroutines: true, TestHelp: true},
 	"test/manual":        {Goroutines: true, TestHelp: true},
+	"test/memory":        {Goroutines: true, TestHelp: true},
 	"test/operation":     {Goroutines: true, TestHelp: true},
 	"test/search":        {Goroutines: true, TestHelp: true},
 	"test/redisserver":   {TestHelp: true},

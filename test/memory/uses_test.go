@@ -1,0 +1,73 @@
+package memory
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/test/harness"
+)
+
+// TestUses runs what has got nodes killed, one use at a time, and kills and restarts the node afterwards.
+func TestUses(t *testing.T) {
+	page := load{script: "SET page VALUE", connections: 1, valueBytes: 100_000}
+	for _, use := range []struct {
+		name  string
+		loads []load
+		// refusal is in the error with which the last load may be refused. Otherwise all must succeed.
+		refusal string
+	}{
+		{name: "one hot key", loads: []load{{script: "SET hot VALUE", connections: 1, rounds: 9000, valueBytes: 30_000}}},
+		{name: "many reads", loads: []load{page, {script: "GET page", connections: 5000, depth: 2}}},
+		{name: "many unread replies", loads: []load{page, {script: "GET page", connections: 5000, depth: 2, lazy: true}}},
+		{name: "many pipelines", refusal: "nothing was changed", loads: []load{
+			{script: "SET key:# VALUE", connections: 5000, depth: 100, keys: 1000, valueBytes: 10},
+		}},
+		{name: "large jobs", loads: []load{
+			{script: "RPUSH jobs:# VALUE; LPOP jobs:#", connections: 8, keys: 8, rounds: 10, valueBytes: 6_000_000},
+		}},
+		{name: "a million members", refusal: "memory", loads: []load{
+			{script: "SADD set <member:@>", connections: 1, elements: 1_000_000},
+		}},
+		{name: "a long transaction", refusal: "memory", loads: []load{
+			{script: "MULTI; SET key:@ value; EXEC", connections: 1, elements: 200_000},
+		}},
+	} {
+		t.Run(use.name, func(t *testing.T) {
+			c := start(t, 1, 256)
+			for _, l := range use.loads {
+				r := c.run(t, l)
+				refused := use.refusal != "" && strings.Contains(r.String(), use.refusal)
+				if r.closed.Load() > 0 || r.errors.Load() > 0 && !refused {
+					t.Errorf("got %v", r)
+				}
+			}
+			c.crash(t)
+		})
+	}
+}
+
+// TestArchive takes the base copy of a shard that is larger than its node's free memory, and restores it with a tool
+// that runs in the group of the target.
+func TestArchive(t *testing.T) {
+	const values = 700
+	source, target, dir := start(t, 1, 128), start(t, 1, 128), t.TempDir()
+	fill := load{script: "SET {tag}# VALUE", connections: 1, depth: values, keys: values, valueBytes: 100_000}
+	source.run(t, fill)
+	harness.Change(t, source.Cluster, "set", "archive="+dir)
+	harness.ArchivedAfter(t, dir, time.Time{})
+	source.crash(t)
+
+	restore := exec.CommandContext(t.Context(), harness.Executable,
+		"restore", dir, "--addr", target.Nodes[0].HTTP, "--scratch", t.TempDir())
+	target.confine[0](restore)
+	output, err := restore.CombinedOutput()
+	if err != nil {
+		t.Fatalf("restore: %v: %s", err, output)
+	}
+	got := harness.Do(t, harness.Dial(t, target.Nodes[0].Plain), "KEYS", "{tag}*")
+	if len(got.Elems) != values {
+		t.Errorf("got %d keys, want %d", len(got.Elems), values)
+	}
+}
