@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
