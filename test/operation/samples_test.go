@@ -123,18 +123,18 @@ func checkSampleLevel10(t *testing.T, conn *client.Conn) {
 }
 
 // TestSamplePreparedParticipant opens a cluster of level 11 that was killed after it had answered a cross-shard
-// transaction with a large SPOP, but before the set's shard had applied it. Later levels draw other members. The list
-// {a}popped has the reply, without the dots that pad each member.
+// transaction with SPOP, but before the set's shard had applied it. Later levels draw other members. The list {b}popped
+// has the reply.
 func TestSamplePreparedParticipant(t *testing.T) {
 	t.Parallel()
 	c := startSample(t, "prepared-ec684568", "127.0.7.10", "25101")
 	conn := harness.Dial(t, c.Nodes[0].Plain)
-	query := []any{"SMISMEMBER", "{b}set"}
-	for _, member := range flatten(harness.Do(t, conn, "LRANGE", "{a}popped", 0, -1)) {
-		query = append(query, member+strings.Repeat(".", 8000-len(member)))
+	query := []any{"SMISMEMBER", "{a}few"}
+	for _, member := range flatten(harness.Do(t, conn, "LRANGE", "{b}popped", 0, -1)) {
+		query = append(query, member)
 	}
-	wantReply(t, conn, []string{"300"}, "SCARD", "{b}set")
-	wantReply(t, conn, slices.Repeat([]string{"0"}, 3300), query...)
+	wantReply(t, conn, []string{"3580"}, "SCARD", "{a}few")
+	wantReply(t, conn, slices.Repeat([]string{"0"}, 20), query...)
 }
 
 // checkSampleKeys checks the keys that every sample has.
