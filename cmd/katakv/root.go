@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -11,6 +12,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/daemon"
 )
+
+var limitToolHeap = sync.OnceFunc(daemon.LimitToolHeap)
 
 // newRootCommand builds the tree of commands. *began becomes true once cobra has accepted a command line and runs its
 // command.
@@ -31,7 +34,7 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
 			*began = true
 			if cmd.GroupID != "local" { // a node sizes itself
-				daemon.LimitToolHeap()
+				limitToolHeap()
 			}
 		},
 	}

@@ -229,7 +229,7 @@ func (c *Config) Memory() Memory {
 	if c.MachineBytes > 0 {
 		m.Account.Total = int(max(c.MachineBytes, minContainerBytes) - idleNodeBytes)
 	}
-	m.Account.Connections = cmp.Or(m.Account.Total/8*7, math.MaxInt)
+	m.Account.Connections = cmp.Or(m.Account.Total/4*3, math.MaxInt) // with its small lane, five sixths of the total
 	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))

@@ -78,13 +78,17 @@ func limitHeap(memory config.Memory) {
 // the node leaves free, and takes more only as far as its live data needs it.
 const toolShare = 8
 
+// minToolBytes is above what the runtime takes by itself. Below that, the garbage collector would run all the time.
+const minToolBytes = 32 << 20
+
 // LimitToolHeap configures the garbage collector of a command that runs no node, if it is in a container with a memory
 // limit and the variable GOMEMLIMIT is not set.
 func LimitToolHeap() {
 	limit := config.FindCapacity(os.DirFS("/"), "").ContainerBytes
 	hasLimit := limit > 0 && limit < math.MaxInt64/2 // control groups of version 1 have a huge number for none
 	if hasLimit && os.Getenv("GOMEMLIMIT") == "" {
-		limitHeap(config.Memory{GoLimitBytes: limit / toolShare, GoCeilingBytes: limit / 4 * 3, Small: true})
+		first := max(limit/toolShare, minToolBytes)
+		limitHeap(config.Memory{GoLimitBytes: first, GoCeilingBytes: max(limit/4*3, first), Small: true})
 	}
 }
 
