@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -103,7 +104,7 @@ func TestCommandGetKeysAsInRedis(t *testing.T) {
 			if inRedis[s.FullName()] == nil || s.Container() {
 				continue
 			}
-			r := &row{Spec: s, syntax: parseSyntax(valkeySyntax.Replace(s.Syntax))}
+			r := &row{Spec: s, syntax: commandtest.ParseSyntax(valkeySyntax.Replace(s.Syntax))}
 			d.rows = append(d.rows, r)
 			var calls []call
 			for range 100 {

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
 var integers = []string{"0", "1", "2", "-1", "10", "9223372036854775807", "-9223372036854775807", "-9223372036854775808"}
@@ -85,44 +86,6 @@ var argumentWords = map[string][]string{
 
 // executedScript is one that EVALSHA finds once EVAL was called with it.
 const executedScript = "return {KEYS[1], ARGV[1]}"
-
-// term is a part of a syntax text: a word, or else choices between sequences of terms.
-type term struct {
-	word     string
-	choices  [][]term
-	optional bool
-}
-
-// parseSyntax reads a text such as "key value [key value ...] [NX | XX] <LEFT | RIGHT>".
-func parseSyntax(text string) [][]term {
-	for _, mark := range []string{"[", "]", "<", ">", "|"} {
-		text = strings.ReplaceAll(text, mark, " "+mark+" ")
-	}
-	words := strings.Fields(text)
-	return parseChoices(&words)
-}
-
-// parseChoices takes words up to the end of the bracket that they stand in.
-func parseChoices(words *[]string) [][]term {
-	choices := [][]term{nil}
-	for len(*words) > 0 {
-		word := (*words)[0]
-		*words = (*words)[1:]
-		last := &choices[len(choices)-1]
-		switch word {
-		case "[", "<":
-			*last = append(*last, term{choices: parseChoices(words), optional: word == "["})
-		case "]", ">":
-			return choices
-		case "|":
-			choices = append(choices, nil)
-		case "...": // every option is drawn repeatedly
-		default:
-			*last = append(*last, term{word: word})
-		}
-	}
-	return choices
-}
 
 // drawer draws commands.
 type drawer struct {
@@ -201,24 +164,24 @@ func (d *drawer) scored(r *row, args []string) []string {
 }
 
 // sequence draws one of choices. Options that stand side by side come in any order, some of them repeatedly.
-func (d *drawer) sequence(r *row, choices [][]term) (args []string) {
+func (d *drawer) sequence(r *row, choices [][]commandtest.Term) (args []string) {
 	terms := pick(d, choices)
 	for len(terms) > 0 {
-		options := slices.IndexFunc(terms, func(t term) bool { return !t.optional })
+		options := slices.IndexFunc(terms, func(t commandtest.Term) bool { return !t.Optional })
 		if options < 0 {
 			options = len(terms)
 		}
 		if options > 0 {
 			for range d.IntN(options + 2) {
-				args = append(args, d.sequence(r, pick(d, terms[:options]).choices)...)
+				args = append(args, d.sequence(r, pick(d, terms[:options]).Choices)...)
 			}
 			terms = terms[options:]
 			continue
 		}
-		if terms[0].word != "" {
-			args = append(args, d.word(r, terms[0].word))
+		if terms[0].Word != "" {
+			args = append(args, d.word(r, terms[0].Word))
 		} else {
-			args = append(args, d.sequence(r, terms[0].choices)...)
+			args = append(args, d.sequence(r, terms[0].Choices)...)
 		}
 		terms = terms[1:]
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -172,7 +173,7 @@ type differential struct {
 // row is a command that both have.
 type row struct {
 	*command.Spec
-	syntax [][]term
+	syntax [][]commandtest.Term
 	// random and unordered are what Redis says of its answers.
 	random, unordered bool
 	// answered says that there was an answer which was no error, or is one on purpose.
@@ -216,7 +217,7 @@ func (d *differential) add(t *testing.T, s *command.Spec) {
 	}
 	syntax := valkeySyntax.Replace(s.Syntax)
 	d.rows = append(d.rows, &row{
-		Spec: s, syntax: parseSyntax(syntax),
+		Spec: s, syntax: commandtest.ParseSyntax(syntax),
 		random:    strings.Contains(about, "nondeterministic_output\r\n") && s.Group != command.GroupStream,
 		unordered: strings.Contains(about, "nondeterministic_output_order\r\n"),
 	})

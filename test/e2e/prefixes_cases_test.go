@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lualib"
+	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
 // prefixCase is a command with keys of its own.
@@ -235,7 +236,7 @@ var filterArguments = map[string]string{"bf.reserve": "0.1 10", "bf.loadchunk": 
 // drawPrefixCase returns a call that succeeds on its fixture, with several keys if the command takes several.
 func drawPrefixCase(t *testing.T, addr string, s *command.Spec) *prefixCase {
 	t.Helper()
-	r := &row{Spec: s, syntax: parseSyntax(s.Syntax)}
+	r := &row{Spec: s, syntax: commandtest.ParseSyntax(s.Syntax)}
 	d := &drawer{rand.New(rand.NewPCG(1, 1)), &differential{rows: []*row{r}, protocol: 2, mode: pipelined}}
 	several := s.LastKey < 0 || s.CountAt > 0 || s.StreamsAt > 0
 	if s.Name == "xidmprecord" { // the drawer gives it ids that the fixture lacks

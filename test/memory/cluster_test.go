@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"slices"
 	"strings"
@@ -118,6 +119,19 @@ func serveSmallClient(running context.Context, t *testing.T, conn *client.Conn) 
 		}
 	}
 	t.Logf("the small client has waited for up to %v", longest.Round(time.Millisecond))
+}
+
+// restartLast kills the last node, and starts it again.
+func (c *cluster) restartLast(t *testing.T) {
+	t.Helper()
+	n := c.Nodes[len(c.Nodes)-1]
+	if !n.Running() {
+		return // checkAlive reports that
+	}
+	err := errors.Join(n.Kill(), n.Start())
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 // crash kills all nodes, and checks that they start again.

@@ -21,10 +21,11 @@ import (
 
 // load is a number of connections that repeat one pipeline.
 type load struct {
-	// script has commands or HTTP requests, separated by semicolons. In them:
+	// script has commands, or HTTP requests with their bodies, separated by semicolons. In them:
 	//
 	//	#        is a number below keys
-	//	VALUE    is a value of valueBytes; in an HTTP request, its body
+	//	VALUE    is a value of valueBytes
+	//	NUMBER   is the number of the elements
 	//	<words>  is repeated for each of the elements, with @ as the element's number. So is a command with @ in it
 	script                     string
 	connections, depth, rounds int
@@ -146,7 +147,8 @@ func (l *load) encode(variant int, value []byte) (pipeline []byte, replies int) 
 	depth := max(l.depth, 1)
 	for i := range depth {
 		key := strconv.Itoa((variant*depth + i) % max(l.keys, 1))
-		for line := range strings.SplitSeq(strings.ReplaceAll(l.script, "#", key), "; ") {
+		script := strings.NewReplacer("#", key, "NUMBER", strconv.Itoa(l.elements)).Replace(l.script)
+		for line := range strings.SplitSeq(script, "; ") {
 			for _, command := range l.expand(line) {
 				pipeline = l.appendRequest(pipeline, strings.Fields(command), value)
 				replies++
