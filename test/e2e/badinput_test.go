@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -140,7 +139,8 @@ func TestClientsThatNeverRead(t *testing.T) {
 	harness.CheckAlive(t, c)
 }
 
-// TestUnfinishedValues has many clients begin the largest value and stop halfway.
+// TestUnfinishedValues has many clients begin the largest value and stop halfway. They lose their connections, so
+// that a client which waits behind them gets its turn.
 func TestUnfinishedValues(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -151,42 +151,14 @@ func TestUnfinishedValues(t *testing.T) {
 	const clients = 100
 	begun := "*3\r\n$3\r\nSET\r\n$4\r\nhalf\r\n$" + strconv.Itoa(katakv.DefaultMaxValueBytes) + "\r\n" +
 		strings.Repeat("v", katakv.DefaultMaxValueBytes/2)
-	var group sync.WaitGroup
-	var someRefused atomic.Bool
-	answers, last := make([]string, clients), time.Now().Add(harness.Patience)
-	for i := range clients {
+	for range clients {
 		socket := dialRaw(t, addr)
 		defer socket.Close()
-		group.Go(func() {
-			go send(socket, begun)
-			for answers[i] == "" { // those that have memory get no answer
-				enough := someRefused.Load() || time.Now().After(last)
-				_ = socket.SetReadDeadline(time.Now().Add(7 * time.Second)) // longer than a connection waits for memory
-				answer, _ := io.ReadAll(socket)
-				if answers[i] = string(answer); answers[i] != "" {
-					someRefused.Store(true)
-				} else if enough {
-					return
-				}
-			}
-		})
+		go send(socket, begun)
 	}
-	group.Wait()
-	const want = "-ERR this node holds too many bytes of unfinished commands: send fewer large values at a time\r\n"
-	refused := 0
-	for _, answer := range answers {
-		switch answer {
-		case "":
-		case want:
-			refused++
-		default:
-			t.Errorf("got %q, want %q or none yet", answer, want)
-		}
-	}
-	if refused == 0 || refused == clients {
-		t.Errorf("%d of %d clients were refused, want some", refused, clients)
-	}
-	t.Logf("%d of %d clients were refused", refused, clients)
+	harness.WaitForLog(t, c.Nodes[0], "closed a client that stalled within a large command")
+	value := strings.Repeat("v", katakv.DefaultMaxValueBytes)
+	harness.Do(t, harness.Dial(t, addr), "SET", "whole", value)
 	checkResident(t, c.Nodes[0], "peak resident memory with unfinished values")
 	harness.WantGet(t, addr, "half", "")
 	harness.CheckAlive(t, c)
