@@ -125,8 +125,14 @@ func (b *Batch) Replay(to Cache) {
 	}
 }
 
+// maxKeptChanges is the largest capacity that a batch keeps for its next use: about 1 MiB. Few commits need more.
+const maxKeptChanges = 1 << 15
+
 // Reset empties the batch for its next use.
 func (b *Batch) Reset() {
+	if cap(b.changes) > maxKeptChanges {
+		b.changes = nil
+	}
 	clear(b.changes)
 	b.changes, b.bytes, b.deletions = b.changes[:0], 0, 0
 }
