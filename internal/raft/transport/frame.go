@@ -36,7 +36,7 @@ func (f *frameReader) next() (m wire.Message, size int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	reuse := !wire.Aliases(head[wire.FrameHeaderBytes:])
+	reuse := !wire.Aliases(head[wire.FrameHeaderBytes], header.Length)
 	if _, err := f.r.Discard(wire.FrameHeaderBytes); err != nil {
 		return nil, 0, err
 	}
@@ -62,12 +62,20 @@ func (f *frameReader) next() (m wire.Message, size int, err error) {
 	return m, wire.FrameHeaderBytes + header.Length, err
 }
 
-// readGrowing reads into buf until it has n bytes. The buffer doubles only as bytes arrive, so a peer cannot make this
+// trustedShare is the part of a frame, as a divisor, after which its announced length is believed. Otherwise the last
+// growth of its buffer could need twice its size.
+const trustedShare = 8
+
+// readGrowing reads into buf until it has n bytes. The buffer grows only as bytes arrive, so a peer cannot make this
 // node allocate much memory just by announcing a large length.
 func readGrowing(r io.Reader, buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := make([]byte, len(buf), min(n, max(firstPayloadBytes, 2*cap(buf))))
+			size := min(n, max(firstPayloadBytes, 2*cap(buf)))
+			if len(buf) >= n/trustedShare {
+				size = n
+			}
+			grown := make([]byte, len(buf), size)
 			copy(grown, buf)
 			buf = grown
 		}

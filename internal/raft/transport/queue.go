@@ -27,11 +27,11 @@ type queue struct {
 		address string   // of conn
 
 		// Invariant: pending and being written together are within maxBytes and maxMessages, or one message.
-		pending         []byte // whole frames
+		pending         wire.Frames
 		pendingMessages int
 		writingBytes    int
 		writingMessages int
-		spare           []byte
+		spare           wire.Frames
 
 		scripts wire.ScriptTable // as the receiver has it after the pending messages
 	}
@@ -84,8 +84,8 @@ func (q *queue) add(m wire.Message) error {
 		return errDown
 	}
 	messages := q.mu.pendingMessages + q.mu.writingMessages
-	before := len(q.mu.pending)
-	held := before + q.mu.writingBytes
+	before := q.mu.pending
+	held := before.Len() + q.mu.writingBytes
 	// The exact size is known only after encoding. A cheap lower bound avoids encoding a large message in vain.
 	if messages >= q.maxMessages || held >= q.maxBytes || held > 0 && held+wire.AtLeast(m) > q.maxBytes {
 		return errFull
@@ -93,10 +93,9 @@ func (q *queue) add(m wire.Message) error {
 	if forward, ok := m.(*wire.Forward); ok {
 		m = q.mu.scripts.Compress(forward)
 	}
-	var err error
-	q.mu.pending, err = wire.AppendFrames(q.mu.pending, m)
-	if added := len(q.mu.pending) - before; err == nil && held > 0 && held+added > q.maxBytes {
-		q.mu.pending, err = q.mu.pending[:before], errFull
+	err := q.mu.pending.Append(m)
+	if added := q.mu.pending.Len() - before.Len(); err == nil && held > 0 && held+added > q.maxBytes {
+		q.mu.pending, err = before, errFull
 	}
 	if err != nil {
 		q.mu.scripts = wire.ScriptTable{} // else later messages could refer to scripts that were never sent
@@ -106,32 +105,31 @@ func (q *queue) add(m wire.Message) error {
 	return nil
 }
 
-// take returns all queued frames for one write, or nil. It swaps in the spare buffer, so that messages can be queued
+// take returns all queued frames, which may be none. It swaps in the spare buffer, so that messages can be queued
 // during the write. The batch counts toward the queue's limits until the caller passes it to [queue.written].
-func (q *queue) take() []byte {
+func (q *queue) take() wire.Frames {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.mu.pending) == 0 {
-		return nil
+	if q.mu.pending.Len() == 0 {
+		return wire.Frames{}
 	}
 	batch := q.mu.pending
-	q.mu.pending, q.mu.spare = q.mu.spare, nil
-	q.mu.writingBytes, q.mu.writingMessages = len(batch), q.mu.pendingMessages
+	q.mu.pending, q.mu.spare = q.mu.spare, wire.Frames{}
+	q.mu.writingBytes, q.mu.writingMessages = batch.Len(), q.mu.pendingMessages
 	q.mu.pendingMessages = 0
 	return batch
 }
 
 // written records that the batch from [queue.take] was written to the connection. That frees its capacity in the queue.
 // The buffer is kept for reuse unless it is very large.
-func (q *queue) written(batch []byte) {
+func (q *queue) written(batch wire.Frames) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.counters.sent.Add(uint64(q.mu.writingMessages))
-	q.counters.bytes.Add(uint64(len(batch)))
+	q.counters.bytes.Add(uint64(batch.Len()))
 	q.mu.writingBytes, q.mu.writingMessages = 0, 0
-	if cap(batch) <= maxReusedBufferBytes {
-		q.mu.spare = batch[:0]
-	}
+	batch.Reset(maxReusedBufferBytes)
+	q.mu.spare = batch
 }
 
 func (q *queue) up(conn net.Conn, address string) {
@@ -150,7 +148,7 @@ func (q *queue) down() bool {
 	was := q.mu.state
 	q.mu.state, q.mu.conn, q.mu.scripts = stateDown, nil, wire.ScriptTable{}
 	q.counters.dropped.Add(uint64(q.mu.pendingMessages + q.mu.writingMessages))
-	q.mu.pending, q.mu.spare, q.mu.pendingMessages = nil, nil, 0
+	q.mu.pending, q.mu.spare, q.mu.pendingMessages = wire.Frames{}, wire.Frames{}, 0
 	q.mu.writingBytes, q.mu.writingMessages = 0, 0
 	return was != stateDown
 }
@@ -172,7 +170,7 @@ func (q *queue) connection() (net.Conn, string) {
 func (q *queue) stats(s *PeerStats) {
 	q.mu.Lock()
 	s.Connected = q.mu.state == stateUp
-	s.QueuedBytes = len(q.mu.pending) + q.mu.writingBytes
+	s.QueuedBytes = q.mu.pending.Len() + q.mu.writingBytes
 	q.mu.Unlock()
 	s.Sent, s.Dropped = q.counters.sent.Load(), q.counters.dropped.Load()
 	s.SentBytes, s.Writes = q.counters.bytes.Load(), q.counters.writes.Load()

@@ -22,6 +22,17 @@ func forwardScripts(numbers ...int) *wire.Forward {
 	return m
 }
 
+// drain empties a queue, and returns its frames.
+func drain(q *queue) (data []byte) {
+	batch := q.take()
+	_ = batch.Write(func(part []byte) error {
+		data = append(data, part...)
+		return nil
+	})
+	q.written(batch)
+	return data
+}
+
 // TestScriptsArrive forwards more scripts than the table holds, while messages are refused and connections break.
 func TestScriptsArrive(t *testing.T) {
 	random, q, conn := rand.New(rand.NewPCG(1, 2)), newQueue(10_000, 10), &bytes.Buffer{}
@@ -41,9 +52,7 @@ func TestScriptsArrive(t *testing.T) {
 		if random.IntN(200) == 0 && !errors.Is(q.enqueue(forwardScripts(0, 201, 202, 203, 204, 205, 206)), errFull) {
 			t.Fatal("the queue took more than its capacity")
 		}
-		batch := q.take()
-		conn.Write(batch)
-		q.written(batch)
+		conn.Write(drain(&q))
 		got, _, err := frames.next()
 		if want := forwardScripts(numbers...); err != nil || !reflect.DeepEqual(m, want) ||
 			!reflect.DeepEqual(got.(*wire.Forward).Operations, want.Operations) {
@@ -59,7 +68,7 @@ func TestScriptIsSentOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := bytes.Count(q.take(), []byte("return 1")); got != 1 {
+	if got := bytes.Count(drain(&q), []byte("return 1")); got != 1 {
 		t.Errorf("the source was sent %d times, want once", got)
 	}
 }

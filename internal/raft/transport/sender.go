@@ -151,9 +151,10 @@ func (s *sender) serve(conn net.Conn, address string) error {
 	}
 	s.t.cfg.Handler.PeerUp(s.node, s.class)
 	out := socket.Wrap(conn)
+	write := func(part []byte) error { return out.WriteWithin(s.t.cfg.Limits.WriteTimeout, part) }
 	for {
 		batch := s.take()
-		if batch == nil {
+		if batch.Len() == 0 {
 			select {
 			case <-s.wake:
 				// Go runs a woken goroutine next, which would mean one write per message. Let others queue theirs.
@@ -167,7 +168,8 @@ func (s *sender) serve(conn net.Conn, address string) error {
 				return net.ErrClosed
 			}
 		}
-		if err := out.WriteWithin(s.t.cfg.Limits.WriteTimeout, batch); err != nil {
+		err := batch.Write(write)
+		if err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
 		s.counters.writes.Add(1)

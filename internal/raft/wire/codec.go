@@ -77,14 +77,14 @@ func Decode(payload []byte) (Message, error) {
 	return m, nil
 }
 
-// Aliases reports whether the message decoded from payload may share its memory, so that payload must not be reused. It
-// needs only the first byte. Kinds that are not listed as copies are assumed to share memory, which is the safe choice.
-func Aliases(payload []byte) bool {
-	if len(payload) == 0 {
-		return false
-	}
-	switch kind(payload[0]) {
-	case kindRaftBatch, kindGossip, kindMapRequest, kindSnapshotAck, kindHello, kindProbe, kindProbeAnswer:
+// Aliases reports whether the message decoded from a payload may share its memory, so that the payload must not be
+// reused. first is the payload's first byte. Kinds that are not listed as copies are assumed to share memory, which is
+// the safe choice.
+func Aliases(first byte, length int) bool {
+	switch kind(first) {
+	case kindRaftBatch:
+		return length >= sharedEntryBytes
+	case kindGossip, kindMapRequest, kindSnapshotAck, kindHello, kindProbe, kindProbeAnswer:
 		return false
 	default:
 		return true

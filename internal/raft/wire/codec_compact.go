@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -55,8 +56,8 @@ func fitsCompact(m *raftpb.Message) bool {
 }
 
 // appendCompact encodes a Raft message for which fitsCompact is true: its type, a bitmap of the fields that are set,
-// and those fields.
-func appendCompact(dst []byte, m *raftpb.Message) []byte {
+// and those fields. It leaves the data of the last entry to its caller, who must append that tail.
+func appendCompact(dst []byte, m *raftpb.Message) (head, tail []byte) {
 	// The two zeros are a placeholder for the bitmap, which is known only at the end.
 	dst = append(dst, byte(*m.Type), 0, 0)
 	at := len(dst) - 2
@@ -81,15 +82,15 @@ func appendCompact(dst []byte, m *raftpb.Message) []byte {
 		present |= bitEntries
 		dst = binary.AppendUvarint(dst, uint64(len(m.Entries)))
 		for _, e := range m.Entries {
-			dst = appendCompactEntry(dst, e)
+			dst, tail = appendCompactEntry(append(dst, tail...), e), e.Data
 		}
 	}
 	binary.LittleEndian.PutUint16(dst[at:], present)
-	return dst
+	return dst, tail
 }
 
-// appendCompactEntry encodes one log entry of a compact Raft message. The entry's type is stored plus one, so that zero
-// can mean that it is not set.
+// appendCompactEntry encodes one log entry of a compact Raft message, up to its data. The entry's type is stored plus
+// one, so that zero can mean that it is not set.
 func appendCompactEntry(dst []byte, e *raftpb.Entry) []byte {
 	kind := byte(0)
 	if e.Type != nil {
@@ -98,7 +99,7 @@ func appendCompactEntry(dst []byte, e *raftpb.Entry) []byte {
 	dst = append(dst, kind)
 	dst = binary.AppendUvarint(dst, *e.Term)
 	dst = binary.AppendUvarint(dst, *e.Index)
-	return appendBytes(dst, e.Data)
+	return binary.AppendUvarint(dst, uint64(len(e.Data)))
 }
 
 // compactMessage is a decoded message with the values that its pointers point to, in one allocation.
@@ -117,8 +118,7 @@ type compactEntry struct {
 }
 
 // compact decodes a Raft message in the form that appendCompact writes. Protobuf's optional fields are pointers; here
-// they all point into one compactMessage, which saves an allocation for each. The result shares no memory with the
-// input.
+// they all point into one compactMessage, which saves an allocation for each.
 func (d *decoder) compact() *raftpb.Message {
 	c := &compactMessage{kind: raftpb.MessageType(d.byte())}
 	if !isCompactType(c.kind) {
@@ -160,7 +160,7 @@ func (d *decoder) compact() *raftpb.Message {
 const smallestEntry = 4
 
 // compactEntries decodes the log entries of a compact Raft message. All entry structs share one allocation. Their data
-// is copied, because the transport reuses the frame's buffer.
+// is copied unless it is large, because the transport reuses the buffers of other frames: see [Aliases].
 func (d *decoder) compactEntries() []*raftpb.Entry {
 	// The remaining bytes bound the count, so that a corrupt one cannot cause a large allocation.
 	count := d.count(min(maxRaftElements, len(d.Data)/smallestEntry))
@@ -177,7 +177,10 @@ func (d *decoder) compactEntries() []*raftpb.Entry {
 		}
 		c.term, c.index = d.uvarint(), d.uvarint()
 		c.entry.Term, c.entry.Index = &c.term, &c.index
-		if data := d.bytes(MaxPayloadBytes); len(data) > 0 {
+		switch data := d.bytes(MaxPayloadBytes); {
+		case len(data) >= sharedEntryBytes:
+			c.entry.Data = slices.Clip(data)
+		case len(data) > 0:
 			c.entry.Data = append(make([]byte, 0, len(data)), data...)
 		}
 		out[i] = &c.entry

@@ -26,15 +26,16 @@ func appendBatchHeader(dst []byte, b *RaftBatch) []byte {
 func (b *RaftBatch) appendTo(dst []byte) []byte {
 	dst = appendBatchHeader(dst, b)
 	for i := range b.Items {
-		dst = appendItem(dst, &b.Items[i])
+		head, tail := appendItem(dst, &b.Items[i])
+		dst = append(head, tail...)
 	}
 	return dst
 }
 
 // appendItem encodes one Raft message of a RaftBatch: its shard, a form byte, and the message, in the compact form if
 // possible and otherwise as protobuf. If the message acknowledges an append under a lease grant, the grant's series
-// precedes it, and a bit in the form byte says so.
-func appendItem(dst []byte, item *RaftItem) []byte {
+// precedes it, and a bit in the form byte says so. The caller must append tail to head.
+func appendItem(dst []byte, item *RaftItem) (head, tail []byte) {
 	dst = binary.AppendUvarint(dst, uint64(item.Shard))
 	invariant.Check(item.Message != nil, "encode a missing raft message")
 	form := byte(formProtobuf)
@@ -49,7 +50,7 @@ func appendItem(dst []byte, item *RaftItem) []byte {
 	if form == formCompact {
 		return appendCompact(dst, item.Message)
 	}
-	return appendRaft(dst, item.Message)
+	return appendRaft(dst, item.Message), nil
 }
 
 // The forms of a message in a RaftBatch.

@@ -25,37 +25,124 @@ var ErrTooLarge = errors.New("message too large")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendFrames appends m to dst as frames that can be written to a connection, and returns the longer slice. A message
-// is one frame, except that a RaftBatch continues in another frame when one has softPayloadBytes; each frame can be
-// decoded alone. If it returns an error, which wraps [ErrTooLarge], it returns dst unchanged.
-func AppendFrames(dst []byte, m Message) ([]byte, error) {
-	before := len(dst)
-	if err := checkCounts(m); err != nil {
-		return dst, err
+// Frames are messages that are ready to be written to a connection. They refer to the data of large log entries, which
+// a leader would otherwise copy for each follower. The zero value is empty.
+type Frames struct {
+	own         []byte
+	shared      []sharedData
+	sharedBytes int
+}
+
+// sharedData belongs before a position of Frames.own.
+type sharedData struct {
+	at   int
+	data []byte
+}
+
+// Append adds m. A message is one frame, except that a RaftBatch continues in another frame when one has
+// softPayloadBytes; each frame can be decoded alone. After an error, which wraps [ErrTooLarge], f is unchanged.
+func (f *Frames) Append(m Message) error {
+	err := checkCounts(m)
+	if err != nil {
+		return err
 	}
-	batch, ok := m.(*RaftBatch)
-	if !ok {
-		start := len(dst)
-		dst = Append(append(dst, make([]byte, FrameHeaderBytes)...), m)
-		if err := closeFrame(dst, start); err != nil {
-			return dst[:before], err
-		}
-		return dst, nil
+	before := *f
+	batch, isBatch := m.(*RaftBatch)
+	if isBatch {
+		err = f.appendBatch(batch)
+	} else {
+		start := f.openFrame()
+		f.own = Append(f.own, m)
+		err = f.closeFrame(start, nil)
 	}
+	if err != nil {
+		*f = before
+	}
+	return err
+}
+
+func (f *Frames) appendBatch(batch *RaftBatch) error {
 	for items := batch.Items; ; {
-		start := len(dst)
-		dst = appendBatchHeader(append(dst, make([]byte, FrameHeaderBytes)...), batch)
-		for len(items) > 0 && len(dst)-start < softPayloadBytes {
-			dst = appendItem(dst, &items[0])
+		start := f.openFrame()
+		f.own = appendBatchHeader(f.own, batch)
+		var tail []byte
+		for len(items) > 0 && len(f.own)+len(tail)-start < softPayloadBytes {
+			f.own, tail = appendItem(append(f.own, tail...), &items[0])
 			items = items[1:]
 		}
-		if err := closeFrame(dst, start); err != nil {
-			return dst[:before], err
-		}
-		if len(items) == 0 {
-			return dst, nil
+		err := f.closeFrame(start, tail)
+		if err != nil || len(items) == 0 {
+			return err
 		}
 	}
+}
+
+// openFrame leaves room for the header of a frame, and returns its position.
+func (f *Frames) openFrame() (start int) {
+	f.own = append(f.own, make([]byte, FrameHeaderBytes)...)
+	return len(f.own) - FrameHeaderBytes
+}
+
+// closeFrame adds tail to the frame that begins at start, and fills in its length and checksum.
+func (f *Frames) closeFrame(start int, tail []byte) error {
+	head := f.own[start+FrameHeaderBytes:]
+	length := len(head) + len(tail)
+	if length > MaxPayloadBytes {
+		return fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, length, MaxPayloadBytes)
+	}
+	binary.LittleEndian.PutUint32(f.own[start:], uint32(length))
+	binary.LittleEndian.PutUint32(f.own[start+4:], crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, tail))
+	if len(tail) < sharedEntryBytes {
+		f.own = append(f.own, tail...)
+		return nil
+	}
+	f.shared = append(f.shared, sharedData{at: len(f.own), data: tail})
+	f.sharedBytes += len(tail)
+	return nil
+}
+
+// Len returns the size of the frames.
+func (f *Frames) Len() int { return len(f.own) + f.sharedBytes }
+
+// Write passes the frames to write, in one part or several, and stops at its first error.
+func (f *Frames) Write(write func([]byte) error) error {
+	from := 0
+	for _, s := range f.shared {
+		err := write(f.own[from:s.at])
+		if err == nil {
+			err = write(s.data)
+		}
+		if err != nil {
+			return err
+		}
+		from = s.at
+	}
+	if from == len(f.own) {
+		return nil
+	}
+	return write(f.own[from:])
+}
+
+// Reset empties f. It keeps its buffer, unless that exceeds keptBytes.
+func (f *Frames) Reset(keptBytes int) {
+	*f = Frames{own: f.own[:0]}
+	if cap(f.own) > keptBytes {
+		f.own = nil
+	}
+}
+
+// AppendFrames appends the [Frames] of m to dst, and returns the longer slice. After an error, dst is unchanged.
+func AppendFrames(dst []byte, m Message) ([]byte, error) {
+	var f Frames
+	err := f.Append(m)
+	if err != nil {
+		return dst, err
+	}
+	err = f.Write(func(part []byte) error {
+		dst = append(dst, part...)
+		return nil
+	})
+	return dst, err
 }
 
 // AtLeast returns a lower bound of the size of m's frames, at much less cost than encoding m. It counts only reply
@@ -99,18 +186,6 @@ func checkCounts(m Message) error {
 	if count > limit {
 		return fmt.Errorf("%w: %T of %d, limit %d", ErrTooLarge, m, count, limit)
 	}
-	return nil
-}
-
-// closeFrame fills in the length and checksum of the frame that begins at start and ends with dst. The caller has
-// reserved the header's bytes before the payload.
-func closeFrame(dst []byte, start int) error {
-	payload := dst[start+FrameHeaderBytes:]
-	if len(payload) > MaxPayloadBytes {
-		return fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(payload), MaxPayloadBytes)
-	}
-	binary.LittleEndian.PutUint32(dst[start:], uint32(len(payload)))
-	binary.LittleEndian.PutUint32(dst[start+4:], crc32.Checksum(payload, castagnoli))
 	return nil
 }
 

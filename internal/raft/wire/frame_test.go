@@ -107,6 +107,38 @@ func TestLargeBatchTakesSeveralFrames(t *testing.T) {
 	}
 }
 
+func TestLargeEntryIsNotCopied(t *testing.T) {
+	large := entry(3 << 20)
+	data := large.Entries[0].Data
+	batch := &wire.RaftBatch{Items: []wire.RaftItem{{Message: entry(10)}, {Message: large}, {Message: entry(20)}}}
+	var frames wire.Frames
+	err := frames.Append(batch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sent []byte
+	var sharedAt int
+	err = frames.Write(func(part []byte) error {
+		if &part[0] == &data[0] {
+			sharedAt = len(sent)
+		}
+		sent = append(sent, part...)
+		return nil
+	})
+	if err != nil || sharedAt == 0 || len(sent) != frames.Len() {
+		t.Fatalf("got %v and %d of %d bytes, with the entry at %d", err, len(sent), frames.Len(), sharedAt)
+	}
+	got := readFrames(t, sent)
+	first := got[0].(*wire.RaftBatch)
+	if !equal(first, &wire.RaftBatch{Items: batch.Items[:2]}) || !equal(got[1], &wire.RaftBatch{Items: batch.Items[2:]}) {
+		t.Fatal("got other messages")
+	}
+	isShared := &first.Items[1].Message.Entries[0].Data[0] == &sent[sharedAt]
+	if !isShared || !wire.Aliases(sent[wire.FrameHeaderBytes], len(data)) {
+		t.Error("the receiver copies the entry, or reuses its memory")
+	}
+}
+
 func TestLargestEntryFits(t *testing.T) {
 	batch := &wire.RaftBatch{Items: []wire.RaftItem{
 		{Message: entry(1<<20 - 200)}, {Message: entry(katakv.MaxCommandBytes)},
@@ -163,12 +195,13 @@ func batchOf64() *wire.RaftBatch {
 }
 
 func BenchmarkAppendFrames(b *testing.B) {
-	batch, dst := batchOf64(), []byte(nil)
+	batch, frames := batchOf64(), wire.Frames{}
 	b.ReportAllocs()
 	for b.Loop() {
-		dst, _ = wire.AppendFrames(dst[:0], batch)
+		frames.Reset(wire.MaxPayloadBytes)
+		_ = frames.Append(batch)
 	}
-	b.SetBytes(int64(len(dst)))
+	b.SetBytes(int64(frames.Len()))
 }
 
 func BenchmarkDecode(b *testing.B) {

@@ -7,6 +7,10 @@ const (
 	// frame does not grow with the number of shards.
 	softPayloadBytes = 1 << 20
 
+	// sharedEntryBytes is the size from which the data of a log entry is not copied into a frame, nor out of it. The
+	// messages before it in its frame are smaller, so it keeps little else in memory.
+	sharedEntryBytes = 2 * softPayloadBytes
+
 	// MaxPayloadBytes bounds a frame's payload: one Raft entry of the largest size behind smaller messages, or one
 	// forward with the largest command, and the other fields around it. A longer one is refused before anything is
 	// allocated, also by nodes of earlier releases: their limit is the same.

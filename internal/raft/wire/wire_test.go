@@ -267,7 +267,7 @@ func TestAliasesIsTrue(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	for _, m := range messages(rng) {
 		payload := wire.Append(nil, m)
-		if wire.Aliases(payload) {
+		if wire.Aliases(payload[0], len(payload)) {
 			continue
 		}
 		got, err := wire.Decode(payload)
