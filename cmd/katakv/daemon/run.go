@@ -162,7 +162,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
 		Peers: n.Activity, RedisServer: cfg.Redis != nil, KeptData: cfg.keptData,
-		Shared: admin.SharedConnections{Open: &open, Limit: &maxOpen, MaxBorrowed: mostHTTPConnections(cfg)},
+		Shared: admin.SharedConnections{Open: &open, Limit: &maxOpen, Memory: &n.Memory.Connections},
 	})
 
 	if err = startNode(ctx, n, cfg, mode, logger, plainServer, clusterServer); err != nil || ctx.Err() != nil {
@@ -188,12 +188,6 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
 	})
-}
-
-// mostHTTPConnections returns how many HTTP connections fit in a third of the node's memory. Only a node with less than
-// 1 GiB holds fewer of them than of Redis clients by default.
-func mostHTTPConnections(cfg *Config) int {
-	return int((cfg.MemoryBytes + cfg.SpareBytes) / 3 / admin.ConnectionBytes)
 }
 
 // awaitStop blocks until ctx ends or the node fails, and notifies systemd. For a requested stop, it also moves clients

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"container/list"
 	"net"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/refusals"
 )
@@ -28,8 +30,9 @@ const (
 	// sparesShare makes the spare slots an eighth as many. Each is needed only briefly.
 	sparesShare = 8
 
-	// ConnectionBytes is about the memory of an idle connection: the buffers of net/http, and a goroutine.
-	ConnectionBytes = 24 << 10
+	// ConnectionBytes is about the memory of a connection whose request waits: the buffers of net/http, and two
+	// goroutines.
+	ConnectionBytes = 40 << 10
 
 	// newConnGrace is how long a new connection is safe from being closed for another, so that it can send its request.
 	// It is well below a second, the usual timeout of a probe, which may have to wait for it.
@@ -47,8 +50,8 @@ var (
 type SharedConnections struct {
 	// Open counts the connections, and Limit bounds it. The zero value lends none.
 	Open, Limit *atomic.Int64
-	// MaxBorrowed bounds the memory of the borrowed connections.
-	MaxBorrowed int
+	// Memory is charged for all connections, and may refuse borrowed ones. Nil lends none.
+	Memory *account.Budget
 }
 
 // borrow counts one more connection, unless the limit is reached.
@@ -81,7 +84,8 @@ type boundedListener struct {
 	mu struct {
 		sync.Mutex
 		// used counts the connections without the spare ones. Those beyond own are borrowed.
-		used int
+		used   int
+		memory account.Reservation // for those
 		// The queues hold *boundedConn, oldest first. fresh has those that have sent no request yet, and idle those
 		// between requests. spares has all in spare slots.
 		fresh, idle, spares list.List
@@ -89,10 +93,12 @@ type boundedListener struct {
 }
 
 func newBoundedListener(l net.Listener, own int, shared SharedConnections, r *refusals.Recorder) *boundedListener {
-	return &boundedListener{
+	b := &boundedListener{
 		Listener: l, own: own, shared: shared, refusals: r,
 		spareFreed: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
+	b.mu.memory = cmp.Or(shared.Memory, &account.New(account.Limits{}).Connections).Reserve()
+	return b
 }
 
 // Accept returns the next connection. At the limit it may close another one, or wait up to newConnGrace.
@@ -157,11 +163,12 @@ func (l *boundedListener) admit(c *boundedConn, now time.Duration) (victim *boun
 
 // takeSlotLocked takes an own slot or borrows one, and reports whether there was one.
 func (l *boundedListener) takeSlotLocked() bool {
-	borrowed := l.mu.used - l.own
-	taken := borrowed < 0 || borrowed < l.shared.MaxBorrowed && l.shared.borrow()
+	taken := l.mu.used < l.own ||
+		l.shared.Memory != nil && l.mu.memory.TryResize((l.mu.used+1)*ConnectionBytes) && l.shared.borrow()
 	if taken {
 		l.mu.used++
 	}
+	l.mu.memory.Force(l.mu.used * ConnectionBytes)
 	return taken
 }
 
@@ -199,6 +206,7 @@ func (l *boundedListener) releaseLocked(c *boundedConn) {
 		l.shared.Open.Add(-1)
 	}
 	l.mu.used--
+	l.mu.memory.Force(l.mu.used * ConnectionBytes)
 }
 
 // reclaim closes unused connections while the shared limit is exceeded and slots are borrowed from it.

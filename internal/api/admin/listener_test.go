@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/admin"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -38,10 +39,11 @@ func newSmallPort(t *testing.T, maxBorrowed int) *smallPort {
 	}
 	p := &smallPort{t: t, address: l.Addr().String(), refusals: refusals.New()}
 	p.limit.Store(sharedSlots)
+	memory := account.New(account.Limits{Connections: (ownSlots + maxBorrowed) * admin.ConnectionBytes})
 	p.Server = admin.New(admin.Config{
 		Listener: l, Backend: &fakeBackend{clusterMap: testMap(t)}, Logger: slog.New(slog.DiscardHandler),
 		OwnConnections: ownSlots, Refusals: p.refusals,
-		Shared: admin.SharedConnections{Open: &p.open, Limit: &p.limit, MaxBorrowed: maxBorrowed},
+		Shared: admin.SharedConnections{Open: &p.open, Limit: &p.limit, Memory: &memory.Connections},
 		KV: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
