@@ -33,3 +33,11 @@ func (c *cacheYield) adjust() {
 		c.engine.YieldCaches(isShort)
 	}
 }
+
+// adjustCaches is [cacheYield.adjust], if the node has opened its data.
+func (n *Node) adjustCaches() {
+	m := n.backend.Load()
+	if m != nil {
+		m.caches.adjust()
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
+	"github.com/katakv/katakv/internal/node/peermemory"
 	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
@@ -53,10 +54,12 @@ type components struct {
 	admission   *membership.Admission
 	auditor     *auditor
 	blocking    *blocking.Hub
+	borrower    *peermemory.Borrower
 	executor    *executor.Executor
 	fence       standbynode.Fence
 	accessStats *accessStats
 	accesses    *accessReports
+	lender      *peermemory.Lender
 	receiver    *statetransfer.Receiver
 	scripts     *scriptsource.Cache
 	sender      *statetransfer.Sender
@@ -72,6 +75,8 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Go:         func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
 		HasLeaders: func() bool { return len(n.Health().Leaderless) == 0 },
 	})
+	n.borrower = peermemory.NewBorrower(n.Activity)
+	n.lender = peermemory.NewLender(n.Activity, n.Memory, n.adjustCaches)
 	n.Refusals = refusals.New()
 	n.Spool = spool.New(n.ctx, spool.Config{
 		MemoryBytes: n.cfg.Account.Reads / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,

@@ -48,8 +48,7 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 		slow = slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
 	}
 	if s.bytes > s.memory.Limit() {
-		// The rest is for the batch's own input, and for that of the requests which wait behind it.
-		s.bytes = min(s.bytes, f.memory.Attainable()/8*5)
+		s.bytes = min(s.bytes, f.memory.Portion())
 	}
 	if slow {
 		s.slowBytes = int64(min(s.bytes, s.memory.Limit()/2))

@@ -22,8 +22,6 @@ var (
 	copying           = semaphore.NewWeighted(1)
 	// estimating limits the counts that read few records, for INFO and RANDOMKEY.
 	estimating = semaphore.NewWeighted(maxCounts)
-	// readingAlone replaces reading in a small container, which has memory for one large command besides the core's.
-	readingAlone = semaphore.NewWeighted(1)
 )
 
 // longQueueWait is how long a long read may be queued before the node checks whether its client has disconnected, and
@@ -57,8 +55,6 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		limiter = counting
 	} else if c.Fast() {
 		limiter = copying
-	} else if n.cfg.HeldBytes > 0 {
-		limiter = readingAlone
 	}
 	started := n.group.Start(func() {
 		if !awaitTurn(n.ctx, limiter, c) {
@@ -112,9 +108,14 @@ func (l *coreLoop) answerLongRead(c *replica.LongRead, asked time.Duration) {
 		return
 	}
 	spooler := n.Spool.NewWriter()
-	c.Scripts, c.Spooler = n.Supervisor, spooler
+	credit := n.Memory.LongReads.NewCredit(n.ctx)
+	defer credit.Repay()
+	c.Scripts, c.Spooler, c.Lender = n.Supervisor, spooler, credit
 	// No limit ends the scan of a collection, so it must stop once the router has given up.
 	done := c.Answer(func() bool { return n.ctx.Err() == nil && (!c.Reads() || !abandoned(n.cfg.RequestTimeout)) })
+	if credit.Denied() {
+		done = replica.Completion{Request: c.Request(), Err: errNoTurn}
+	}
 	spooler.Close(done.Err == nil && !c.NeedsLeader())
 	// The read has met a key that is locked or may have expired. The core must evaluate it like a write.
 	if c.NeedsLeader() {

@@ -70,6 +70,7 @@ func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassBulk {
 		n.sender.PeerDown(node)
 		n.receiver.PeerDown(node)
+		n.lender.PeerDown(node)
 		if m := n.backend.Load(); m != nil {
 			m.indexes.PeerDown(node)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/peermemory"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -235,13 +236,12 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	w.share = n.inflight.shareOf(w.batch.Calls, indexed)
 	if ctx.Err() != nil || !n.inflight.tryAcquire(&w.share) {
-		if ctx.Err() != nil || n.inflight.acquire(ctx, &w.share) != nil {
+		releasePeers, err := n.awaitMemory(ctx, w)
+		if err != nil {
 			w.batch.Refuse(errOverloaded)
 			return
 		}
-		if m != nil && w.share.bytes > w.share.memory.Limit() {
-			m.caches.adjust()
-		}
+		defer releasePeers()
 		if mayStartLate(&w.batch) { // a bulk load must slow down, not fail
 			w.batch.Received = clock.BootByNow()
 		}
@@ -254,6 +254,20 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	<-w.done
 	w.ctx = nil
+}
+
+// awaitMemory waits until the waiter has its share. A batch that exceeds the budget reserves on other nodes too.
+func (n *Node) awaitMemory(ctx context.Context, w *waiter) (releasePeers func(), err error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	reserveOwn := func() error { return n.inflight.acquire(ctx, &w.share) }
+	if w.share.bytes <= w.share.memory.Limit() {
+		return func() {}, reserveOwn()
+	}
+	defer n.adjustCaches()
+	t := n.Topology()
+	return n.borrower.Reserve(ctx, peermemory.Holders(t, w.batch.Calls), t.Self, w.share.bytes, reserveOwn)
 }
 
 // route starts a waiter's batch in the router, which signals w.done once it has all replies.

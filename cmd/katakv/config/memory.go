@@ -286,5 +286,7 @@ func divideMemory(bytes int64) Memory {
 
 // divideAccount returns the budgets that grow with the memory that a node has for its work, in bytes.
 func divideAccount(m int) account.Limits {
-	return account.Limits{Input: m / 8, Operations: m / 4, Replies: min(m/4, maxReplyBytes), Jobs: m / 8}
+	return account.Limits{
+		Input: m / 8, Operations: m / 4, LongReads: m / 4, Replies: min(m/4, maxReplyBytes), Jobs: m / 8,
+	}
 }

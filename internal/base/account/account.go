@@ -17,8 +17,8 @@ const (
 
 // Limits are the sizes of an account and of its budgets, in bytes. Zero means no total, and otherwise [DefaultLimit].
 type Limits struct {
-	Total                                                                  int
-	Connections, Input, Operations, Reads, Replies, Spills, Backlogs, Jobs int
+	Total                                                                             int
+	Connections, Input, Operations, Reads, LongReads, Replies, Spills, Backlogs, Jobs int
 }
 
 // Account is the memory that a node may hold for requests and jobs.
@@ -32,6 +32,8 @@ type Account struct {
 	Operations Budget
 	// Reads is for what reads hold while they run outside the cores without waiting.
 	Reads Budget
+	// LongReads is for what larger reads hold, which wait for their turn.
+	LongReads Budget
 	// Replies is for replies that their clients have not read yet.
 	Replies Budget
 	// Spills is for the replies to reads that exceed that budget, until they have moved to the spool.
@@ -55,14 +57,17 @@ func New(limits Limits) *Account {
 	a := &Account{}
 	a.total.limit = int64(cmp.Or(limits.Total, math.MaxInt))
 	a.add(&a.Connections, limits.Connections)
-	a.add(&a.Operations, limits.Operations) // before Input: operations in progress free both
+	a.add(&a.LongReads, limits.LongReads)   // before Operations: a read in progress frees both
+	a.add(&a.Operations, limits.Operations) // before Input, for the same reason
 	a.add(&a.Replies, limits.Replies)
 	a.add(&a.Input, limits.Input)
 	a.add(&a.Reads, limits.Reads)
 	a.add(&a.Spills, limits.Spills)
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
-	a.Input.allowsOversize, a.Operations.allowsOversize, a.Jobs.allowsOversize = true, true, true
+	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
+		b.allowsOversize = true
+	}
 	return a
 }
 
@@ -76,6 +81,10 @@ func (a *Account) add(b *Budget, limit int) {
 
 // Attainable returns the most that one request can get by waiting: the total, less what the connections hold.
 func (a *Account) Attainable() int { return int(a.total.limit) - a.Connections.Used() }
+
+// Portion returns the most that the work for one request reserves. The rest of what is attainable is for its input, and
+// for that of the requests which wait behind it.
+func (a *Account) Portion() int { return a.Attainable() / 8 * 5 }
 
 // Free returns how much of the total is not reserved.
 func (a *Account) Free() int { return int(a.total.limit - a.total.used.Load()) }

@@ -138,6 +138,26 @@ func TestDeniedLoanIsAwaited(t *testing.T) {
 	})
 }
 
+func TestCreditWaitsForLargeOperation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: 8 * limit, Operations: limit, LongReads: limit})
+		write, credit := reserve(t, &a.Operations, a.Portion()), a.LongReads.NewCredit(t.Context())
+		lent := credit.Lend(limit)
+		if lent < limit || credit.Lend(4*limit) != lent || !credit.Denied() {
+			t.Errorf("got %d bytes, or more than the total has", lent)
+		}
+		credit.Repay()
+		time.AfterFunc(time.Second, write.Release)
+		if credit.Lend(4*limit) < 4*limit || a.Used() != a.Portion() {
+			t.Errorf("the credit is denied, or holds %d bytes", a.Used())
+		}
+		credit.Repay()
+		if a.Used() != 0 {
+			t.Errorf("%d bytes have leaked", a.Used())
+		}
+	})
+}
+
 // TestGrowingReservationsNeverDeadlock has each reservation grow in steps while it holds memory, as a command does.
 func TestGrowingReservationsNeverDeadlock(t *testing.T) {
 	const largest = 3 * limit

@@ -57,6 +57,8 @@ const (
 	// QuerySaving asks for snapshots in Redis's files. It needs no feature level: the empty response of an older node
 	// is recognized. Package daemon defines its bodies.
 	QuerySaving
+	// QueryMemory reserves memory for a very large batch. Package peermemory defines its bodies.
+	QueryMemory
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

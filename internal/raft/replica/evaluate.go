@@ -23,8 +23,6 @@ const (
 	// maxHeldReplyBytes bounds the replies that a leader keeps in memory. Beyond that it evaluates nothing until some
 	// of its proposals are applied.
 	maxHeldReplyBytes = 16 << 20
-	// heldBriefReads is the same bound in multiples of [kv.CommandMemory.BriefBytes]. Both are equal with 1 GiB.
-	heldBriefReads = 16
 )
 
 // writePath evaluates queued writes and proposes their effects as log entries. It also keeps the requests that wait for
@@ -71,13 +69,8 @@ func (w *writePath) hasWork() bool {
 // limits, and no overdue write is about to return to its place.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
-		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < w.heldReplyLimit() &&
+		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < w.cfg.scaled(maxHeldReplyBytes) &&
 		(w.cfg.Congested == nil || !w.cfg.Congested()) && !w.proposals.absent.areAwaited()
-}
-
-// heldReplyLimit returns maxHeldReplyBytes, or less on a node with little memory.
-func (w *writePath) heldReplyLimit() int {
-	return min(cmp.Or(heldBriefReads*w.cfg.CommandMemory.BriefBytes, maxHeldReplyBytes), maxHeldReplyBytes)
 }
 
 // beginEvaluating decides whether this replica may evaluate writes, and creates the evaluator of a new leader. It runs

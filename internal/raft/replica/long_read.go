@@ -20,6 +20,8 @@ type LongRead struct {
 	Scripts command.ScriptSupervisor
 	// Spooler, if set before Answer, takes large replies.
 	Spooler kv.Spooler
+	// Lender, if set before Answer, has the memory for what the read holds.
+	Lender kv.Lender
 
 	done        Completion // without the replies
 	view        engine.Snapshot
@@ -140,6 +142,7 @@ func (c *LongRead) Answer(goOn func() bool) Completion {
 	answers := kv.NewAnswers(c.view)
 	answers.While(goOn)
 	answers.Supervise(c.Scripts)
+	answers.Borrow(c.Lender)
 	if c.reads {
 		answers.SetPresentTime(c.latest)
 		// A strong read must not return a key that may have expired since the last entry: the leader decides that.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -35,6 +36,14 @@ const (
 	// maxApplyBytes bounds the committed entries that one pass applies for one shard.
 	maxApplyBytes = 8 << 20
 )
+
+// fullBriefBytes is the [kv.CommandMemory.BriefBytes] of a node with 1 GiB of memory, for which the limits are made.
+const fullBriefBytes = 1 << 20
+
+// scaled lowers a limit in proportion if the node has less memory.
+func (c *Config) scaled(limit int) int {
+	return limit / fullBriefBytes * min(cmp.Or(c.CommandMemory.BriefBytes, fullBriefBytes), fullBriefBytes)
+}
 
 // Config holds the settings of a replica.
 type Config struct {
@@ -166,10 +175,10 @@ func New(
 		Applied:                   uint64(meta.Applied),
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxAppendBytes,
-		MaxCommittedSizePerReady:  maxApplyBytes,
+		MaxCommittedSizePerReady:  uint64(cfg.scaled(maxApplyBytes)),
 		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasCapacityFor
 		MaxInflightMsgs:           maxInflightAppends,
-		MaxInflightBytes:          maxInflightBytes,
+		MaxInflightBytes:          uint64(max(cfg.scaled(maxInflightBytes), maxAppendBytes)),
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,

@@ -207,6 +207,7 @@ var Packages = map[string]Rule{
 	"internal/node":              {Goroutines: true},
 	"internal/node/activity":     {Goroutines: true},
 	"internal/node/archiving":    {Goroutines: true},
+	"internal/node/peermemory":   {Goroutines: true},
 	"internal/node/backupsource": {Goroutines: true},
 	"internal/node/streamsink":   {Goroutines: true},
 	"internal/node/indexing":     {Goroutines: true},
