@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/cases"
+	"golang.org/x/text/runes"
 )
 
 // Lower returns text in lower case. It keeps bytes that are not UTF-8, so that binary tags stay distinct.
@@ -41,7 +42,11 @@ func (r Rules) appendLowerRune(dst []byte, c rune) []byte {
 	case c == 'İ' && r >= UnicodeRules: // The only letter whose default lower case has two characters.
 		return append(dst, "i\u0307"...)
 	}
-	return utf8.AppendRune(dst, unicode.ToLower(c))
+	lower := unicode.ToLower(c)
+	if lower != c && !unicode.Is(knownCharacters, c) {
+		lower = c
+	}
+	return utf8.AppendRune(dst, lower)
 }
 
 // AppendSortKey appends the form in which text is sorted and grouped. Unicode's case folding makes "fuss" of "Fuß".
@@ -50,5 +55,5 @@ func (r Rules) AppendSortKey(dst, text []byte) []byte {
 	if r < UnicodeRules || !slices.ContainsFunc(text, beyondASCII) || !utf8.Valid(text) {
 		return r.AppendLower(dst, text)
 	}
-	return append(dst, cases.Fold().Bytes(text)...)
+	return append(dst, runes.If(runes.In(knownCharacters), cases.Fold(), nil).Bytes(text)...)
 }

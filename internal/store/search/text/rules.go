@@ -3,6 +3,8 @@ package text
 import (
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/rangetable"
 )
 
 // Rules is a version of the rules that split words and map case. An index keeps its version, because segments store the
@@ -16,6 +18,10 @@ const (
 	UnicodeRules
 )
 
+// knownCharacters are those to which the rules apply. Later versions of Unicode add punctuation and letters with case,
+// which existing segments have stored as they were.
+var knownCharacters = rangetable.Assigned("15.0.0")
+
 // SeparatorLength returns the length in bytes of the non-ASCII word separator with which text begins, or zero. Only
 // indexes with [UnicodeRules] split words at such spaces and punctuation.
 func SeparatorLength[T string | []byte](r Rules, text T) int {
@@ -25,7 +31,8 @@ func SeparatorLength[T string | []byte](r Rules, text T) int {
 	const zeroWidthSpace = '\u200b' // Thai and Khmer texts mark word boundaries with it
 	c, size := utf8.DecodeRuneInString(string(text[:min(len(text), utf8.UTFMax)]))
 	// Connector punctuation joins words, like the underscore.
-	if unicode.IsSpace(c) || c == zeroWidthSpace || unicode.IsPunct(c) && !unicode.Is(unicode.Pc, c) {
+	separates := unicode.IsSpace(c) || c == zeroWidthSpace || unicode.IsPunct(c) && !unicode.Is(unicode.Pc, c)
+	if separates && unicode.Is(knownCharacters, c) {
 		return size
 	}
 	return 0
