@@ -20,7 +20,7 @@ jobs:
     # .ci/run needs root on Debian 12. Its tests create loop devices, FUSE mounts, network namespaces and containers.
     # Podman can limit a container's memory only below the host's root control group.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --cgroupns=host --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
@@ -44,5 +44,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - run: go test ./...

@@ -11,7 +11,7 @@ permissions:
 jobs:
   kind:
     name: The Kubernetes guides on kind
-    runs-on: ubuntu-24.04 # has Docker, Podman, Node.js, kind and kubectl
+    runs-on: ubuntu-24.04 # has Docker, Podman, kind and kubectl
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -29,9 +29,9 @@ jobs:
           sudo apt-get update
           sudo apt-get install -y busybox-static prometheus-redis-exporter redis-server
           micromamba create -y -q -p ./.bin/redis-py -c conda-forge redis-py
-          micromamba create -y -q -p ./.bin/kubernetes -c conda-forge kubernetes-helm=4
+          micromamba create -y -q -p ./.bin/kubernetes -c conda-forge kubernetes-helm=4 nodejs=26
           echo "$PWD/.bin/kubernetes/bin" >>"$GITHUB_PATH"
-          npm ci --prefix test/compat
+          PATH=$PWD/.bin/kubernetes/bin:$PATH npm ci --prefix test/compat
       - name: Create a cluster with four workers
         run: |
           sudo sysctl fs.inotify.max_user_instances=512

@@ -30,7 +30,7 @@ jobs:
         run: grep -qxF "var version = \"${GITHUB_REF_NAME#v}\"" cmd/katakv/version.go
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - uses: goreleaser/goreleaser-action@v6
         with:
           install-only: true

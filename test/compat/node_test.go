@@ -26,10 +26,11 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// checkNode reports whether Node.js is new enough for the locked packages. They load ES modules with require.
+// checkNode reports whether Node.js is new enough for the locked packages.
 func checkNode() error {
-	if err := works("node", "-e", "process.exit(process.features.require_module ? 0 : 1)")(); err != nil {
-		return fmt.Errorf("the clients need Node.js 20.19, 22.12 or later: run .ci/install: %w", err)
+	err := works("node", "-e", "process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)")()
+	if err != nil {
+		return fmt.Errorf("the clients need Node.js 26 or later: run .ci/install: %w", err)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
 module github.com/katakv/katakv/test/model
 
-go 1.26.0
+go 1.27.0
 
 require github.com/katakv/katakv v0.0.0
 
