@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -30,8 +31,8 @@ func Decode(data []byte, into any) error {
 func explain(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		where := ""
-		// Only the last part of the path is a name in JSON. The parts before it may be names of Go's embedded structs.
-		if field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]; field != "" {
+		field := lastName(wrong.Field)
+		if field != "" {
 			where = fmt.Sprintf(" in %q", field)
 		}
 		return fmt.Errorf("found %s%s, expected %s (byte %d)", nameOf(wrong.Value), where, jsonKind(wrong.Type),
@@ -49,6 +50,17 @@ func explain(err error) error {
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return err
+}
+
+// lastName returns the last part of a path such as "do.0" that is no index of an array, or "".
+func lastName(path string) string {
+	for _, part := range slices.Backward(strings.Split(path, ".")) {
+		isIndex := strings.Trim(part, "0123456789") == ""
+		if !isIndex {
+			return part
+		}
+	}
+	return ""
 }
 
 // nameOf turns the Value of a [json.UnmarshalTypeError] into words for an error message: "array" becomes "an array",
