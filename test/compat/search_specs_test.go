@@ -12,6 +12,7 @@ var skippedSearchSpecs = map[string][]string{
 	"synonyms are not supported":                                       {"SynUpdate", "FTSynDump"},
 	"GEOSHAPE is not supported":                                        {"GeoShape", "geoshapes"},
 	"SVS-VAMANA is not supported":                                      {"with VAMANA algorithm", "test VAMANA"},
+	"COMPRESSION of HNSW and RERANK are not supported":                 {"HNSW compression", "search with RERANK"},
 	"SKIPINITIALSCAN is not supported":                                 {"SkipInitialScan"},
 	"PAYLOAD is not supported":                                         {"SearchBuilder with advanced options"},
 	"the last scorer that it tries, HAMMING, needs payloads":           {"should FTSearch WithScores"},
