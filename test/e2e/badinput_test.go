@@ -158,7 +158,10 @@ func TestUnfinishedValues(t *testing.T) {
 	}
 	harness.WaitForLog(t, c.Nodes[0], "closed a client that stalled within a large command")
 	value := strings.Repeat("v", katakv.DefaultMaxValueBytes)
-	harness.Do(t, harness.Dial(t, addr), "SET", "whole", value)
+	_, err := harness.Dial(t, addr).Do(t.Context(), "SET", "whole", value)
+	if err != nil {
+		t.Errorf("a complete value: %v", err)
+	}
 	checkResident(t, c.Nodes[0], "peak resident memory with unfinished values")
 	harness.WantGet(t, addr, "half", "")
 	harness.CheckAlive(t, c)

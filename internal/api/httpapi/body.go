@@ -45,7 +45,7 @@ func (x *exchange) readRawValue(held *share) ([]byte, *Problem) {
 	return value, nil
 }
 
-// readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but
+// readBody reads a value of at most limit bytes. It believes Content-Length only once a chunk has arrived, but
 // refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
 // which the caller must release when the value is no longer needed.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
@@ -66,7 +66,9 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 	for {
 		if len(value) == cap(value) {
 			capacity := max(2*cap(value), chunkBytes)
-			if capacity >= declared {
+			// If many uploads each held a part of their memory, only one at a time could continue.
+			isUnderWay := len(value) > 0 && r.ContentLength >= 0
+			if capacity >= declared || isUnderWay {
 				capacity = declared + 1 // one byte more, to see the end
 			}
 			if !held.holdInput(r.Context(), capacity) {

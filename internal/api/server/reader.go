@@ -108,10 +108,11 @@ func (r *reader) unfinished() bool {
 	return r.parser.Pending() || r.transaction.heldBytes() > freeCommandBytes
 }
 
-// heldInput returns how many bytes the connection must reserve of the input budget.
+// heldInput returns how many bytes the connection must reserve of the input budget. A large argument counts whole.
+// Otherwise many clients would each hold a part of theirs, and only one at a time could continue.
 func (r *reader) heldInput() int {
 	buffer := r.parser.BufferBytes()
-	commands := r.parser.HeldBytes() - buffer + r.transaction.heldBytes()
+	commands := r.parser.HeldBytes() + r.parser.ComingBytes() - buffer + r.transaction.heldBytes()
 	return max(buffer-idleBufferBytes, 0) + max(commands-freeCommandBytes, 0)
 }
 
