@@ -2,8 +2,10 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
@@ -22,8 +24,8 @@ type cacheYield struct {
 	yields bool
 }
 
-// adjust is called regularly, and before a very large request runs.
-func (c *cacheYield) adjust() {
+// adjust is called regularly, and before a very large request runs. It reports whether memory is short.
+func (c *cacheYield) adjust() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	free := float64(c.memory.Free()) / float64(c.cacheBytes)
@@ -32,12 +34,20 @@ func (c *cacheYield) adjust() {
 		c.yields = isShort
 		c.engine.YieldCaches(isShort)
 	}
+	return isShort
 }
 
-// adjustCaches is [cacheYield.adjust], if the node has opened its data.
-func (n *Node) adjustCaches() {
+// A very large request waits up to maxFlushWait for the memtables of the last one, and checks them every flushPoll.
+const maxFlushWait, flushPoll = 2 * time.Second, 5 * time.Millisecond
+
+// makeRoom is called once a very large request has its reservation. If memory is short, the caches yield, and the engine
+// gets time to write its full memtables: no reservation covers those.
+func (n *Node) makeRoom() {
 	m := n.backend.Load()
-	if m != nil {
-		m.caches.adjust()
+	if m == nil || !m.caches.adjust() {
+		return
+	}
+	for waited := time.Duration(0); waited < maxFlushWait && m.engine.HasSealed(); waited += flushPoll {
+		<-clock.After(flushPoll)
 	}
 }

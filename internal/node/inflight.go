@@ -30,6 +30,8 @@ type inflight struct {
 type inflightShare struct {
 	memory account.Reservation
 	bytes  int
+	// replyBytes is the part of bytes for replies whose size an earlier attempt has shown.
+	replyBytes int
 	// slowBytes is its part of the half for slow batches; zero: it is not slow.
 	slowBytes int64
 }
@@ -43,7 +45,8 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 	s, slow := inflightShare{memory: f.memory.Operations.Reserve()}, false
 	for i := range calls {
 		op := &calls[i].Operation
-		s.bytes += op.MemoryBytes()
+		s.bytes += op.MemoryBytes() + calls[i].JoinedBytes
+		s.replyBytes += calls[i].JoinedBytes
 		isLongRead := len(op.Args) > replica.MaxQuickArguments && !op.Writes()
 		slow = slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
 	}
@@ -54,6 +57,15 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 		s.slowBytes = int64(min(s.bytes, s.memory.Limit()/2))
 	}
 	return s
+}
+
+// freeReplyBytes is the size of the replies that a batch may hold besides its share.
+const freeReplyBytes = 4 << 10
+
+// Hold implements [router.FragmentMemory]. A share that exceeds the budget runs alone, and holds any replies.
+func (s *inflightShare) Hold(total int) bool {
+	needed := s.bytes - s.replyBytes + total - freeReplyBytes
+	return needed <= s.memory.Bytes() || s.bytes > s.memory.Limit() || s.memory.TryResize(needed)
 }
 
 // mayWriteDocuments guesses from its arguments whether an operation writes indexed documents. Only its leader knows.

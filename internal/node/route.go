@@ -197,6 +197,10 @@ func (n *Node) tryRead(batch *router.Batch) bool {
 
 var errOverloaded = katakv.Exhaustedf("the node is overloaded: try again later")
 
+// maxDroppedAttempts is how often a batch may lose its replies for lack of memory. Each further attempt reserves their
+// last size, so only values that keep growing need more than one.
+const maxDroppedAttempts = 3
+
 // readOrRoute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
 func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 	w := n.newWaiter()
@@ -205,8 +209,15 @@ func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 	for !answered && w.loanFor(batch).AwaitDenied(ctx) { // each loan is larger than the last
 		answered = n.read(&w.batch, w, clock.Wall())
 	}
-	if !answered {
+	isRepeatable := batch.Atomic == nil && batch.Provisional == nil && !batch.Urgent && !batch.Waits() &&
+		!answered && !router.AnyWrites(batch.Calls)
+	for attempt := 1; !answered; attempt++ {
+		if isRepeatable && attempt <= maxDroppedAttempts {
+			w.batch.Fragments = &w.share
+		}
 		n.awaitReplies(ctx, w)
+		answered = !w.batch.Dropped
+		w.batch = *batch
 	}
 	w.batch = router.Batch{}
 	w.release()
@@ -265,7 +276,7 @@ func (n *Node) awaitMemory(ctx context.Context, w *waiter) (releasePeers func(),
 	if w.share.bytes <= w.share.memory.Limit() {
 		return func() {}, reserveOwn()
 	}
-	defer n.adjustCaches()
+	defer n.makeRoom()
 	t := n.Topology()
 	return n.borrower.Reserve(ctx, peermemory.Holders(t, w.batch.Calls), t.Self, w.share.bytes, reserveOwn)
 }

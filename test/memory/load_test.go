@@ -165,7 +165,7 @@ func (l *load) expand(line string) (commands []string) {
 	if !hasList {
 		repeated = line
 	}
-	if !strings.Contains(repeated, "@") {
+	if !hasList && !strings.Contains(line, "@") {
 		return []string{line}
 	}
 	for i := range max(l.elements, 1) {

@@ -77,7 +77,7 @@ func drawLoads(rng *rand.Rand, connections int) []load {
 	}
 	const argumentBytes = 64
 	commandBytes := min(maxPipelineBytes, maxFirstBytes/l.connections)
-	if strings.Contains(l.script, "@") {
+	if strings.ContainsAny(l.script, "@<") {
 		l.elements = logUniform(rng, commandBytes/argumentBytes)
 	}
 	if strings.Contains(l.script, "VALUE") {

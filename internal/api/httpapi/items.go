@@ -117,15 +117,18 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 		if err := x.checkAccess(read); err != nil {
 			return problemOf(err)
 		}
-		about, items, err := x.readTogether(kata.Describe(key), read)
+		reply, problem := held.holdRead(x.r.Context(), func() *command.Reply {
+			return x.readTogether(kata.Describe(key), read)
+		})
+		if problem != nil {
+			return problem
+		}
+		about, items, err := pairOf(reply)
 		switch {
 		case err == nil:
 			record, problem := descriptionOf(about)
 			if problem != nil {
 				return problem
-			}
-			if !held.holdReply(x.r.Context(), items.Bytes()) {
-				return problemOf(errNoMemory)
 			}
 			if page.record = record; !page.read(items) {
 				return problemOf(katakv.Errorf(katakv.CodeInternal, "%v", command.ErrMalformed))
@@ -141,14 +144,18 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 }
 
 // readTogether executes two reads in one transaction, so that they see the same state.
-func (x *exchange) readTogether(a, b command.Operation) (first, second *command.Reply, err *katakv.Error) {
+func (x *exchange) readTogether(a, b command.Operation) *command.Reply {
 	t := &txn.Transaction{DB: x.database, Commands: []command.Operation{a, b}}
 	op, _ := t.Operation()
-	reply := x.executeAndDescribe(op)
+	return x.executeAndDescribe(op)
+}
+
+// pairOf returns the two replies within that of [exchange.readTogether].
+func pairOf(reply *command.Reply) (first, second *command.Reply, err *katakv.Error) {
 	switch {
 	case reply.Kind == command.ReplyError:
 		return nil, nil, reply.Err
-	case reply.Kind != command.ReplyArray || len(reply.Array) != len(t.Commands):
+	case reply.Kind != command.ReplyArray || len(reply.Array) != 2:
 		return nil, nil, katakv.Errorf(katakv.CodeInternal, "%v", command.ErrMalformed)
 	}
 	return &reply.Array[0], &reply.Array[1], reply.Array[1].Err

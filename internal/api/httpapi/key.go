@@ -30,14 +30,9 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	}
 	w, r, held := x.w, x.r, x.api.newShare()
 	defer held.release()
-	reply := x.executeAndDescribe(op)
-	size := reply.Bytes()
-	if !held.tryHoldReply(size) {
-		*reply = command.Reply{} // the value must take no memory during the wait, so it is read again
-		if !held.holdReply(r.Context(), size) {
-			return problemOf(errNoMemory)
-		}
-		reply = x.executeAndDescribe(op)
+	reply, problem := held.holdRead(r.Context(), func() *command.Reply { return x.executeAndDescribe(op) })
+	if problem != nil {
+		return problem
 	}
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)

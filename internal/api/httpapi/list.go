@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -133,8 +134,14 @@ func (s *scan) read() *Problem {
 		return problemOf(err)
 	}
 	ask := internode.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
-	call := s.exchange.execute(ask.Operation())
-	reply := &call.Reply
+	var call *router.Call
+	reply, problem := s.held.holdRead(s.exchange.r.Context(), func() *command.Reply {
+		call = s.exchange.execute(ask.Operation())
+		return &call.Reply
+	})
+	if problem != nil {
+		return problem
+	}
 	if reply.Kind == command.ReplyError {
 		return problemOf(reply.Err)
 	}
@@ -144,13 +151,6 @@ func (s *scan) read() *Problem {
 	}
 	if err != nil {
 		return problemOf(katakv.Errorf(katakv.CodeInternal, "page of slot %d: %v", s.page.Next, err))
-	}
-	size := 0
-	for i := range page.Records {
-		size += len(page.Records[i].Key) + len(page.Records[i].Value)
-	}
-	if !s.held.holdReply(s.exchange.r.Context(), size) {
-		return problemOf(errNoMemory)
 	}
 	s.page = page
 	s.freshness.add(&call.Served)

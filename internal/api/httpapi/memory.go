@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/store/command"
 )
 
 var errNoMemory = katakv.Exhaustedf("this node is busy with large values: try again later, or ask another node")
@@ -35,8 +36,20 @@ func (s *share) holdReply(ctx context.Context, bytes int) bool {
 	return s.reply.Resize(ctx, s.replyCharge(bytes), s.patience) == nil
 }
 
-// tryHoldReply is holdReply without waiting.
-func (s *share) tryHoldReply(bytes int) bool { return s.reply.TryResize(s.replyCharge(bytes)) }
+// holdRead runs a read, and reserves the memory of its reply. If it must wait for that, the reply takes no memory
+// meanwhile, and is read again.
+func (s *share) holdRead(ctx context.Context, read func() *command.Reply) (*command.Reply, *Problem) {
+	reply := read()
+	size := reply.Bytes()
+	if s.reply.TryResize(s.replyCharge(size)) {
+		return reply, nil
+	}
+	*reply = command.Reply{}
+	if !s.holdReply(ctx, size) {
+		return nil, problemOf(errNoMemory)
+	}
+	return read(), nil
+}
 
 // replyCharge is at most the whole budget, so that a larger reply can still be sent, alone.
 func (s *share) replyCharge(bytes int) int { return min(max(bytes-freeBytes, 0), s.reply.Limit()) }

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bufio"
+	"encoding/json"
 	"net/http"
 	"net/url"
 
@@ -35,9 +36,9 @@ func (x *exchange) transact() *Problem {
 		}
 		return problem
 	}
-	// Parsing makes a decoded copy of the body.
-	if !held.holdInput(x.r.Context(), 2*len(body)) {
-		return problemOf(errNoMemory)
+	problem = x.holdParsed(body, &held)
+	if problem != nil {
+		return problem
 	}
 	t, steps, err := parseTransaction(body)
 	if err == nil {
@@ -51,8 +52,10 @@ func (x *exchange) transact() *Problem {
 	if op.Writes() {
 		op.Idempotent = idempotent
 	}
-	reply := x.executeAndDescribe(op)
+	reply, problem := x.executeHeld(op, &held)
 	switch {
+	case problem != nil:
+		return problem
 	case reply.Kind == command.ReplyNil:
 		return NewProblem(http.StatusPreconditionFailed, codeConditionFailed,
 			"a condition does not hold: nothing was executed; read the keys again")
@@ -64,12 +67,41 @@ func (x *exchange) transact() *Problem {
 		return WriteProblemOf(katakv.Errorf(katakv.CodeInternal,
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
-	// Without memory for the answer a read is refused. A write was applied, so its results are sent all the same.
-	if !held.holdReply(x.r.Context(), reply.Bytes()) && !op.Writes() {
-		return problemOf(errNoMemory)
-	}
 	x.writeResults(steps, reply.Array)
 	return nil
+}
+
+// parsedStepBytes is the memory of an operation or a condition while the body is parsed.
+const parsedStepBytes = 400
+
+// holdParsed reserves the memory for parsing the body of a transaction. It refuses one that could never run.
+func (x *exchange) holdParsed(body []byte, held *share) *Problem {
+	var counted struct{ If, Do []struct{} }
+	if len(body) > chunkBytes { // a smaller one has too few steps to matter
+		_ = json.Unmarshal(body, &counted) // the parser reports errors
+	}
+	steps := len(counted.If) + len(counted.Do)
+	// Parsing makes a decoded copy of the body.
+	parsed := 2*len(body) + steps*parsedStepBytes
+	err := command.CheckMemory("transaction", parsed+command.TransactionBytes(steps), x.api.config.Memory.Attainable())
+	if err != nil {
+		return problemOf(err)
+	}
+	if !held.holdInput(x.r.Context(), parsed) {
+		return problemOf(errNoMemory)
+	}
+	return nil
+}
+
+// executeHeld executes a transaction, and reserves the memory of its reply.
+func (x *exchange) executeHeld(op command.Operation, held *share) (*command.Reply, *Problem) {
+	execute := func() *command.Reply { return x.executeAndDescribe(op) }
+	if !op.Writes() {
+		return held.holdRead(x.r.Context(), execute)
+	}
+	reply := execute()
+	held.holdReply(x.r.Context(), reply.Bytes()) // the write was applied, so its results are sent even without memory
+	return reply, nil
 }
 
 // transactionOptions returns the request id of a transaction. It refuses parameters and headers that have no meaning

@@ -91,12 +91,7 @@ const manyArguments = 1000
 
 // checkMemory returns an error if something that needs so many bytes could never run on this node.
 func (l *commandLimits) checkMemory(what string, bytes int) *katakv.Error {
-	attainable := l.memory.Attainable()
-	if bytes <= attainable {
-		return nil
-	}
-	return katakv.Errorf(katakv.CodeTooLarge, "the %s needs over %d MiB of memory, which is all that this node has "+
-		"for requests; nothing was changed: send less at a time, or give the node more memory", what, attainable>>20)
+	return command.CheckMemory(what, bytes, l.memory.Attainable())
 }
 
 // checkOperation returns an error if the operation exceeds a limit or needs a higher feature level than the cluster

@@ -37,7 +37,7 @@ type (
 // Lender holds this node's memory for the batches of other nodes.
 type Lender struct {
 	memory *account.Account
-	// reserved is called once memory is reserved for a peer.
+	// reserved is called once memory is reserved for a peer, which waits until it returns.
 	reserved func()
 
 	mu    sync.Mutex

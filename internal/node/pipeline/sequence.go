@@ -128,6 +128,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		call := &stage.Calls[i]
 		*call = router.Call{
 			Operation: call.Operation, Tracked: call.Tracked, KeepsMessages: call.KeepsMessages, Multi: call.Multi,
+			JoinedBytes: call.JoinedBytes,
 		}
 	}
 	spools := stage.Receiver != nil

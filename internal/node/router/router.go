@@ -74,6 +74,10 @@ type Batch struct {
 	// Loan, unless nil, is the memory for reads under leases. The caller repays it once it has charged the replies.
 	// The router does not use it.
 	Loan Loan
+	// Fragments, unless nil, is the memory for the replies of calls that are split over shards, while others are
+	// missing. No call may write then. If it is too small, the router drops replies and sets Dropped: send it again.
+	Fragments FragmentMemory
+	Dropped   bool
 	// Provisional, unless nil, allows provisional replies. Read must be strong then, and no call may block.
 	Provisional *Provisional
 	// Caller is for the submitter; the router does not use it.
@@ -95,6 +99,8 @@ type Batch struct {
 	groups  [4]*group     // memory for the groups of most batches
 	// merges has the calls that were split over shards, by position.
 	merges map[int]*command.JoinedReply
+	// fragmentBytes is the size of the replies to their fragments so far.
+	fragmentBytes int
 }
 
 // Session records what a caller has written and seen of each shard.

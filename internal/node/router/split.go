@@ -148,7 +148,7 @@ func (s *splitter) merge(call int, op *command.Operation, fragments int) {
 		s.batch.merges = make(map[int]*command.JoinedReply)
 	}
 	s.batch.merges[call] = command.NewJoinedReply(op, fragments)
-	s.batch.Calls[call].ServedByShard = nil
+	s.batch.Calls[call].ServedByShard, s.batch.Calls[call].JoinedBytes = nil, 0
 }
 
 // answerCalls stores one shard's replies in the calls of the client's batch, and joins those of commands that span
@@ -185,6 +185,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 			b.Calls[p.call].Reply = replies[i]
 			continue
 		}
+		b.holdFragment(p.call, &replies[i])
 		if m.Add(p.keys, &replies[i]) {
 			b.Calls[p.call].Reply = m.Reply()
 		}

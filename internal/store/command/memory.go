@@ -1,5 +1,7 @@
 package command
 
+import "github.com/katakv/katakv"
+
 // What a command takes on its whole way through a node, in bytes. test/memory checks these against real nodes.
 const (
 	// byteCopies is how often an argument is in memory at a time: in the client's buffer, the effects, the entry, the
@@ -36,4 +38,16 @@ func (op *Operation) writtenRecords() int {
 	default:
 		return op.NumKeys()
 	}
+}
+
+// TransactionBytes is the least memory of a transaction with so many commands.
+func TransactionBytes(commands int) int { return commands * commandBytes }
+
+// CheckMemory returns an error if something needs more bytes than its node has for requests.
+func CheckMemory(what string, bytes, attainable int) *katakv.Error {
+	if bytes <= attainable {
+		return nil
+	}
+	return katakv.Errorf(katakv.CodeTooLarge, "the %s needs over %d MiB of memory, which is all that this node has "+
+		"for requests; nothing was changed: send less at a time, or give the node more memory", what, attainable>>20)
 }

@@ -16,6 +16,9 @@ import (
 const (
 	// smallBytes holds a hundred documents with embeddings in JSON.
 	smallBytes = 4 << 20
+	// bytesPerSmallQuery is the node's memory for each small query that runs at a time. Most need far less than
+	// smallBytes, but thousands of them would fill a small node with their stacks alone.
+	bytesPerSmallQuery, minSmallQueries = smallBytes, 16
 	// A large query may use 1/largeShare of the node's memory beyond fixedBytes, up to search.MaxReplyBytes. The
 	// program and its buffers take fixedBytes on a node of any size.
 	largeShare, fixedBytes = 3, 96 << 20
@@ -30,7 +33,7 @@ const (
 // sizeClass is a memory limit for each query, and a limit on how many queries may run with that much memory.
 type sizeClass struct {
 	search.Memory
-	running chan struct{} // has a token for each query; nil: any number may run
+	running chan struct{} // has a token for each query
 }
 
 func largeBytes(nodeBytes int64) int {
@@ -38,28 +41,29 @@ func largeBytes(nodeBytes int64) int {
 }
 
 // sizeClasses returns the small, medium and large memory class for the search queries of a node with nodeBytes of
-// memory. A query starts in the smallest class, and runs again in the next one if it exceeds the limit. Any number of
-// small queries may run, while the other classes have a semaphore that bounds their total memory. Provisional makes a
-// query give up early, since a larger class follows.
+// memory. A query starts in the smallest class, and runs again in the next one if it exceeds the limit. Each class has
+// a semaphore that bounds its total memory. Provisional makes a query give up early, since a larger class follows.
 func sizeClasses(nodeBytes int64) []sizeClass {
 	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)
-	medium := max(large/mediumShare, smallBytes)
+	small, medium := max(nodeBytes/bytesPerSmallQuery, minSmallQueries), max(large/mediumShare, smallBytes)
 	return []sizeClass{
-		{search.Memory{Bytes: smallBytes, Provisional: true}, nil},
+		{search.Memory{Bytes: smallBytes, Provisional: true}, make(chan struct{}, small)},
 		{search.Memory{Bytes: medium, Provisional: true}, make(chan struct{}, mediumQueries*queries)},
 		{search.Memory{Bytes: large}, make(chan struct{}, queries)},
 	}
 }
 
 var errLargeQueries = katakv.Exhaustedf(
-	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
+	"timeout while other queries use this node's memory for searches: retry, or ask for fewer results")
 
 // admit runs a search query once fewer than the maximum number of queries are running in this memory class, which
-// bounds the total memory of the class. If the timeout passes or ctx ends first, it returns an error. The smallest
-// class has no such limit.
+// bounds the total memory of the class. If the timeout passes or ctx ends first, it returns an error.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
-	if c.running == nil {
+	select {
+	case c.running <- struct{}{}:
+		defer func() { <-c.running }()
 		return query()
+	default:
 	}
 	if timeout <= 0 {
 		return search.ErrTimeout

@@ -22,6 +22,9 @@ func (e *Engine) Pressure() engine.Pressure {
 	return max(pressure, memtablePressure(e.memtables.Newest(), w.tableBytes))
 }
 
+// HasSealed reports whether full memtables wait to be written. It takes no lock.
+func (e *Engine) HasSealed() bool { return len(e.writer.sealTokens) > 0 }
+
 func layersPressure(layers int) engine.Pressure {
 	return engine.PressureOf(int64(layers-pressedLayers), blockedLayers-pressedLayers)
 }
