@@ -76,7 +76,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		HasLeaders: func() bool { return len(n.Health().Leaderless) == 0 },
 	})
 	n.borrower = peermemory.NewBorrower(n.Activity)
-	n.lender = peermemory.NewLender(n.Activity, n.Memory, n.makeRoom)
+	n.lender = peermemory.NewLender(n.Activity, &n.Memory.Operations, n.makeRoom)
 	n.Refusals = refusals.New()
 	n.Spool = spool.New(n.ctx, spool.Config{
 		MemoryBytes: n.cfg.Account.Reads / spoolShare, Dir: n.dir.Path(), SpareBytes: n.SpareBytes, Boot: boot,

@@ -50,9 +50,6 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 		isLongRead := len(op.Args) > replica.MaxQuickArguments && !op.Writes()
 		slow = slow || isLongRead || indexed != nil && mayWriteDocuments(op, indexed)
 	}
-	if s.bytes > s.memory.Limit() {
-		s.bytes = min(s.bytes, f.memory.Portion())
-	}
 	if slow {
 		s.slowBytes = int64(min(s.bytes, s.memory.Limit()/2))
 	}

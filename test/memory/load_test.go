@@ -172,7 +172,8 @@ func (l *load) expand(line string) (commands []string) {
 		commands = append(commands, strings.ReplaceAll(repeated, "@", strconv.Itoa(i)))
 	}
 	if hasList {
-		return []string{head + strings.Join(commands, " ") + tail}
+		list := strings.ReplaceAll(strings.Join(commands, " "), ", ", ",") // a JSON array is one argument
+		return []string{head + list + tail}
 	}
 	return commands
 }

@@ -27,6 +27,8 @@ const (
 	// one openFilesShare-th of it, on which package server relies.
 	DefaultOwnConnections = 1024
 	openFilesShare        = 16
+	// guaranteedConnections are accepted even if other clients have all memory for connections.
+	guaranteedConnections = 64
 	// sparesShare makes the spare slots an eighth as many. Each is needed only briefly.
 	sparesShare = 8
 
@@ -50,7 +52,7 @@ var (
 type SharedConnections struct {
 	// Open counts the connections, and Limit bounds it. The zero value lends none.
 	Open, Limit *atomic.Int64
-	// Memory is charged for all connections, and may refuse borrowed ones. Nil lends none.
+	// Memory is charged for all connections, and may refuse those beyond guaranteedConnections.
 	Memory *account.Budget
 }
 
@@ -163,8 +165,8 @@ func (l *boundedListener) admit(c *boundedConn, now time.Duration) (victim *boun
 
 // takeSlotLocked takes an own slot or borrows one, and reports whether there was one.
 func (l *boundedListener) takeSlotLocked() bool {
-	taken := l.mu.used < l.own ||
-		l.shared.Memory != nil && l.mu.memory.TryResize((l.mu.used+1)*ConnectionBytes) && l.shared.borrow()
+	fits := l.mu.used < min(l.own, guaranteedConnections) || l.mu.memory.TryResize((l.mu.used+1)*ConnectionBytes)
+	taken := fits && (l.mu.used < l.own || l.shared.Open != nil && l.shared.borrow())
 	if taken {
 		l.mu.used++
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// maxTransactionBytes bounds the body of a transaction. The body is in memory twice, as JSON and decoded: together no
-// more than the largest value.
+// maxTransactionBytes bounds the body of a transaction. The body is in memory as JSON and decoded: together no more
+// than the largest value.
 const maxTransactionBytes = katakv.MaxValueBytes / 2
 
 var errLargeTransaction = katakv.Errorf(katakv.CodeTooLarge,
@@ -71,8 +71,8 @@ func (x *exchange) transact() *Problem {
 	return nil
 }
 
-// parsedStepBytes is the memory of an operation or a condition while the body is parsed.
-const parsedStepBytes = 400
+// The parser holds parsedCopies of a body, and parsedStepBytes for each operation or condition.
+const parsedCopies, parsedStepBytes = 3, 400
 
 // holdParsed reserves the memory for parsing the body of a transaction. It refuses one that could never run.
 func (x *exchange) holdParsed(body []byte, held *share) *Problem {
@@ -81,9 +81,9 @@ func (x *exchange) holdParsed(body []byte, held *share) *Problem {
 		_ = json.Unmarshal(body, &counted) // the parser reports errors
 	}
 	steps := len(counted.If) + len(counted.Do)
-	// Parsing makes a decoded copy of the body.
-	parsed := 2*len(body) + steps*parsedStepBytes
-	err := command.CheckMemory("transaction", parsed+command.TransactionBytes(steps), x.api.config.Memory.Attainable())
+	parsed := parsedCopies*len(body) + steps*parsedStepBytes
+	needed := parsed + command.TransactionBytes(steps, len(body))
+	err := command.CheckMemory("transaction", needed, x.api.config.Memory.Attainable())
 	if err != nil {
 		return problemOf(err)
 	}

@@ -202,7 +202,8 @@ func (d *driver) encode() {
 func (d *driver) prepareControl(p *sequencer.Progress) {
 	spec, shared := d.w.control, d.output.shared
 	p.ControlNeedsSync = shared != nil && needsConfirmation(d.w, d.transaction, shared)
-	p.OutputDue = p.OutputDue || d.push.MustPrecede(spec)
+	mayQueue := spec.Group == command.GroupSearch && d.w.writer.Len() > 0 // earlier replies must not wait with it
+	p.OutputDue = p.OutputDue || mayQueue || d.push.MustPrecede(spec)
 	d.gate.candidate = candidate{
 		// EXEC and data commands ask for admission again, once it is known whether they write.
 		writes:      handlers[spec] != nil && d.transaction.hasEffectNow(spec),

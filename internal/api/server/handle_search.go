@@ -27,6 +27,7 @@ var (
 // search answers an FT.* command.
 func (r *request) search() {
 	if r.CheckLevel() {
+		r.W.Free() // thousands of queries may wait for their turn
 		r.writeSearch(r.executeSearch(r.Spec, r.Args, r.db.current()))
 	}
 }

@@ -68,6 +68,7 @@ func New(limits Limits) *Account {
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
 		b.allowsOversize = true
 	}
+	a.Operations.isEstimated, a.LongReads.isEstimated = true, true
 	return a
 }
 
@@ -82,9 +83,9 @@ func (a *Account) add(b *Budget, limit int) {
 // Attainable returns the most that one request can get by waiting: the total, less what the connections hold.
 func (a *Account) Attainable() int { return int(a.total.limit) - a.Connections.Used() }
 
-// Portion returns the most that the work for one request reserves. The rest of what is attainable is for its input, and
-// for that of the requests which wait behind it.
-func (a *Account) Portion() int { return a.Attainable() / 8 * 5 }
+// portion returns the most that the work for one request reserves now. Input that waits behind it is not returned until
+// it has run, and the last quarter is for the replies of others.
+func (a *Account) portion() int64 { return int64(max(a.Attainable()-a.Input.Used(), 4) / 4 * 3) }
 
 // Free returns how much of the total is not reserved.
 func (a *Account) Free() int { return int(a.total.limit - a.total.used.Load()) }
@@ -126,6 +127,8 @@ type Budget struct {
 	account                *Account
 	small, large, oversize lane
 	allowsOversize         bool
+	// isEstimated is set if sizes are estimates for the worst case. A reservation then gets [Account.portion] at most.
+	isEstimated bool
 }
 
 // Reserve returns an empty reservation.
@@ -141,5 +144,13 @@ func (b *Budget) Used() int {
 
 // Exceeded reports whether [Reservation.Force] has taken the budget beyond its limit.
 func (b *Budget) Exceeded() bool { return b.large.used.Load() > b.large.limit }
+
+// granted returns the size that a reservation gets if it asks for so many bytes.
+func (b *Budget) granted(bytes int64) int64 {
+	if b.isEstimated && !b.isSmall(bytes) {
+		return min(bytes, b.account.portion())
+	}
+	return bytes
+}
 
 func (b *Budget) isSmall(bytes int64) bool { return bytes <= b.large.limit/smallShare }

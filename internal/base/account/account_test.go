@@ -138,17 +138,32 @@ func TestDeniedLoanIsAwaited(t *testing.T) {
 	})
 }
 
+func TestLargeOperationRunsAfterConnectionsHaveCome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: 16 * limit, Operations: limit})
+		first := reserve(t, &a.Operations, 2*limit)
+		time.AfterFunc(time.Second, func() {
+			reserve(t, &a.Connections, 8*limit)
+			first.Release()
+		})
+		got := reserve(t, &a.Operations, 12*limit).Bytes()
+		if got != 6*limit {
+			t.Errorf("got %d bytes, want three quarters of what is left", got)
+		}
+	})
+}
+
 func TestCreditWaitsForLargeOperation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := account.New(account.Limits{Total: 8 * limit, Operations: limit, LongReads: limit})
-		write, credit := reserve(t, &a.Operations, a.Portion()), a.LongReads.NewCredit(t.Context())
+		write, credit := reserve(t, &a.Operations, 5*limit), a.LongReads.NewCredit(t.Context())
 		lent := credit.Lend(limit)
 		if lent < limit || credit.Lend(4*limit) != lent || !credit.Denied() {
 			t.Errorf("got %d bytes, or more than the total has", lent)
 		}
 		credit.Repay()
 		time.AfterFunc(time.Second, write.Release)
-		if credit.Lend(4*limit) < 4*limit || a.Used() != a.Portion() {
+		if credit.Lend(4*limit) < 4*limit || a.Used() != 6*limit {
 			t.Errorf("the credit is denied, or holds %d bytes", a.Used())
 		}
 		credit.Repay()

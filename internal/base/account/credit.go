@@ -33,7 +33,7 @@ func (c *Credit) Lend(total int) int {
 		return c.lent
 	}
 	wanted := total + total/4
-	err := c.memory.Resize(c.ctx, min(readCopies*wanted, c.memory.budget.account.Portion()), creditPatience)
+	err := c.memory.Resize(c.ctx, readCopies*wanted, creditPatience)
 	c.denied = err != nil
 	if !c.denied {
 		c.lent = wanted

@@ -23,7 +23,8 @@ func (r *Reservation) Release() {
 // TryResize changes the size of the reservation without waiting. Shrinking always succeeds. Growth fails if memory is
 // short, or others wait for it.
 func (r *Reservation) TryResize(bytes int) bool {
-	want, b := int64(bytes), r.budget
+	b := r.budget
+	want := b.granted(int64(bytes))
 	switch {
 	case want == r.bytes:
 		return true

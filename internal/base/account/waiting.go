@@ -137,9 +137,10 @@ func (a *Account) grantLocked() {
 // tryGrow gives the first waiter of a queue its memory, in the oversize lane if there is none elsewhere.
 func (w *waiter) tryGrow() bool {
 	r, b := w.reservation, w.reservation.budget
-	if r.grow(w.want) {
+	want := b.granted(w.want) // connections may have come while it has waited
+	if want <= r.bytes || r.grow(want) {
 		return true
 	}
 	mayOversize := b.allowsOversize && b.oversize.used.Load() == 0
-	return mayOversize && r.growIn(&b.oversize, w.want)
+	return mayOversize && r.growIn(&b.oversize, want)
 }

@@ -36,7 +36,7 @@ type (
 
 // Lender holds this node's memory for the batches of other nodes.
 type Lender struct {
-	memory *account.Account
+	budget *account.Budget
 	// reserved is called once memory is reserved for a peer, which waits until it returns.
 	reserved func()
 
@@ -53,8 +53,8 @@ type hold struct {
 }
 
 // NewLender returns a lender that answers the queries which arrive at hub.
-func NewLender(hub *activity.Hub, memory *account.Account, reserved func()) *Lender {
-	l := &Lender{memory: memory, reserved: reserved, holds: map[katakv.NodeID]*hold{}}
+func NewLender(hub *activity.Hub, budget *account.Budget, reserved func()) *Lender {
+	l := &Lender{budget: budget, reserved: reserved, holds: map[katakv.NodeID]*hold{}}
 	activity.Handle(hub, activity.QueryMemory, l.answer)
 	return l
 }
@@ -107,9 +107,9 @@ func (l *Lender) holdFor(ctx context.Context, q query) *hold {
 // keep reserves the memory of a hold, until ctx or its lease ends.
 func (l *Lender) keep(ctx context.Context, h *hold, bytes int) {
 	defer h.end()
-	memory := l.memory.Operations.Reserve()
+	memory := l.budget.Reserve()
 	defer memory.Release()
-	err := memory.Resize(ctx, min(bytes, l.memory.Portion()), patience)
+	err := memory.Resize(ctx, bytes, patience)
 	if err == nil {
 		l.reserved()
 	}

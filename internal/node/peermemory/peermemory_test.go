@@ -47,7 +47,8 @@ func newCluster(t *testing.T) map[katakv.NodeID]*node {
 				return true
 			},
 		})
-		n.lender, n.borrower = peermemory.NewLender(n.hub, n.memory, func() {}), peermemory.NewBorrower(n.hub)
+		n.lender = peermemory.NewLender(n.hub, &n.memory.Operations, func() {})
+		n.borrower = peermemory.NewBorrower(n.hub)
 		nodes[id] = n
 	}
 	return nodes

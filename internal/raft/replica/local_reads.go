@@ -32,7 +32,13 @@ type readPath struct {
 	members *membership
 
 	pending reads
+	// passBytes is the size of the replies of this pass, and postponed is set if reads wait for the next one.
+	passBytes int
+	postponed bool
 }
+
+// maxPassReplyBytes bounds a shard's replies to reads in one pass. No client gets any before the pass ends.
+const maxPassReplyBytes = 8 << 20
 
 // takeAll empties a list and returns its elements. They may be added to the list again while the caller iterates.
 func takeAll[T any](list *[]T) []T {
@@ -60,6 +66,7 @@ func (r *readPath) submitLocal(req *Request) {
 // request reads here is from one moment, and belongs to the replica and the slots that r.raft.state names.
 func (r *readPath) run(out *Output) {
 	applied := r.raft.applied()
+	r.passBytes, r.postponed = 0, false
 	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		// These replies were computed on top of pending writes, and must not be seen before those are applied.
@@ -160,6 +167,9 @@ func (r *readPath) answerRead(q read, out *Output) {
 			return
 		}
 		done.Replies = []command.Reply{reply}
+	} else if r.passBytes >= r.cfg.scaled(maxPassReplyBytes) && !q.waits() {
+		r.pending.awaitingApply, r.postponed, out.Exhausted = append(r.pending.awaitingApply, q), true, true
+		return
 	} else {
 		latest, strong := r.clocks.keys.highest(r.cfg.now()), q.Read.Level == katakv.LevelStrong
 		done.Replies = r.raft.state.ReadAll(r.cfg.readerFor(q), q.Operations, latest, strong, q.seed)
@@ -179,6 +189,9 @@ func (r *readPath) answerRead(q read, out *Output) {
 	}
 	if r.writes.awaitEntries(q, done.Replies, out) {
 		return
+	}
+	for i := range done.Replies {
+		r.passBytes += done.Replies[i].Bytes()
 	}
 	r.trace.step(q.Request, journey.Step{Kind: journey.Read, Index: done.Index})
 	out.Completions = append(out.Completions, done)

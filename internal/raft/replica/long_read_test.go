@@ -42,6 +42,25 @@ func TestLargeReadLeavesTheCoreAfterAnExpiry(t *testing.T) {
 	}
 }
 
+func TestPassAnswersReadsUpToItsLimit(t *testing.T) {
+	a := newAlone(t)
+	a.submit(do("set", "k", strings.Repeat("v", maxPassReplyBytes/4)))
+	a.sync()
+	var out Output
+	reads := make([]*Request, 10)
+	for i := range reads {
+		reads[i] = &Request{Shard: 1, Operations: []command.Operation{do("get", "k")}}
+		a.reads.answerRead(read{Request: reads[i]}, &out)
+	}
+	if len(out.Completions) != 4 || !a.HasWork() {
+		t.Fatalf("%d reads were answered in one pass, or the others wait for nothing", len(out.Completions))
+	}
+	a.pass()
+	for _, r := range reads[4:] {
+		a.replies(r)
+	}
+}
+
 func TestSuspendedReadSeesThePresentState(t *testing.T) {
 	a, op := withLargeHash(t, new(at(0, 0)))
 	r := &Request{Shard: 1, Operations: []command.Operation{op}}

@@ -39,7 +39,7 @@ type reads struct {
 	behind         []read       // wait until the index of their session is applied
 	awaitingStatus []read       // long polls for the shard's status, and rounds of consistent snapshots
 	awaitingTxns   []read       // read all keys, and wait until prepared transactions are decided; see locked.go
-	awaitingApply  []read       // have replies that depend on entries which are not applied yet
+	awaitingApply  []read       // have replies that depend on unapplied entries, or wait for the next pass
 	preparedBytes  int          // of the replies of all reads with prepared replies
 	checkedAt      katakv.Index // the applied index when behind was last checked
 	fresh          freshness

@@ -332,7 +332,7 @@ func (r *Replica) HasWork() bool {
 		return len(r.writes.answered) > 0
 	}
 	return r.committed.due || r.members.mayChange() || r.split.due(r.writes.evaluator) || r.History.due() ||
-		r.writes.hasWork() || r.writes.searchDue() ||
+		r.writes.hasWork() || r.writes.searchDue() || r.reads.postponed ||
 		(r.reads.pending.startable() && r.reads.mayBeginRound()) ||
 		len(r.writes.answered) > 0 || len(r.raft.outbox) > 0 ||
 		(len(r.Election.followed.withheld) > 0 && !r.Election.WithholdsVote()) || r.raft.HasReady() ||

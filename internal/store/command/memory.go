@@ -40,8 +40,8 @@ func (op *Operation) writtenRecords() int {
 	}
 }
 
-// TransactionBytes is the least memory of a transaction with so many commands.
-func TransactionBytes(commands int) int { return commands * commandBytes }
+// TransactionBytes is the least memory of a transaction with so many commands, and bytes in their arguments.
+func TransactionBytes(commands, bytes int) int { return commands*commandBytes + byteCopies*bytes }
 
 // CheckMemory returns an error if something needs more bytes than its node has for requests.
 func CheckMemory(what string, bytes, attainable int) *katakv.Error {
