@@ -56,6 +56,21 @@ func (f *inflight) shareOf(calls []router.Call, indexed *dirtykeys.Filter) infli
 	return s
 }
 
+// The reads of a transaction over shards cannot be dropped and repeated, so it reserves guessedReplyBytes for each, and
+// 1/guessedShare of the budget at most. That limits how many run at a time, whatever they return.
+const guessedReplyBytes, guessedShare = 32 << 10, 4
+
+// addGuessedReplies enlarges the share of a transaction over shards.
+func (s *inflightShare) addGuessedReplies(calls []router.Call) {
+	reads := 0
+	for i := range calls {
+		if !calls[i].Operation.Writes() {
+			reads++
+		}
+	}
+	s.bytes += min(reads*guessedReplyBytes, s.memory.Limit()/guessedShare)
+}
+
 // freeReplyBytes is the size of the replies that a batch may hold besides its share.
 const freeReplyBytes = 4 << 10
 

@@ -65,3 +65,20 @@ func TestLongReadsLeaveCapacityForOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestShareGrowsWithFragments(t *testing.T) {
+	const limit = 1 << 20
+	f := newInflight(account.New(account.Limits{Operations: limit}))
+	calls := []router.Call{{Operation: command.New("mget", []byte("a"), []byte("b"))}}
+	first, second := f.shareOf(calls, nil), f.shareOf(calls, nil)
+	if !f.tryAcquire(&first) || !f.tryAcquire(&second) || !first.Hold(limit*3/4) || second.Hold(limit/2) {
+		t.Fatal("the budget must hold the replies of the first batch, and not those of both")
+	}
+	f.release(&first)
+	f.release(&second)
+	calls[0].JoinedBytes = limit / 2
+	again := f.shareOf(calls, nil)
+	if !f.tryAcquire(&again) || !again.Hold(limit/2) || again.memory.Bytes() != again.bytes {
+		t.Errorf("the next attempt holds %d bytes, want %d from its start", again.memory.Bytes(), again.bytes)
+	}
+}

@@ -246,6 +246,9 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		indexed = m.indexes.Filter()
 	}
 	w.share = n.inflight.shareOf(w.batch.Calls, indexed)
+	if w.batch.Atomic != nil {
+		w.share.addGuessedReplies(w.batch.Calls)
+	}
 	if ctx.Err() != nil || !n.inflight.tryAcquire(&w.share) {
 		releasePeers, err := n.awaitMemory(ctx, w)
 		if err != nil {

@@ -122,8 +122,8 @@ func (p *Parser) Pending() bool { return p.argsLeft > 0 || len(p.in.unread()) > 
 // HeldBytes returns how much memory the buffer and the incomplete command take.
 func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 8*cap(p.marks) }
 
-// ComingBytes returns by how much [Parser.HeldBytes] will grow for a large argument. It is zero until a part of that has
-// arrived, because a client may declare a length and send nothing.
+// ComingBytes returns by how much [Parser.HeldBytes] will grow for a large argument. It is zero until a part of that
+// has arrived, because a client may declare a length and send nothing.
 func (p *Parser) ComingBytes() int {
 	isUnderWay := p.inBulk && p.refused == nil && p.bulkLeft >= directBytes && len(p.data) >= directBytes
 	switch {

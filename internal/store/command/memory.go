@@ -12,12 +12,22 @@ const (
 	argumentBytes, recordBytes = 45, 180
 	// commandBytes is for the operation and its reply, in the forms that a transaction over several shards needs.
 	commandBytes = 850
+	// readKeyBytes is for each of several keys that are read, in the fragments for the shards and their joined reply.
+	// inputBytes replaces it for a set that a union or the like keeps open, even an absent one.
+	readKeyBytes, inputBytes = 130, 750
 )
 
 // MemoryBytes estimates the most memory that a node holds for the operation, from its arguments. It does not include
 // what the operation reads.
 func (op *Operation) MemoryBytes() int {
 	bytes := commandBytes + len(op.Args)*argumentBytes + op.writtenRecords()*recordBytes
+	switch group := op.Spec.Group; {
+	case op.Spec.onlyKey > 0:
+	case group == GroupSet, group == GroupSortedSet:
+		bytes += op.NumKeys() * inputBytes
+	case op.Spec.Flags.Has(SpecReadOnly):
+		bytes += op.NumKeys() * readKeyBytes
+	}
 	for _, arg := range op.Args {
 		bytes += byteCopies * len(arg)
 	}

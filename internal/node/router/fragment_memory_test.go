@@ -1,0 +1,41 @@
+package router_test
+
+import (
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// fixedMemory holds so many bytes.
+type fixedMemory int
+
+func (m fixedMemory) Hold(total int) bool { return total <= int(m) }
+
+func TestFragmentsAreDroppedWithoutMemory(t *testing.T) {
+	const valueBytes = 10_000
+	replies := func() []command.Reply {
+		return []command.Reply{{Kind: command.ReplyArray, Array: []command.Reply{command.BulkReply(make([]byte, valueBytes))}}}
+	}
+	for memory, drops := range map[fixedMemory]bool{0: true, valueBytes * 3 / 2: true, 3 * valueBytes: false} {
+		h := newHarness(t)
+		b := h.start(router.Forward, command.New("mget", h.key(1, 0), h.key(2, 0)))
+		b.Fragments = memory
+		fx := h.router.Effects()
+		h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Replies: replies()}})
+		forward, _ := fx.Frames[0].Message.(*wire.Forward)
+		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: forward.ID, Replies: replies()})
+		call := &b.Calls[0]
+		if len(h.router.Effects().Done) != 1 || b.Dropped != drops || call.JoinedBytes < 2*valueBytes {
+			t.Errorf("with %d bytes: dropped %v, and counted %d bytes", memory, b.Dropped, call.JoinedBytes)
+		}
+		if drops {
+			wantError(t, b, 0, katakv.CodeTryAgain)
+		} else if len(call.Reply.Array) != 2 {
+			t.Errorf("got %d values, %v", len(call.Reply.Array), call.Reply.Err)
+		}
+	}
+}
