@@ -40,6 +40,8 @@ type readPath struct {
 // maxPassReplyBytes bounds a shard's replies to reads in one pass. No client gets any before the pass ends.
 const maxPassReplyBytes = 8 << 20
 
+func (r *readPath) isPassFull() bool { return r.passBytes >= r.cfg.scaled(maxPassReplyBytes) }
+
 // takeAll empties a list and returns its elements. They may be added to the list again while the caller iterates.
 func takeAll[T any](list *[]T) []T {
 	all := *list
@@ -167,8 +169,9 @@ func (r *readPath) answerRead(q read, out *Output) {
 			return
 		}
 		done.Replies = []command.Reply{reply}
-	} else if r.passBytes >= r.cfg.scaled(maxPassReplyBytes) && !q.waits() {
-		r.pending.awaitingApply, r.postponed, out.Exhausted = append(r.pending.awaitingApply, q), true, true
+	} else if r.isPassFull() && !q.waits() {
+		r.pending.awaitingApply = append(r.pending.awaitingApply, q)
+		r.postponed, out.Exhausted = true, true
 		return
 	} else {
 		latest, strong := r.clocks.keys.highest(r.cfg.now()), q.Read.Level == katakv.LevelStrong

@@ -17,8 +17,9 @@ const (
 	// smallBytes holds a hundred documents with embeddings in JSON.
 	smallBytes = 4 << 20
 	// bytesPerSmallQuery is the node's memory for each small query that runs at a time. Most need far less than
-	// smallBytes, but thousands of them would fill a small node with their stacks alone.
-	bytesPerSmallQuery, minSmallQueries = smallBytes, 16
+	// smallBytes, but thousands of them would fill a small node with their stacks alone. Too few would let those that
+	// wait for the build of one index hold up the others.
+	bytesPerSmallQuery, minSmallQueries = 1 << 20, 64
 	// A large query may use 1/largeShare of the node's memory beyond fixedBytes, up to search.MaxReplyBytes. The
 	// program and its buffers take fixedBytes on a node of any size.
 	largeShare, fixedBytes = 3, 96 << 20
@@ -59,7 +60,7 @@ var errLargeQueries = katakv.Exhaustedf(
 // admit runs a search query once fewer than the maximum number of queries are running in this memory class, which
 // bounds the total memory of the class. If the timeout passes or ctx ends first, it returns an error.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
-	select {
+	select { // a free slot needs no timer
 	case c.running <- struct{}{}:
 		defer func() { <-c.running }()
 		return query()
