@@ -67,8 +67,8 @@ func (r *readPath) submitLocal(req *Request) {
 // Invariant: the engine's state of this shard changes only in Collect and in an installation. So everything that one
 // request reads here is from one moment, and belongs to the replica and the slots that r.raft.state names.
 func (r *readPath) run(out *Output) {
-	applied := r.raft.applied()
 	r.passBytes, r.postponed = 0, false
+	applied := r.raft.applied()
 	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		// These replies were computed on top of pending writes, and must not be seen before those are applied.
