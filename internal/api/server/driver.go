@@ -202,8 +202,9 @@ func (d *driver) encode() {
 func (d *driver) prepareControl(p *sequencer.Progress) {
 	spec, shared := d.w.control, d.output.shared
 	p.ControlNeedsSync = shared != nil && needsConfirmation(d.w, d.transaction, shared)
-	mayQueue := spec.Group == command.GroupSearch && d.w.writer.Len() > 0 // earlier replies must not wait with it
-	p.OutputDue = p.OutputDue || mayQueue || d.push.MustPrecede(spec)
+	// A search may queue. Earlier replies do not wait with it, unless sending them would take a sync.
+	delaysReplies := spec.Group == command.GroupSearch && d.w.writer.Len() > 0 && shared.effects() == 0
+	p.OutputDue = p.OutputDue || delaysReplies || d.push.MustPrecede(spec)
 	d.gate.candidate = candidate{
 		// EXEC and data commands ask for admission again, once it is known whether they write.
 		writes:      handlers[spec] != nil && d.transaction.hasEffectNow(spec),
