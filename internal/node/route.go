@@ -197,10 +197,6 @@ func (n *Node) tryRead(batch *router.Batch) bool {
 
 var errOverloaded = katakv.Exhaustedf("the node is overloaded: try again later")
 
-// maxDroppedAttempts is how often a batch may lose its replies for lack of memory. Each further attempt reserves their
-// last size, so only values that keep growing need more than one.
-const maxDroppedAttempts = 3
-
 // readOrRoute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
 func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 	w := n.newWaiter()
@@ -209,18 +205,31 @@ func (n *Node) readOrRoute(ctx context.Context, batch *router.Batch) {
 	for !answered && w.loanFor(batch).AwaitDenied(ctx) { // each loan is larger than the last
 		answered = n.read(&w.batch, w, clock.Wall())
 	}
+	if !answered {
+		n.awaitKeptReplies(ctx, w, batch)
+	}
+	w.batch = router.Batch{}
+	w.release()
+}
+
+// maxDroppedAttempts is how often a batch may lose its replies for lack of memory. Each further attempt reserves their
+// last size, so only values that keep growing need more than one.
+const maxDroppedAttempts = 3
+
+// awaitKeptReplies is [Node.awaitReplies] for the waiter's copy of batch. It repeats reads whose replies were dropped.
+func (n *Node) awaitKeptReplies(ctx context.Context, w *waiter, batch *router.Batch) {
 	isRepeatable := batch.Atomic == nil && batch.Provisional == nil && !batch.Urgent && !batch.Waits() &&
-		!answered && !router.AnyWrites(batch.Calls)
-	for attempt := 1; !answered; attempt++ {
+		!router.AnyWrites(batch.Calls)
+	for attempt := 1; ; attempt++ {
 		if isRepeatable && attempt <= maxDroppedAttempts {
 			w.batch.Fragments = &w.share
 		}
 		n.awaitReplies(ctx, w)
-		answered = !w.batch.Dropped
+		if !w.batch.Dropped {
+			return
+		}
 		w.batch = *batch
 	}
-	w.batch = router.Batch{}
-	w.release()
 }
 
 // awaitReplies passes a batch to the router, and waits until it has its replies. The batch first reserves its memory.
