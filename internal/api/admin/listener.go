@@ -58,6 +58,9 @@ type SharedConnections struct {
 
 // borrow counts one more connection, unless the limit is reached.
 func (s *SharedConnections) borrow() bool {
+	if s.Open == nil {
+		return false
+	}
 	for {
 		open := s.Open.Load()
 		if open >= s.Limit.Load() {
@@ -166,7 +169,7 @@ func (l *boundedListener) admit(c *boundedConn, now time.Duration) (victim *boun
 // takeSlotLocked takes an own slot or borrows one, and reports whether there was one.
 func (l *boundedListener) takeSlotLocked() bool {
 	fits := l.mu.used < min(l.own, guaranteedConnections) || l.mu.memory.TryResize((l.mu.used+1)*ConnectionBytes)
-	taken := fits && (l.mu.used < l.own || l.shared.Open != nil && l.shared.borrow())
+	taken := fits && (l.mu.used < l.own || l.shared.borrow())
 	if taken {
 		l.mu.used++
 	}

@@ -60,10 +60,18 @@ var errLargeQueries = katakv.Exhaustedf(
 // admit runs a search query once fewer than the maximum number of queries are running in this memory class, which
 // bounds the total memory of the class. If the timeout passes or ctx ends first, it returns an error.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
+	err := c.acquire(ctx, timeout)
+	if err != nil {
+		return err
+	}
+	defer func() { <-c.running }()
+	return query()
+}
+
+func (c sizeClass) acquire(ctx context.Context, timeout time.Duration) error {
 	select { // a free slot needs no timer
 	case c.running <- struct{}{}:
-		defer func() { <-c.running }()
-		return query()
+		return nil
 	default:
 	}
 	if timeout <= 0 {
@@ -71,8 +79,7 @@ func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func(
 	}
 	select {
 	case c.running <- struct{}{}:
-		defer func() { <-c.running }()
-		return query()
+		return nil
 	case <-clock.After(timeout):
 	case <-ctx.Done():
 	}
