@@ -1,8 +1,12 @@
 package compat
 
 import (
+	"math"
 	"testing"
 )
+
+// misreadMinInt64 is what ioredis makes of the lowest integer, also with Redis: not the nearest number.
+const misreadMinInt64 = -9.223372036854778e+18
 
 // testIORedis runs the script through ioredis, as bytes.
 func testIORedis(t *testing.T, to target) {
@@ -23,6 +27,9 @@ func testIORedis(t *testing.T, to target) {
 					bytes[i] = []byte(args[i])
 				}
 				reply, err := call[any](p, "call", bytes...)
+				if reply == misreadMinInt64 {
+					return int64(math.MinInt64), err
+				}
 				return reply, err
 			})
 			if err := p.Close(); err != nil {

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -17,8 +16,6 @@ type step struct {
 	Want  any    // the reply
 	Error string // or how the error begins
 	Only  string // "plain" or "cluster"; both if empty
-	// Rounded marks a number beyond JavaScript's integers, which ioredis does not round to the nearest one.
-	Rounded bool
 }
 
 // withPrefix returns the command with a prefix before its keys. A hash tag stays a hash tag.
@@ -58,7 +55,6 @@ func runScript(t *testing.T, port, prefix string, do doer) {
 			}
 		case err != nil:
 			t.Errorf("%q: got error %v, want %v", s.Do, err, s.Want)
-		case s.Rounded && fmt.Sprintf("%.15g", plain(got)) == fmt.Sprintf("%.15g", s.Want):
 		case !reflect.DeepEqual(plain(got), s.Want):
 			t.Errorf("%q: got %v, want %v", s.Do, plain(got), s.Want)
 		}
