@@ -74,10 +74,8 @@ func (c *Controller) Look() {
 		c.state, c.surveyed = controller.New(c.Limits), now.Monotonic-usage.Interval
 	}
 	c.state.SetMap(t.Map)
-	switch {
-	case c.NoSplits:
-		c.state.SetUsage(nil)
-	case t.Map.Settings.AutoSplit && now.Monotonic-c.surveyed >= usage.Interval:
+	c.state.NoSplits = c.NoSplits
+	if now.Monotonic-c.surveyed >= usage.Interval {
 		c.surveyed = now.Monotonic
 		c.state.SetUsage(c.Reactor.Survey().Shards)
 	}

@@ -38,6 +38,9 @@ type Effects struct {
 
 // Controller is the state machine. See the package comment.
 type Controller struct {
+	// NoSplits turns off the splits of shards that are too large or too busy.
+	NoSplits bool
+
 	limits Limits
 	now    time.Duration
 	m      *placement.Map
@@ -49,6 +52,7 @@ type Controller struct {
 	watched        map[katakv.ShardID]*watched
 	hasQuarantined bool // some replica in the map is quarantined
 	plannedMoves   plannedMoves
+	plannedLeaders plannedLeaders
 	affinity       affinity.Policy
 	proposed       bool
 	// usage is the size and load of shards. lastSplit is when this controller last saw a shard being split, or started.
@@ -174,6 +178,7 @@ func (c *Controller) plan(d *pendingChanges) {
 	// Rebalancing waits for such splits: smaller shards leave less to copy.
 	if !c.splitCoarseShards(d) {
 		c.beginPlanned(d)
+		c.balanceLeaders(d)
 		c.splitShards(d)
 	}
 }
@@ -181,7 +186,8 @@ func (c *Controller) plan(d *pendingChanges) {
 // nothingDue reports whether no replica, leader or shard needs a change, whichever nodes are alive. Then the controller
 // skips the planning, which visits every shard.
 func (c *Controller) nothingDue() bool {
-	return c.plannedMoves.idleEpoch == c.m.Epoch && len(c.watched) == 0 && !c.hasQuarantined && !c.m.Settings.AutoSplit
+	balanced := c.plannedMoves.idleEpoch == c.m.Epoch && c.leadersBalanced(c.m)
+	return balanced && len(c.watched) == 0 && !c.hasQuarantined && !c.m.Settings.AutoSplit
 }
 
 // pendingChanges collects map changes to be proposed together. m is the map with all of them applied.

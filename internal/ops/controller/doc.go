@@ -4,7 +4,7 @@
 //
 //	c := controller.New(controller.Limits{})
 //	c.SetMap(m)                        // whenever there is a newer map
-//	c.SetUsage(shards)                 // now and then, if shards may be split
+//	c.SetUsage(shards)                 // every few seconds
 //	c.Tick(now, liveness)              // a few times a second
 //	fx := c.Effects()                  // ask the leaders in fx.Ask, propose fx.Propose
 //	c.Answered(shard, status)          // a leader's answer, or nil if there was none

@@ -16,9 +16,8 @@ type plannedMoves struct {
 	settings placement.Settings
 	growth   placement.Growth
 	full     []katakv.NodeID // the nodes whose disks are nearly full
-	// idleEpoch is the newest epoch of the map at which neither moves nor leaders had to change. leadersMovedEpoch is
-	// the newest one at which moveLeadersAway has run.
-	idleEpoch, leadersMovedEpoch katakv.Epoch
+	// idleEpoch is the newest epoch of the map at which no replica had to move.
+	idleEpoch katakv.Epoch
 }
 
 // avoid sets the nodes whose disks are nearly full. If they are others than before, all moves are planned anew.
@@ -41,8 +40,7 @@ func (p *plannedMoves) plan(m *placement.Map) []placement.BeginMove {
 	return p.moves
 }
 
-// beginPlanned begins as many of the planned moves as the limits allow. Once all moves have finished, it balances
-// leaders.
+// beginPlanned begins as many of the planned moves as the limits allow.
 func (c *Controller) beginPlanned(d *pendingChanges) {
 	if d.m.Settings.Hold {
 		return
@@ -50,7 +48,7 @@ func (c *Controller) beginPlanned(d *pendingChanges) {
 	moves := c.plannedMoves.plan(d.m)
 	c.plannedMoves.moves = c.beginMoves(d, moves)
 	if len(moves) == 0 && countActiveMoves(d.m).total == 0 {
-		c.balanceLeaders(d)
+		c.plannedMoves.idleEpoch = d.m.Epoch
 	}
 }
 
@@ -71,38 +69,6 @@ func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) 
 		}
 	}
 	return left
-}
-
-// balanceLeaders proposes the leader changes that spread leadership evenly. The caller has checked that no replica
-// needs to move. If no leader needs to change either, the map's epoch is recorded as balanced, which skips the planning
-// until the map changes.
-func (c *Controller) balanceLeaders(d *pendingChanges) {
-	if c.plannedMoves.idleEpoch == d.m.Epoch {
-		return
-	}
-	leaders := placement.PlanLeaders(d.m)
-	for i := range leaders {
-		d.add(placement.Change{SetLeader: &leaders[i]})
-	}
-	if len(leaders) == 0 {
-		c.plannedMoves.idleEpoch = d.m.Epoch
-	}
-}
-
-// moveLeadersAway proposes new leaders for the shards whose planned leader is on a draining or dead node. Unlike the
-// balancing of leaders, it does not wait until replica moves have finished. It runs once per epoch of the map.
-func (c *Controller) moveLeadersAway(d *pendingChanges) {
-	if c.plannedMoves.leadersMovedEpoch == d.m.Epoch || !slices.ContainsFunc(d.m.Shards, func(s placement.Shard) bool {
-		return d.m.Node(s.Leader).State != placement.NodeActive
-	}) {
-		return
-	}
-	for _, change := range placement.PlanLeaders(d.m) {
-		if s := d.m.Shard(change.Shard); d.m.Node(s.Leader).State != placement.NodeActive {
-			d.add(placement.Change{SetLeader: &change})
-		}
-	}
-	c.plannedMoves.leadersMovedEpoch = d.m.Epoch
 }
 
 // mayBegin reports whether a replica move may begin now. None of its nodes may be at the limit of concurrent moves, and

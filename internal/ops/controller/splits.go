@@ -8,8 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// SetUsage sets the size and load of the shards. They are used only while the settings let shards be split
-// automatically.
+// SetUsage sets the size and load of the shards.
 func (c *Controller) SetUsage(shards map[katakv.ShardID]placement.Usage) { c.usage = shards }
 
 // splitShards begins the most urgent split of a shard that is too large or too busy, if the settings allow automatic
@@ -21,7 +20,7 @@ func (c *Controller) splitShards(d *pendingChanges) {
 		c.lastSplit = c.now
 	}
 	busy := slices.ContainsFunc(d.m.Shards, func(s placement.Shard) bool { return s.Move != nil || s.Splitting })
-	if !settings.AutoSplit || settings.Hold || busy || c.plannedMoves.idleEpoch != d.m.Epoch ||
+	if c.NoSplits || !settings.AutoSplit || settings.Hold || busy || c.plannedMoves.idleEpoch != d.m.Epoch ||
 		c.now-c.lastSplit < c.limits.SplitPause {
 		return
 	}
