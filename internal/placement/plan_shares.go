@@ -6,14 +6,15 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// coarseLimit is how much a node may lead, as a multiple of the mean, before shards count as too coarse.
-const coarseLimit = 1.1
+// minSplitGain is the factor by which splits must reduce the slots of the busiest node. Splits are permanent, and each
+// shard costs CPU time and memory.
+const minSplitGain = 1.1
 
-// PlanShares returns the splits that are needed because shards are too coarse for each active node to lead a fair share
-// of the slots, for example after nodes have joined. They halve the largest shards, whatever these hold. This way
-// shards stay similar in size, and leaders can be balanced by their number. Call it again once the splits have
-// finished: it returns nothing in the end, since the largest shards get smaller. A cluster with [Growth.Shards] first
-// gets the shards of a new cluster, which halving would overshoot.
+// PlanShares returns the splits that pay because shards are too coarse for each active node to lead a fair share of the
+// slots, for example after nodes have joined. They halve the largest shards, whatever these hold. This way shards stay
+// similar in size, and leaders can be balanced by their number. Call it again once the splits have finished: it returns
+// nothing in the end, since the largest shards get smaller. A cluster with [Growth.Shards] first gets the shards of a
+// new cluster, which halving would overshoot.
 func PlanShares(m *Map, limits SplitLimits) []SplitShard {
 	if m.SplitsOnDemand() {
 		return nil
@@ -31,12 +32,12 @@ func PlanShares(m *Map, limits SplitLimits) []SplitShard {
 	if largest < 2 || nodes == 0 {
 		return nil
 	}
-	mean := float64(katakv.SlotCount) / float64(nodes)
-	// shards is how many shards the busiest node must lead. Equal shards can differ by one slot, hence largest+1.
-	shards := math.Ceil(mean / float64(largest+1))
-	// Shards are fine enough if that node's slots exceed the mean by at most the factor coarseLimit.
-	if shards*float64(largest) <= coarseLimit*mean {
-		return nil
+	shards := m.equivalentShards(largest)
+	// Until they are removed, draining and dead nodes may return or be replaced.
+	for possible := nodes; possible <= len(m.Nodes); possible++ {
+		if !halvingPays(shards, possible) {
+			return nil
+		}
 	}
 	var splits []SplitShard
 	for i := range m.Shards {
@@ -52,4 +53,33 @@ func PlanShares(m *Map, limits SplitLimits) []SplitShard {
 		return nil
 	}
 	return splits
+}
+
+// equivalentShards returns how many shards of the largest size the slots of m would fill, rounded.
+func (m *Map) equivalentShards(largest int) int {
+	whole, rest := 0, 0
+	for i := range m.Shards {
+		switch s := m.Shards[i].Slots; {
+		case s == nil:
+		case s.Len() >= largest-1: // equal shards can differ by one slot
+			whole++
+		default:
+			rest += s.Len()
+		}
+	}
+	return whole + (rest+largest/2)/largest
+}
+
+// halvingPays reports whether that many equal shards should be halved for that many nodes. It looks ahead, since one
+// halving may gain nothing where two do. It never halves as many shards per node as a new cluster has, with which no
+// node leads a quarter more than the mean.
+func halvingPays(shards, nodes int) bool {
+	// busiest returns the share of the slots that the busiest node must lead.
+	busiest := func(shards int) float64 { return math.Ceil(float64(shards)/float64(nodes)) / float64(shards) }
+	for finer := shards; finer < shardsPerNode*nodes; finer *= 2 {
+		if busiest(shards) > minSplitGain*busiest(2*finer) {
+			return true
+		}
+	}
+	return false
 }
