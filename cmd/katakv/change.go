@@ -111,6 +111,7 @@ const maxMovesShown = 20
 func writePlan(w io.Writer, plan *adminapi.Plan, heading string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(t, "%s: %s.\n", heading, plan.Summary)
+	writeSplits(t, plan)
 	if len(plan.Moves) == 0 {
 		_, _ = fmt.Fprintln(t, "No replica has to move.")
 	} else {

@@ -16,9 +16,9 @@ func newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan COMMAND",
 		Short: "Preview a cluster change",
-		Long: `Show which replicas a change would copy or remove, its size and duration, and the fault tolerance
-while it runs. Nothing is changed. Sizes are estimates that exclude the last minute's writes. With
---json, the output is a plan for 'katakv apply'.`,
+		Long: `Show which shards a change would split, which replicas it would copy or remove, its size and duration,
+and the fault tolerance while it runs. Nothing is changed. Sizes are estimates that exclude the last
+minute's writes. With --json, the output is a plan for 'katakv apply'.`,
 		Example: `  katakv plan drain n4
   katakv plan join                # preview adding a node
   katakv plan splits --json | katakv apply -
@@ -51,15 +51,19 @@ while it runs. Nothing is changed. Sizes are estimates that exclude the last min
 // to the plan. There is no 'katakv join': nodes join by themselves.
 func joinOperation() *operation {
 	return &operation{
-		use:     "join",
+		use:     "join [ZONE]",
 		short:   "Preview rebalancing to a new node",
-		example: `  katakv plan join`,
-		parse: func([]string) (placement.Change, error) {
+		example: "  katakv plan join\n  katakv plan join rack-3",
+		parse: func(args []string) (placement.Change, error) {
 			nowhere := placement.Addresses{
 				Peer: "a-new-node:1", Cluster: "a-new-node:2",
 				Plain: "a-new-node:3", HTTP: "a-new-node:4",
 			}
-			return placement.Change{AddNode: &placement.AddNode{Token: "planned", Addresses: nowhere}}, nil
+			add := &placement.AddNode{Token: "planned", Addresses: nowhere}
+			if len(args) > 0 {
+				add.Zone = args[0]
+			}
+			return placement.Change{AddNode: add}, nil
 		},
 	}
 }

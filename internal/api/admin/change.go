@@ -174,6 +174,8 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	if change.Epoch == 0 {
 		change.Epoch = t.Map.Epoch
 	}
+	risks, forecast := risksOf(next), forecastSplits(change, t.Map, next, survey.Shards)
+	next, survey.Shards = forecast.Map, forecast.Usage
 	moves, e := placement.Plan(next, survey.NearlyFull...), newEstimator(t, next, survey)
 	summary, after := placement.Summarize(next, moves), placement.After(next, moves)
 	if begun := change.BeginMove; begun != nil { // the plan begins with this move
@@ -183,7 +185,7 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	plan := &adminapi.Plan{
 		Change: change, Summary: change.String(), Moves: make([]adminapi.Move, len(moves)), Least: summary.Minimum,
 		Nodes: summary.Nodes,
-		Risks: risksOf(next),
+		Risks: append(risks, zoneRisks(after)...), Splits: forecast.Splits, Shards: len(next.Shards) - 1,
 	}
 	if change.SetFollow != nil && change.SetFollow.Follow == "" && t.Map.Settings.Follow != "" {
 		plan.Risks = append(plan.Risks, describeDataLoss(survey))

@@ -8,6 +8,10 @@ type Plan struct {
 	Change placement.Change `json:"change"`
 	// Summary describes the change in one line.
 	Summary string `json:"summary"`
+	// Splits are the automatic splits that will follow, and Shards is the number of data shards after them. Moves and
+	// Nodes refer to those shards.
+	Splits []placement.SplitShard `json:"splits"`
+	Shards int                    `json:"shards"`
 	// Moves are the replicas that will be copied or removed, in about this order.
 	Moves []Move `json:"moves"`
 	// Least is a lower bound for the number of moves of any plan.

@@ -21,7 +21,7 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		facts.Nodes[i] = problems.Node{
-			ID: n.ID, Unreachable: n.Silent, Version: n.Version, Label: n.Label(),
+			ID: n.ID, Unreachable: n.Silent, Version: n.Version, Label: n.Label(), Zone: n.Zone,
 			Dead: n.State == placement.NodeDead.String(), Draining: n.State == placement.NodeDraining.String(),
 			DiskNearlyFull: n.DiskNearlyFull, Replicas: n.Replicas, LaggingReplicas: n.Lagging,
 			ClockOffset: time.Duration(n.ClockOffsetSeconds) * time.Second, CertificateExpiry: n.CertificateExpiry,

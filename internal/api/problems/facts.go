@@ -31,6 +31,7 @@ type Node struct {
 	Version                     string
 	// Label names the node in texts. If it is empty, the id does.
 	Label string
+	Zone  string
 	// ClockOffset is how far the node's wall clock is ahead of the observer's.
 	ClockOffset       time.Duration
 	CertificateExpiry time.Time

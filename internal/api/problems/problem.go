@@ -60,6 +60,7 @@ var Rules = []Rule{
 	{"database-full", Critical, 0, databaseFull},
 	{"node-down", Warning, 0, nodeDown},
 	{"under-replicated", Warning, 0, underReplicated},
+	{"critical-zone", Warning, transient, criticalZone},
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},
 	{SlowNode, Warning, 0, slowNode},
 	{"stuck-locks", Warning, 0, stuckLocks},

@@ -68,6 +68,15 @@ func TestFind(t *testing.T) {
 		}, "shards-unavailable disk-nearly-full", "Too few replicas have disk space"},
 		{"too few nodes", 3, 3, func(f *facts) { f.Settings.Replicas = 5 }, "under-replicated", "Start 2 more nodes"},
 		{"quarantine", 3, 3, func(f *facts) { f.Shards[1].Replicas[0].Quarantined = true }, "under-replicated", "quarantined a replica of s1"},
+		{"two zones", 3, 3, func(f *facts) {
+			f.Nodes[0].Zone, f.Nodes[1].Zone, f.Nodes[2].Zone = "a", "a", "b"
+		}, "critical-zone", "loss of zone a would stop 3 of 3 shards"},
+		{"too few zones", 4, 3, func(f *facts) {
+			f.Nodes[0].Zone, f.Nodes[1].Zone, f.Nodes[2].Zone, f.Nodes[3].Zone = "a", "a", "b", "b"
+		}, "critical-zone", "Add a node in another zone"},
+		{"new zone", 4, 3, func(f *facts) {
+			f.Nodes[0].Zone, f.Nodes[1].Zone, f.Nodes[2].Zone, f.Nodes[3].Zone = "a", "a", "b", "c"
+		}, "critical-zone", "are being moved"},
 		{"diverged", 3, 3, func(f *facts) { f.Shards[2].Diverged = true }, "replicas-diverged", "katakv audit s2"},
 		{"read-only", 3, 3, func(f *facts) { f.Settings.ReadOnly = true }, "read-only", "read-only=false"},
 		{"full", 3, 3, func(f *facts) {

@@ -90,3 +90,25 @@ func TestJoinDividesShares(t *testing.T) {
 		t.Errorf("%d shards, of which nodes lead %v", len(w.m.Shards), leads)
 	}
 }
+
+// TestSplitsAreAsForecast compares what a plan says with what the controller then does.
+func TestSplitsAreAsForecast(t *testing.T) {
+	for _, test := range []struct{ nodes, shards, joining, want int }{
+		{3, 12, 1, 12}, {4, 12, 1, 24}, {3, 12, 4, 48}, {3, 12, 6, 24}, {4, 16, 1, 32}, {3, 1, 2, 32},
+	} {
+		w := newModel(t, test.nodes, test.shards, 3)
+		w.change(placement.Change{SetAutoSplit: &placement.SetAutoSplit{AutoSplit: true}})
+		for range test.joining {
+			w.join()
+		}
+		forecast := placement.AfterSplits(w.m, nil, false)
+		w.run(10 * time.Second)
+		w.settle()
+		if got := len(w.m.Shards) - 1; got != test.want || got != test.shards+len(forecast.Splits) {
+			t.Errorf("%+v: got %d shards, after a forecast of %d splits", test, got, len(forecast.Splits))
+		}
+		if want := len(placement.Plan(forecast.Map)); w.moves != want {
+			t.Errorf("%+v: got %d moves, after a forecast of %d", test, w.moves, want)
+		}
+	}
+}
