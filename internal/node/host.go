@@ -102,6 +102,11 @@ func (h host) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	h.receiver.Chunk(from, c)
 }
 
+// Queried lets the receiver of a snapshot report its position.
+func (h host) Queried(from katakv.NodeID, query *wire.SnapshotQuery) {
+	h.receiver.Queried(from, query)
+}
+
 // Acknowledged gives an acknowledgement to the sender of a snapshot.
 func (h host) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 	h.sender.Acknowledged(from, ack)

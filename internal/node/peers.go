@@ -69,7 +69,6 @@ func (n *Node) PeerUp(node katakv.NodeID, class wire.Class) {
 func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassBulk {
 		n.sender.PeerDown(node)
-		n.receiver.PeerDown(node)
 		n.lender.PeerDown(node)
 		if m := n.backend.Load(); m != nil {
 			m.indexes.PeerDown(node)

@@ -126,7 +126,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 func progressOf(c *wire.Copy) *adminapi.CopyProgress {
 	return &adminapi.CopyProgress{
 		SentBytes: c.Sent, LeftBytes: c.Left, BehindEntries: c.Behind,
-		Node: c.Node, LogBytes: c.LogBytes, RemainingSeconds: c.Seconds,
+		Node: c.Node, LogBytes: c.LogBytes, RemainingSeconds: c.Seconds, Stalled: c.Stalled,
 	}
 }
 

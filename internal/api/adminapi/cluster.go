@@ -142,4 +142,6 @@ type CopyProgress struct {
 	Node             katakv.NodeID `json:"node,omitempty"`
 	LogBytes         uint64        `json:"logBytes,omitempty"`
 	RemainingSeconds uint64        `json:"remainingSeconds,omitempty"`
+	// Stalled is set while the snapshot does not advance, or keeps starting again.
+	Stalled bool `json:"stalled,omitempty"`
 }

@@ -38,6 +38,9 @@ func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 			ID: s.ID, Replicas: s.Replicas, Unavailable: s.Down, Diverged: s.Undecided, LockedSince: s.LockedSince,
 			IsCopying: s.Copy != nil && s.Copy.SentBytes > 0,
 		}
+		if s.Copy != nil && s.Copy.Stalled {
+			facts.Shards[i].StalledCopyTo = s.Copy.Node
+		}
 	}
 	return problems.Find(facts)
 }

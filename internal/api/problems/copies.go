@@ -2,11 +2,35 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/english"
 )
 
 // maxStandbyLag is far above the usual second or two, so that an election in either cluster is not reported.
 const maxStandbyLag = 30 * time.Second
+
+// copyStalled reports the snapshots that do not advance or keep starting again, or returns nil.
+func copyStalled(c *cluster) *Problem {
+	shards := c.shards(func(s *Shard) bool { return s.StalledCopyTo != 0 })
+	if len(shards) == 0 {
+		return nil
+	}
+	targets := c.nodes(func(n *Node) bool {
+		return slices.ContainsFunc(c.Shards, func(s Shard) bool { return s.StalledCopyTo == n.ID })
+	})
+	summary := english.Plural(len(shards),
+		"The copy of %s to %s makes no progress", "The copies of %s to %s make no progress")
+	return &Problem{
+		Summary: fmt.Sprintf(summary, List(shards), c.list(targets)),
+		Cause:   "The connection keeps breaking, or the receiving node hangs, restarts or cannot store the data.",
+		Risk:    "Repairs and moves of these shards do not finish.",
+		Action:  "Check the network between the nodes, and the log of " + c.list(targets) + ".",
+		Nodes:   targets,
+		Shards:  shards,
+	}
+}
 
 // archiveLag reports the nodes that have fallen behind in writing their shards' changes to the archive, or returns nil.
 // The problem dates from the earliest time after which changes are missing.

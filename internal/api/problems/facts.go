@@ -75,6 +75,8 @@ type Shard struct {
 	Unavailable, Diverged bool
 	// IsCopying is set while one of its replicas receives a snapshot.
 	IsCopying bool
+	// StalledCopyTo is the node to which a snapshot makes no progress, or zero.
+	StalledCopyTo katakv.NodeID
 	// LockedSince is set if a transaction has held locks for unusually long.
 	LockedSince time.Time
 }

@@ -61,6 +61,7 @@ var Rules = []Rule{
 	{"node-down", Warning, 0, nodeDown},
 	{"under-replicated", Warning, 0, underReplicated},
 	{"critical-zone", Warning, transient, criticalZone},
+	{"copy-stalled", Warning, 0, copyStalled},
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},
 	{SlowNode, Warning, 0, slowNode},
 	{"stuck-locks", Warning, 0, stuckLocks},

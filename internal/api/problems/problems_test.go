@@ -99,6 +99,7 @@ func TestFind(t *testing.T) {
 		{"slow standby", 3, 3, standby(problems.Standby{ReplicatedUntil: now.Add(-time.Minute)}), "standby-lag", "30s behind"},
 		{"broken link", 3, 3, standby(problems.Standby{ReplicatedUntil: now, Error: "refused"}), "standby-lag", "interrupted refused"},
 		{"excluded", 3, 3, standby(problems.Standby{ReplicatedUntil: now, Excluded: "functions"}), "standby-partial", "functions"},
+		{"stalled copy", 3, 3, func(f *facts) { f.Shards[0].StalledCopyTo = 3 }, "copy-stalled", "to n3 makes no progress"},
 		{"lag", 3, 3, func(f *facts) { f.Nodes[1].LaggingReplicas = 2 }, "replica-lag", "on n2"},
 		{"slow", 3, 3, func(f *facts) {
 			f.Nodes[1].SlowDisk, f.Nodes[2].SlowNetwork = &problems.Slowness{LatencyMillis: 300}, &problems.Slowness{}

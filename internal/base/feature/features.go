@@ -16,4 +16,6 @@ const (
 	// NoScriptLastSave rejects LASTSAVE in scripts, where it returned the present time. An older leader would get
 	// another reply when it executes a prepared participant again.
 	NoScriptLastSave katakv.FeatureLevel = 17
+	// ResumedSnapshots lets the sender of a Raft snapshot ask for the receiver's position, and continue there.
+	ResumedSnapshots katakv.FeatureLevel = 17
 )

@@ -34,8 +34,9 @@ type Host interface {
 	// must give the forward to the router. If Read has accepted a forward and then cannot answer it, it calls
 	// [Reactor.Forward].
 	Read(from katakv.NodeID, f *wire.Forward) bool
-	// Chunk handles a chunk of a snapshot that arrives, and Acknowledged the answer to one that was sent.
+	// Chunk and Queried handle the messages of a snapshot that arrives, and Acknowledged those of one that is sent.
 	Chunk(from katakv.NodeID, chunk *wire.SnapshotChunk)
+	Queried(from katakv.NodeID, query *wire.SnapshotQuery)
 	Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck)
 
 	// Run carries out a task concurrently, and then calls its Done.

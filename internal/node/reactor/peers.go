@@ -39,6 +39,8 @@ func (m *Reactor) Receive(from katakv.NodeID, message wire.Message) {
 		m.receiveMap(from, msg)
 	case *wire.SnapshotChunk:
 		m.host.Chunk(from, msg)
+	case *wire.SnapshotQuery:
+		m.host.Queried(from, msg)
 	case *wire.SnapshotAck:
 		m.host.Acknowledged(from, msg)
 	}

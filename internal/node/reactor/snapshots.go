@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -55,6 +56,17 @@ func Sent(c Core, send *core.SnapshotSend, ok bool) {
 	}})
 }
 
+// HasReplica reports whether a cluster map still has the target of a snapshot. If not, its move was cancelled or its
+// node removed, and both sides end the stream.
+func HasReplica(m *placement.Map, shard katakv.ShardID, id katakv.ReplicaID) bool {
+	s := m.Shard(shard)
+	if s == nil {
+		return false
+	}
+	_, found := s.Replica(id)
+	return found
+}
+
 // Incoming stages the chunks of a Raft snapshot separately from the engine's data. The zero value is ready for the
 // first chunk.
 type Incoming struct {
@@ -73,7 +85,7 @@ func (in *Incoming) Add(t *router.Topology, e engine.Engine, c *wire.SnapshotChu
 }
 
 // add stages the next chunk of an incoming Raft snapshot. The first chunk opens the staging area, and the final one
-// completes it. Chunks must come in order: a gap means that one was lost.
+// completes it. The caller must pass the chunks in order.
 func (in *Incoming) add(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (err error) {
 	if c.Sequence != in.Next {
 		return fmt.Errorf("received chunk %d instead of %d", c.Sequence, in.Next)

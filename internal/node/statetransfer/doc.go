@@ -1,5 +1,6 @@
-// Package statetransfer streams Raft snapshots of shards between nodes, with flow control and a rate limit. [CatchUps]
-// reports how far replicas are with a snapshot and the log after it.
+// Package statetransfer streams Raft snapshots of shards between nodes, with flow control and a rate limit. A stream
+// survives broken connections, as [reactor.Delivery] describes. [CatchUps] reports how far replicas are with a snapshot
+// and the log after it.
 //
 // # Concurrency
 //

@@ -1,9 +1,11 @@
 package statetransfer
 
 import (
-	"slices"
+	"cmp"
+	"maps"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -85,14 +87,30 @@ func (s *Sender) updateLeft(o *outgoing, all []engine.Span, reader *snapshot.Rea
 }
 
 // Progress fills in the sent and remaining bytes of each of the replica copies for whose shard this node is sending a
-// snapshot. It returns the recent throughput of all snapshots, in bytes per second.
+// snapshot, and marks those that are stalled. Of several snapshots of a shard it reports the least advanced. It returns
+// the recent throughput of all snapshots, in bytes per second.
 func (s *Sender) Progress(copies []wire.Copy) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now := clock.Monotonic()
+	slowest := make(map[katakv.ShardID]*outgoing, len(s.mu.streams))
+	isStreaming := make(map[target]bool, len(s.mu.streams))
 	for _, o := range s.mu.streams {
-		if at := slices.IndexFunc(copies, func(c wire.Copy) bool { return c.Shard == o.shard }); at >= 0 {
-			copies[at].Sent, copies[at].Left = o.sent, o.left
+		isStreaming[o.target] = true
+		other := slowest[o.shard]
+		if other == nil || cmp.Or(cmp.Compare(o.sent, other.sent), cmp.Compare(o.to, other.to)) < 0 {
+			slowest[o.shard] = o
 		}
 	}
-	return s.mu.rate.perSecond(clock.Monotonic())
+	maps.DeleteFunc(s.mu.attempts, func(t target, a *attempts) bool { return !isStreaming[t] && a.isForgotten(now) })
+	for i := range copies {
+		c := &copies[i]
+		if o := slowest[c.Shard]; o != nil {
+			c.Node, c.Sent, c.Left = o.to, o.sent, o.left
+		}
+		t := target{c.Node, c.Shard}
+		a := s.mu.attempts[t]
+		c.Stalled = a != nil && a.isStalled(now, isStreaming[t])
+	}
+	return s.mu.rate.perSecond(now)
 }

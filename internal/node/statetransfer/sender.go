@@ -2,8 +2,8 @@ package statetransfer
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -25,10 +25,23 @@ const (
 	snapshotChunkBytes = 256 << 10
 	// snapshotWindow is how many chunks may be sent without an acknowledgement.
 	snapshotWindow = 8
-	// snapshotTimeout is how long a sender waits for an acknowledgement before it gives up.
-	snapshotTimeout = 30 * time.Second
-	// snapshotRetry is how long a sender waits when the transport's queue is full.
+	// snapshotTimeout is how long a sender keeps a snapshot that does not advance. It covers a reconnect with the
+	// longest backoff, and the restart of a proxy or switch. Meanwhile the snapshot pins overwritten data, and counts
+	// toward core.Config.MaxSnapshots.
+	snapshotTimeout = time.Minute
+	// queryInterval is how long a receiver may be silent before it is asked for its position.
+	queryInterval = 500 * time.Millisecond
+	// snapshotRetry is how long a sender waits when the transport's queue is full, or there is no connection.
 	snapshotRetry = 20 * time.Millisecond
+	// maxUnreadAcks covers the acknowledgements of a window, and the answers to some queries. Only a stream with
+	// queries can have more, and that recovers from their loss.
+	maxUnreadAcks = 2 * snapshotWindow
+)
+
+// Reasons to end a stream.
+var (
+	errLeadershipLost = errors.New("the shard has another leader")
+	errReplicaRemoved = errors.New("the replica is no longer in the cluster map")
 )
 
 // Host is the local node.
@@ -50,39 +63,56 @@ type Sender struct {
 		sync.Mutex
 		next    uint64
 		streams map[uint64]*outgoing
-		limiter ratelimit.Limiter // of all streams together
-		bytes   uint64
-		rate    copyRate
+		// attempts outlive their streams, so that a copy which keeps starting again is noticed.
+		attempts map[target]*attempts
+		limiter  ratelimit.Limiter // of all streams together
+		bytes    uint64
+		rate     copyRate
 	}
+}
+
+// target is a replica that needs a snapshot.
+type target struct {
+	to    katakv.NodeID
+	shard katakv.ShardID
 }
 
 // outgoing is one stream to one follower.
 type outgoing struct {
-	to     katakv.NodeID
-	shard  katakv.ShardID
+	target
 	stream uint64
-	// sent and left are bytes of the snapshot, guarded by Sender.mu. estimateAt is when left is computed again.
+	// sent and left are bytes of the snapshot, guarded by Sender.mu. A chunk that is sent again counts once.
+	// estimateAt is when left is computed again.
 	sent, left uint64
 	estimateAt time.Duration
-	acks       chan *wire.SnapshotAck // has only the latest acknowledgement
+	attempts   *attempts // guarded by Sender.mu
+
+	acks chan *wire.SnapshotAck
+	// broken and deposed have capacity 1. An element says that the connection broke, or that leadership was lost.
+	broken, deposed chan struct{}
 }
 
 // NewSender returns a sender whose streams share a rate limit.
 func NewSender(host Host, bytesPerSecond int, log *slog.Logger) *Sender {
 	s := &Sender{host: host, log: log, group: group.New()}
+	// A receiver may still have the streams from before this node's restart, so their numbers must not be used again.
+	s.mu.next = rand.Uint64()
 	s.mu.streams = make(map[uint64]*outgoing)
+	s.mu.attempts = make(map[target]*attempts)
 	s.mu.limiter.BytesPerSecond = bytesPerSecond
 	return s
 }
 
-// reserve counts n bytes of a stream as sent, and returns how long the rate limit delays them.
+// reserve counts n more bytes of a snapshot as sent, and returns how long the rate limit delays them.
 func (s *Sender) reserve(o *outgoing, n int) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.bytes += uint64(n)
+	now := clock.Monotonic()
 	s.mu.rate.bytes += uint64(n)
 	o.sent += uint64(n)
-	return s.mu.limiter.Delay(clock.Monotonic(), n)
+	wait := s.mu.limiter.Delay(now, n)
+	o.attempts.excuse(now, wait)
+	return wait
 }
 
 // Reserve charges n bytes of other transfers, such as search indexes, to the rate limit of snapshots. It returns how
@@ -93,7 +123,7 @@ func (s *Sender) Reserve(n int) time.Duration {
 	return s.mu.limiter.Delay(clock.Monotonic(), n)
 }
 
-// Sent returns how many bytes of snapshots were sent.
+// Sent returns how many bytes of snapshots were sent, including those that were sent again.
 func (s *Sender) Sent() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +140,7 @@ func (s *Sender) Start(c reactor.Core, send core.SnapshotSend) {
 	started := s.group.Start(func() {
 		err := s.stream(o, &send)
 		err = errors.Join(err, send.View.Close())
-		s.forget(o)
+		s.forget(o, err)
 		if err != nil {
 			s.log.Warn("cannot send a snapshot; retrying",
 				"shard", uint64(send.Shard), "to", uint64(send.To), "error", err)
@@ -118,7 +148,7 @@ func (s *Sender) Start(c reactor.Core, send core.SnapshotSend) {
 		reactor.Sent(c, &send, err == nil)
 	})
 	if !started {
-		s.forget(o)
+		s.forget(o, group.ErrStopping)
 		_ = send.View.Close() // a view of memory: nothing is lost
 	}
 }
@@ -128,17 +158,33 @@ func (s *Sender) register(to katakv.NodeID, shard katakv.ShardID) *outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.next++
-	o := &outgoing{to: to, shard: shard, stream: s.mu.next, acks: make(chan *wire.SnapshotAck, 1)}
+	o := &outgoing{
+		target: target{to, shard}, stream: s.mu.next, acks: make(chan *wire.SnapshotAck, maxUnreadAcks),
+		broken: make(chan struct{}, 1), deposed: make(chan struct{}, 1),
+	}
+	o.attempts = s.mu.attempts[o.target]
+	if o.attempts == nil {
+		o.attempts = &attempts{advancedAt: clock.Monotonic()}
+		s.mu.attempts[o.target] = o.attempts
+	}
 	s.mu.streams[o.stream] = o
 	s.mu.rate.begin(clock.Monotonic())
 	return o
 }
 
-func (s *Sender) forget(o *outgoing) {
+// forget removes a stream that has ended with err.
+func (s *Sender) forget(o *outgoing, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now := clock.Monotonic()
 	delete(s.mu.streams, o.stream)
-	s.mu.rate.end(clock.Monotonic())
+	s.mu.rate.end(now)
+	isRetried := err != nil && !errors.Is(err, errLeadershipLost) && !errors.Is(err, errReplicaRemoved)
+	if isRetried {
+		o.attempts.fail(now, errors.Is(err, reactor.ErrStreamRefused))
+	} else {
+		delete(s.mu.attempts, o.target)
+	}
 }
 
 // Acknowledged passes a follower's acknowledgement of snapshot chunks to the goroutine of its stream, which waits for
@@ -148,18 +194,17 @@ func (s *Sender) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 	o := s.mu.streams[ack.Stream]
 	s.mu.Unlock()
 	if o != nil && o.to == from {
-		o.putAck(ack)
+		offer(o.acks, ack)
 	}
 }
 
-// PeerDown aborts the streams to a node whose connection has broken. It injects a failing acknowledgement into each, so
-// that the stream's goroutine need not wait for its timeout.
+// PeerDown interrupts the streams to a node whose connection has broken.
 func (s *Sender) PeerDown(node katakv.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, o := range s.mu.streams {
 		if o.to == node {
-			o.putAck(&wire.SnapshotAck{Stream: o.stream, Done: true, Error: "the connection broke"})
+			offer(o.broken, struct{}{})
 		}
 	}
 }
@@ -170,91 +215,114 @@ func (s *Sender) LeadershipLost(shard katakv.ShardID) {
 	defer s.mu.Unlock()
 	for _, o := range s.mu.streams {
 		if o.shard == shard {
-			o.putAck(&wire.SnapshotAck{Stream: o.stream, Done: true, Error: "the shard has another leader"})
+			offer(o.deposed, struct{}{})
 		}
 	}
 }
 
-// putAck passes an acknowledgement to the stream's goroutine without blocking. The channel holds one, and
-// acknowledgements are cumulative, so an unread one is replaced. An unread final one (Done) is kept instead, or the
-// stream would miss its outcome. The loop is needed because other goroutines may fill or empty the channel meanwhile.
-func (o *outgoing) putAck(ack *wire.SnapshotAck) {
-	for {
-		select {
-		case o.acks <- ack:
-			return
-		default:
-		}
-		select {
-		case old := <-o.acks:
-			if old.Done {
-				ack = old
-			}
-		default:
-		}
+// offer sends a value unless the channel is full.
+func offer[T any](c chan<- T, value T) {
+	select {
+	case c <- value:
+	default:
 	}
 }
 
-// stream sends a snapshot to a follower chunk by chunk, with at most snapshotWindow chunks unacknowledged. It returns
-// nil once the follower has confirmed the whole snapshot.
+// stream sends a snapshot to a follower, as a [reactor.Delivery] decides. It returns nil once the follower has
+// confirmed the whole snapshot.
 func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 	out, err := reactor.NewOutgoing(o.stream, send)
 	if err != nil {
 		return err
 	}
 	all := slices.Clone(out.Reader.Left())
-	for acked := uint32(0); ; {
+	limits := reactor.DeliveryLimits{Window: snapshotWindow, QueryAfter: queryInterval, Timeout: snapshotTimeout}
+	d := reactor.NewDelivery(clock.Monotonic(), o.stream, limits, func() (*wire.SnapshotChunk, error) {
 		s.updateLeft(o, all, out.Reader)
-		chunk, err := out.Next(snapshotChunkBytes)
+		return s.read(o, out)
+	})
+	for done := false; !done; {
+		m := s.host.Topology().Map
+		if !reactor.HasReplica(m, o.shard, katakv.ReplicaID(send.Message.GetTo())) {
+			return errReplicaRemoved
+		}
+		wait, err := s.push(o, d, m.FeatureLevel)
 		if err != nil {
 			return err
 		}
-		for chunk.Sequence-acked >= snapshotWindow {
-			ack, err := s.await(o)
-			if err != nil {
-				return err
-			}
-			acked = max(acked, ack.Sequence)
-		}
-		if err := s.push(o, chunk); err != nil {
+		done, err = s.await(o, d, wait)
+		if err != nil {
 			return err
-		}
-		// After the last chunk, skip the acknowledgements of earlier chunks until the follower reports the outcome.
-		for chunk.Final {
-			if ack, err := s.await(o); err != nil || ack.Done {
-				return err
-			}
-		}
-	}
-}
-
-// push waits as long as the rate limit demands, and gives a chunk to the transport once its queue has capacity.
-func (s *Sender) push(o *outgoing, chunk *wire.SnapshotChunk) error {
-	if wait := s.reserve(o, len(chunk.Data)); wait > 0 && !clock.SleepUnless(s.group.Stopped(), wait) {
-		return group.ErrStopping
-	}
-	for waited := time.Duration(0); !s.host.Send(o.to, chunk); waited += snapshotRetry {
-		if waited >= snapshotTimeout {
-			return errors.New("timed out on a full send queue")
-		}
-		if !clock.SleepUnless(s.group.Stopped(), snapshotRetry) {
-			return group.ErrStopping
 		}
 	}
 	return nil
 }
 
-// await waits for the follower's next acknowledgement. It returns an error if either end has aborted the stream.
-func (s *Sender) await(o *outgoing) (*wire.SnapshotAck, error) {
-	select {
-	case ack := <-o.acks:
-		if ack.Done && ack.Error != "" {
-			return nil, fmt.Errorf("the stream was aborted: %s", ack.Error)
-		}
-		return ack, nil
-	case <-clock.After(snapshotTimeout):
-		return nil, fmt.Errorf("no answer within %v", snapshotTimeout)
-	case <-s.group.Stopped():
+// read returns the next chunk of a snapshot, once the rate limit allows it.
+func (s *Sender) read(o *outgoing, out *reactor.Outgoing) (*wire.SnapshotChunk, error) {
+	chunk, err := out.Next(snapshotChunkBytes)
+	if err != nil {
+		return nil, err
+	}
+	wait := s.reserve(o, len(chunk.Data))
+	if wait > 0 && !clock.SleepUnless(s.group.Stopped(), wait) {
 		return nil, group.ErrStopping
 	}
+	return chunk, nil
+}
+
+// push gives the next message of a stream to the transport, if one is due. It returns how long to wait for the next.
+func (s *Sender) push(o *outgoing, d *reactor.Delivery, level katakv.FeatureLevel) (time.Duration, error) {
+	message, err := d.Next(clock.Monotonic(), level)
+	switch {
+	case err != nil:
+		return 0, err
+	case message == nil:
+		return d.WakeAt() - clock.Monotonic(), nil
+	case !s.host.Send(o.to, message):
+		return snapshotRetry, nil
+	}
+	d.Sent(clock.Monotonic(), message)
+	if chunk, ok := message.(*wire.SnapshotChunk); ok {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mu.bytes += uint64(len(chunk.Data))
+	}
+	return 0, nil
+}
+
+// await handles the events of a stream: it waits at most so long for one, and then takes all that have happened. done
+// is set once the follower has the whole snapshot.
+func (s *Sender) await(o *outgoing, d *reactor.Delivery, wait time.Duration) (done bool, err error) {
+	timer := clock.NewTimer(wait)
+	defer timer.Stop()
+	for !done && err == nil {
+		select {
+		case ack := <-o.acks:
+			done, err = s.acknowledge(o, d, ack)
+		case <-o.broken:
+			err = d.Interrupt(clock.Monotonic(), s.host.Topology().Map.FeatureLevel)
+		case <-o.deposed:
+			err = errLeadershipLost
+		case <-s.group.Stopped():
+			err = group.ErrStopping
+		case <-timer.C:
+		}
+		if len(o.acks)+len(o.broken)+len(o.deposed) == 0 {
+			break
+		}
+	}
+	return done, err
+}
+
+// acknowledge gives an acknowledgement to a stream, and records its progress.
+func (s *Sender) acknowledge(o *outgoing, d *reactor.Delivery, ack *wire.SnapshotAck) (done bool, err error) {
+	now, before := clock.Monotonic(), d.Staged()
+	done, err = d.Acknowledge(now, ack)
+	if d.Staged() > before {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		o.attempts.advance(now, d.Staged())
+	}
+	return done, err
 }

@@ -49,6 +49,7 @@ const (
 	kindJoinReply          kind = 38
 	kindChallenge          kind = 39
 	kindLogin              kind = 40
+	kindSnapshotQuery      kind = 41
 )
 
 // Append appends the payload of m, its kind and its body, to dst and returns the longer slice. It keeps no reference to
@@ -101,6 +102,7 @@ var decoders = [256]func(*decoder) Message{
 	kindMapReply:           decodeMapReply,
 	kindSnapshotChunk:      decodeSnapshotChunk,
 	kindSnapshotAck:        decodeSnapshotAck,
+	kindSnapshotQuery:      func(d *decoder) Message { return &SnapshotQuery{Stream: d.uvarint()} },
 	kindProbe:              decodeProbe,
 	kindProbeAnswer:        decodeProbeAnswer,
 	kindActivity:           decodeActivity,

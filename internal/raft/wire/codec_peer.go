@@ -138,7 +138,8 @@ func (d *decoder) reply() command.Reply {
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
 //	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal... [history-budget
-//	[node log-bytes seconds (uvarints) for each copy [pressure [reliability, as in latency.go]]]]]]]]
+//	[node log-bytes seconds (uvarints) for each copy [pressure [reliability, as in latency.go
+//	[stalled(1 B) for each copy]]]]]]]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -167,7 +168,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasReliability := m.Latency.Reliability != Reliability{}
+	hasStalls := slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Stalled })
+	hasReliability := m.Latency.Reliability != Reliability{} || hasStalls
 	hasPressure := m.Pressure > 0 || hasReliability
 	hasEstimates := hasPressure ||
 		slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Node != 0 })
@@ -207,6 +209,11 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	if hasReliability {
 		dst = appendReliability(dst, m.Latency.Reliability)
+	}
+	if hasStalls {
+		for _, c := range m.Measured.Copies {
+			dst = appendBool(dst, c.Stalled)
+		}
 	}
 	return dst
 }
@@ -261,6 +268,11 @@ func decodeGossip(d *decoder) Message {
 	if d.more() {
 		m.Latency.Reliability = d.reliability()
 	}
+	if d.more() {
+		for i := range m.Measured.Copies {
+			m.Measured.Copies[i].Stalled = d.bool()
+		}
+	}
 	return m
 }
 
@@ -304,11 +316,20 @@ func (m *SnapshotAck) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindSnapshotAck))
 	dst = appendUvarints(dst, m.Stream, uint64(m.Sequence))
 	dst = appendBool(dst, m.Done)
-	return appendText(dst, m.Error)
+	dst = appendBool(appendText(dst, m.Error), m.AnswersQuery)
+	return appendUvarints(dst, uint64(m.Wanted))
 }
 
 func decodeSnapshotAck(d *decoder) Message {
-	return &SnapshotAck{Stream: d.uvarint(), Sequence: d.uint32(), Done: d.bool(), Error: d.text()}
+	m := &SnapshotAck{Stream: d.uvarint(), Sequence: d.uint32(), Done: d.bool(), Error: d.text()}
+	if d.more() {
+		m.AnswersQuery, m.Wanted = d.bool(), d.uint32()
+	}
+	return m
+}
+
+func (m *SnapshotQuery) appendTo(dst []byte) []byte {
+	return appendUvarints(append(dst, byte(kindSnapshotQuery)), m.Stream)
 }
 
 // A Probe is

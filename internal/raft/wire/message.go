@@ -237,6 +237,8 @@ type Copy struct {
 	LogBytes uint64
 	// Seconds is the estimated time until it has caught up; zero: unknown.
 	Seconds uint64
+	// Stalled is set while the snapshot does not advance, or keeps starting again.
+	Stalled bool
 }
 
 // Leading says that the sender leads a shard in a term.
@@ -322,7 +324,17 @@ type SnapshotAck struct {
 	Sequence uint32 // chunks below this one are staged
 	Done     bool   // the stream is over
 	Error    string // why the stream was refused or failed; empty if it was not
+
+	// AnswersQuery marks the answer to a [SnapshotQuery]. Wanted is then the first chunk that has not arrived.
+	AnswersQuery bool
+	Wanted       uint32
 }
 
 // Class returns ClassBulk.
 func (*SnapshotAck) Class() Class { return ClassBulk }
+
+// SnapshotQuery asks the receiver of a stream where to resume. It needs feature.ResumedSnapshots.
+type SnapshotQuery struct{ Stream uint64 }
+
+// Class returns ClassBulk, so that the query arrives after the chunks that were sent before it.
+func (*SnapshotQuery) Class() Class { return ClassBulk }

@@ -166,6 +166,8 @@ func (n *crowdNode) Read(katakv.NodeID, *wire.Forward) bool { return false }
 // Chunk and the other methods without a purpose here fail.
 func (n *crowdNode) Chunk(katakv.NodeID, *wire.SnapshotChunk) { n.unexpected("a snapshot arrives") }
 
+func (n *crowdNode) Queried(katakv.NodeID, *wire.SnapshotQuery) { n.unexpected("a snapshot arrives") }
+
 func (n *crowdNode) Acknowledged(katakv.NodeID, *wire.SnapshotAck) {
 	n.unexpected("a snapshot was sent")
 }

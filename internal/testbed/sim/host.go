@@ -53,7 +53,12 @@ func (h host) Send(to katakv.NodeID, message wire.Message) bool {
 // Chunk receives a chunk of a snapshot.
 func (h host) Chunk(from katakv.NodeID, chunk *wire.SnapshotChunk) { h.receiveChunk(from, chunk) }
 
-// Acknowledged receives the result of a snapshot stream from its receiver.
+// Queried answers the sender of a snapshot.
+func (h host) Queried(from katakv.NodeID, query *wire.SnapshotQuery) {
+	h.answerQuery(streamKey{from, query.Stream})
+}
+
+// Acknowledged receives the progress of a snapshot stream from its receiver.
 func (h host) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 	h.snapshotAcknowledged(from, ack)
 }

@@ -26,8 +26,8 @@ type network struct {
 	// loss is the share of a node's packets that are lost, in both directions. TCP retransmits them, so their messages
 	// are only late.
 	loss map[katakv.NodeID]float64
-	// damaged are the snapshot streams of which a chunk was corrupted.
-	damaged map[streamKey]bool
+	// damaged has the original data of the snapshot chunks that were corrupted.
+	damaged map[chunkKey][]byte
 	// exchanged counts the messages sent, without probes and their answers.
 	exchanged int
 	// slowest is the longest time that a message took so far.
@@ -55,7 +55,7 @@ func newNetwork(c *Cluster, opts Network) *network {
 		cluster: c, rng: newRand(c.opts.Seed, "network"), normal: opts, current: opts,
 		links: make(map[[2]katakv.NodeID]*link), lag: make(map[katakv.NodeID]time.Duration),
 		loss:    make(map[katakv.NodeID]float64),
-		damaged: make(map[streamKey]bool), catchUps: newCatchUps(c), failovers: newFailovers(c),
+		damaged: make(map[chunkKey][]byte), catchUps: newCatchUps(c), failovers: newFailovers(c),
 	}
 }
 
@@ -74,7 +74,7 @@ func (w *network) link(from, to katakv.NodeID) *link {
 func (w *network) send(from, to katakv.NodeID, m wire.Message) {
 	if c, ok := m.(*wire.SnapshotChunk); ok && len(c.Data) > 0 && chance(w.rng, w.current.Corrupt) {
 		m = w.corrupted(c)
-		w.damaged[streamKey{from, c.Stream}] = true
+		w.damaged[chunkKey{streamKey{from, c.Stream}, c.Sequence}] = c.Data
 	}
 	switch m.(type) {
 	case *wire.Probe, *wire.ProbeAnswer:

@@ -74,9 +74,10 @@ type Node struct {
 	inflight  []pendingBatch // batches of the running sync
 	waiting   []pendingBatch // batches for the next sync
 
-	staged   map[streamKey]*reactor.Incoming
+	staged   map[streamKey]*incomingSnapshot
+	outcomes map[streamKey]*wire.SnapshotAck
 	replaced map[katakv.ShardID]bool // shards with an installed snapshot of which the core does not know yet
-	sending  map[uint64]*core.SnapshotSend
+	sending  map[uint64]*outgoingSnapshot
 	streams  uint64
 	moves    int // how often the node has changed its address
 	stopping bool
@@ -159,7 +160,8 @@ func (n *Node) Start() {
 	}
 	n.meter, n.load, n.measured = usage.Meter{}, make(map[katakv.ShardID]*replicaLoad), wire.Measured{}
 	n.passing, n.writing, n.waiting, n.crashAt = false, false, nil, crashNowhere
-	n.staged, n.sending = make(map[streamKey]*reactor.Incoming), make(map[uint64]*core.SnapshotSend)
+	n.staged, n.sending = make(map[streamKey]*incomingSnapshot), make(map[uint64]*outgoingSnapshot)
+	n.outcomes = make(map[streamKey]*wire.SnapshotAck)
 	n.replaced = make(map[katakv.ShardID]bool)
 	c.logf("%v starts for the %d. time", n.id, n.life)
 	n.startTimers()

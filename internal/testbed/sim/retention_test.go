@@ -45,3 +45,28 @@ func TestNodeCatchesUpUnderSteadyWrites(t *testing.T) {
 		})
 	}
 }
+
+// The connections to a node break far more often than its snapshot takes.
+func TestSnapshotResumesAfterResets(t *testing.T) {
+	c := newCluster(t, sim.Options{
+		Seed: 7, Shards: 1, WindowBytes: 4 << 10, RetainedBytes: 400 << 10,
+		ChunkBytes: 256, ChunkInterval: 250 * time.Millisecond, Loads: []string{},
+	})
+	must(t, c.AwaitLeaders(5*time.Second))
+	workload := quiet(7).Workload
+	workload.Think = 10 * time.Millisecond
+	clients := sim.NewClients(c, workload)
+	c.Node(2).Kill()
+	must(t, c.Run(20*time.Second))
+	clients.Stop()
+	c.Node(2).Start()
+	for range 100 {
+		must(t, c.Run(600*time.Millisecond))
+		c.Reset(0, 2)
+		c.Reset(1, 2)
+	}
+	if got := c.Installs(); got != 1 {
+		t.Errorf("got %d snapshots, want 1", got)
+	}
+	must(t, c.AwaitConvergence(simcheck.NewLiveness(5*time.Second, time.Second)))
+}

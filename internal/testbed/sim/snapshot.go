@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -12,9 +13,12 @@ import (
 )
 
 const (
-	// snapshotPatience is how long a sender waits for the acknowledgement after the last chunk, and a receiver for the
-	// next chunk. It is far shorter than in a real node, so that lost streams are repeated within a run.
+	// snapshotPatience is how long a sender waits for a stream to advance, and a receiver for the next chunk. It is far
+	// shorter than in a real node, so that lost streams are repeated within a run.
 	snapshotPatience = 3 * time.Second
+	// snapshotWindow is larger than in a real node, and only each chunksPerAck-th chunk is acknowledged, because chunks
+	// are tiny here.
+	snapshotWindow, chunksPerAck = 512, 4
 	// maxIncoming bounds the snapshots that a node receives at a time, as in a real node.
 	maxIncoming = 8
 )
@@ -25,11 +29,32 @@ type streamKey struct {
 	stream uint64
 }
 
+// chunkKey identifies a chunk of a stream.
+type chunkKey struct {
+	streamKey
+	sequence uint32
+}
+
+// outgoingSnapshot is a stream that a node sends.
+type outgoingSnapshot struct {
+	core.SnapshotSend
+	*reactor.Delivery
+	// timer counts the calls of pump that were scheduled. Only the last is made.
+	timer int
+	// readyAt is when the next chunk can have been read.
+	readyAt time.Duration
+}
+
+// incomingSnapshot is a stream that a node receives.
+type incomingSnapshot struct {
+	reactor.Incoming
+	hasDamage bool
+}
+
 // sendSnapshot reads the whole view at once and begins to send its chunks. The network may lose or corrupt them.
 func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	n.streams++
 	stream := n.streams
-	n.sending[stream] = &s
 	n.cluster.witness.snapshotTaken(n, s)
 	chunks, err := n.readChunks(stream, &s)
 	if err = errors.Join(err, s.View.Close()); err != nil {
@@ -38,10 +63,19 @@ func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	}
 	n.cluster.logf("%v sends a snapshot of %v at %d to %v",
 		n.id, s.Shard, s.Message.GetSnapshot().GetMetadata().GetIndex(), s.To)
-	n.after(0, kindStream, func() { n.sendChunks(s.To, chunks) })
 	transfer := time.Duration(len(chunks)) * n.cluster.opts.ChunkInterval
 	n.cluster.longestTransfer = max(n.cluster.longestTransfer, transfer)
-	n.after(transfer+snapshotPatience, kindStream, func() { n.snapshotEnds(stream, false) })
+	read := func() (*wire.SnapshotChunk, error) {
+		chunk := chunks[0]
+		chunks = chunks[1:]
+		return chunk, nil
+	}
+	limits := reactor.DeliveryLimits{
+		Window: snapshotWindow, QueryAfter: snapshotPatience / 6, Timeout: snapshotPatience,
+	}
+	delivery := reactor.NewDelivery(n.cluster.queue.now, stream, limits, read)
+	n.sending[stream] = &outgoingSnapshot{SnapshotSend: s, Delivery: delivery}
+	n.pumpAt(stream, n.cluster.queue.now)
 }
 
 // readChunks returns all chunks of a snapshot.
@@ -61,22 +95,47 @@ func (n *Node) readChunks(stream uint64, s *core.SnapshotSend) (chunks []*wire.S
 	}
 }
 
-// sendChunks sends the first chunk and schedules the next, so that a stream costs no more events once it has ended.
-func (n *Node) sendChunks(to katakv.NodeID, chunks []*wire.SnapshotChunk) {
-	if n.sending[chunks[0].Stream] == nil {
-		return
-	}
-	n.cluster.network.send(n.id, to, chunks[0])
-	if len(chunks) > 1 {
-		n.after(n.cluster.opts.ChunkInterval, kindStream, func() { n.sendChunks(to, chunks[1:]) })
+// pumpAt schedules the next step of a stream, in place of any other.
+func (n *Node) pumpAt(stream uint64, at time.Duration) {
+	out := n.sending[stream]
+	out.timer++
+	timer := out.timer
+	n.after(max(0, max(at, out.readyAt)-n.cluster.queue.now), kindStream, func() {
+		if n.sending[stream] == out && out.timer == timer {
+			n.pump(stream, out)
+		}
+	})
+}
+
+// pump sends the next message of a stream, if one is due.
+func (n *Node) pump(stream uint64, out *outgoingSnapshot) {
+	now, m := n.cluster.queue.now, n.router.Topology().Map
+	message, err := out.Next(now, m.FeatureLevel)
+	switch {
+	case err != nil, !reactor.HasReplica(m, out.Shard, katakv.ReplicaID(out.Message.GetTo())):
+		n.snapshotEnds(stream, false)
+	case message == nil:
+		n.pumpAt(stream, out.WakeAt())
+	default:
+		n.cluster.network.send(n.id, out.To, message)
+		out.Sent(now, message)
+		out.readyAt = now + n.cluster.opts.ChunkInterval
+		n.pumpAt(stream, now)
 	}
 }
 
-// snapshotAcknowledged handles the receiver's result of a stream.
+// snapshotAcknowledged handles the receiver's progress with a stream, or its result.
 func (n *Node) snapshotAcknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
-	if out := n.sending[ack.Stream]; out != nil && out.To == from && ack.Done {
-		n.snapshotEnds(ack.Stream, ack.Error == "")
+	out := n.sending[ack.Stream]
+	if out == nil || out.To != from {
+		return
 	}
+	done, err := out.Acknowledge(n.cluster.queue.now, ack)
+	if done || err != nil {
+		n.snapshotEnds(ack.Stream, done)
+		return
+	}
+	n.pumpAt(ack.Stream, n.cluster.queue.now)
 }
 
 // snapshotEnds reports the end of a stream to the core, once.
@@ -86,19 +145,21 @@ func (n *Node) snapshotEnds(stream uint64, ok bool) {
 		return
 	}
 	delete(n.sending, stream)
-	reactor.Sent(host{n}, out, ok)
+	reactor.Sent(host{n}, &out.SnapshotSend, ok)
 }
 
-// streamsDown ends the streams from and to a node whose connection broke.
+// streamsDown interrupts the streams to a node whose connection broke.
 func (n *Node) streamsDown(peer katakv.NodeID) {
 	for stream := uint64(1); stream <= n.streams; stream++ { // in a fixed order, unlike ranging over the map
-		if out := n.sending[stream]; out != nil && out.To == peer {
-			n.snapshotEnds(stream, false)
+		out := n.sending[stream]
+		if out == nil || out.To != peer {
+			continue
 		}
-	}
-	for key := range n.staged { // the order does not matter
-		if key.from == peer {
-			n.dropStaged(key)
+		err := out.Interrupt(n.cluster.queue.now, n.router.Topology().Map.FeatureLevel)
+		if err != nil {
+			n.snapshotEnds(stream, false)
+		} else {
+			n.pumpAt(stream, n.cluster.queue.now)
 		}
 	}
 }
@@ -110,11 +171,13 @@ func (n *Node) dropStaged(key streamKey) {
 	}
 }
 
-// receiveChunk adds a chunk to its snapshot. If it is not the next chunk, the stream fails.
+// receiveChunk adds a chunk to its snapshot. It ignores all but the next chunk.
 func (n *Node) receiveChunk(from katakv.NodeID, chunk *wire.SnapshotChunk) {
 	key := streamKey{from, chunk.Stream}
 	in := n.staged[key]
 	switch {
+	case in != nil && chunk.Sequence != in.Next:
+		return
 	case in != nil:
 	case chunk.Sequence != 0:
 		return // the stream has ended already
@@ -122,30 +185,35 @@ func (n *Node) receiveChunk(from katakv.NodeID, chunk *wire.SnapshotChunk) {
 		n.answerStream(key, fmt.Errorf("%d snapshots are being received", maxIncoming))
 		return
 	default:
-		in = &reactor.Incoming{}
+		in = &incomingSnapshot{}
 		n.staged[key] = in
 		n.expireStaged(key, in)
 	}
+	sound, wasDamaged := n.cluster.network.damaged[chunkKey{key, chunk.Sequence}]
+	in.hasDamage = in.hasDamage || wasDamaged && !bytes.Equal(chunk.Data, sound)
 	err := in.Add(n.router.Topology(), n.disk.engine, chunk)
 	if err == nil && chunk.Sequence == 0 && n.search != nil {
 		n.search.indexer.ExpectSnapshot(chunk.Shard, in.Index())
 	}
 	if err == nil && !chunk.Final {
+		if in.Next%chunksPerAck == 0 {
+			n.cluster.network.send(n.id, from, &wire.SnapshotAck{Stream: key.stream, Sequence: in.Next})
+		}
 		return
 	}
 	delete(n.staged, key)
 	if err == nil {
-		if n.cluster.network.damaged[key] {
+		if in.hasDamage {
 			n.cluster.fail(fmt.Errorf("%v takes a snapshot of %v from %v for whole that was damaged on its way",
 				n.id, chunk.Shard, from))
 		}
-		n.reactor.Received(from, in)
+		n.reactor.Received(from, &in.Incoming)
 	}
 	n.answerStream(key, err)
 }
 
 // expireStaged drops a stream that receives no chunk for snapshotPatience.
-func (n *Node) expireStaged(key streamKey, in *reactor.Incoming) {
+func (n *Node) expireStaged(key streamKey, in *incomingSnapshot) {
 	seen := in.Next
 	n.after(snapshotPatience, kindStream, func() {
 		switch {
@@ -158,10 +226,22 @@ func (n *Node) expireStaged(key streamKey, in *reactor.Incoming) {
 	})
 }
 
+// answerQuery tells the sender of a stream where to resume, or how the stream has ended.
+func (n *Node) answerQuery(key streamKey) {
+	ack := &wire.SnapshotAck{Stream: key.stream, AnswersQuery: true}
+	if in := n.staged[key]; in != nil {
+		ack.Sequence, ack.Wanted = in.Next, in.Next
+	} else if outcome := n.outcomes[key]; outcome != nil {
+		ack = outcome
+	}
+	n.cluster.network.send(n.id, key.from, ack)
+}
+
 func (n *Node) answerStream(key streamKey, err error) {
 	ack := &wire.SnapshotAck{Stream: key.stream, Done: true}
 	if err != nil {
 		ack.Error = err.Error()
 	}
+	n.outcomes[key] = ack
 	n.cluster.network.send(n.id, key.from, ack)
 }
