@@ -14,7 +14,6 @@ import (
 	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
-	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -239,11 +238,7 @@ func (n *Node) Checksums() ([]Checksum, error) {
 // Redis replica describes its master, so that Redis tools can monitor the link. -1 seconds means that the lag is
 // unknown.
 func followInfo(f *link.Status) []Field {
-	other, err := placement.ParseFollowed(f.Follow)
-	if err != nil {
-		return nil // the map was checked
-	}
-	host, port, _ := net.SplitHostPort(other.Addrs[0])
+	host, port, _ := net.SplitHostPort(f.Address())
 	state := "up"
 	if f.Problem != "" {
 		state = "down"

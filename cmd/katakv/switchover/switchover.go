@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,22 +115,31 @@ func (s *Switchover) locate(ctx context.Context, role *standby.Role) (*adminapi.
 	if err != nil {
 		return nil, err
 	}
-	if s.Primary != "" {
-		followed.Addrs = []string{s.Primary}
+	// The learned nodes come first: those in the URL may have been replaced.
+	addrs := slices.Clone(role.PrimaryNodes)
+	for _, addr := range followed.Addrs {
+		if !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
 	}
-	for _, s.Primary = range s.Resolve(ctx, followed.Addrs) {
+	if s.Primary != "" {
+		addrs = []string{s.Primary}
+	}
+	for _, s.Primary = range s.Resolve(ctx, addrs) {
 		var old *adminapi.ClusterView
 		if old, err = adminapi.FetchCluster(ctx, s.Primary, probeTimeout); err != nil {
 			continue
 		}
 		if old.Cluster != role.Primary.String() {
-			return nil, fmt.Errorf("the cluster at %s is not the primary of this standby", s.Primary)
+			err = fmt.Errorf("the cluster at %s is not the primary of this standby", s.Primary)
+			continue
 		}
 		// If an interrupted run has already demoted the old primary, keep the URL that it replicates from.
 		s.Follow = cmp.Or(old.Settings.Follow, s.Follow, reverseURL(followed, view))
 		return old, nil
 	}
-	return nil, fmt.Errorf("%w\nA switchover needs the primary. If that is lost, use 'katakv promote'", err)
+	return nil, fmt.Errorf("%w\nA switchover needs the primary. Name one of its nodes with --primary. "+
+		"If it is lost, use 'katakv promote'", err)
 }
 
 // reverseURL returns the URL from which the old primary will replicate after a switchover. It lists the plain ports of

@@ -18,4 +18,7 @@ const (
 	NoScriptLastSave katakv.FeatureLevel = 17
 	// ResumedSnapshots lets the sender of a Raft snapshot ask for the receiver's position, and continue there.
 	ResumedSnapshots katakv.FeatureLevel = 17
+	// NewPrimaryURL lets an operator change the URL of a standby that has data. An older node would forget which
+	// cluster that data is from, and replace it with a base copy of whichever answers.
+	NewPrimaryURL katakv.FeatureLevel = 17
 )

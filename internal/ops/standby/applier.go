@@ -99,6 +99,23 @@ func (a *Applier) Load() (err error) {
 	return err
 }
 
+// RememberNodes stores the plain ports of a cluster's nodes, if that is still the primary. Call it between steps.
+func (a *Applier) RememberNodes(cluster katakv.ClusterID, nodes []string) error {
+	if !a.loaded {
+		if err := a.Load(); err != nil {
+			return err
+		}
+	}
+	s := &a.state
+	if s.Promoted || s.Primary != cluster || slices.Equal(s.Nodes, nodes) {
+		return nil
+	}
+	s.Nodes = nodes
+	err := s.store(a.cluster)
+	a.loaded = err == nil
+	return err
+}
+
 // step is [Applier.Step] without the handling of errors. It fetches and applies the changes of all slots that have a
 // cursor, and then makes a base copy of the first shard of the primary that has none.
 func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
@@ -172,7 +189,7 @@ func (a *Applier) request() *Request {
 	s := &a.state
 	return &Request{
 		Cluster: s.Primary, FeatureLevel: a.cluster.Map().FeatureLevel, Cursors: s.Cursors,
-		CatalogEpoch: s.Catalog.Epoch,
+		CatalogEpoch: s.Catalog.Epoch, Nodes: s.Nodes,
 	}
 }
 

@@ -33,6 +33,8 @@ type Request struct {
 	// Slot is the first slot of the shard to copy.
 	Slot katakv.Slot `json:"slot,omitempty"`
 
+	// Nodes are further plain ports to which the request may go. They are not sent.
+	Nodes []string `json:"-"`
 	// Denied is set by the primary, from the permissions of the user who asks.
 	Denied Denied `json:"-"`
 }

@@ -24,6 +24,8 @@ type Role struct {
 	// Primary is the cluster that it replicates or was promoted from.
 	Primary    katakv.ClusterID `json:"primary,string,omitempty"`
 	PrimaryURL string           `json:"primaryURL,omitempty"`
+	// PrimaryNodes are the plain ports that were last learned from it.
+	PrimaryNodes []string `json:"primaryNodes,omitempty"`
 	Point
 	Problem string `json:"problem,omitempty"`
 	LeftOut string `json:"leftOut,omitempty"`
@@ -94,7 +96,8 @@ func (s *State) Role(link Link) Role {
 	}
 	r.Promoted, r.Primary, r.Point, r.Problem, r.LeftOut = s.Promoted, s.Primary, s.Point, s.Problem, s.LeftOut
 	r.CatalogEpoch, r.Users, r.OwnUsers, r.Handover = s.Catalog.Epoch, s.Catalog.Users, s.Catalog.Own, s.Handover
-	if r.PrimaryURL = s.Link.Follow; s.Staging.empty() && !s.Promoted && !s.Instant.IsZero() {
+	r.PrimaryURL, r.PrimaryNodes = s.Link.Follow, s.Nodes
+	if s.Staging.empty() && !s.Promoted && !s.Instant.IsZero() {
 		r.Applied = s.Cursors
 	}
 	return r

@@ -222,6 +222,33 @@ func TestStopsWhenThePrimaryChanges(t *testing.T) {
 	}
 }
 
+func TestNewURLKeepsProgressAndIdentity(t *testing.T) {
+	p := newPair(t, 1, 1)
+	p.primary.do("set", "key", 1)
+	p.wantSynced()
+	must(t, p.applier.RememberNodes(1, []string{"b:3"}))
+	must(t, p.applier.RememberNodes(3, []string{"of another cluster:3"}))
+	p.restart()
+	p.wantSynced()
+	if got := p.applier.State().Nodes; len(got) != 1 || got[0] != "b:3" {
+		t.Errorf("after a restart, the primary's nodes are %v", got)
+	}
+
+	primary := p.primary
+	p.primary, p.link.Follow = newCluster(t, 3, 1), "katakv://wrong:3"
+	p.restart()
+	if _, err := p.step(); !errors.Is(err, standby.ErrStopped) || p.standby.do("exists", "key").Int != 1 {
+		t.Fatalf("at the URL of another cluster: got %v, want a stop that keeps the key", err)
+	}
+
+	p.primary, p.link.Follow = primary, "katakv://c:3"
+	p.restart()
+	if isCopying, err := p.step(); isCopying || err != nil || p.applier.State().Nodes != nil {
+		t.Errorf("at a new URL of the primary: got base copy %v, %v, nodes %v", isCopying, err, p.applier.State().Nodes)
+	}
+	p.wantSynced()
+}
+
 func TestPromotionEndsReplication(t *testing.T) {
 	p := newPair(t, 1, 1)
 	p.catchUp()

@@ -64,6 +64,8 @@ type State struct {
 	Link    Link   `json:"link"`
 	// Primary is the cluster whose data the standby has; zero: none yet.
 	Primary katakv.ClusterID `json:"primary,string,omitempty"`
+	// Nodes are plain ports that Primary has advertised. They are used besides those in the link's URL.
+	Nodes []string `json:"nodes,omitempty"`
 	// Cursors are those after the last staged batch.
 	Cursors Cursors `json:"cursors,omitempty"`
 	Staging staging `json:"staging"`
@@ -162,10 +164,12 @@ func (s *State) store(c Cluster, records ...internode.StandbyRecord) error {
 	return nil
 }
 
-// Continues reports whether the state belongs to the same period as a standby, and the same primary, as a link.
+// Continues reports whether the state belongs to the same period as a standby, and the same primary, as a link. A new
+// URL names the same primary, unless a demotion has set it.
 func (s *State) Continues(link Link) bool {
-	return s.Version > 0 && s.Link.Since == link.Since &&
-		(link.Follow == "" || s.Link.Follow == link.Follow || s.Promoted)
+	isNewURL := link.Follow != "" && s.Link.Follow != link.Follow
+	isDemotion := isNewURL && !s.Promoted && s.Next != nil && s.Next.Follow == link.Follow
+	return s.Version > 0 && s.Link.Since == link.Since && !isDemotion
 }
 
 // adopt converts the stored replication state for link, the replication settings in the caller's cluster map. If link
@@ -198,6 +202,14 @@ func (s *State) adopt(link Link, origin *Origin) error {
 		// An operator has accepted the changed primary: forget the old identity, and copy everything again.
 		if link.Resync > was.Resync {
 			s.Primary, s.Cursors, s.Stopped, s.Problem, s.Catalog.Epoch = 0, nil, "", "", 0
+			s.Nodes = nil
+		}
+		// A new URL may be meant to avoid the learned addresses, or to correct one that has led to another cluster.
+		if link.Follow != "" && link.Follow != was.Follow {
+			s.Nodes = nil
+			if s.Stopped == errOtherCluster.Text {
+				s.Stopped, s.Problem = "", ""
+			}
 		}
 	}
 	s.Link = link

@@ -35,11 +35,16 @@ func (s *Info) RoleName() string {
 func (s *Info) Role(r *control.Request) {
 	if primary, standby := s.primary(); standby {
 		host, port := control.HostPort(primary)
+		info := s.Backend.Info()
+		if current := valueOf(info, "master_host"); current != "" { // the node in the setting may have been replaced
+			host = current
+			port, _ = strconv.Atoi(valueOf(info, "master_port")) // it is from a checked address
+		}
 		r.W.ArrayHeader(5)
 		r.W.BulkString("slave")
 		r.W.BulkString(host)
 		r.W.Int(int64(port))
-		r.W.BulkString(linkState(s.Backend.Info()))
+		r.W.BulkString(linkState(info))
 		r.W.Int(0)
 		return
 	}

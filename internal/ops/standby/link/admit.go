@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby"
@@ -35,8 +36,8 @@ func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 
 // checkFollow validates an operator's change of the setting follow, which names the primary to replicate. That setting
 // makes the cluster read-only and overwrites its keys, so likely mistakes are refused first: a URL of this cluster
-// itself, a cluster that has keys of its own, and an HTTP port in place of a plain port. An unreachable primary is
-// accepted.
+// itself, a cluster that has keys of its own or of another primary, and an HTTP port in place of a plain port. An
+// unreachable primary is accepted.
 func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
 	m := r.config.Node.Map()
@@ -48,7 +49,8 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 	}
 	wanted := standby.LinkOf(m)
 	wanted.Follow = change.Follow
-	switch status, err := r.ReadStatus(ctx, wanted); {
+	status, err := r.ReadStatus(ctx, wanted)
+	switch {
 	case err != nil:
 		return err
 	case status.Promoted:
@@ -57,13 +59,18 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 	case change.Resync && !status.Stopped:
 		return katakv.Errorf(katakv.CodeInvalid, "replication has not stopped for a change of the primary: "+
 			"there is nothing to resync")
-	case change.Resync, status.Started: // the keys came from the primary, so the cluster need not be empty
+	case change.Resync:
 		return nil
 	case r.isOwn(ctx, m, other):
 		return katakv.Errorf(katakv.CodeInvalid, "a cluster cannot follow itself: name the plain ports of the "+
 			"primary cluster, and send the command to the standby")
 	}
-	if err := r.checkEmpty(ctx, m); err != nil {
+	if status.Started { // the keys came from the primary, so the cluster need not be empty
+		err = r.checkSamePrimary(ctx, wanted, other)
+	} else {
+		err = r.checkEmpty(ctx, m)
+	}
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
@@ -71,6 +78,27 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 	for _, addr := range other.Addrs {
 		if speaksHTTP(ctx, addr, r.config.Access.options(other).TLS) {
 			return invalid("%s is an HTTP port: name the plain ports of the primary (7300 by default)", addr)
+		}
+	}
+	return nil
+}
+
+// checkSamePrimary validates a new URL for a standby that has begun to replicate. Addresses that do not answer are
+// accepted, since each request names the cluster that it is meant for.
+func (r *Replicator) checkSamePrimary(ctx context.Context, wanted standby.Link, other placement.Followed) error {
+	s, err := standby.ReadState(r.Cluster(ctx))
+	isNewURL := s.Continues(wanted) && s.Link.Follow != wanted.Follow
+	if err != nil || !isNewURL || s.Primary == 0 {
+		return err
+	}
+	if r.config.Node.Map().FeatureLevel < feature.NewPrimaryURL {
+		return invalid("changing a standby's URL needs feature level %d: finish the upgrade of this cluster first",
+			feature.NewPrimaryURL)
+	}
+	for i, id := range r.clusterIDs(ctx, other) {
+		if id != "" && id != s.Primary.String() {
+			return invalid("%s belongs to another cluster than this standby's primary: check the address. "+
+				"To replace this standby's data with that cluster's, use 'katakv demote --force'", other.Addrs[i])
 		}
 	}
 	return nil
@@ -112,6 +140,9 @@ func (r *Replicator) checkEmpty(ctx context.Context, m *placement.Map) error {
 		switch {
 		case reply.Err != nil:
 			return katakv.Errorf(katakv.CodeTryAgain, "check that this cluster is empty: %v", reply.Err)
+		case reply.Int != 0 && m.Settings.Follow != "":
+			return invalid("this standby has keys, and has not yet recorded which cluster they are from: " +
+				"wait until it has replicated. To replace its data, use 'katakv demote --force'")
 		case reply.Int != 0:
 			return katakv.Errorf(katakv.CodeInvalid, "this cluster has keys, and a new standby must be empty: "+
 				"check that the command went to the standby, and empty that with FLUSHALL. "+
@@ -134,9 +165,14 @@ func (r *Replicator) isOwn(ctx context.Context, m *placement.Map, other placemen
 	}
 	// A node may also be reachable under a name that the cluster map lacks, so request the cluster id from each
 	// address.
+	return slices.Contains(r.clusterIDs(ctx, other), m.Cluster.String())
+}
+
+// clusterIDs returns the cluster of the node at each address of a URL, or "" for one that does not answer.
+func (r *Replicator) clusterIDs(ctx context.Context, other placement.Followed) []string {
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 	source, options := remote.FromCluster(other.Addrs), r.config.Access.options(other)
 	source.User, source.Password, source.TLS = options.User, options.Password, options.TLS
-	return slices.Contains(source.ClusterIDs(ctx), m.Cluster.String())
+	return source.ClusterIDs(ctx)
 }

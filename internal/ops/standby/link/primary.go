@@ -17,12 +17,13 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/ops/redisdata/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 )
 
 const (
-	// dialTimeout is how long a node may take to accept a connection and name its HTTP port, before the next is tried.
+	// dialTimeout is how long a node may take to accept a connection and name its HTTP port.
 	dialTimeout = 3 * time.Second
 	// stallTimeout is how long a node may be silent. It covers the attempts at a cut in a busy primary.
 	stallTimeout = 15 * time.Second
@@ -52,18 +53,28 @@ type primary struct {
 	options client.Options
 	http    *http.Client
 
-	next int    // index of the plain port to try next
-	node string // the HTTP port in use, or ""
+	// contact is contactPort, except in tests.
+	contact func(ctx context.Context, addr string) contact
+
+	// cluster is the one whose data the standby has, or zero. learned are further plain ports of it.
+	cluster katakv.ClusterID
+	learned []string
+
+	node      contact // the node in use, or the zero value
+	lastTried string  // the plain port that was chosen last
+	isDirect  *bool   // whether node is reached at its advertised address; nil: not checked yet
 
 	supported bool // see checkLevel
 }
 
 func newPrimary(ctx context.Context, followed placement.Followed, access Access) *primary {
 	options := access.options(followed)
-	return &primary{
+	p := &primary{
 		ctx: ctx, addrs: followed.Addrs, options: options,
 		http: &http.Client{Transport: &http.Transport{TLSClientConfig: options.TLS, DialContext: dialWatched}},
 	}
+	p.contact = p.contactPort
+	return p
 }
 
 // Changes implements [standby.Primary].
@@ -77,6 +88,7 @@ func (p *primary) Copy(request *standby.Request, take func(*standby.Message) err
 }
 
 func (p *primary) post(path string, request *standby.Request, take func(*standby.Message) error) error {
+	p.cluster, p.learned = request.Cluster, request.Nodes
 	if err := p.checkLevel(); err != nil {
 		return err
 	}
@@ -116,10 +128,10 @@ func (p *primary) ask(method, path string, body []byte, read func(io.Reader) err
 	}
 	defer func() {
 		if err != nil {
-			p.node = ""
+			p.node = contact{}
 		}
 	}()
-	where := url.URL{Scheme: "http", Host: p.node, Path: path}
+	where := url.URL{Scheme: "http", Host: p.node.http, Path: path}
 	if p.options.TLS != nil {
 		where.Scheme = "https"
 	}
@@ -148,23 +160,32 @@ func (p *primary) ask(method, path string, body []byte, read func(io.Reader) err
 	return err
 }
 
-// findNode chooses the node of the primary that gets the HTTP requests, unless one is chosen already. The setting
-// follow lists only plain (Redis) ports, so it tries these round-robin until one reports its node's HTTP port.
-func (p *primary) findNode() (err error) {
-	for tried := 0; p.node == "" && tried < len(p.addrs); tried++ {
-		p.node, err = p.httpPortOf(p.addrs[p.next])
-		p.next = (p.next + 1) % len(p.addrs)
-	}
+// contactPort asks the node whose plain (Redis) port is at addr for its cluster and HTTP port. The host of the HTTP
+// address is that of addr, which the standby is known to reach.
+func (p *primary) contactPort(ctx context.Context, addr string) contact {
+	c := contact{plain: addr}
+	info, err := p.serverInfo(ctx, addr)
 	if err != nil {
-		return fmt.Errorf("connect to the primary: %w", err)
+		c.err = err
+		return c
 	}
-	return nil
+	host, _, _ := net.SplitHostPort(addr) // it was dialed
+	for line := range strings.Lines(info) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); name {
+		case "http_port":
+			c.http = net.JoinHostPort(host, value)
+		case remote.ClusterIDField:
+			c.cluster = value
+		}
+	}
+	if c.http == "" {
+		c.err = fmt.Errorf("%s is not a node of a running KataKV cluster", addr)
+	}
+	return c
 }
 
-// httpPortOf returns the HTTP address of the primary's node whose plain (Redis) port is at addr. The port number comes
-// from INFO. The host is that of addr, which the standby is known to reach.
-func (p *primary) httpPortOf(addr string) (string, error) {
-	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout)
+func (p *primary) serverInfo(ctx context.Context, addr string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := client.Dial(ctx, addr, p.options)
 	if err != nil {
@@ -172,16 +193,7 @@ func (p *primary) httpPortOf(addr string) (string, error) {
 	}
 	defer func() { _ = conn.Close() }()
 	info, err := conn.Do(ctx, "INFO", "server")
-	if err != nil {
-		return "", err
-	}
-	host, _, err := net.SplitHostPort(addr)
-	for line := range strings.Lines(info.Text()) {
-		if port, found := strings.CutPrefix(strings.TrimSpace(line), "http_port:"); found {
-			return net.JoinHostPort(host, port), err
-		}
-	}
-	return "", fmt.Errorf("%s is not a node of a running KataKV cluster", addr)
+	return info.Text(), err
 }
 
 func dialWatched(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -24,7 +24,7 @@ func TestOlderPrimaryIsRefused(t *testing.T) {
 			http.Error(w, `{"message":"asked for changes"}`, http.StatusConflict)
 		}))
 		p := newPrimary(t.Context(), placement.Followed{}, Access{})
-		p.node = server.Listener.Addr().String()
+		p.node.http = server.Listener.Addr().String()
 		if err := p.Changes(&standby.Request{}, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("level %d: got %v, want %q", level, err, want)
 		}

@@ -162,6 +162,7 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 		return
 	}
 	applier := standby.NewApplier(r.Cluster(ctx), link, origin)
+	var nodes nodeLearner
 	for last := (progress{}); ctx.Err() == nil; {
 		began := clock.Monotonic()
 		more, err := applier.Step(p, clock.Wall())
@@ -170,6 +171,7 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 		}
 		state := applier.State()
 		last = last.log(r.config.Logger, &state, err)
+		nodes.update(p, applier, err == nil)
 		switch {
 		case errors.Is(err, standby.ErrStopped) && state.Stopped != "":
 			return // Run starts again once the operator's decision has changed the link

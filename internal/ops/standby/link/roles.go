@@ -193,6 +193,9 @@ func (r *Replicator) probe(ctx context.Context, d standby.Demotion, own *standby
 	}
 	p := newPrimary(ctx, followed, r.config.Access)
 	defer p.http.CloseIdleConnections()
+	if own.Follow == d.Follow { // the command is repeated, perhaps long after
+		p.cluster, p.learned = own.Primary, own.PrimaryNodes
+	}
 	var other standby.Role
 	if err = p.get(standby.RolePath, &other); err == nil {
 		if err := standby.CheckDemotion(d, own, &other); err != nil {

@@ -3,8 +3,10 @@ package link
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv/internal/ops/standby"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // stoppedAdvice tells the operator of a standby what to do once the primary's identity has changed.
@@ -16,12 +18,26 @@ type Status struct {
 	standby.Link
 	// Point is zero during a base copy.
 	standby.Point
+	// Nodes are the learned plain ports of the primary.
+	Nodes []string
 	// Started is set if the standby's keys are copies from the primary.
 	Started bool
 	// Stopped is set if replication waits for an operator's decision, and Promoted once it has ended.
 	Stopped, Promoted bool
 	// Problem is why replication is interrupted. LeftOut says what is not replicated, and why.
 	Problem, LeftOut string
+}
+
+// Address returns a plain port of the primary: the first in the URL, unless the primary's nodes have others by now.
+func (s *Status) Address() string {
+	followed, err := placement.ParseFollowed(s.Follow)
+	if err != nil {
+		return "" // the map was checked
+	}
+	if len(s.Nodes) == 0 || slices.Contains(s.Nodes, followed.Addrs[0]) {
+		return followed.Addrs[0]
+	}
+	return s.Nodes[0]
 }
 
 // Status returns the replication progress that this node has last polled, or nil if the cluster is no standby. Progress
@@ -55,7 +71,7 @@ func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status,
 	}
 	if s.Continues(link) {
 		status.Started, status.Promoted = true, s.Promoted
-		status.Problem, status.LeftOut = s.Problem, s.LeftOut
+		status.Problem, status.LeftOut, status.Nodes = s.Problem, s.LeftOut, s.Nodes
 		// After 'katakv recover' the cluster has another id and may lack writes, so the stored cut no longer holds.
 		if s.Link.By == link.By {
 			status.Point = s.Point
