@@ -7,14 +7,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
 // hierarchies is where Linux distributions mount control groups.
 const hierarchies = "/sys/fs/cgroup"
 
-// Group is a control group with a memory limit.
+// Group is a control group with a memory limit or a CPU quota.
 type Group struct{ dir string }
 
 // controller is a place for new groups, with the file names of its version.
@@ -39,17 +38,24 @@ func Create(limitBytes int64) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(c.parent, "katakv-bench-")
+	g, err := createIn(c.parent)
 	if err != nil {
-		return nil, fmt.Errorf("create a control group, which needs root: %w", err)
+		return nil, err
 	}
-	g := &Group{dir: dir}
-	err = os.WriteFile(filepath.Join(dir, c.limitFile), strconv.AppendInt(nil, limitBytes, 10), 0)
+	err = g.write(c.limitFile, limitBytes)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("set the memory limit: %w", err), g.Remove())
 	}
-	_ = os.WriteFile(filepath.Join(dir, c.swapFile), []byte("0"), 0) // absent if the kernel has no swap
+	_ = g.write(c.swapFile, 0) // absent if the kernel has no swap
 	return g, nil
+}
+
+func createIn(parent string) (*Group, error) {
+	dir, err := os.MkdirTemp(parent, "katakv-bench-")
+	if err != nil {
+		return nil, fmt.Errorf("create a control group, which needs root: %w", err)
+	}
+	return &Group{dir: dir}, nil
 }
 
 // At returns the existing group with the given directory.
@@ -66,6 +72,15 @@ func (g *Group) Remove() error { return os.Remove(g.dir) }
 
 // findController locates the memory controller below root. membership is the text of /proc/self/cgroup.
 func findController(root, membership string) (controller, error) {
+	parent, isUnified, err := findParent(root, membership, "memory")
+	if isUnified {
+		return controller{parent, "memory.max", "memory.swap.max"}, err
+	}
+	return controller{parent, "memory.limit_in_bytes", "memory.swappiness"}, err
+}
+
+// findParent returns the directory for new groups with the named controller. isUnified is set for version 2.
+func findParent(root, membership, name string) (parent string, isUnified bool, err error) {
 	unified := "/"
 	for line := range strings.Lines(membership) {
 		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -73,22 +88,22 @@ func findController(root, membership string) (controller, error) {
 		if names == "" {
 			unified = path
 		}
-		if slices.Contains(strings.Split(names, ","), "memory") {
-			parent := filepath.Join(root, "memory", path)
+		if slices.Contains(strings.Split(names, ","), name) {
+			parent := filepath.Join(root, name, path)
 			if _, err := os.Stat(parent); err != nil {
-				parent = filepath.Join(root, "memory") // a container sees its own group as the root
+				parent = filepath.Join(root, name) // a container sees its own group as the root
 			}
-			return controller{parent, "memory.limit_in_bytes", "memory.swappiness"}, nil
+			return parent, false, nil
 		}
 	}
 	for path := filepath.Join("/", unified); ; path = filepath.Dir(path) {
 		parent := filepath.Join(root, path)
 		enabled, _ := os.ReadFile(filepath.Join(parent, "cgroup.subtree_control")) // unreadable means unusable
-		if slices.Contains(strings.Fields(string(enabled)), "memory") {
-			return controller{parent, "memory.max", "memory.swap.max"}, nil
+		if slices.Contains(strings.Fields(string(enabled)), name) {
+			return parent, true, nil
 		}
 		if path == "/" {
-			return controller{}, fmt.Errorf("no control group in %s enables the memory controller", root)
+			return "", false, fmt.Errorf("no control group in %s enables the %s controller", root, name)
 		}
 	}
 }
