@@ -112,24 +112,18 @@ func writePlan(w io.Writer, plan *adminapi.Plan, heading string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(t, "%s: %s.\n", heading, plan.Summary)
 	writeSplits(t, plan)
-	if len(plan.Moves) == 0 {
+	switch {
+	case len(plan.Moves)+len(plan.Waiting) == 0:
 		_, _ = fmt.Fprintln(t, "No replica has to move.")
-	} else {
+	case len(plan.Moves) == 0:
+		_, _ = fmt.Fprint(t, "No replica can move yet.\n\n")
+		writeNodes(t, plan)
+	default:
 		_, _ = fmt.Fprintf(t, "%s\n\n", describeCost(plan))
 		writeNodes(t, plan)
-		_, _ = fmt.Fprintln(t, "\nSHARD\tFROM\tTO\tSIZE")
 	}
-	for i := range plan.Moves {
-		if i == maxMovesShown && len(plan.Moves) > maxMovesShown+1 {
-			_, _ = fmt.Fprintf(t, "and %d more: see --json\n", len(plan.Moves)-i)
-			break
-		}
-		m, size := &plan.Moves[i], "-"
-		if m.Bytes != nil && m.Target != 0 {
-			size = sizeText(*m.Bytes)
-		}
-		_, _ = fmt.Fprintf(t, "%v\t%s\t%s\t%s\n", m.Shard, nodeOrNone(m.Source), nodeOrNone(m.Target), size)
-	}
+	writeMoves(t, "", plan.Moves)
+	writeMoves(t, "Waiting for disk space:\n", plan.Waiting)
 	if len(plan.Moves) > 0 && plan.Spare > 0 {
 		_, _ = fmt.Fprintf(t, "\nDuring the change, all shards tolerate the failure of any %s.\n",
 			nodesText(plan.Spare))
@@ -152,8 +146,10 @@ func describeCost(plan *adminapi.Plan) string {
 			copies++
 		}
 	}
-	text := fmt.Sprintf("%s will be copied and %d removed. The minimum is %s.",
-		english.Count(copies, "replica"), len(plan.Moves)-copies, english.Count(plan.Least, "move"))
+	text := fmt.Sprintf("%s will be copied and %d removed.", english.Count(copies, "replica"), len(plan.Moves)-copies)
+	if !plan.BySize {
+		text += fmt.Sprintf(" The minimum is %s.", english.Count(plan.Least, "move"))
+	}
 	switch cost := plan.Cost; {
 	case copies == 0:
 		return text
@@ -169,15 +165,32 @@ func describeCost(plan *adminapi.Plan) string {
 	}
 }
 
-// writeNodes writes a table row for each node that a plan affects, with its numbers of replicas and leaders before and
-// after.
+// writeNodes writes a table row for each node, with its replicas, leaders, bytes and free space before and after a
+// plan, and its present load.
 func writeNodes(w io.Writer, plan *adminapi.Plan) {
-	_, _ = fmt.Fprintln(w, "NODE\tREPLICAS\tLEADS")
+	_, _ = fmt.Fprintln(w, "NODE\tREPLICAS\tLEADS\tDATA\tFREE\tOPS/S")
 	for _, n := range plan.Nodes {
-		if n.Before != n.After {
-			_, _ = fmt.Fprintf(w, "%v\t%d -> %d\t%d -> %d\n",
-				n.ID, n.Before.Replicas, n.After.Replicas, n.Before.Leads, n.After.Leads)
+		_, free, operations := usageCells(n.Usage)
+		if n.Usage != nil && n.Usage.Disk != (placement.Disk{}) {
+			free += " -> " + sizeText(n.Usage.Disk.FreeBytes+n.Before.Bytes-n.After.Bytes)
 		}
+		_, _ = fmt.Fprintf(w, "%v\t%d -> %d\t%d -> %d\t%s -> %s\t%s\t%s\n",
+			n.ID, n.Before.Replicas, n.After.Replicas, n.Before.Leads, n.After.Leads,
+			sizeText(n.Before.Bytes), sizeText(n.After.Bytes), free, operations)
+	}
+}
+
+// writeMoves writes a table of moves below a title, unless there are none.
+func writeMoves(w io.Writer, title string, moves []adminapi.Move) {
+	if len(moves) > 0 {
+		_, _ = fmt.Fprintf(w, "\n%s%s\n", title, strings.Join(moveColumns, "\t"))
+	}
+	for i := range moves {
+		if i == maxMovesShown && len(moves) > maxMovesShown+1 {
+			_, _ = fmt.Fprintf(w, "and %d more: see --json\n", len(moves)-i)
+			break
+		}
+		_, _ = fmt.Fprintln(w, strings.Join(moveCells(&moves[i]), "\t"))
 	}
 }
 

@@ -74,9 +74,7 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 		fmt.Fprintf(&b, "Replaced data and files on %v, to delete when you no longer need them: %v\n",
 			view.Self, view.Kept)
 	}
-	if view.Moving+view.Planned > 0 {
-		fmt.Fprintf(&b, "Replica moves: %d running, %d planned\n", view.Moving, view.Planned)
-	}
+	b.WriteString(describeMoves(view))
 	b.WriteString(describeCatchUps(view))
 	if view.Settings.Hold {
 		b.WriteString("Replica moves are paused. To resume them: katakv set hold=false\n")

@@ -11,7 +11,10 @@ import (
 // nodeTable formats the node table of 'katakv status'. The STATE column adds the first that applies of unreachable,
 // lagging and reindexing, and then any warnings about the node's disk or network.
 func nodeTable(view *adminapi.ClusterView) string {
-	rows := [][]string{{"NODE", "STATE", "ZONE", "REPLICAS", "LEADERS", "PEER", "CLUSTER", "PLAIN", "HTTP", "VERSION"}}
+	rows := [][]string{{
+		"NODE", "STATE", "ZONE", "REPLICAS", "LEADERS", "DATA", "FREE", "OPS/S",
+		"PEER", "CLUSTER", "PLAIN", "HTTP", "VERSION",
+	}}
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
 		state, a := n.State, n.Addresses
@@ -35,8 +38,9 @@ func nodeTable(view *adminapi.ClusterView) string {
 		if n.DiskNearlyFull {
 			state += ", DISK NEARLY FULL"
 		}
+		data, free, operations := usageCells(n.Usage)
 		rows = append(rows, []string{
-			n.ID.String(), state, n.Zone, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leads),
+			n.ID.String(), state, n.Zone, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leads), data, free, operations,
 			a.Peer, a.Cluster, a.Plain, a.HTTP, cmp.Or(n.Version, "-"),
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/english"
 )
@@ -52,6 +53,9 @@ func waitSettled(cmd *cobra.Command,
 				"resume them with 'katakv set hold=false'", english.Count(view.Planned, "replica move"))
 		case err == nil:
 			answered, reason = time.Now(), awaited(view)
+			if reason == "" && view.Waiting > 0 && view.Moving == 0 {
+				reason = problems.DescribeMissingSpace(view.Waiting, view.MissingBytes)
+			}
 			if err := p.show(view); err != nil || reason == "" && view.Moving+view.Planned == 0 {
 				return view, err
 			}

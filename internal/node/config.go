@@ -63,6 +63,8 @@ type Config struct {
 	MemTableBytes          int64
 	WindowBytes            int
 	SnapshotBytesPerSecond int
+	// CapacityBytes is [placement.Disk.CapacityBytes].
+	CapacityBytes int64
 
 	// Account has the sizes of [Node.Memory].
 	Account account.Limits

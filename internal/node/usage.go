@@ -157,17 +157,25 @@ func (n *Node) measure() {
 	var refused []string
 	catchUps := statetransfer.NewCatchUps(n.cfg.Logger)
 	for round := 0; ; round++ {
-		if round%int(usage.Interval/copyInterval) == 0 {
-			if replicas, err := n.measureReplicas(&sizes); err != nil {
+		isStep, resized := round%int(usage.Interval/copyInterval) == 0, false
+		if isStep || sizes.epoch != n.Topology().Map.Epoch { // placement needs new sizes after each move and split
+			replicas, err := n.measureReplicas(&sizes)
+			before := now.Usages
+			switch {
+			case err != nil:
 				n.cfg.Logger.Warn("cannot measure replica sizes; retrying", "error", err)
-			} else {
+			case isStep:
 				// Withhold the split points for load if more shards would not help, so that the controller does not
 				// split.
 				n.limitLoadSplits(&demand, replicas)
 				n.survey.counted.Store(&replicas)
-				now.Usages = meter.Step(replicas)
+				now.Usages = usage.Resize(meter.Step(replicas), replicas) // the first step has no rows
+			default:
+				now.Usages = usage.Resize(before, replicas)
 			}
+			resized = !slices.EqualFunc(before, now.Usages, func(a, b wire.Usage) bool { return a.Bytes == b.Bytes })
 		}
+		now.Disk = n.reportDisk(now.Disk, resized)
 		if round%int(affinity.MeterInterval/copyInterval) == 0 {
 			n.measureLoad(&load)
 		}
@@ -180,7 +188,7 @@ func (n *Node) measure() {
 		now.CopyRate = n.sender.Progress(now.Copies)
 		catchUps.Update(clock.Monotonic(), now.Copies, n.isFollower)
 		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||
-			!slices.Equal(before.Copies, now.Copies) {
+			!slices.Equal(before.Copies, now.Copies) || before.Disk != now.Disk {
 			n.survey.own.Store(new(now))
 			n.reactor.GossipSoon()
 		}
@@ -204,6 +212,9 @@ type sizes struct {
 type size struct {
 	bytes int64
 	half  katakv.Slot
+	// slots is how many the replica had, and configured the [placement.Shard.Configured] of that time.
+	slots      int
+	configured katakv.Epoch
 }
 
 // sizeOf measures a replica's size on disk, and finds the slot at which a split would halve it. large is the size at
@@ -214,29 +225,53 @@ func sizeOf(e engine.Engine, m *inventory.ShardMeta, large int64) (size, error) 
 		return size{bytes: bytes}, err
 	}
 	half, err := inventory.HalfBytes(e, *m.Slots)
-	return size{bytes, half}, err
+	return size{bytes: bytes, half: half}, err
 }
 
-// measureReplicas returns the size, the read and write counts and the split points of each replica on this node. Sizes
-// are expensive to measure, so s caches them. They are measured again only after sizeInterval, and only if the engine's
-// size has changed by sizeStep or the cluster map has changed.
+// update makes s.of have the replicas in metas. It measures those that are new, or have changed.
+func (s *sizes) update(e engine.Engine, m *placement.Map, metas []inventory.ShardMeta) error {
+	large := cmp.Or(m.Settings.SplitBytes, placement.DefaultSplitBytes)
+	of := make(map[katakv.ShardID]size, len(metas))
+	for i := range metas {
+		meta, slots, configured := &metas[i], 0, katakv.Epoch(0)
+		if meta.Slots != nil {
+			slots = meta.Slots.Len()
+		}
+		if shard := m.Shard(meta.Shard); shard != nil {
+			configured = shard.Configured
+		}
+		cached, isCached := s.of[meta.Shard]
+		if !isCached || cached.slots != slots || cached.configured != configured {
+			var err error
+			cached, err = sizeOf(e, meta, large)
+			if err != nil {
+				return err
+			}
+			cached.slots, cached.configured = slots, configured
+		}
+		of[meta.Shard] = cached
+	}
+	s.of, s.epoch = of, m.Epoch
+	return nil
+}
+
+// measureReplicas returns the size, the read and write counts and the split points of each replica on this node that
+// has data. Sizes are expensive to measure, so s caches them. A replica is measured again when it has been split or its
+// shard has moved. All are measured after sizeInterval, if the engine's size has changed by sizeStep.
 func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
-	e := n.backend.Load().engine
+	e, m := n.backend.Load().engine, n.Topology().Map
 	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return nil, err
 	}
-	now, disk, epoch := clock.Monotonic(), e.Metrics().DiskBytes, n.Topology().Map.Epoch
-	if s.of == nil || now-s.at >= sizeInterval &&
-		(max(disk, s.diskBytes)-min(disk, s.diskBytes) >= sizeStep || epoch != s.epoch) {
-		large := cmp.Or(n.Topology().Map.Settings.SplitBytes, placement.DefaultSplitBytes)
-		of := make(map[katakv.ShardID]size, len(metas))
-		for i := range metas {
-			if of[metas[i].Shard], err = sizeOf(e, &metas[i], large); err != nil {
-				return nil, err
-			}
-		}
-		*s = sizes{at: now, diskBytes: disk, epoch: epoch, of: of}
+	metas = slices.DeleteFunc(metas, func(meta inventory.ShardMeta) bool { return meta.Empty() })
+	now, disk := clock.Monotonic(), e.Metrics().DiskBytes
+	if now-s.at >= sizeInterval && max(disk, s.diskBytes)-min(disk, s.diskBytes) >= sizeStep {
+		*s = sizes{at: now, diskBytes: disk}
+	}
+	err = s.update(e, m, metas)
+	if err != nil {
+		return nil, err
 	}
 	replicas := make([]usage.Replica, len(metas))
 	for i := range metas {

@@ -56,7 +56,7 @@ func (m *Map) endMove(s *Shard) {
 // Summary describes a plan to operators.
 type Summary struct {
 	Moves int `json:"moves"`
-	// Minimum is a lower bound for the moves of any plan.
+	// Minimum is a lower bound for the moves of any plan that evens out the numbers of replicas.
 	Minimum int          `json:"minimum"`
 	Nodes   []NodeChange `json:"nodes"`
 }
@@ -75,11 +75,14 @@ type NodeChange struct {
 type Load struct {
 	Replicas int `json:"replicas"`
 	Leads    int `json:"leads"` // shards that it should lead
+	// Bytes is the size of the replicas, as far as their shards are measured.
+	Bytes int64 `json:"bytes"`
 }
 
 // Summarize shows operators the effect of a rebalancing plan: for each node, how many replicas arrive and leave, and
-// how many it holds and leads before and after. plan is what [Plan] returned for m. Leaders are those of [PlanLeaders].
-func Summarize(m *Map, plan []BeginMove) Summary {
+// how many it holds and leads before and after. plan has the moves of [PlanMoves] for m and the shards' sizes. Leaders
+// are those of [PlanLeaders].
+func Summarize(m *Map, plan []BeginMove, sizes map[katakv.ShardID]int64) Summary {
 	summary := Summary{Moves: len(plan), Minimum: fewestMoves(m), Nodes: make([]NodeChange, len(m.Nodes))}
 	rows := make(map[katakv.NodeID]*NodeChange, len(m.Nodes))
 	for i := range m.Nodes {
@@ -100,9 +103,11 @@ func Summarize(m *Map, plan []BeginMove) Summary {
 		rows[after.Shards[i].Leader].After.Leads++
 		for _, n := range m.nodesAfterMove(&m.Shards[i]) {
 			rows[n].Before.Replicas++
+			rows[n].Before.Bytes += sizes[m.Shards[i].ID]
 		}
 		for _, r := range after.Shards[i].Replicas {
 			rows[r.Node].After.Replicas++
+			rows[r.Node].After.Bytes += sizes[m.Shards[i].ID]
 		}
 	}
 	return summary

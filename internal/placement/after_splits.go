@@ -60,28 +60,40 @@ func (f *SplitForecast) split(splits []SplitShard) bool {
 	return len(splits) > 0
 }
 
-// divideUsage returns the usage of the shards of after, given that of the shards of before, from which they descend.
-func divideUsage(before, after *Map, usage map[katakv.ShardID]Usage) map[katakv.ShardID]Usage {
-	// isMeasuredAsParent reports whether the data of a shard still counts toward its parent.
-	isMeasuredAsParent := func(id katakv.ShardID) bool {
-		_, measured := usage[id]
-		s := before.Shard(id)
-		return s == nil || s.Splitting && !measured
-	}
-	origins := make(map[katakv.ShardID]katakv.ShardID, len(after.Shards))
+// part is the share of a measured shard, its origin, that a shard has.
+type part struct {
+	origin katakv.ShardID
+	share  float64
+}
+
+// partsOf returns the part that each shard of after is of those of before, from which they descend. measured has an
+// entry for each shard that is.
+func partsOf[T any](before, after *Map, measured map[katakv.ShardID]T) map[katakv.ShardID]part {
+	parts := map[katakv.ShardID]part{katakv.MetaShard: {katakv.MetaShard, 1}}
 	slots := make(map[katakv.ShardID]int, len(before.Shards)) // by origin
 	for _, id := range after.DataShards() {
-		s := after.Shard(id)
-		origins[id] = id
-		if isMeasuredAsParent(id) {
-			origins[id] = origins[s.Parent] // a parent has a lower id
+		_, isMeasured := measured[id]
+		s, earlier, origin := after.Shard(id), before.Shard(id), id
+		countsTowardParent := earlier == nil || earlier.Splitting && !isMeasured
+		if countsTowardParent {
+			origin = parts[s.Parent].origin // a parent has a lower id
 		}
-		slots[origins[id]] += s.Slots.Len()
+		parts[id] = part{origin: origin}
+		slots[origin] += s.Slots.Len()
 	}
+	for _, id := range after.DataShards() {
+		origin := parts[id].origin
+		parts[id] = part{origin, float64(after.Shard(id).Slots.Len()) / float64(slots[origin])}
+	}
+	return parts
+}
+
+// divideUsage returns the usage of the shards of after, given that of the shards of before, from which they descend.
+func divideUsage(before, after *Map, usage map[katakv.ShardID]Usage) map[katakv.ShardID]Usage {
 	divided := maps.Clone(usage)
-	for id, origin := range origins {
-		whole, measured := usage[origin]
-		share := float64(after.Shard(id).Slots.Len()) / float64(slots[origin])
+	for id, part := range partsOf(before, after, usage) {
+		whole, measured := usage[part.origin]
+		share := part.share
 		if measured && share < 1 {
 			divided[id] = Usage{
 				Bytes:          int64(share * float64(whole.Bytes)),

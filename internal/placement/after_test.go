@@ -31,7 +31,7 @@ func TestAfterIsWhereThePlanLeads(t *testing.T) {
 		if left, leaders := placement.Plan(after), placement.PlanLeaders(after); len(left)+len(leaders) > 0 {
 			t.Fatalf("seed %d: still to do: %v, %v", seed, left, leaders)
 		}
-		checkSummary(t, placement.Summarize(m, plan))
+		checkSummary(t, placement.Summarize(m, plan, nil))
 	}
 }
 
@@ -50,7 +50,7 @@ func checkSummary(t *testing.T, s placement.Summary) {
 func TestSummary(t *testing.T) {
 	m := newMap(t, 3, 47, 3)
 	m = apply(t, m, join("d"))
-	s := placement.Summarize(m, placement.Plan(m))
+	s := placement.Summarize(m, placement.Plan(m), nil)
 	if s.Moves != 36 || s.Minimum != 36 {
 		t.Errorf("got %+v, want 36 moves", s)
 	}

@@ -70,15 +70,16 @@ func (s *Shard) quarantined() (Replica, bool) {
 }
 
 // PlanRebuilds returns the moves that replace quarantined replicas. The new replica is made on another active node, if
-// one has no replica of the shard yet, so that the shard keeps all its voters meanwhile. Otherwise the quarantined
-// replica is removed first, and [Plan] then adds the missing one.
-func PlanRebuilds(m *Map) []BeginMove {
+// one has the space and no replica of the shard yet, so that the shard keeps all its voters meanwhile. Otherwise the
+// quarantined replica is removed first, and [PlanMoves] then adds the missing one.
+func PlanRebuilds(m *Map, ms *Measurements) []BeginMove {
 	var moves []BeginMove
 	for i := range m.Shards {
 		s := &m.Shards[i]
 		if r, ok := s.quarantined(); ok && s.Move == nil && !m.IsSplitting(s) {
 			moves = append(moves, BeginMove{
-				Shard: s.ID, Configured: s.Configured, Source: r.Node, Target: m.spareNode(s, r.Node),
+				Shard: s.ID, Configured: s.Configured, Source: r.Node, Target: m.spareNode(s, r.Node, ms),
+				Reason: ReasonQuarantine,
 			})
 		}
 	}
@@ -86,9 +87,10 @@ func PlanRebuilds(m *Map) []BeginMove {
 }
 
 // spareNode returns the active node that should take over the replica on source, or zero if each has a replica of the
-// shard already. It prefers zones with the fewest other replicas of the shard, then the node with the fewest replicas
-// for its weight.
-func (m *Map) spareNode(s *Shard, source katakv.NodeID) katakv.NodeID {
+// shard already, lacks the space or is unreliable. It prefers zones with the fewest other replicas of the shard, then
+// the node with the fewest replicas for its weight.
+func (m *Map) spareNode(s *Shard, source katakv.NodeID, ms *Measurements) katakv.NodeID {
+	rooms := ms.rooms(m)
 	held, zones := make(map[katakv.NodeID]int), make(map[string]int)
 	for i := range m.Shards {
 		for _, r := range m.Shards[i].Replicas {
@@ -99,10 +101,11 @@ func (m *Map) spareNode(s *Shard, source katakv.NodeID) katakv.NodeID {
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
 		_, taken := s.ReplicaOn(n.ID)
+		isSuitable := n.State == NodeActive && rooms[n.ID] >= ms.Sizes[s.ID] && !slices.Contains(ms.Unreliable, n.ID)
 		switch {
 		case taken && n.ID != source:
 			zones[n.Zone]++
-		case !taken && n.State == NodeActive:
+		case !taken && isSuitable:
 			spare = append(spare, n)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 var errNoShard = errors.New("there is no such shard")
@@ -21,6 +22,8 @@ type BeginMove struct {
 	// SecondTarget takes a shard from one voter to three: it gets a replica too, which is promoted or cancelled
 	// together with that on Target.
 	SecondTarget katakv.NodeID `json:"secondTarget,omitempty"`
+	// Reason is recorded in the map from [feature.MeasuredPlacement] on.
+	Reason MoveReason `json:"reason,omitempty"`
 }
 
 // PromoteMove makes the targets voters and lets the source leave. It may be proposed once the shard's leader has
@@ -73,6 +76,9 @@ func (b *BeginMove) apply(m *Map) (*Map, error) {
 	if b.Source == 0 && b.Target == 0 {
 		return nil, errors.New("it has neither source nor target")
 	}
+	if b.Reason != "" && b.Reason.rank() < 0 {
+		return nil, fmt.Errorf("there is no reason %q: leave it out", b.Reason)
+	}
 	return m.withShard(b.Shard, b.Configured, func(next *Map, s *Shard) error {
 		if s.Move != nil {
 			return errors.New("another move is in progress: retry when it has finished")
@@ -85,6 +91,9 @@ func (b *BeginMove) apply(m *Map) (*Map, error) {
 		}
 		source, _ := s.ReplicaOn(b.Source)
 		s.Move = &Move{Source: source.ID}
+		if m.FeatureLevel >= feature.MeasuredPlacement {
+			s.Move.Reason = b.Reason
+		}
 		if b.Target == 0 {
 			next.retireSource(s)
 		} else {

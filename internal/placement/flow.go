@@ -10,10 +10,9 @@ import (
 // possible are new to their shard. Nodes are numbered by position, from 0.
 //
 // This is a minimum-cost flow: for each member one unit flows from a shard through a zone to a node, and it costs 1 if
-// the node is new to the shard, or more if the node's disk is nearly full. The algorithm starts with the members that
-// can stay, which cost nothing. Then it moves what is missing or too much along successive shortest paths (Ahuja,
-// Magnanti, Orlin: Network Flows, section 9.7). A path is a chain of nodes, each of which hands one of its shards to
-// the next.
+// the node is new to the shard. The algorithm starts with the members that can stay, which cost nothing. Then it
+// moves what is missing or too much along successive shortest paths (Ahuja, Magnanti, Orlin: Network Flows, section
+// 9.7). A path is a chain of nodes, each of which hands one of its shards to the next.
 //
 // Two more vertices are not nodes. "unplaced" holds the shards that lack members, once for each missing one. Through
 // "pool" a node gets a larger quota, within its share, while another node's quota shrinks.
@@ -23,7 +22,6 @@ type flow struct {
 	share   []share // by node
 	zone    []int   // by node
 	zoneCap int     // most members of one shard in one zone
-	full    []bool  // by node: better no new members, since its disk is nearly full
 
 	members [][]int // by shard
 	held    [][]int // by vertex: the shards of which a node is a member; for unplaced, the shards that lack one
@@ -94,12 +92,7 @@ func (f *flow) keepMembers() {
 func (f *flow) excessMember(members, load []int) int {
 	worst, most := -1, 0
 	for i, n := range members {
-		inZone := 0
-		for _, other := range members {
-			if f.zone[other] == f.zone[n] {
-				inZone++
-			}
-		}
+		inZone := countInZone(members, f.zone, f.zone[n])
 		surplus := load[n] - f.share[n].most
 		if (len(members) > f.want || inZone > f.zoneCap) && (worst < 0 || surplus > most) {
 			worst, most = i, surplus
@@ -163,33 +156,41 @@ func remove(list []int, value int) []int {
 	return list[:len(list)-1]
 }
 
-// allows reports whether a shard's replica may move from node from to node to. The target must have no replica of the
-// shard yet, and its zone must stay within the limit per zone, not counting the replica that moves.
+// allows reports whether a shard's replica may move from node from to node to.
 func (f *flow) allows(shard, from, to int) bool {
+	return mayHandOver(f.members[shard], f.zone, f.zoneCap, from, to)
+}
+
+// mayHandOver reports whether a shard with these members may move a replica from node from to node to. The target must
+// have no replica of the shard yet, and its zone must stay within zoneCap, not counting the replica that moves.
+func mayHandOver(members, zone []int, zoneCap, from, to int) bool {
 	inZone := 0
-	for _, n := range f.members[shard] {
+	for _, n := range members {
 		if n == to {
 			return false
 		}
-		if f.zone[n] == f.zone[to] && n != from {
+		if zone[n] == zone[to] && n != from {
 			inZone++
 		}
 	}
-	return inZone < f.zoneCap
+	return inZone < zoneCap
 }
 
-// fullCost is the cost of a member that is new to its shard on a node whose disk is nearly full: so many other moves
-// are better than that one.
-const fullCost = 16
+// countInZone counts the members that are in zone z. zone has the zone of each node.
+func countInZone(members, zone []int, z int) (count int) {
+	for _, n := range members {
+		if zone[n] == z {
+			count++
+		}
+	}
+	return count
+}
 
 // cost returns the cost of placing a shard's replica on a node, which the placement minimizes. It is 0 if the node has
-// the data already, fullCost for a copy to a nearly full disk, and 1 for any other copy.
+// the data already, and 1 for a copy.
 func (f *flow) cost(shard, node int) int {
-	switch {
-	case node == f.unplaced() || slices.Contains(f.before[shard], node):
+	if node == f.unplaced() || slices.Contains(f.before[shard], node) {
 		return 0
-	case f.full[node]:
-		return fullCost
 	}
 	return 1
 }

@@ -2,23 +2,44 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 
 	"github.com/katakv/katakv"
 )
 
-// Plan returns the moves after which all replicas are where they belong, the most urgent first. It returns nothing if
-// they are there. It assumes that all moves under way will finish. After the plan
+// Shards count as alike while the largest has at most alikeShards times the weight of the smallest, and disks likewise.
+// Equal counts then leave nothing for [packing.balance] to undo, so noise around these limits moves nothing.
+const alikeShards, alikeDisks = 1.25, 1.05
+
+// MovePlan is the result of [PlanMoves].
+type MovePlan struct {
+	// Moves can be carried out, the most urgent first.
+	Moves []BeginMove
+	// Waiting are needed too, but no node has the space for them. MissingBytes is their size.
+	Waiting      []BeginMove
+	MissingBytes int64
+	// BySize is set if the data shards were placed by bytes, and not by their number.
+	BySize bool
+}
+
+// Plan returns the moves of [PlanMoves] for shards and disks that are all alike.
+func Plan(m *Map) []BeginMove { return PlanMoves(m, &Measurements{}).Moves }
+
+// PlanMoves returns the moves after which all replicas are where they belong. It returns none if they are there. It
+// assumes that all moves under way will finish. After the plan
 //
 //  1. every shard has [Map.WantedVoters] voters, on distinct active nodes;
 //  2. no zone has more replicas of a shard than necessary: one each when there are enough zones;
-//  3. every node has its fair share by weight, rounded down or up; what a node or a zone cannot take because of 1 and
-//     2, other nodes take; replicas of a meta shard with more voters than the other shards do not count;
-//  4. no smaller number of moves would have been enough.
+//  3. every node has its fair share; what a node or a zone cannot take because of 1 and 2, other nodes take.
 //
-// The disks of the nodes in full are nearly full: they keep their replicas, but get no more of them than they have, if
-// the other nodes can take the rest.
+// No move takes more than the [Disk.Room] of its target. One that 1 or 2 requires waits if it fits nowhere.
+//
+// While shards and disks are alike and space is ample, shares are numbers of replicas by weight, rounded down or up,
+// and no smaller number of moves would have been enough. Replicas of a meta shard with more voters than the other
+// shards do not count. Otherwise shares are bytes by [Disk.Capacity], and are met as closely as [packing.balance] says.
+// Nothing is balanced while measurements are missing.
 //
 // If there are fewer active nodes than a shard should have voters, each active node has a replica of every shard, and
 // replicas on other nodes stay until there is an active node for them.
@@ -28,29 +49,57 @@ import (
 // more voters gets no second one unless it can also get a third.
 //
 // A shard's moves are carried out one after the other: [Map.Apply] refuses the later ones until they are planned anew.
-// After each move a new plan has one move less.
-func Plan(m *Map, full ...katakv.NodeID) []BeginMove {
+func PlanMoves(m *Map, ms *Measurements) MovePlan {
 	p := newPlanner(m)
-	p.full = full
 	if len(p.nodes) == 0 {
-		return nil
+		return MovePlan{}
 	}
-	var plan []urgentMove
+	p.ms, p.rooms, p.leastWeight = ms, ms.rooms(m), ms.leastWeight(m)
+	p.zone = newSharing(p.nodes, 1, 1).zone
+	var changed []urgentMoves
 	for i, members := range p.place() {
-		plan = p.appendMoves(plan, &m.Shards[i], members)
+		s := &m.Shards[i]
+		if moves := p.movesTo(s, members); len(moves) > 0 {
+			changed = append(changed, urgentMoves{moves, m.liveCopies(s), ms.Sizes[s.ID]})
+		}
 	}
-	slices.SortStableFunc(plan, func(a, b urgentMove) int { return cmp.Compare(a.liveCopies, b.liveCopies) })
-	moves := make([]BeginMove, len(plan))
-	for i := range plan {
-		moves[i] = plan[i].BeginMove
+	slices.SortStableFunc(changed, func(a, b urgentMoves) int {
+		return cmp.Or(
+			a.liveCopies-b.liveCopies, a.moves[0].Reason.rank()-b.moves[0].Reason.rank(), cmp.Compare(b.bytes, a.bytes))
+	})
+	plan := MovePlan{BySize: p.packed}
+	for i := range changed {
+		p.admit(&plan, &changed[i])
 	}
-	return moves
+	return plan
 }
 
-// urgentMove is a move with its urgency: the fewer live copies a shard has, the sooner it moves.
-type urgentMove struct {
-	BeginMove
-	liveCopies int // replicas of the shard on nodes that are not dead
+// urgentMoves are the moves of one shard with their urgency: the fewer live copies it has, the sooner it moves.
+type urgentMoves struct {
+	moves      []BeginMove
+	liveCopies int
+	bytes      int64
+}
+
+// admit adds the moves of a shard to a plan. From the first one that does not fit, they wait.
+func (p *planner) admit(plan *MovePlan, u *urgentMoves) {
+	fitting := slices.IndexFunc(u.moves, func(b BeginMove) bool { return b.Target != 0 && p.rooms[b.Target] < u.bytes })
+	switch {
+	case fitting < 0:
+		fitting = len(u.moves)
+	case fitting == 1 && len(p.m.nodesAfterMove(p.m.Shard(u.moves[0].Shard))) == 1:
+		fitting = 0 // no second voter without a third
+	}
+	for _, move := range u.moves[:fitting] {
+		p.rooms[move.Target] -= u.bytes
+		plan.Moves = append(plan.Moves, move)
+	}
+	for _, move := range u.moves[fitting:] {
+		plan.Waiting = append(plan.Waiting, move)
+		if move.Target != 0 {
+			plan.MissingBytes += u.bytes
+		}
+	}
 }
 
 // planner numbers the active nodes by position, from 0. Those with a replica of the meta shard come first: if some
@@ -59,10 +108,17 @@ type planner struct {
 	m        *Map
 	nodes    []Node
 	position map[katakv.NodeID]int
-	full     []katakv.NodeID // see Plan
 	// keepsSoleVoters is set if there is no node for a third voter, and a second one would make another node
 	// indispensable.
 	keepsSoleVoters bool
+
+	// The other fields are only for [PlanMoves]. rooms is [Measurements.rooms], and zone [sharing.zone]. packed is set
+	// if the last group was placed by sizes.
+	ms          *Measurements
+	rooms       map[katakv.NodeID]int64
+	zone        []int
+	leastWeight float64
+	packed      bool
 }
 
 // newPlanner prepares the planning of replicas and leaders. It numbers the active nodes from 0, those with a replica of
@@ -120,18 +176,23 @@ func (p *planner) place() [][]int {
 // few others would have to take over all its work.
 func (p *planner) placeGroup(g *group) [][]int {
 	order := rand.New(rand.NewPCG(uint64(p.m.NextNode), 0)).Perm(len(g.shards))
+	var shards []*Shard
 	var before [][]int
 	for _, i := range order {
+		shards = append(shards, &g.shards[i])
 		before = append(before, p.positions(p.m.nodesAfterMove(&g.shards[i])))
 	}
-	limits := p.heldByFull(before)
-	after, limited := p.solve(g, before, limits)
-	// A full node that has to give up replicas is below its limit, and may have been given others in their place.
-	for limited && deductNewReplicas(limits, before, after) {
-		var stricter [][]int
-		if stricter, limited = p.solve(g, before, limits); limited {
-			after = stricter
-		}
+	var after [][]int
+	p.packed = !p.countsSuffice(g, before)
+	if !p.packed {
+		s := newSharing(p.nodes, len(shards), g.replicas)
+		f := flow{want: g.replicas, before: before, zone: s.zone, zoneCap: s.zoneCap}
+		f.share = s.divide(len(shards) * g.replicas)
+		after = f.solve()
+		p.packed = !p.leavesAmpleRoom(shards, before, after)
+	}
+	if p.packed {
+		after = p.pack(shards, before, g.replicas)
 	}
 	members := make([][]int, len(after))
 	for at, nodes := range after {
@@ -140,66 +201,40 @@ func (p *planner) placeGroup(g *group) [][]int {
 	return members
 }
 
-// solve returns the nodes that should hold each shard of a group, given the nodes that hold them now, before. It
-// computes each node's fair share of replicas, and then the fewest moves that reach it. limits has the maximum number
-// of replicas for each node whose disk is nearly full. lowered reports whether those limits were applied, which needs
-// capacity on the other nodes.
-func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][]int, lowered bool) {
-	shards := len(g.shards)
-	s := newSharing(p.nodes, shards, g.replicas)
-	f := flow{want: g.replicas, before: before, zone: s.zone, zoneCap: s.zoneCap, full: make([]bool, len(p.nodes))}
-	for at := range limits {
-		f.full[at] = true
+// countsSuffice reports whether the shards of a group, which have the active members before, are known to be alike, and
+// so are the nodes.
+func (p *planner) countsSuffice(g *group, before [][]int) bool {
+	lacksMember := slices.ContainsFunc(before, func(members []int) bool { return len(members) < g.replicas })
+	if lacksMember && len(p.ms.Unreliable) > 0 || !p.ms.covers(p.m) {
+		return false
 	}
-	lowered = s.lowerLimits(limits, shards*g.replicas)
-	f.share = s.divide(shards * g.replicas)
-	// Widen the shares, so that a nearly full node is not forced to take replicas: it may stay below its share, and
-	// each other node may take one more.
-	for at := range f.share {
-		switch {
-		case lowered && f.full[at]:
-			f.share[at].least = 0
-		case lowered:
-			f.share[at].most = min(f.share[at].most+1, shards)
+	lightest, heaviest := math.Inf(1), 0.0
+	for i := range g.shards {
+		if weight := p.weightOf(&g.shards[i]); weight > 0 {
+			lightest, heaviest = min(lightest, weight), max(heaviest, weight)
 		}
 	}
-	return f.solve(), lowered
+	capacities := p.capacities()
+	return heaviest <= alikeShards*lightest && slices.Max(capacities) <= alikeDisks*slices.Min(capacities)
 }
 
-// deductNewReplicas lowers the replica limit of each nearly full node by the replicas that a placement, after, would
-// copy to it. It reports whether there are any. The caller then plans again, so that those copies go to other nodes.
-func deductNewReplicas(limits map[int]int, before, after [][]int) (found bool) {
-	for shard, nodes := range after {
-		for _, at := range nodes {
-			if limits[at] > 0 && !slices.Contains(before[shard], at) {
-				limits[at]--
-				found = true
+// leavesAmpleRoom reports whether every node has more than its margin of room once the shards have the members after.
+func (p *planner) leavesAmpleRoom(shards []*Shard, before, after [][]int) bool {
+	arriving := make([]int64, len(p.nodes))
+	for i, members := range after {
+		for _, at := range members {
+			if !slices.Contains(before[i], at) {
+				arriving[at] += p.ms.Sizes[shards[i].ID]
 			}
 		}
 	}
-	return found
-}
-
-// heldByFull returns how many replicas each active node with a nearly full disk holds, by the node's position in
-// p.nodes. The planner uses that as the node's limit, so that it gets no more. before has the nodes of each shard.
-func (p *planner) heldByFull(before [][]int) map[int]int {
-	held := make(map[int]int, len(p.full))
-	for _, id := range p.full {
-		if at := p.positionOf(id); at >= 0 {
-			held[at] = 0
+	for at := range p.nodes {
+		id := p.nodes[at].ID
+		if p.rooms[id]-arriving[at] < p.ms.Nodes[id].margin() {
+			return false
 		}
 	}
-	if len(held) == 0 {
-		return nil
-	}
-	for _, nodes := range before {
-		for _, at := range nodes {
-			if n, ok := held[at]; ok {
-				held[at] = n + 1
-			}
-		}
-	}
-	return held
+	return true
 }
 
 // positionOf returns the position of a node, or -1 if it is not active.
@@ -221,19 +256,15 @@ func (p *planner) positions(nodes []katakv.NodeID) []int {
 	return positions
 }
 
-// appendMoves appends the moves that take a shard from its current nodes to members, the positions of the nodes that
-// should hold it. It pairs each node to leave with a node to join, replicas on dead nodes first. A move without a
-// partner only adds or removes a replica. Each move carries the shard's number of live replicas, by which [Plan] sorts.
-func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urgentMove {
+// movesTo returns the moves that take a shard from its current nodes to members, the positions of the nodes that should
+// hold it. It pairs each node to leave with a node to join, replicas on dead nodes first. A move without a partner only
+// adds or removes a replica.
+func (p *planner) movesTo(s *Shard, members []int) (moves []BeginMove) {
 	before := p.m.nodesAfterMove(s)
 	var sources, targets []katakv.NodeID
-	liveCopies := 0
 	for _, n := range before {
 		if at, ok := p.position[n]; !ok || !slices.Contains(members, at) {
 			sources = append(sources, n)
-		}
-		if p.m.Node(n).State != NodeDead {
-			liveCopies++
 		}
 	}
 	for _, at := range members {
@@ -248,7 +279,7 @@ func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urge
 	sources = sources[:max(0, len(sources)-(p.m.WantedVoters(s.ID)-len(members)))]
 	// A second voter without a third would make the shard depend on two nodes instead of one.
 	if len(before) == 1 && len(targets) == 1 && p.keepsSoleVoters {
-		return plan
+		return nil
 	}
 	if len(before) == 1 && len(targets) > len(sources) { // the only voter leaves last, once there are other copies
 		sources = append(make([]katakv.NodeID, len(targets)-len(sources)), sources...)
@@ -261,9 +292,20 @@ func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urge
 		if i < len(targets) {
 			move.Target = targets[i]
 		}
-		plan = append(plan, urgentMove{move, liveCopies})
+		move.Reason = p.reasonFor(&move, before, members)
+		moves = append(moves, move)
 	}
-	return plan
+	return moves
+}
+
+// liveCopies counts the replicas that a shard has on nodes that are not dead, once its move has finished.
+func (m *Map) liveCopies(s *Shard) (count int) {
+	for _, n := range m.nodesAfterMove(s) {
+		if m.Node(n).State != NodeDead {
+			count++
+		}
+	}
+	return count
 }
 
 // removalRank orders the states of nodes by which replicas to remove first: those on dead nodes have the highest rank.

@@ -116,7 +116,7 @@ func TestPlanMovesAsLittleAsPossible(t *testing.T) {
 	}
 }
 
-// A node whose disk is nearly full gets no replicas while the others can take them. All plans come to an end.
+// A node whose disk is nearly full gets no replicas. All plans come to an end.
 func TestPlanSparesFullDisks(t *testing.T) {
 	const losesReplicas = 2839638164376 // a full node must give up replicas, and must not get others in their place
 	spared := 0
@@ -139,16 +139,16 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		}
 		enough := len(hasSpace) >= m.WantedVoters(katakv.MetaShard) // for every shard, in zones of their own
 		moves := 0
-		for plan := placement.Plan(m, full...); len(plan) > 0; moves++ {
+		for plan := placement.PlanMoves(m, &placement.Measurements{Full: full}).Moves; len(plan) > 0; moves++ {
 			next := plan[rng.IntN(len(plan))]
-			if slices.Contains(full, next.Target) && enough {
+			if slices.Contains(full, next.Target) {
 				t.Fatalf("seed %d: the disk of %v is nearly full: %v\n%s", seed, next.Target, &next, m.Encode())
 			}
 			if enough && len(full) > 0 {
 				spared++
 			}
 			m = carryOut(t, m, next)
-			if plan = placement.Plan(m, full...); moves > 100 {
+			if plan = placement.PlanMoves(m, &placement.Measurements{Full: full}).Moves; moves > 100 {
 				t.Fatalf("seed %d: after %d moves, more are planned: %v", seed, moves, plan)
 			}
 		}

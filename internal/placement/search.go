@@ -7,7 +7,7 @@ type search struct {
 	settledCost int        // cost of the vertex settled last; no other unsettled vertex is cheaper
 	from        []int      // by vertex: the previous one on the path
 	shard       []int      // by vertex: the shard that the previous one hands to it
-	untried     [3][]int   // scratch space of relaxHandOvers
+	untried     [2][]int   // scratch space of relaxHandOvers
 }
 
 // distance orders paths by cost, then by the number of hand-overs. This excludes detours that use a shard twice, whose
@@ -109,7 +109,7 @@ func (f *flow) relaxEdges(v int) int {
 // Trying every shard with every node would be too slow. For a node that is new to the shard, all shards of v with the
 // same cost are equally good, so each node is tried only until one shard fits.
 func (f *flow) relaxHandOvers(v int) int {
-	untried := &f.search.untried // by the cost that is saved when v loses the shard: 0, 1 or fullCost
+	untried := &f.search.untried // by the cost that is saved when v loses the shard: 0 or 1
 	for saved := range untried {
 		untried[saved] = untried[saved][:0]
 		for n := range f.share {
@@ -126,7 +126,7 @@ func (f *flow) relaxHandOvers(v int) int {
 				}
 			}
 		}
-		same := &untried[min(saved, len(untried)-1)]
+		same := &untried[saved]
 		stillUntried := (*same)[:0]
 		for _, n := range *same {
 			if !f.allows(shard, v, n) || f.cost(shard, n) == 0 {

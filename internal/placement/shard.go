@@ -48,6 +48,7 @@ type Move struct {
 	Target katakv.ReplicaID `json:"target,omitempty"`
 	// SecondTarget passes through the same stages as Target, at the same epochs. See [BeginMove.SecondTarget].
 	SecondTarget katakv.ReplicaID `json:"secondTarget,omitempty"`
+	Reason       MoveReason       `json:"reason,omitempty"`
 }
 
 // Targets returns the replicas that the shard's move adds: none, one or two.

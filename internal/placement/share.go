@@ -56,27 +56,6 @@ func smallestZoneCap(sizes []int, replicas int) int {
 	}
 }
 
-// lowerLimits caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could
-// then no longer hold all replicas (places) within the limit per zone, it changes nothing: full replication matters
-// more. It reports whether it applied any limit.
-func (d *sharing) lowerLimits(limits map[int]int, places int) bool {
-	before, zones, capacity := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
-	for i, limit := range limits {
-		d.limit[i] = min(limit, d.shards)
-	}
-	for i, limit := range d.limit {
-		zones[d.zone[i]] += limit
-	}
-	for _, most := range zones {
-		capacity += min(most, d.zoneCap*d.shards)
-	}
-	if capacity < places {
-		d.limit = before
-		return false
-	}
-	return len(limits) > 0
-}
-
 // ratio is how many places one unit of weight gets. It is a fraction, so that no place is lost by rounding.
 type ratio struct{ places, weight int }
 

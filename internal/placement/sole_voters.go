@@ -25,7 +25,7 @@ func (p *planner) placeUnreplicated() [][]int {
 			held[active[0]]++
 		}
 	}
-	for _, id := range p.full {
+	for _, id := range p.ms.Full {
 		if at := p.positionOf(id); at >= 0 {
 			held[at] = -1 // a node with a nearly full disk is the last choice
 		}

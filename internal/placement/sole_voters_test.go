@@ -21,12 +21,15 @@ func grownMap(t *testing.T, joining ...string) *placement.Map {
 
 func TestPlanWaitsForThreeNodes(t *testing.T) {
 	m := grownMap(t, "a")
-	if plan := placement.Plan(m); len(plan) > 0 || placement.Summarize(m, plan).Minimum > 0 {
-		t.Errorf("two nodes: got %v and %+v, want no moves", plan, placement.Summarize(m, plan))
+	if plan := placement.Plan(m); len(plan) > 0 || placement.Summarize(m, plan, nil).Minimum > 0 {
+		t.Errorf("two nodes: got %v and %+v, want no moves", plan, placement.Summarize(m, plan, nil))
 	}
 	// 'katakv status --wait' relies on this plan until the controller has raised the replication factor.
 	m = grownMap(t, "a", "b")
-	want := []placement.BeginMove{{Shard: 0, Target: 2, SecondTarget: 3}, {Shard: 1, Target: 2, SecondTarget: 3}}
+	want := []placement.BeginMove{
+		{Shard: 0, Target: 2, SecondTarget: 3, Reason: placement.ReasonMissingReplica},
+		{Shard: 1, Target: 2, SecondTarget: 3, Reason: placement.ReasonMissingReplica},
+	}
 	if got := placement.PairAdditions(m, placement.Plan(m)); !slices.Equal(got, want) {
 		t.Errorf("three nodes: got %+v, want %+v", got, want)
 	}

@@ -7,11 +7,10 @@ import (
 )
 
 // nodesAfterMove returns the nodes of a shard's voters once its current replica move, if any, has finished. Planning
-// uses these, so that it does not plan the same move again. A move whose target is not active will be cancelled, so it
-// changes nothing.
+// uses these, so that it does not plan the same move again. A move that will be cancelled changes nothing.
 func (m *Map) nodesAfterMove(s *Shard) []katakv.NodeID {
 	var nodes []katakv.NodeID
-	willFinish := s.MoveStage() == MoveCopying && !m.targetInactive(s)
+	willFinish := s.MoveStage() == MoveCopying && !m.mustCancel(s)
 	for _, r := range s.Replicas {
 		if r.Votes() && !(willFinish && r.ID == s.Move.Source) || willFinish && s.Move.adds(r.ID) {
 			nodes = append(nodes, r.Node)
@@ -20,22 +19,47 @@ func (m *Map) nodesAfterMove(s *Shard) []katakv.NodeID {
 	return nodes
 }
 
-// targetInactive reports whether the shard is being copied to a node that should have no replicas.
-func (m *Map) targetInactive(s *Shard) bool {
+// mustCancel reports whether the shard is being copied to a node that should have no replicas, or only for balance
+// while it needs a repair: a shard has one move at a time.
+func (m *Map) mustCancel(s *Shard) bool {
 	if s.MoveStage() != MoveCopying {
 		return false
 	}
-	return slices.ContainsFunc(s.Targets(), func(r Replica) bool { return m.Node(r.Node).State != NodeActive })
+	return slices.ContainsFunc(s.Replicas, func(r Replica) bool {
+		state := m.Node(r.Node).State
+		if s.Move.adds(r.ID) {
+			return state != NodeActive
+		}
+		needsRepair := state == NodeDead && r.ID != s.Move.Source
+		return needsRepair && s.Move.Reason.OnlyBalances()
+	})
 }
 
-// PlanCancels returns the cancellations of moves whose target has been drained or declared dead meanwhile. [Plan]
-// assumes that they are carried out.
+// PlanCancels returns the cancellations of moves whose target has been drained or declared dead meanwhile, and of those
+// that delay a repair. [PlanMoves] assumes that they are carried out.
 func PlanCancels(m *Map) []CancelMove {
 	var cancels []CancelMove
 	for i := range m.Shards {
-		if s := &m.Shards[i]; m.targetInactive(s) {
+		if s := &m.Shards[i]; m.mustCancel(s) {
 			cancels = append(cancels, CancelMove{Shard: s.ID, Configured: s.Configured})
 		}
 	}
 	return cancels
+}
+
+// RunningMoves returns the moves under way, as the changes that began them.
+func (m *Map) RunningMoves() (moves []BeginMove) {
+	for i := range m.Shards {
+		s := &m.Shards[i]
+		if s.Move == nil {
+			continue
+		}
+		source, _ := s.Replica(s.Move.Source)
+		target, _ := s.Replica(s.Move.Target)
+		second, _ := s.Replica(s.Move.SecondTarget)
+		moves = append(moves, BeginMove{
+			Shard: s.ID, Source: source.Node, Target: target.Node, SecondTarget: second.Node, Reason: s.Move.Reason,
+		})
+	}
+	return moves
 }

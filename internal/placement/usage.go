@@ -16,3 +16,14 @@ type Usage struct {
 }
 
 func (u Usage) operations() float64 { return u.ReadsPerSecond + u.WritesPerSecond }
+
+// NodeUsage is the disk and the load of a node.
+type NodeUsage struct {
+	// Disk is zero if the node does not report it.
+	Disk Disk `json:"disk,omitzero"`
+	// ReplicaBytes is the size of its replicas. The data directory also has logs, history and search indexes.
+	ReplicaBytes int64 `json:"replicaBytes"`
+	// ReadsPerSecond and WritesPerSecond count the operations that its replicas answer.
+	ReadsPerSecond  float64 `json:"readsPerSecond"`
+	WritesPerSecond float64 `json:"writesPerSecond"`
+}

@@ -91,6 +91,8 @@ type Config struct {
 	MachineBytes int64
 	// CopyBytesPerSecond limits what the node sends when replicas are copied.
 	CopyBytesPerSecond int64
+	// CapacityBytes is the size by which the node gets its share of the data; zero: the space on its disk.
+	CapacityBytes int64
 	// InsecureListen allows to listen beyond loopback without TLS, and to serve clients of other machines while no
 	// password is set.
 	InsecureListen bool

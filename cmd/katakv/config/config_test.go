@@ -67,7 +67,7 @@ func readEverywhere(t *testing.T, except ...string) {
 	other := map[string]string{
 		"data": "/x", "peer-listen": "127.0.0.1:1", "cluster-listen": "127.0.0.1:2", "plain-listen": "127.0.0.1:3",
 		"http-listen": "127.0.0.1:4", "advertise-peer": "a:1", "advertise-cluster": "b:2", "advertise-plain": "c:3",
-		"advertise-http": "d:4", "zone": "z", "join": "e:5,f:6", "cores": "3", "memory": "1GiB", "copy-rate": "8MiB", "sync": "everysec", "insecure-listen": "true",
+		"advertise-http": "d:4", "zone": "z", "join": "e:5,f:6", "cores": "3", "memory": "1GiB", "capacity": "2GiB", "copy-rate": "8MiB", "sync": "everysec", "insecure-listen": "true",
 		"tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "prefer", "tls-auth-clients": "true", "reset-password-file": "/p", "archive-key-file": "/r", "follow-password-file": "/f", "follow-ca": "/o",
 		"sentinel-listen": "127.0.0.1:5", "advertise-sentinel": "g:7", "sentinel-master-name": "shop", "sentinel-auth": "true", "sentinel-watchdog": "5s", "shutdown-quorum-wait": "1h0m0s", "shutdown-delay": "2s",
 		"peers": "a:1,e:5", "initial-password-file": "/i", "initial-settings": "shards=3",

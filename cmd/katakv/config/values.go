@@ -100,23 +100,11 @@ var settings = []setting{
 			return nil
 		},
 	},
-	{
-		"memory", "SIZE",
+	automaticSize("memory",
 		"resident memory target; auto: half of the machine's, at most 3/4 of a container's, or by maxmemory",
-		func(c *Config) string {
-			if c.MemoryBytes == 0 {
-				return auto
-			}
-			return bytesize.Format(c.MemoryBytes)
-		},
-		func(c *Config, s string) (err error) {
-			if s == auto {
-				s = "0"
-			}
-			c.MemoryBytes, err = bytesize.Parse(s)
-			return err
-		},
-	},
+		func(c *Config) *int64 { return &c.MemoryBytes }),
+	automaticSize("capacity", "size by which the node gets its share of the data; auto: the space on its disk",
+		func(c *Config) *int64 { return &c.CapacityBytes }),
 	{
 		"copy-rate", "SIZE", "bandwidth limit for sending replicas, in bytes per second",
 		func(c *Config) string { return bytesize.Format(c.CopyBytesPerSecond) },
@@ -200,6 +188,26 @@ func boolean(name, usage string, field func(*Config) *bool) setting {
 				return fmt.Errorf("%q is neither true nor false", s)
 			}
 			return nil
+		},
+	}
+}
+
+// automaticSize returns a setting such as 4GiB, which is stored as zero if it is auto.
+func automaticSize(name, usage string, field func(*Config) *int64) setting {
+	return setting{
+		name, "SIZE", usage,
+		func(c *Config) string {
+			if *field(c) == 0 {
+				return auto
+			}
+			return bytesize.Format(*field(c))
+		},
+		func(c *Config, s string) (err error) {
+			if s == auto {
+				s = "0"
+			}
+			*field(c), err = bytesize.Parse(s)
+			return err
 		},
 	}
 }

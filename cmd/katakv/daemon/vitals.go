@@ -2,9 +2,7 @@ package daemon
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/admin"
@@ -48,16 +46,7 @@ func residentBytes() int64 {
 // dataInfo returns the total size of the files in a data directory, and the free and total space of its file system.
 // Files that cannot be read are not counted.
 func dataInfo(dir string) adminapi.DataInfo {
-	info := adminapi.DataInfo{Path: dir}
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return nil //nolint:nilerr // files are created and removed meanwhile
-		}
-		if i, err := entry.Info(); err == nil {
-			info.Bytes += i.Size()
-		}
-		return nil
-	})
+	info := adminapi.DataInfo{Path: dir, Bytes: disk.TreeBytes(dir)}
 	info.FreeBytes, info.TotalBytes, _ = disk.Space(dir)
 	return info
 }

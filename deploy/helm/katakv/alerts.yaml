@@ -54,7 +54,7 @@ groups:
           action: Run katakv status. Start the nodes that do not answer.
       - alert: KatakvProblem
         # The problems that have no rule of their own.
-        expr: max by (job, kind) (katakv_problem{kind=~"read-only|database-full|limit-refusals|under-replicated|critical-zone|copy-stalled|replica-lag|slow-node|clock-skew|clock-step|standby-.*|certificate-.*"}) == 1
+        expr: max by (job, kind) (katakv_problem{kind=~"read-only|database-full|limit-refusals|under-replicated|critical-zone|copy-stalled|moves-lack-space|replica-lag|slow-node|clock-skew|clock-step|standby-.*|certificate-.*"}) == 1
         for: 5m
         labels: { severity: ticket }
         annotations:

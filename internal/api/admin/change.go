@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
@@ -176,16 +178,31 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	}
 	risks, forecast := risksOf(next), forecastSplits(change, t.Map, next, survey.Shards)
 	next, survey.Shards = forecast.Map, forecast.Usage
-	moves, e := placement.Plan(next, survey.NearlyFull...), newEstimator(t, next, survey)
-	summary, after := placement.Summarize(next, moves), placement.After(next, moves)
+	measurements, e := survey.Placement.Forecast(t.Map, next), newEstimator(t, next, survey)
+	planned := placement.PlanMoves(next, measurements)
+	moves, after := planned.Moves, placement.After(next, planned.Moves)
+	summary := placement.Summarize(next, moves, measurements.Sizes)
 	if begun := change.BeginMove; begun != nil { // the plan begins with this move
+		if !survey.Placement.Fits(t.Map, begun) {
+			return nil, fmt.Errorf("%v: the target has too little disk space above its reserve", begun)
+		}
 		moves, summary.Minimum = append([]placement.BeginMove{*begun}, moves...), summary.Minimum+1
-		summary.Nodes = placement.Summarize(t.Map, moves).Nodes
+		summary.Nodes = placement.Summarize(t.Map, moves, measurements.Sizes).Nodes
 	}
 	plan := &adminapi.Plan{
-		Change: change, Summary: change.String(), Moves: make([]adminapi.Move, len(moves)), Least: summary.Minimum,
-		Nodes: summary.Nodes,
+		Change: change, Summary: change.String(), Least: summary.Minimum, BySize: planned.BySize,
+		Moves: e.withSizes(moves), Waiting: e.withSizes(planned.Waiting), MissingBytes: planned.MissingBytes,
 		Risks: append(risks, zoneRisks(after)...), Splits: forecast.Splits, Shards: len(next.Shards) - 1,
+	}
+	for _, n := range summary.Nodes {
+		plan.Nodes = append(plan.Nodes, adminapi.NodeChange{NodeChange: n, Usage: usageOf(&survey, n.ID)})
+	}
+	if planned.BySize { // only the moves that are needed are certain
+		plan.Least = len(slices.DeleteFunc(moves, func(b placement.BeginMove) bool { return b.Reason.OnlyBalances() }))
+	}
+	if len(planned.Waiting) > 0 {
+		plan.Risks = append(plan.Risks, problems.DescribeMissingSpace(len(planned.Waiting), planned.MissingBytes)+
+			"; add a node, enlarge the disks, or delete data")
 	}
 	if change.SetFollow != nil && change.SetFollow.Follow == "" && t.Map.Settings.Follow != "" {
 		plan.Risks = append(plan.Risks, describeDataLoss(survey))
@@ -196,9 +213,6 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	// The fault tolerance does not drop during a move: the new replica becomes a voter once it has caught up, and the
 	// old one leaves in the same step. So only the maps before and after the moves are compared.
 	plan.Spare = min(e.faultTolerance(next), e.faultTolerance(after))
-	for i := range moves {
-		plan.Moves[i] = adminapi.Move{BeginMove: moves[i], Bytes: e.size(moves[i].Shard)}
-	}
 	plan.Cost = e.cost(plan.Moves)
 	if plan.Spare == 0 && next.Settings.Replicas > 2 {
 		plan.Risks = append(plan.Risks,

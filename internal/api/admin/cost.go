@@ -46,6 +46,15 @@ func (e *estimator) size(id katakv.ShardID) *int64 {
 	return &bytes
 }
 
+// withSizes returns the moves with the sizes of their shards.
+func (e *estimator) withSizes(moves []placement.BeginMove) []adminapi.Move {
+	sized := make([]adminapi.Move, len(moves))
+	for i := range moves {
+		sized[i] = adminapi.Move{BeginMove: moves[i], Bytes: e.size(moves[i].Shard)}
+	}
+	return sized
+}
+
 // cost estimates the bytes that replica moves will copy and how long they will take, or returns nil if a shard's size
 // or the copy rate is unknown. The duration is that of the tightest of three bottlenecks: the cluster's limit on
 // concurrent moves, the limit on concurrent moves to one target node, and the copy rate of each sending node.

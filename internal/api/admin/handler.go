@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
-	"github.com/katakv/katakv/internal/placement"
 )
 
 func newHandler(g *authorizer) *handler {
@@ -149,27 +147,7 @@ type handler struct {
 	observer     *observer
 	recorder     recorder
 	checksumming sync.Mutex // one request at a time: each reads all data
-	plan         atomic.Pointer[plannedMoves]
 	data         atomic.Pointer[measuredData]
-}
-
-// plannedMoves is the number of moves that will follow from a cluster map.
-type plannedMoves struct {
-	clusterMap *placement.Map
-	full       []katakv.NodeID
-	count      int
-}
-
-// countPlanned returns how many replica moves and rebuilds are still to begin, for the cluster's status. full are the
-// nodes whose disks are nearly full. The result is cached until those nodes or the cluster map change. A cluster map is
-// immutable, so comparing pointers is enough.
-func (h *handler) countPlanned(m *placement.Map, full []katakv.NodeID) int {
-	p := h.plan.Load()
-	if p == nil || p.clusterMap != m || !slices.Equal(p.full, full) {
-		p = &plannedMoves{m, full, len(placement.Plan(m, full...)) + len(placement.PlanRebuilds(m))}
-		h.plan.Store(p)
-	}
-	return p.count
 }
 
 // status is the body of /healthz and /readyz.
@@ -218,7 +196,7 @@ func (h *handler) cluster(_ http.ResponseWriter, _ *http.Request) (any, error) {
 	if t.Map == nil {
 		return nil, router.ErrNoCluster
 	}
-	view := h.view(t)
+	view := h.observer.view(t)
 	if h.keptData != nil {
 		view.Kept = h.keptData()
 	}

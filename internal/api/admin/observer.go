@@ -22,6 +22,7 @@ const (
 // observer keeps what needs a memory of earlier states: the start times of problems, and the event log.
 type observer struct {
 	backend Backend
+	planner movePlanner
 
 	mu struct {
 		sync.Mutex
@@ -48,10 +49,12 @@ func (o *observer) run(stopping <-chan struct{}, gate *doze.Gate) {
 	}
 }
 
-// view describes the cluster with its current problems, but without planned moves. The tracker remembers when each
+// view describes the cluster for /v1/cluster and /v1/watch, with its problems. The tracker remembers when each
 // problem was first seen, sets its start time, and omits it during its grace period. t must have a cluster map.
 func (o *observer) view(t *router.Topology) adminapi.ClusterView {
-	view, now := newView(o.backend, t), clock.Wall()
+	survey := o.backend.Survey()
+	view, now := newView(o.backend, t, &survey), clock.Wall()
+	o.planner.addMoves(&view, t.Map, &survey.Placement)
 	found := view.FindProblems(now)
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -10,24 +10,11 @@ import (
 	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
-
-// view returns the cluster's status for /v1/cluster and /v1/watch: nodes, shards, problems, and the number of planned
-// moves, which depends on the nodes whose disks are nearly full. t must have a cluster map.
-func (h *handler) view(t *router.Topology) adminapi.ClusterView {
-	view := h.observer.view(t)
-	var full []katakv.NodeID
-	for i := range view.Nodes {
-		if view.Nodes[i].DiskNearlyFull {
-			full = append(full, view.Nodes[i].ID)
-		}
-	}
-	view.Planned = h.countPlanned(t.Map, full)
-	return view
-}
 
 // missingPeers returns the listed nodes that a cluster waits for before it replicates its data.
 func missingPeers(m *placement.Map, listed []string) (missing []string) {
@@ -44,8 +31,8 @@ func missingPeers(m *placement.Map, listed []string) (missing []string) {
 
 // newView builds the cluster's status for the admin API, with one row for each node and shard. It combines the cluster
 // map with what this node knows of health, load, clocks and the archive. The caller adds problems and planned moves.
-func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
-	m, health, survey := t.Map, backend.Health(), backend.Survey()
+func newView(backend Backend, t *router.Topology, survey *usage.Survey) adminapi.ClusterView {
+	m, health := t.Map, backend.Health()
 	problem := viewProblem(t, health.Problem())
 	view := adminapi.ClusterView{
 		Cluster: m.Cluster.String(), Epoch: m.Epoch, Self: t.Self, Ready: problem == nil, Settings: m.Settings,
@@ -71,6 +58,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 			Refusals:           backend.RefusalsOf(n.ID),
 			ClockOffsetSeconds: wholeSeconds(backend.ClockOffsetOf(n.ID)),
 			DiskNearlyFull:     slices.Contains(survey.NearlyFull, n.ID),
+			Usage:              usageOf(survey, n.ID),
 		}
 		view.Nodes[i].IndexBuilds, view.Nodes[i].IndexedPercent = backend.IndexBuildsOf(n.ID)
 		held, recent := backend.ClockStepsOf(n.ID)
@@ -121,6 +109,16 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	}
 	addNodeHealth(place, &health)
 	return view
+}
+
+// usageOf returns the disk and the load of a node, or nil if it has not reported them.
+func usageOf(survey *usage.Survey, id katakv.NodeID) *placement.NodeUsage {
+	u, reported := survey.Nodes[id]
+	if !reported {
+		return nil
+	}
+	u.ReadsPerSecond, u.WritesPerSecond = round(u.ReadsPerSecond), round(u.WritesPerSecond)
+	return &u
 }
 
 func progressOf(c *wire.Copy) *adminapi.CopyProgress {

@@ -83,7 +83,7 @@ func (s *watch) sendState(stream *eventStream, r *http.Request) bool {
 	if !ok { // the user has lost the permission
 		return false
 	}
-	if !stream.sendChanged(eventCluster, s.handler.view(t)) {
+	if !stream.sendChanged(eventCluster, s.handler.observer.view(t)) {
 		return false
 	}
 	rows, err := s.sampler.rows(ctx, t.Map)

@@ -14,16 +14,28 @@ type Plan struct {
 	Shards int                    `json:"shards"`
 	// Moves are the replicas that will be copied or removed, in about this order.
 	Moves []Move `json:"moves"`
+	// Waiting are needed too, but no node has the disk space for them. MissingBytes is their size.
+	Waiting      []Move `json:"waiting,omitempty"`
+	MissingBytes int64  `json:"missingBytes,omitempty"`
+	// BySize is set if replicas are placed by their bytes, and not by their number.
+	BySize bool `json:"bySize,omitempty"`
 	// Least is a lower bound for the number of moves of any plan.
 	Least int `json:"least"`
 	// Nodes has the replicas and leaders of each node, before and after.
-	Nodes []placement.NodeChange `json:"nodes"`
+	Nodes []NodeChange `json:"nodes"`
 	// Cost is missing while the size of a shard to copy is not known.
 	Cost *Cost `json:"cost,omitempty"`
 	// Spare is how many nodes may fail meanwhile, whichever they are, until a shard stops.
 	Spare int `json:"spare"`
 	// Risks say what the operator should know until the change is complete, or after it.
 	Risks []string `json:"risks"`
+}
+
+// NodeChange is what a plan does to one node.
+type NodeChange struct {
+	placement.NodeChange
+	// Usage is its disk and its load now; missing: not known.
+	Usage *placement.NodeUsage `json:"usage,omitempty"`
 }
 
 // Move is one move of a plan.

@@ -49,6 +49,11 @@ type ClusterView struct {
 	// Moving counts the shards with a move or a split under way. Planned counts the moves that are still to begin.
 	Moving  int `json:"moving"`
 	Planned int `json:"planned"`
+	// Waiting counts the planned moves that no node has the disk space for, and MissingBytes is their size.
+	Waiting      int   `json:"waiting,omitempty"`
+	MissingBytes int64 `json:"missingBytes,omitempty"`
+	// Moves lists the running moves, the first planned ones, and the first that wait.
+	Moves []MoveRow `json:"moves,omitempty"`
 	// ArchivedUntil is when the archive last had the changes of all shards. It is missing if that is only seconds ago,
 	// or if there is no archive. The nodes say more.
 	ArchivedUntil time.Time `json:"archivedUntil,omitzero"`
@@ -65,6 +70,22 @@ type ClusterView struct {
 	Shards []ShardRow `json:"shards"`
 }
 
+// MoveRow is one replica move of a ClusterView.
+type MoveRow struct {
+	Move
+	State MoveState `json:"state"`
+}
+
+// MoveState says how far a move is.
+type MoveState string
+
+// The states of a move.
+const (
+	MoveRunning MoveState = "running"
+	MovePlanned MoveState = "planned"
+	MoveWaiting MoveState = "waiting" // for disk space
+)
+
 // NodeRow is one node of a ClusterView.
 type NodeRow struct {
 	ID        katakv.NodeID       `json:"id"`
@@ -76,6 +97,8 @@ type NodeRow struct {
 	Leads     int                 `json:"leads"`             // shards whose last known leader it is
 	Silent    bool                `json:"silent,omitempty"`  // the node that answered receives no messages from it
 	Lagging   int                 `json:"lagging,omitempty"` // replicas that lack the latest writes
+	// Usage is the disk and the load of the node, as it last reported them; missing: not known.
+	Usage *placement.NodeUsage `json:"usage,omitempty"`
 	// Reindexing counts the replicas that are copying or rebuilding search indexes, or reading recent writes into them.
 	Reindexing int `json:"reindexing,omitempty"`
 	// DiskNearlyFull says that the node had little disk space left in its latest report.

@@ -12,6 +12,7 @@ import (
 func (v *ClusterView) FindProblems(now time.Time) []problems.Problem {
 	facts := &problems.Facts{
 		Now: now, Settings: v.Settings, FeatureLevelNote: v.FeatureLevelNote, MissingPeers: v.MissingPeers,
+		Moves:   problems.Moves{Running: v.Moving, Waiting: v.Waiting, MissingBytes: v.MissingBytes},
 		Standby: problems.Standby{ReplicatedUntil: v.FollowedUntil, Error: v.FollowProblem, Excluded: v.FollowLeftOut},
 		Nodes:   make([]problems.Node, len(v.Nodes)), Shards: make([]problems.Shard, len(v.Shards)),
 	}

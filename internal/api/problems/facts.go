@@ -13,6 +13,7 @@ type Facts struct {
 	Settings placement.Settings
 	Nodes    []Node
 	Shards   []Shard
+	Moves    Moves
 	Standby  Standby
 	// FeatureLevelNote says why the feature level is lower than some node supports.
 	FeatureLevelNote string
@@ -79,6 +80,12 @@ type Shard struct {
 	StalledCopyTo katakv.NodeID
 	// LockedSince is set if a transaction has held locks for unusually long.
 	LockedSince time.Time
+}
+
+// Moves counts the replica moves that run, and those that wait for MissingBytes of disk space.
+type Moves struct {
+	Running, Waiting int
+	MissingBytes     int64
 }
 
 // Standby is the state of replication from a primary cluster.

@@ -63,6 +63,7 @@ var Rules = []Rule{
 	{"critical-zone", Warning, transient, criticalZone},
 	{"copy-stalled", Warning, 0, copyStalled},
 	{"disk-nearly-full", Warning, 0, diskNearlyFull},
+	{"moves-lack-space", Warning, transient, movesLackSpace},
 	{SlowNode, Warning, 0, slowNode},
 	{"stuck-locks", Warning, 0, stuckLocks},
 	{"limit-refusals", Warning, 0, limitRefusals},

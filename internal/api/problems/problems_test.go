@@ -77,6 +77,9 @@ func TestFind(t *testing.T) {
 		{"new zone", 4, 3, func(f *facts) {
 			f.Nodes[0].Zone, f.Nodes[1].Zone, f.Nodes[2].Zone, f.Nodes[3].Zone = "a", "a", "b", "c"
 		}, "critical-zone", "are being moved"},
+		{"no space to rebuild", 4, 3, func(f *facts) {
+			f.Shards[1].Replicas[0].Quarantined, f.Moves = true, problems.Moves{Waiting: 2, MissingBytes: 3 << 30}
+		}, "under-replicated moves-lack-space", "enlarge the disks"},
 		{"diverged", 3, 3, func(f *facts) { f.Shards[2].Diverged = true }, "replicas-diverged", "katakv audit s2"},
 		{"read-only", 3, 3, func(f *facts) { f.Settings.ReadOnly = true }, "read-only", "read-only=false"},
 		{"full", 3, 3, func(f *facts) {

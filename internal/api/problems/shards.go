@@ -129,6 +129,8 @@ func (c *cluster) rebuildAction() string {
 			english.Count(missing, "more node"), c.Settings.Replicas)
 	case c.Settings.Hold:
 		return "Replica moves are paused. Resume them with 'katakv set hold=false'."
+	case c.Moves.allWait():
+		return addSpace
 	}
 	if waiting := c.nodes(func(n *Node) bool { return n.Unreachable && !n.Dead && n.Replicas > 0 }); len(waiting) > 0 {
 		return fmt.Sprintf("To rebuild the replicas without waiting, run 'katakv dead %v'.", waiting[0])

@@ -21,4 +21,7 @@ const (
 	// NewPrimaryURL lets an operator change the URL of a standby that has data. An older node would forget which
 	// cluster that data is from, and replace it with a base copy of whichever answers.
 	NewPrimaryURL katakv.FeatureLevel = 17
+	// MeasuredPlacement places replicas by the sizes of shards and disks, and records the reason of a move in the map.
+	// An older node reports no disk, and its controller would move the replicas back.
+	MeasuredPlacement katakv.FeatureLevel = 17
 )

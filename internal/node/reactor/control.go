@@ -14,6 +14,9 @@ import (
 // ControlInterval is how often [Controller.Look] is to be called when nothing happens.
 const ControlInterval = 100 * time.Millisecond
 
+// measureInterval is how often the controller gets the disks and the progress of copies: as often as nodes report them.
+const measureInterval = time.Second
+
 // Task is a batch that the node itself sends, not a client.
 type Task struct {
 	Batch router.Batch
@@ -58,6 +61,7 @@ type Controller struct {
 
 	state    *controller.Controller
 	surveyed time.Duration
+	measured time.Duration
 }
 
 // Look runs one iteration of the cluster controller, if this node leads the meta shard. It gives the controller the
@@ -72,12 +76,18 @@ func (c *Controller) Look() {
 	}
 	if c.state == nil {
 		c.state, c.surveyed = controller.New(c.Limits), now.Monotonic-usage.Interval
+		c.measured = now.Monotonic - measureInterval
 	}
 	c.state.SetMap(t.Map)
 	c.state.NoSplits = c.NoSplits
 	if now.Monotonic-c.surveyed >= usage.Interval {
 		c.surveyed = now.Monotonic
 		c.state.SetUsage(c.Reactor.Survey().Shards)
+	}
+	if now.Monotonic-c.measured >= measureInterval {
+		c.measured = now.Monotonic
+		survey := c.Reactor.Survey()
+		c.state.SetMeasurements(survey.Placement, survey.Copies)
 	}
 	c.state.Tick(now.Monotonic, c.Reactor.Liveness(t.Map))
 	if !c.NoAudits {

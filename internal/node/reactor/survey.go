@@ -11,9 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Liveness collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
-// report. It includes the suspicions in the peers' gossip, so that a node counts as silent only if a majority cannot
-// reach it.
+// Liveness collects the controller's view of the nodes: which are alive, and what they report. It includes the
+// suspicions in the peers' gossip, so that a node counts as silent only if a majority cannot reach it.
 func (m *Reactor) Liveness(clusterMap *placement.Map) controller.Liveness {
 	suspects, heard := m.PeerStates()
 	l := controller.NewLiveness(clusterMap, suspects, heard, func(id katakv.NodeID) []katakv.NodeID {
@@ -22,28 +21,35 @@ func (m *Reactor) Liveness(clusterMap *placement.Map) controller.Liveness {
 		}
 		return nil
 	})
-	l.NearlyFull = m.nearlyFull(clusterMap)
 	l.Reports = m.reports(clusterMap, &l)
 	return l
 }
 
-// Survey returns the size and load of all shards and nodes, for automatic splits and status reports. It combines this
-// node's measurements with those in the peers' gossip. Suspected nodes are left out, because their metrics are stale.
+// Survey returns the size and load of all shards and nodes, for placement, splits and status reports. It combines this
+// node's measurements with those in the peers' gossip. Suspected nodes count for no shard: their metrics are stale.
 func (m *Reactor) Survey() usage.Survey {
 	t := m.host.Topology()
 	if t.Map == nil {
 		return usage.Survey{}
 	}
 	suspects, _ := m.PeerStates()
-	s := usage.Combine(t.Map, t.Leaders, func(id katakv.NodeID) *wire.Measured {
+	reports := make(map[katakv.NodeID]*wire.Measured, len(t.Map.Nodes))
+	for i := range t.Map.Nodes {
+		id := t.Map.Nodes[i].ID
 		gossip := m.gossipOf(t.Self, id)
-		if gossip == nil || slices.Contains(suspects, id) {
+		if gossip != nil && !gossip.SameMeasured { // otherwise the measurements are still to come
+			reports[id] = &gossip.Measured
+		}
+	}
+	s := usage.Combine(t.Map, t.Leaders, func(id katakv.NodeID) *wire.Measured {
+		if slices.Contains(suspects, id) {
 			return nil
 		}
-		return &gossip.Measured
+		return reports[id]
 	})
 	s.Suspects = suspects
 	s.NearlyFull = m.nearlyFull(t.Map)
+	s.AddNodes(t.Map, func(id katakv.NodeID) *wire.Measured { return reports[id] })
 	s.Unarchived = m.unarchived(t.Map, suspects)
 	return s
 }

@@ -27,6 +27,6 @@ func (c *Controller) Audit(wall time.Duration) {
 // replaceQuarantined begins the moves that replace quarantined replicas, before all other moves.
 func (c *Controller) replaceQuarantined(d *pendingChanges) {
 	if !d.m.Settings.Hold {
-		c.beginMoves(d, placement.PlanRebuilds(d.m))
+		c.beginMoves(d, placement.PlanRebuilds(d.m, c.currentMeasurements(d.m)))
 	}
 }

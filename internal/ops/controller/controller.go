@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
@@ -17,8 +18,6 @@ type Liveness struct {
 	Silent []katakv.NodeID
 	// Heard are the nodes that this node hears.
 	Heard []katakv.NodeID
-	// NearlyFull are the nodes whose disks are nearly full. They get no replicas while others have space.
-	NearlyFull []katakv.NodeID
 	// Reports describe each node and its clients, in the order of the map.
 	Reports []affinity.Report
 }
@@ -59,6 +58,11 @@ type Controller struct {
 	usage     map[katakv.ShardID]placement.Usage
 	started   bool
 	lastSplit time.Duration
+	// measurements are the disks and the sizes of shards, and copies the progress of moves. stalledTargets are the
+	// nodes to which a copy has stalled, and none has succeeded since.
+	measurements   placement.Measurements
+	copies         map[katakv.ShardID]wire.Copy
+	stalledTargets map[katakv.NodeID]bool
 	// After a proposal nothing is proposed until awaitUntil, unless a map of awaitedEpoch arrives before: an older map
 	// may lack some of the accepted changes.
 	awaitUntil   time.Duration
@@ -76,7 +80,7 @@ func New(limits Limits) *Controller {
 	limits.setDefaults()
 	return &Controller{
 		limits: limits, silentSince: map[katakv.NodeID]time.Duration{},
-		watched: map[katakv.ShardID]*watched{},
+		watched: map[katakv.ShardID]*watched{}, stalledTargets: map[katakv.NodeID]bool{},
 	}
 }
 
@@ -87,7 +91,7 @@ func (c *Controller) SetMap(m *placement.Map) {
 		return
 	}
 	c.m = m
-	c.hasQuarantined = len(placement.PlanRebuilds(m)) > 0
+	c.hasQuarantined = len(placement.PlanRebuilds(m, &placement.Measurements{})) > 0
 	c.watch()
 }
 
@@ -99,8 +103,6 @@ func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	// The first tick starts the pause between splits, since the previous controller may have just split a shard.
 	c.recordStart(now)
 	c.recordSilence(liveness)
-	// Moves are planned anew if the set of nodes with nearly full disks has changed.
-	c.plannedMoves.avoid(liveness.NearlyFull)
 	if c.m == nil || c.proposed {
 		return
 	}
@@ -172,6 +174,7 @@ func (c *Controller) plan(d *pendingChanges) {
 	if len(d.changes) == 0 && c.nothingDue() {
 		return
 	}
+	c.abandonMoves(d)
 	c.advanceMoves(d)
 	c.moveLeadersAway(d)
 	c.replaceQuarantined(d)

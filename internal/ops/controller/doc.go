@@ -5,6 +5,7 @@
 //	c := controller.New(controller.Limits{})
 //	c.SetMap(m)                        // whenever there is a newer map
 //	c.SetUsage(shards)                 // every few seconds
+//	c.SetMeasurements(disks, copies)   // once a second
 //	c.Tick(now, liveness)              // a few times a second
 //	fx := c.Effects()                  // ask the leaders in fx.Ask, propose fx.Propose
 //	c.Answered(shard, status)          // a leader's answer, or nil if there was none
@@ -13,8 +14,10 @@
 // # Guarantees
 //
 //   - It can be replaced at any moment. Every decision follows from the map, from the answers of the shards' leaders,
-//     and from which nodes are silent. What it remembers only saves work.
+//     from measurements, and from which nodes are silent. What it remembers only saves work and time.
 //   - A shard has one move at a time, and a node few: see [Limits].
+//   - It begins a move only if the target has room for it, and cancels one whose target has become short of space.
+//   - Moves that only balance wait for the others. A move without progress gives way to one that is needed.
 //   - It adds or removes a voter only if most voters of the shard are then on live nodes.
 //   - It takes a shard from one voter to three in one step, once both learners have caught up and are heard.
 //   - It declares a node dead once a majority does not hear the node and this node has not heard it for as long as the

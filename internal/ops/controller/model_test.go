@@ -26,6 +26,12 @@ type model struct {
 	limits controller.Limits
 	c      *controller.Controller
 
+	// sizes are those of the shards; nil: nothing is measured. disks has how much each differs from the usual size.
+	sizes map[katakv.ShardID]int64
+	disks map[katakv.NodeID]int64
+	// crashing are nodes that seem alive, but never finish a copy.
+	crashing map[katakv.NodeID]bool
+
 	steps []string // what was proposed and accepted
 	moves int      // that began
 	// crash is how often a controller ends after a step, and another one begins.
@@ -104,6 +110,7 @@ func (w *model) tick() {
 		}
 	}
 	w.c.SetMap(w.m)
+	w.c.SetMeasurements(w.measure(), w.copies())
 	w.c.Tick(w.now, w.sight())
 	fx := w.c.Effects()
 	for _, q := range fx.Ask {
@@ -184,7 +191,7 @@ func (w *model) status(shard katakv.ShardID) *internode.ShardStatus {
 	}
 	status := &internode.ShardStatus{Configured: s.Configured}
 	for _, r := range s.Learners() {
-		if !w.down[r.Node] && w.rng.IntN(2) == 0 {
+		if !w.down[r.Node] && !w.crashing[r.Node] && w.rng.IntN(2) == 0 {
 			w.ready[r.ID] = true
 		}
 		if w.ready[r.ID] {
@@ -195,7 +202,7 @@ func (w *model) status(shard katakv.ShardID) *internode.ShardStatus {
 }
 
 func (w *model) sight() controller.Liveness {
-	sight := controller.Liveness{NearlyFull: w.full}
+	sight := controller.Liveness{}
 	for _, n := range w.m.Nodes {
 		if w.down[n.ID] {
 			sight.Silent, sight.Suspects = append(sight.Silent, n.ID), append(sight.Suspects, n.ID)
@@ -220,7 +227,7 @@ func (w *model) settle() {
 	for range 100_000 {
 		w.tick()
 		moving := slices.ContainsFunc(w.m.Shards, func(s placement.Shard) bool { return s.Move != nil || s.Splitting })
-		if !moving && len(placement.Plan(w.m, w.full...)) == 0 && len(placement.PlanLeaders(w.m)) == 0 {
+		if !moving && len(placement.PlanMoves(w.m, new(w.measure())).Moves) == 0 && len(placement.PlanLeaders(w.m)) == 0 {
 			return
 		}
 	}

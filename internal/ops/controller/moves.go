@@ -10,7 +10,7 @@ import (
 
 // advanceMoves proposes the next step of every replica move and shard split whose leader has reported that the previous
 // step is complete. A move first copies the shard to a learner, then promotes the learner to a voter, and then finishes
-// by removing the replica that leaves. Moves whose target is draining or dead are canceled first.
+// by removing the replica that leaves. The moves of [placement.PlanCancels] are canceled first.
 func (c *Controller) advanceMoves(d *pendingChanges) {
 	for _, cancel := range placement.PlanCancels(d.m) {
 		d.add(placement.Change{CancelMove: &cancel})
@@ -30,6 +30,9 @@ func (c *Controller) advanceMoves(d *pendingChanges) {
 		case placement.MoveCopying:
 			if upToDate && c.mayPromote(s, w.status.Ready) {
 				d.add(placement.Change{PromoteMove: &placement.PromoteMove{Shard: s.ID, Configured: s.Configured}})
+				for _, target := range s.Targets() {
+					delete(c.stalledTargets, target.Node)
+				}
 			}
 		case placement.MovePromoted, placement.MoveCancelled:
 			if upToDate {

@@ -16,6 +16,7 @@ type watched struct {
 	status     internode.ShardStatus // the leader's last answer
 	asked      bool                  // a question has no answer yet
 	nextAsk    time.Duration         // not before this time
+	progress   copyProgress
 }
 
 // Question asks a shard's leader for its status. The leader answers once its Raft group follows the map's change of

@@ -23,6 +23,9 @@ type Survey struct {
 	Suspects []katakv.NodeID
 	// NearlyFull are the nodes whose disk was nearly full when they last reported.
 	NearlyFull []katakv.NodeID
+	// Nodes has the nodes that have reported, and Placement what the planning of moves knows.
+	Nodes     map[katakv.NodeID]placement.NodeUsage
+	Placement placement.Measurements
 	// Unarchived are the nodes that lead shards of which the archive lacks changes.
 	Unarchived []Unarchived
 	// Verified is when the archive was last verified, as far as this node knows; zero: it knows of no time.

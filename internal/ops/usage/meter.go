@@ -60,3 +60,19 @@ func (m *Meter) Step(replicas []Replica) []wire.Usage {
 	m.past = m.past[max(0, len(m.past)-steps):]
 	return rows
 }
+
+// Resize returns rows for the replicas with their present sizes, and with the load that they have in earlier rows. It
+// serves between two steps of a [Meter], when replicas have been moved or split.
+func Resize(earlier []wire.Usage, replicas []Replica) []wire.Usage {
+	byShard := make(map[katakv.ShardID]wire.Usage, len(earlier))
+	for _, row := range earlier {
+		byShard[row.Shard] = row
+	}
+	rows := make([]wire.Usage, len(replicas))
+	for i := range replicas {
+		r := &replicas[i]
+		rows[i] = byShard[r.Shard]
+		rows[i].Shard, rows[i].Bytes, rows[i].HalfBytes = r.Shard, uint64(r.Bytes), r.HalfBytes
+	}
+	return rows
+}

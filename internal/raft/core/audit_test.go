@@ -197,7 +197,7 @@ func TestRebuildOnTheSameNode(t *testing.T) {
 	h.audit(1)
 	h.change(h.findings[0])
 	configured := func() katakv.Epoch { return h.m.Shard(1).Configured }
-	moves := placement.PlanRebuilds(h.m)
+	moves := placement.PlanRebuilds(h.m, &placement.Measurements{})
 	if len(moves) != 1 || moves[0].Source != katakv.NodeID(damaged+1) || moves[0].Target != 0 {
 		t.Fatalf("got moves %+v; want the replica to be given up", moves)
 	}

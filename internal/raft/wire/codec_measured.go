@@ -39,6 +39,22 @@ func (d *decoder) measured() Measured {
 	return m
 }
 
+// maxDiskBytes is an exabyte: more than any disk, and little enough for placement to add up several.
+const maxDiskBytes = 1 << 60
+
+// A Disk is
+//
+//	data-bytes free-bytes reserve-bytes capacity-bytes (uvarints)
+func appendDisk(dst []byte, d Disk) []byte {
+	return appendUvarints(dst,
+		uint64(d.DataBytes), uint64(d.FreeBytes), uint64(d.ReserveBytes), uint64(d.CapacityBytes))
+}
+
+func (d *decoder) disk() Disk {
+	size := func() int64 { return int64(min(d.uvarint(), maxDiskBytes)) }
+	return Disk{DataBytes: size(), FreeBytes: size(), ReserveBytes: size(), CapacityBytes: size()}
+}
+
 // slot decodes a hash slot, such as a split point in gossip. A number out of range makes the message malformed.
 func (d *decoder) slot() katakv.Slot {
 	n := d.uvarint()

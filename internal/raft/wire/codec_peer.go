@@ -139,7 +139,7 @@ func (d *decoder) reply() command.Reply {
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
 //	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go [count refusal... [history-budget
 //	[node log-bytes seconds (uvarints) for each copy [pressure [reliability, as in latency.go
-//	[stalled(1 B) for each copy]]]]]]]]]
+//	[stalled(1 B) for each copy [disk, as in codec_measured.go]]]]]]]]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -168,7 +168,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
 	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
 	// group is still written if a later one follows.
-	hasStalls := slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Stalled })
+	hasDisk := m.Measured.Disk != Disk{}
+	hasStalls := slices.ContainsFunc(m.Measured.Copies, func(c Copy) bool { return c.Stalled }) || hasDisk
 	hasReliability := m.Latency.Reliability != Reliability{} || hasStalls
 	hasPressure := m.Pressure > 0 || hasReliability
 	hasEstimates := hasPressure ||
@@ -214,6 +215,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 		for _, c := range m.Measured.Copies {
 			dst = appendBool(dst, c.Stalled)
 		}
+	}
+	if hasDisk {
+		dst = appendDisk(dst, m.Measured.Disk)
 	}
 	return dst
 }
@@ -272,6 +276,9 @@ func decodeGossip(d *decoder) Message {
 		for i := range m.Measured.Copies {
 			m.Measured.Copies[i].Stalled = d.bool()
 		}
+	}
+	if d.more() {
+		m.Measured.Disk = d.disk()
 	}
 	return m
 }

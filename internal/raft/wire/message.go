@@ -210,7 +210,12 @@ type Measured struct {
 	Copies []Copy
 	// CopyRate is how many bytes a second the node recently sent while it copied replicas; 0: not enough data.
 	CopyRate uint64
+	// Disk is zero if the node cannot measure it. It is at least as recent as the sizes in Usages.
+	Disk Disk
 }
+
+// Disk has the fields of [placement.Disk].
+type Disk struct{ DataBytes, FreeBytes, ReserveBytes, CapacityBytes int64 }
 
 // Usage has a node's measurements of its replica of one shard.
 type Usage struct {

@@ -144,8 +144,12 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.Gossip{Indexes: wire.Indexes{Stamp: number(), Building: 2, Percent: 40}, Busy: true, Reindexing: []katakv.ShardID{2, 300}, FullDatabases: 5, Latency: wire.Latency{Reliability: wire.Reliability{Outages: 1}, Disk: wire.Speed{Typical: 300, Slow: true}, Network: wire.Speed{Typical: 70, Slow: true}}, CertificateExpiry: number() | 1, Clients: wire.Clients{Sentinel: "10.0.0.9:7500", SentinelUsed: true, Leaving: true, Postponed: true, NeedsHandOff: true, Load: wire.Load{Plain: 900, Other: 7, Strained: true}}, ArchivedUntil: number() | 1, ArchiveProblem: "no server listens", GossipVersion: number(), Epoch: katakv.Epoch(number()), Leading: []wire.Leading{{Shard: 1, Term: katakv.Term(number())}, {Shard: 5, Term: 2}}, Peer: "10.0.0.9:7100", Stopping: true, Suspects: []katakv.NodeID{3, katakv.NodeID(number())}, Measured: wire.Measured{
 			Usages: []wire.Usage{{Shard: 7, Bytes: number(), Writes: number()}, {Shard: 9, Reads: 1, HalfBytes: 5, HalfLoad: 16383}},
 			Copies: []wire.Copy{{Shard: 7, Sent: number(), Left: 9, Behind: number(), Node: 2, LogBytes: 5, Seconds: 6, Stalled: true}}, CopyRate: number(),
+			Disk: wire.Disk{DataBytes: 1 << 40, FreeBytes: 2, ReserveBytes: 3, CapacityBytes: 4},
 		}, Version: text(), DiskNearlyFull: true, HistoryBudget: 1 << 34, Pressure: 7, Refusals: []string{"set: too large", text()}, DiskReserve: space.Reserve{Bytes: 1 << 20, Low: true, EvictPercent: 3}, Usages: []quota.Usage{{Slots: slot.Range{First: 4, Last: 900}, Databases: []quota.Database{{Number: 3, Bytes: 1 << 33, Pinned: true}}}}, Lagging: []wire.Lagging{{Shard: 1, Node: 4}, {Shard: 5, Node: katakv.NodeID(number())}}, SameMeasured: true, Locked: []wire.Locked{{Shard: 5, Since: number()}}},
-		&wire.Gossip{Latency: wire.Latency{Reliability: wire.Reliability{LossPercent: 10, Outages: 3, Lossy: true, Flapping: true}}},
+		&wire.Gossip{
+			Latency:  wire.Latency{Reliability: wire.Reliability{LossPercent: 10, Outages: 3, Lossy: true, Flapping: true}},
+			Measured: wire.Measured{Disk: wire.Disk{FreeBytes: 1}},
+		},
 		&wire.MapRequest{Epoch: katakv.Epoch(number()), Differences: true},
 		&wire.MapReply{Map: drawBytes(rng), Differences: [][]byte{{1}, {2, 3}}},
 		&wire.SnapshotChunk{
