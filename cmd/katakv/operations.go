@@ -90,6 +90,28 @@ will schedule the same move again.`,
 		},
 	},
 	{
+		use:   "lead SHARD NODE|auto",
+		short: "Pin the leader of a shard to a node, or release it",
+		long: `Move the leader of a shard to a node that has one of its replicas. No data is copied, and the transfer
+takes a few seconds. Other leaders may move, so that all nodes lead their share.
+
+The leader stays there until you release it with "auto", or that replica moves to another node.
+Another node leads while this one is down, draining, slow or nearly out of disk space.`,
+		example: `  katakv lead s5 n2
+  katakv lead s5 auto`,
+		parse: func(args []string) (placement.Change, error) {
+			shard, err := parseShard(args[0])
+			if err != nil {
+				return placement.Change{}, err
+			}
+			leader := &placement.SetLeader{Shard: shard, Pin: true}
+			if args[1] != "auto" {
+				leader.Node, err = parseNode(args[1])
+			}
+			return placement.Change{SetLeader: leader}, err
+		},
+	},
+	{
 		use:   "split SHARD [SLOT]",
 		short: "Split a shard in two",
 		long: `Assign the slots from SLOT upward, by default the upper half, to a new shard. No data is copied.

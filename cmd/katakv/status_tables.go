@@ -60,6 +60,9 @@ func shardTable(view *adminapi.ClusterView) string {
 		if u := s.Usage; u != nil {
 			size, reads, writes = sizeText(u.Bytes), rateText(u.ReadsPerSecond), rateText(u.WritesPerSecond)
 		}
+		if s.PinnedLeader != 0 {
+			leader += fmt.Sprintf(" (pinned to %v)", s.PinnedLeader)
+		}
 		if s.Down {
 			leader += ", UNAVAILABLE"
 		}

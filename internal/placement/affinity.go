@@ -42,8 +42,12 @@ func (m *Map) Preferred() katakv.NodeID {
 }
 
 // LeaderOf returns the node that should lead a shard now. The preferred node overrides [Shard.Leader], which keeps the
-// even spread, so one change of the map concentrates all leaders and another one spreads them again.
+// even spread, so one change of the map concentrates all leaders and another one spreads them again. A pinned leader
+// overrides both.
 func (m *Map) LeaderOf(s *Shard) katakv.NodeID {
+	if pinned := m.pinnedLeader(s); pinned != 0 {
+		return pinned
+	}
 	if r, ok := s.ReplicaOn(m.Preferred()); ok && r.MayLead() && s.ID != katakv.MetaShard && !s.Splitting {
 		return r.Node
 	}

@@ -240,6 +240,9 @@ func (m *Map) reconfigure(s *Shard) { s.Configured = m.Epoch + 1 }
 func (m *Map) retireSource(s *Shard) {
 	source := s.replicaRef(s.Move.Source)
 	source.Leaving = true
+	if s.Pinned == source.Node {
+		s.Pinned = 0
+	}
 	if s.Leader == source.Node {
 		s.Leader = m.nodeLeadingFewest(s.Voters())
 	}

@@ -15,6 +15,8 @@ func FitsCommandEntry(encoded []byte) bool {
 		return c.UpdateNode.Sentinel == ""
 	case c.BeginMove != nil:
 		return c.BeginMove.SecondTarget == 0
+	case c.SetLeader != nil:
+		return !c.SetLeader.Pin
 	case c.SplitShard != nil:
 		return !hasReason(*c.SplitShard)
 	case c.SplitShards != nil:
@@ -23,7 +25,7 @@ func FitsCommandEntry(encoded []byte) bool {
 	known := Change{
 		Epoch: c.Epoch, AddNode: c.AddNode, SetNodeState: c.SetNodeState, RemoveNode: c.RemoveNode,
 		PromoteMove: c.PromoteMove, CancelMove: c.CancelMove, FinishMove: c.FinishMove, FinishSplit: c.FinishSplit,
-		SetLeader: c.SetLeader, SetReplicas: c.SetReplicas, RecordAudit: c.RecordAudit, SetHold: c.SetHold,
+		SetReplicas: c.SetReplicas, RecordAudit: c.RecordAudit, SetHold: c.SetHold,
 		SetDeadAfter: c.SetDeadAfter, SetAuditEvery: c.SetAuditEvery, SetAutoSplit: c.SetAutoSplit,
 		SetSplitBytes: c.SetSplitBytes, SetMoves: c.SetMoves, RaiseFeatureLevel: c.RaiseFeatureLevel,
 		SetMaxFeatureLevel: c.SetMaxFeatureLevel,

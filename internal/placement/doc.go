@@ -11,7 +11,7 @@
 //
 //	PlanCancels(m)    // cancel moves whose target is no longer active
 //	Plan(m)           // begin moves, the most urgent first; see also PairAdditions
-//	PlanLeaders(m)    // choose the leaders of shards
+//	PlanLeaders(m)    // choose the leaders of shards; then PlanLeadersByLoad
 //	PlanLevel(m)      // raise the feature level to what all nodes support
 //
 // [Summarize] describes a plan to operators. [SettingTable] defines the settings that they can change.

@@ -11,36 +11,49 @@ import (
 // one shard, as far as its replicas allow; they do once [Plan] finds no more moves, unless zones are uneven. The meta
 // shard causes little work, so it is balanced separately and does not count toward a node's share.
 //
-// Changing a leader moves no data, so these changes may be applied at any time.
+// A pinned leader stays, and counts toward its node's share. Changing a leader moves no data, so these changes may be
+// applied at any time.
 func PlanLeaders(m *Map) []SetLeader {
 	p := newPlanner(m)
-	var shards []*Shard
-	var members [][]int
-	var leaders []int
-	for i := range m.Shards {
-		s := &m.Shards[i]
+	var plan []SetLeader
+	for _, shards := range [][]Shard{m.Shards[:1], m.Shards[1:]} {
+		t := newLeaderTable(p, shards)
+		balanceLeaders(t.nodes, t.members, t.leaders)
+		for i, s := range t.shards {
+			if n := t.nodes[t.leaders[i]].ID; n != s.Leader {
+				plan = append(plan, SetLeader{Shard: s.ID, Node: n})
+			}
+		}
+	}
+	return plan
+}
+
+// leaderTable has the shards that an active node can lead. Members and leaders are positions in nodes.
+type leaderTable struct {
+	nodes   []Node
+	shards  []*Shard
+	members [][]int // by shard: the nodes that may lead it
+	leaders []int   // by shard; -1: none
+}
+
+func newLeaderTable(p *planner, shards []Shard) *leaderTable {
+	t := &leaderTable{nodes: p.nodes}
+	for i := range shards {
+		s := &shards[i]
+		leader := s.Leader
 		var voters []katakv.NodeID
 		for _, r := range s.filter(Replica.MayLead) {
 			voters = append(voters, r.Node)
 		}
-		if positions := p.positions(voters); len(positions) > 0 {
-			shards, members, leaders = append(shards, s), append(members, positions),
-				append(leaders, p.positionOf(s.Leader))
+		if pinned := p.m.pinnedLeader(s); pinned != 0 {
+			voters, leader = []katakv.NodeID{pinned}, pinned
+		}
+		if members := p.positions(voters); len(members) > 0 {
+			t.shards, t.members = append(t.shards, s), append(t.members, members)
+			t.leaders = append(t.leaders, p.positionOf(leader))
 		}
 	}
-	meta := 0
-	if len(shards) > 0 && shards[0].ID == katakv.MetaShard {
-		meta = 1
-	}
-	balanceLeaders(p.nodes, members[:meta], leaders[:meta])
-	balanceLeaders(p.nodes, members[meta:], leaders[meta:])
-	var plan []SetLeader
-	for i, s := range shards {
-		if n := p.nodes[leaders[i]].ID; n != s.Leader {
-			plan = append(plan, SetLeader{Shard: s.ID, Node: n})
-		}
-	}
-	return plan
+	return t
 }
 
 // balanceLeaders sets the leader of each shard to one of its members (positions in nodes), so that every node leads its
@@ -51,17 +64,7 @@ func PlanLeaders(m *Map) []SetLeader {
 // along chains of nodes, as long as one leads from a node to another that leads more than one shard less for its
 // weight. As in any assignment problem, the result is as even as possible when no such chain is left.
 func balanceLeaders(nodes []Node, members [][]int, leaders []int) {
-	b := &leaderBalancer{members: members, leader: leaders, led: make([][]int, len(nodes))}
-	for i := range nodes {
-		b.nodes = append(b.nodes, i)
-		b.weight = append(b.weight, nodes[i].Weight)
-		b.total += nodes[i].Weight
-	}
-	for shard, leader := range leaders {
-		if leader >= 0 {
-			b.led[leader] = append(b.led[leader], shard)
-		}
-	}
+	b := newLeaderBalancer(nodes, members, leaders)
 	for shard, leader := range leaders {
 		if leader < 0 {
 			best := slices.MinFunc(members[shard], func(m, n int) int { return b.surplus(m) - b.surplus(n) })
@@ -86,6 +89,21 @@ type leaderBalancer struct {
 	led     [][]int // by node: the shards it leads
 	weight  []int   // by node
 	total   int     // sum of all weights
+}
+
+func newLeaderBalancer(nodes []Node, members [][]int, leaders []int) *leaderBalancer {
+	b := &leaderBalancer{members: members, leader: leaders, led: make([][]int, len(nodes))}
+	for i := range nodes {
+		b.nodes = append(b.nodes, i)
+		b.weight = append(b.weight, nodes[i].Weight)
+		b.total += nodes[i].Weight
+	}
+	for shard, leader := range leaders {
+		if leader >= 0 {
+			b.led[leader] = append(b.led[leader], shard)
+		}
+	}
+	return b
 }
 
 // surplus returns how much more than its fair share a node leads. The unit is 1/total of a shard, to stay with
@@ -138,9 +156,15 @@ func (b *leaderBalancer) handOver(start, end int, viaShard []int) {
 	for end != start {
 		shard := viaShard[end] - 1
 		from := b.leader[shard]
-		b.led[from] = remove(b.led[from], shard)
-		b.led[end] = append(b.led[end], shard)
-		b.leader[shard] = end
+		b.setLeader(shard, end)
 		end = from
 	}
+}
+
+// setLeader gives a shard that has a leader another one.
+func (b *leaderBalancer) setLeader(shard, node int) {
+	from := b.leader[shard]
+	b.led[from] = remove(b.led[from], shard)
+	b.led[node] = append(b.led[node], shard)
+	b.leader[shard] = node
 }

@@ -13,6 +13,9 @@ type Shard struct {
 	Replicas []Replica   `json:"replicas"`
 	// Leader is the node whose replica should lead whenever it can. This is how leaders are balanced over nodes.
 	Leader katakv.NodeID `json:"leader"`
+	// Pinned is the node that an operator has chosen as the leader, or zero. While it is active, it overrides balancing
+	// and the preferred node. The choice ends when its replica leaves.
+	Pinned katakv.NodeID `json:"pinned,omitempty"`
 	// Configured is the epoch at which [Shard.Voters] and [Shard.Learners] last changed; zero if they never have. It
 	// orders the shard's Raft configurations: a newer one never gives way to an older. A [Change] of the replicas must
 	// name it.

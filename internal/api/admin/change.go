@@ -134,6 +134,8 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 		c.BeginMove.Configured = configured(c.BeginMove.Shard)
 	case c.CancelMove != nil && c.CancelMove.Configured == 0:
 		c.CancelMove.Configured = configured(c.CancelMove.Shard)
+	case c.SetLeader != nil: // or the controller would undo it
+		c.SetLeader.Pin = true
 	case c.SplitShard != nil:
 		completeSplit(c.SplitShard, m, shards)
 	case c.SplitShards != nil && len(c.SplitShards.Splits) == 0:

@@ -85,7 +85,7 @@ func newView(backend Backend, t *router.Topology, survey *usage.Survey) adminapi
 	for i, s := range m.Shards {
 		view.Shards[i] = adminapi.ShardRow{
 			ID: s.ID, Slots: s.Slots, Leader: t.Leaders[i], PreferredLeader: m.LeaderOf(&s), Replicas: s.Replicas,
-			Move: s.MoveStage(), Splitting: s.Splitting, Undecided: s.Undecided,
+			Move: s.MoveStage(), Splitting: s.Splitting, Undecided: s.Undecided, PinnedLeader: s.Pinned,
 			Down: down[s.ID], LockedSince: lockedSince[s.ID],
 		}
 		if u, ok := survey.Shards[s.ID]; ok {

@@ -139,6 +139,8 @@ type ShardRow struct {
 	Leader          katakv.NodeID       `json:"leader"`          // the last known one
 	PreferredLeader katakv.NodeID       `json:"preferredLeader"` // the node that should lead it
 	Replicas        []placement.Replica `json:"replicas"`
+	// PinnedLeader is the node that an operator has chosen as the leader, if any.
+	PinnedLeader katakv.NodeID `json:"pinnedLeader,omitempty"`
 	// Move is the stage of a move: copying, promoted or cancelled; empty: no move is under way.
 	Move placement.MoveStage `json:"move,omitempty"`
 	// Splitting is set while the shard is being split from another one.

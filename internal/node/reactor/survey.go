@@ -21,6 +21,7 @@ func (m *Reactor) Liveness(clusterMap *placement.Map) controller.Liveness {
 		}
 		return nil
 	})
+	l.Leaders = m.host.Topology().Leaders
 	l.Reports = m.reports(clusterMap, &l)
 	return l
 }

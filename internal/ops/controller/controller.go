@@ -20,6 +20,8 @@ type Liveness struct {
 	Heard []katakv.NodeID
 	// Reports describe each node and its clients, in the order of the map.
 	Reports []affinity.Report
+	// Leaders are the nodes that lead the shards at the moment, in the order of the map.
+	Leaders []katakv.NodeID
 }
 
 // Effects are what the caller must do for the controller.
@@ -103,6 +105,7 @@ func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	// The first tick starts the pause between splits, since the previous controller may have just split a shard.
 	c.recordStart(now)
 	c.recordSilence(liveness)
+	c.recordLoad()
 	if c.m == nil || c.proposed {
 		return
 	}

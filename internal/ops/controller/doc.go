@@ -15,6 +15,7 @@
 //
 //   - It can be replaced at any moment. Every decision follows from the map, from the answers of the shards' leaders,
 //     from measurements, and from which nodes are silent. What it remembers only saves work and time.
+//   - While no replica moves, it balances leaders by number, and then by load.
 //   - A shard has one move at a time, and a node few: see [Limits].
 //   - It begins a move only if the target has room for it, and cancels one whose target has become short of space.
 //   - Moves that only balance wait for the others. A move without progress gives way to one that is needed.

@@ -288,7 +288,7 @@ func (n *Node) startTimers() {
 	if n.cluster.opts.Cuts {
 		n.takeCuts()
 	}
-	if n.cluster.splitsAutomatically() {
+	if n.cluster.measuresUsage() {
 		n.every(usage.Interval, kindMove, n.measure)
 	}
 }

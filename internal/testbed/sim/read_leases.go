@@ -94,6 +94,7 @@ func (r *leaseRead) end() bool {
 // answered passes an answered batch to the witness, and checks that each reply names the index at which it was read.
 func (r *leaseRead) answered(b *router.Batch) {
 	r.node.answers++
+	r.node.countLeaseReads(b.Calls)
 	n, w := r.node, r.node.cluster.witness
 	for i, at := range r.applied {
 		served := b.Calls[i].Served

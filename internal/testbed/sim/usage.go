@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
@@ -30,7 +32,7 @@ func (n *Node) completed(completions []replica.Completion) {
 			n.answers++
 		}
 	}
-	if !n.cluster.splitsAutomatically() {
+	if !n.cluster.measuresUsage() {
 		return
 	}
 	for i := range completions {
@@ -38,22 +40,36 @@ func (n *Node) completed(completions []replica.Completion) {
 		if c.Err != nil {
 			continue
 		}
-		a := n.load[c.Request.Shard]
-		if a == nil {
-			a = &replicaLoad{}
-			n.load[c.Request.Shard] = a
-		}
 		for j := range c.Request.Operations {
-			op := &c.Request.Operations[j]
-			if op.Writes() {
-				a.Writes++
-			} else {
-				a.Reads++
-			}
-			if op.NumKeys() > 0 {
-				a.samples = append(a.samples, op.Slot())
-			}
+			n.countOperation(c.Request.Shard, &c.Request.Operations[j])
 		}
+	}
+}
+
+// countLeaseReads counts reads that have bypassed the core.
+func (n *Node) countLeaseReads(calls []router.Call) {
+	if !n.cluster.measuresUsage() {
+		return
+	}
+	for i := range calls {
+		n.countOperation(calls[i].Served.Shard, &calls[i].Operation)
+	}
+}
+
+// countOperation adds an answered operation to the load of a shard.
+func (n *Node) countOperation(shard katakv.ShardID, op *command.Operation) {
+	a := n.load[shard]
+	if a == nil {
+		a = &replicaLoad{}
+		n.load[shard] = a
+	}
+	if op.Writes() {
+		a.Writes++
+	} else {
+		a.Reads++
+	}
+	if op.NumKeys() > 0 {
+		a.samples = append(a.samples, op.Slot())
 		a.samples = a.samples[max(0, len(a.samples)-usage.Samples):]
 	}
 }
@@ -88,3 +104,6 @@ func (n *Node) measure() {
 
 // splitsAutomatically reports whether controllers split shards.
 func (c *Cluster) splitsAutomatically() bool { return c.opts.Splits != placement.SplitLimits{} }
+
+// measuresUsage reports whether nodes gossip the size and load of their replicas.
+func (c *Cluster) measuresUsage() bool { return c.splitsAutomatically() || c.opts.Affinity }
