@@ -2,7 +2,8 @@ package command
 
 import "github.com/katakv/katakv"
 
-// What a command takes on its whole way through a node, in bytes. test/memory checks these against real nodes.
+// What a command takes on its whole way through a node, in bytes. TestMemoryEstimates of package kv fails if
+// these drift, and test/memory checks them against real nodes.
 const (
 	// byteCopies is how often an argument is in memory at a time: in the client's buffer, the effects, the entry, the
 	// frames to followers, and the batches of the log and the engine.

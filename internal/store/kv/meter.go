@@ -35,7 +35,7 @@ func (m CommandMemory) pipelineBytes() int {
 	return min(max(pipelineBriefs*m.BriefBytes, minPipelineBytes), largeEntryBytes)
 }
 
-// Lender has the memory for reads that run outside the cores without waiting.
+// Lender has the memory for what a read holds outside the cores.
 type Lender interface {
 	// Lend raises the loan of a request to at least total bytes, and returns it. It returns less if memory is short.
 	Lend(total int) int

@@ -11,13 +11,13 @@ import (
 
 // ordered returns the subkeys that the pending entry has written or deleted, sorted, for scans of collections. The tree
 // is built on demand, and each call adds only the writes since the last one.
-func (w *writes) ordered() *subkeytree.Tree {
+func (w *writes) ordered() *subkeytree.Positions {
 	if w.unapplied == nil {
-		w.unapplied, w.inOrder, w.gaps = subkeytree.New(), 0, subkeytree.Gaps{}
+		w.unapplied, w.inOrder, w.gaps = subkeytree.NewPositions(&w.list), 0, subkeytree.Gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
 		if next := &w.list[w.inOrder]; layout.IsSubkey(next.Key) && next.Effect != layout.EffectDeleteRange {
-			w.unapplied.ReplaceOrInsert(subkeytree.Subkey{Key: next.Key, At: w.inOrder})
+			w.unapplied.Add(w.inOrder)
 		}
 	}
 	return w.unapplied
@@ -78,7 +78,7 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		}
 		found = true
 		return visit(key, value)
-	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
+	}, pending.NewCursor(rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
 // scanValue is an ascending merge. isApplied says that the engine has the value's latest state, which saves the time
@@ -136,13 +136,11 @@ func (w *writes) recordRange(span engine.Span) {
 	}
 	// Reads treat the entry's last write of a subkey as final, whatever its ranges are. So subkeys that the entry has
 	// written in this range need deletions of their own.
-	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
-	w.ordered().AscendRange(start, end, func(p subkeytree.Subkey) bool {
-		if w.list[p.At].Effect == layout.EffectPut {
-			w.delete(p.Key)
+	for written := w.ordered().NewCursor(span, false); written.Key() != nil; written.Advance() {
+		if w.list[written.At()].Effect == layout.EffectPut {
+			w.delete(written.Key())
 		}
-		return true
-	})
+	}
 	w.ranges = append(w.ranges, engine.Span{Start: bytes.Clone(span.Start), End: bytes.Clone(span.End)})
 	w.afterRanges = len(w.list) + 1
 }

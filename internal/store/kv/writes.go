@@ -38,7 +38,7 @@ type writes struct {
 	replaced             []replaced
 	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
 	// collection.
-	unapplied *subkeytree.Tree
+	unapplied *subkeytree.Positions
 	inOrder   int
 	gaps      subkeytree.Gaps // valid as long as unapplied is
 	bytes     int

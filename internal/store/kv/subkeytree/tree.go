@@ -109,7 +109,10 @@ func first(cursors []*Cursor, down bool) *Subkey {
 
 // Cursor returns the subkeys of a span one after the other. It reads them from the tree in batches.
 type Cursor struct {
-	from  *Tree
+	// from or positions has the subkeys. Without either there are none.
+	from      *Tree
+	positions *Positions
+
 	span  engine.Span // the rest, which is still to be read from the tree
 	down  bool
 	taken []Subkey // the current batch, in buf
@@ -123,6 +126,9 @@ const maxTaken = 32
 
 // NewCursor returns a cursor over a span of a tree. A nil tree is empty.
 func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
+	if from == nil {
+		return &Cursor{}
+	}
 	return &Cursor{from: from, span: span, down: down, each: 1}
 }
 
@@ -134,13 +140,16 @@ func (c *Cursor) Key() []byte {
 	return nil
 }
 
+// At returns [Subkey.At] for the key that Key has returned.
+func (c *Cursor) At() int { return c.taken[0].At }
+
 // Advance moves past the key that Key has returned.
 func (c *Cursor) Advance() { c.taken = c.taken[1:] }
 
 // next returns the cursor's current subkey without consuming it, or nil at the end. It reads another batch from the
 // tree when necessary.
 func (c *Cursor) next() *Subkey {
-	if len(c.taken) == 0 && c.each > 0 && c.from != nil {
+	if len(c.taken) == 0 && c.each > 0 {
 		c.take()
 	}
 	if len(c.taken) == 0 {
@@ -175,10 +184,17 @@ func (c *Cursor) take() {
 		c.taken = append(c.taken, p)
 		return len(c.taken) < c.each
 	}
+	start := c.span.Start
 	if c.down {
-		c.from.DescendLessOrEqual(Subkey{Key: c.span.End}, visit)
-	} else {
-		c.from.AscendGreaterOrEqual(Subkey{Key: c.span.Start}, visit)
+		start = c.span.End
+	}
+	switch {
+	case c.positions != nil:
+		c.positions.iterate(start, c.down, visit)
+	case c.down:
+		c.from.DescendLessOrEqual(Subkey{Key: start}, visit)
+	default:
+		c.from.AscendGreaterOrEqual(Subkey{Key: start}, visit)
 	}
 	if len(c.taken) < c.each {
 		c.each = 0 // that was all
