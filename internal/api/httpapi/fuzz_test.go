@@ -115,6 +115,10 @@ func FuzzTransactionBody(f *testing.F) {
 			}
 			return
 		}
+		counted := countSteps(body) // an empty list or a repeated field counts too
+		if parsed := len(steps) + len(transaction.Watched); counted < parsed {
+			t.Fatalf("counted %d of %d steps", counted, parsed)
+		}
 		transaction.DB = 1
 		op, oneSlot := transaction.Operation()
 		if !oneSlot || len(steps) != len(transaction.Commands) {
@@ -198,4 +202,11 @@ func FuzzHeaders(f *testing.F) {
 			t.Fatalf("%q is accepted as %+v", level, c)
 		}
 	})
+}
+
+func TestCountStepsSkipsValues(t *testing.T) {
+	body := `{"if":[{"key":"a,\"],","absent":true}],"do":[{"put":{"key":"\\","value":"[{,,"}},{"run":["GET","a"]}]}`
+	if got := countSteps([]byte(body)); got != 3 {
+		t.Errorf("got %d steps, want 3", got)
+	}
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bufio"
-	"encoding/json"
 	"net/http"
 	"net/url"
 
@@ -76,11 +75,7 @@ const parsedCopies, parsedStepBytes = 3, 400
 
 // holdParsed reserves the memory for parsing the body of a transaction. It refuses one that could never run.
 func (x *exchange) holdParsed(body []byte, held *share) *Problem {
-	var counted struct{ If, Do []struct{} }
-	if len(body) > chunkBytes { // a smaller one has too few steps to matter
-		_ = json.Unmarshal(body, &counted) // the parser reports errors
-	}
-	steps := len(counted.If) + len(counted.Do)
+	steps := countSteps(body)
 	parsed := parsedCopies*len(body) + steps*parsedStepBytes
 	needed := parsed + command.TransactionBytes(steps, len(body))
 	err := command.CheckMemory("transaction", needed, x.api.config.Memory.Attainable())
@@ -91,6 +86,29 @@ func (x *exchange) holdParsed(body []byte, held *share) *Problem {
 		return problemOf(errNoMemory)
 	}
 	return nil
+}
+
+// countSteps returns the number of operations and conditions in the body of a transaction, without parsing it: the
+// commas between them are at the second level of nesting. The parser reports any errors.
+func countSteps(body []byte) int {
+	const stepDepth = 2
+	steps, depth, inString := 1, 0, false
+	for i := 0; i < len(body); i++ {
+		switch c := body[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '{', c == '[':
+			depth++
+		case c == '}', c == ']':
+			depth--
+		case c == ',' && depth <= stepDepth:
+			steps++
+		}
+	}
+	return steps
 }
 
 // executeHeld executes a transaction, and reserves the memory of its reply.
