@@ -62,7 +62,7 @@ func limitHeap(memory config.Memory) {
 	last, before, recent := clock.Monotonic(), runtimeBytes(allocations), int64(0)
 	afterCollection(func() {
 		live, now := runtimeBytes("/gc/heap/live:bytes"), clock.Monotonic()
-		limit, allocated := heapLimit(live, memory), runtimeBytes(allocations)
+		limit, allocated := heapLimit(liveBytes(), memory), runtimeBytes(allocations)
 		if memory.GoCeilingBytes > memory.GoLimitBytes {
 			debug.SetMemoryLimit(limit)
 		}

@@ -54,8 +54,22 @@ func heldBytes() int64 {
 		runtimeBytes("/memory/classes/total:bytes")-runtimeBytes("/memory/classes/heap/released:bytes"))
 }
 
-// manageMemory starts the goroutines that adapt the process's memory to the node's load. They end with ctx.
+// The runtime needs 1/overheadShare more than its live data, for its own structures and the garbage of one collection.
+// idleHeapBytes of that are among what the account leaves for an idle node.
+const overheadShare, idleHeapBytes = 8, 16 << 20
+
+// accountedBytes returns what so much live data takes of the total of the node's account.
+func accountedBytes(live int64) int64 { return live + live/overheadShare - idleHeapBytes }
+
+// liveBytes returns the size of the stacks, and of the objects that have survived the last collection.
+func liveBytes() int64 {
+	return runtimeBytes("/gc/heap/live:bytes") + runtimeBytes("/memory/classes/heap/stacks:bytes")
+}
+
+// manageMemory reports the process's memory to the node's account, and starts the goroutines that adapt it to the
+// node's load. They end with ctx.
 func manageMemory(ctx context.Context, n *node.Node, memory *config.Memory) {
+	afterCollection(func() { n.Memory.Observe(int(accountedBytes(liveBytes()))) })
 	go releaseIdleMemory(ctx, n, memory.Small)
 	if !memory.Small { // the program would take most of the page cache
 		go keepProgramCached(ctx, n, memory.GoLimitBytes)

@@ -11,6 +11,10 @@ const (
 	// DefaultLimit is the limit of a budget for which none is given, as in tests: two of the largest values.
 	DefaultLimit = 128 << 20
 
+	// FreeBytes is the size of replies or an HTTP body that need no reservation. So a small request never waits for
+	// memory, and touches no shared counter.
+	FreeBytes = 4 << 10
+
 	// The small lane has 1/smallLaneShare of a budget's limit, and takes reservations of up to 1/smallShare of it.
 	smallLaneShare, smallShare = 8, 128
 )
@@ -23,6 +27,8 @@ type Limits struct {
 
 // Account is the memory that a node may hold for requests and jobs.
 type Account struct {
+	// crowdedBytes is the size of Connections from which they take turns.
+	crowdedBytes int
 	// Connections is for the goroutine, the state and the first buffer of each client.
 	Connections Budget
 	// Input is for commands from their first byte until they are answered: buffers, open transactions, parsed batches
@@ -43,11 +49,18 @@ type Account struct {
 	// Jobs is for the chunks of background jobs.
 	Jobs Budget
 
+	// turns is for connections that are busy: see [Turn].
+	turns Budget
+
 	budgets []*Budget
 	total   pool
+	// unreserved is the memory in use less the reservations, and may be negative: see [Account.Observe].
+	unreserved atomic.Int64
 	// waiting counts the waiters in all lanes, and mu guards their queues.
 	waiting atomic.Int32
 	mu      sync.Mutex
+	// lastPlace is the last [Reservation.place] that was given. mu guards it.
+	lastPlace uint64
 	// returned is set while memory was returned that the waiters have not been offered.
 	returned atomic.Bool
 }
@@ -65,8 +78,13 @@ func New(limits Limits) *Account {
 	a.add(&a.Spills, limits.Spills)
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
+	a.add(&a.turns, int(a.total.limit/turnShare))
+	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
 		b.allowsOversize = true
+	}
+	for _, b := range []*Budget{&a.turns, &a.Operations, &a.Reads, &a.LongReads, &a.Spills} {
+		b.mayOverdraw = true
 	}
 	a.Operations.isEstimated, a.LongReads.isEstimated = true, true
 	return a
@@ -76,6 +94,7 @@ func (a *Account) add(b *Budget, limit int) {
 	b.account = a
 	b.large.limit = int64(cmp.Or(limit, DefaultLimit))
 	b.small.limit = b.large.limit / smallLaneShare
+	b.smallBytes = b.large.limit / smallShare
 	b.oversize.limit = math.MaxInt64
 	a.budgets = append(a.budgets, b)
 }
@@ -83,9 +102,19 @@ func (a *Account) add(b *Budget, limit int) {
 // Attainable returns the most that one request can get by waiting: the total, less what the connections hold.
 func (a *Account) Attainable() int { return int(a.total.limit) - a.Connections.Used() }
 
-// portion returns the most that the work for one request reserves now. Input that waits behind it is not returned until
-// it has run, and the last quarter is for the replies of others.
-func (a *Account) portion() int64 { return int64(max(a.Attainable()-a.Input.Used(), 4) / 4 * 3) }
+// portion returns the most that the work for one request reserves now. What the requests behind it hold is not returned
+// until it has run, and the last quarter is for the replies of others.
+func (a *Account) portion() int64 {
+	return int64(a.Attainable()-a.Input.Used()-a.turns.Used()-a.Spills.Used()) / 4 * 3
+}
+
+// Observe tells the account how much memory is in use, as measured. What exceeds the reservations belongs to caches,
+// scripts, indexes, other nodes' traffic, or estimates that were too low. Until the next call, that much of the total
+// is withheld from the large lanes. Each still admits one reservation, so the node slows down but does not stop.
+func (a *Account) Observe(usedBytes int) {
+	a.unreserved.Store(int64(usedBytes - a.Used()))
+	a.wake()
+}
 
 // Free returns how much of the total is not reserved.
 func (a *Account) Free() int { return int(a.total.limit - a.total.used.Load()) }
@@ -126,8 +155,15 @@ type lane struct {
 type Budget struct {
 	account                *Account
 	small, large, oversize lane
-	allowsOversize         bool
-	// isEstimated is set if sizes are estimates for the worst case. A reservation then gets [Account.portion] at most.
+	// smallBytes is the size of the largest reservation in the small lane.
+	smallBytes     int64
+	allowsOversize bool
+	// mayOverdraw is set if requests need this budget to finish, while they hold others. Its small lane and one
+	// reservation in its large lane may then exceed the total, or a full account would be a deadlock. Further ones may
+	// do so as far as less memory is in use than is reserved.
+	mayOverdraw bool
+	// isEstimated is set if sizes are estimates for the worst case. A reservation beyond the limit then gets
+	// [Account.portion] at most.
 	isEstimated bool
 }
 
@@ -148,9 +184,9 @@ func (b *Budget) Exceeded() bool { return b.large.used.Load() > b.large.limit }
 // granted returns the size that a reservation gets if it asks for so many bytes.
 func (b *Budget) granted(bytes int64) int64 {
 	if b.isEstimated && !b.isSmall(bytes) {
-		return min(bytes, b.account.portion())
+		return min(bytes, max(b.account.portion(), b.large.limit))
 	}
 	return bytes
 }
 
-func (b *Budget) isSmall(bytes int64) bool { return bytes <= b.large.limit/smallShare }
+func (b *Budget) isSmall(bytes int64) bool { return bytes <= b.smallBytes }

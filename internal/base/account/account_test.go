@@ -202,3 +202,90 @@ func TestGrowingReservationsNeverDeadlock(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreservedMemoryLimitsLargeReservations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: 8 * limit, Backlogs: 8 * limit})
+		a.Observe(8 * limit)
+		first := reserve(t, &a.Backlogs, limit)
+		if !first.TryResize(2*limit) || !fits(&a.Backlogs, 100) || !fits(&a.Connections, limit) {
+			t.Error("the only large reservation, a small one or a connection must wait")
+		}
+		if fits(&a.Backlogs, limit) {
+			t.Error("a second large reservation fits into memory that is in use")
+		}
+		time.AfterFunc(time.Second, func() { a.Observe(7 * limit) }) // of which the first reservation explains two
+		reserve(t, &a.Backlogs, limit)
+	})
+}
+
+func TestRequestsFinishInAFullAccount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: 8 * limit, Operations: limit, Reads: 4 * limit})
+		reserve(t, &a.Input, 8*limit)
+		got := reserve(t, &a.Operations, 3*limit).Bytes()
+		if got != limit || !fits(&a.Operations, 100) {
+			t.Errorf("a large operation has %d bytes, or a small one must wait", got)
+		}
+		reserve(t, &a.Reads, 2*limit)
+		if fits(&a.Operations, limit/2) || fits(&a.Reads, limit) || fits(&a.Input, 100) {
+			t.Error("further reservations exceed the total")
+		}
+		a.Observe(limit)
+		if !fits(&a.Reads, limit) || fits(&a.Input, limit) {
+			t.Error("memory that is reserved but unused must serve only to finish requests")
+		}
+	})
+}
+
+func TestTurnsShareWhatConnectionsLeave(t *testing.T) {
+	a := account.New(account.Limits{Total: 12 * limit})
+	turns := make([]account.Turn, 1000)
+	for i := range turns {
+		turns[i] = a.NewTurn()
+	}
+	connections := reserve(t, &a.Connections, limit)
+	if turns[0].Needed() {
+		t.Error("few connections take turns")
+	}
+	connections.TryResize(9 * limit)
+	begun := 0
+	for turns[begun].Needed() && turns[begun].TryBegin(false) {
+		begun++
+	}
+	if a.Used() != 10*limit || !turns[begun+1].TryBegin(true) {
+		t.Errorf("%d turns have begun, or a brief one must wait", begun)
+	}
+	if !turns[0].Yield() || !turns[1].Yield() || !turns[begun].TryBegin(false) {
+		t.Error("yielded turns make no room")
+	}
+	for i := range turns {
+		turns[i].End()
+	}
+	if a.Used() != connections.Bytes() {
+		t.Errorf("%d bytes have leaked", a.Used()-connections.Bytes())
+	}
+}
+
+func TestGrowingReservationKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Replies: limit}).Replies
+		holder := reserve(t, b, limit)
+		time.AfterFunc(time.Second, holder.Release)
+		growing, later := reserve(t, b, limit/8), b.Reserve()
+		var group sync.WaitGroup
+		group.Go(func() { _ = later.Resize(t.Context(), limit, 3*patience) })
+		synctest.Wait()
+		err := growing.Resize(t.Context(), limit/2, patience)
+		if err != nil {
+			t.Errorf("it waits behind a later one: %v", err)
+		}
+		growing.Renew(limit / 8)
+		err = growing.Resize(t.Context(), limit/2, patience)
+		if !errors.Is(err, account.ErrStalled) {
+			t.Errorf("its next request overtakes the later one: %v", err)
+		}
+		growing.Release()
+		group.Wait()
+	})
+}

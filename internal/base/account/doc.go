@@ -9,7 +9,8 @@
 //
 // # Fairness
 //
-// Waiting is first come, first served. Each budget has three lanes, and a reservation is in one of them:
+// Waiting is first come, first served, and a reservation that grows again keeps its place. Each budget has three lanes,
+// and a reservation is in one of them:
 //
 //	small      an eighth of the limit, in addition, for reservations of up to 1/128 of it. They wait behind no large one
 //	large      the limit
@@ -18,8 +19,13 @@
 // The oversize lane runs a request that exceeds the limit. It also prevents a deadlock among requests that grow: when
 // each holds a part of its command and waits for more, the first one continues there.
 //
+// # Limits that follow the load
+//
+// If connections take much of the total, only some of them are busy at a time: see [Turn]. Memory that was measured,
+// and that no reservation explains, is withheld from the large lanes: see [Account.Observe].
+//
 // # Concurrency
 //
 // All methods of an Account and its budgets may be called from any goroutine. A [Reservation] is used by one at a time.
-// Only Resize and AwaitCapacity block, and no lock is taken unless a reservation waits. Account.mu is a leaf lock.
+// Only methods that take a context block, and no lock is taken unless a reservation waits. Account.mu is a leaf lock.
 package account

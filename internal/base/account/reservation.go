@@ -5,6 +5,9 @@ type Reservation struct {
 	budget *Budget
 	lane   *lane // nil while bytes is zero
 	bytes  int64
+	// place orders the queues. It is given at the first wait, so a request that grows in steps waits its turn only
+	// once. Zero means none.
+	place uint64
 }
 
 // Bytes returns the size of the reservation.
@@ -17,6 +20,14 @@ func (r *Reservation) Limit() int { return r.budget.Limit() }
 func (r *Reservation) Release() {
 	if r.bytes > 0 {
 		r.shrink(0)
+	}
+}
+
+// Renew begins the next request with a reservation. It keeps at most so many bytes, and loses its place in the queue.
+func (r *Reservation) Renew(bytes int) {
+	r.place = 0
+	if int64(bytes) < r.bytes {
+		r.shrink(int64(bytes))
 	}
 }
 
@@ -80,14 +91,20 @@ func (r *Reservation) grow(want int64) bool {
 
 // growIn enlarges the reservation in a lane, to which it moves if necessary.
 func (r *Reservation) growIn(l *lane, want int64) bool {
-	more := want
+	b, more := r.budget, want
 	if l == r.lane {
 		more -= r.bytes
 	}
-	if !l.take(more) {
+	isAlone := l == &b.large && l.used.Load() == want-more
+	lacksRoom := l == &b.large && !isAlone && !b.hasRoom(more)
+	if lacksRoom || !l.take(more) {
 		return false
 	}
-	if !r.budget.account.total.take(want - r.bytes) {
+	total := &b.account.total
+	switch {
+	case b.mayOverdraw && l != &b.oversize:
+		total.used.Add(want - r.bytes)
+	case !total.take(want - r.bytes):
 		l.used.Add(-more)
 		return false
 	}
@@ -97,6 +114,15 @@ func (r *Reservation) growIn(l *lane, want int64) bool {
 		r.enter(l, want)
 	}
 	return true
+}
+
+// hasRoom reports whether the limits that change with the load let the large lane grow by so many bytes.
+func (b *Budget) hasRoom(more int64) bool {
+	a := b.account
+	if b == &a.turns && b.large.used.Load()+more > int64(a.Attainable()/turnShare) {
+		return false
+	}
+	return b == &a.Connections || more+a.unreserved.Load() <= int64(a.Free())
 }
 
 // enter records that a lane has been charged with all bytes of the reservation, and takes them out of its last lane.
@@ -115,7 +141,7 @@ func (r *Reservation) shrink(want int64) {
 	r.bytes = want
 	switch {
 	case want == 0:
-		r.lane = nil
+		r.lane, r.place = nil, 0
 	case r.lane == &b.oversize && b.laneFor(want).take(want):
 		r.enter(b.laneFor(want), want)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
@@ -35,7 +36,7 @@ func (b *Budget) AwaitCapacity(ctx context.Context, patience time.Duration) erro
 	}
 	r := b.Reserve()
 	defer r.Release()
-	return r.await(ctx, &b.large, b.large.limit/smallShare+1, patience) // the least that is not small
+	return r.await(ctx, &b.large, b.smallBytes+1, patience) // the least that is not small
 }
 
 func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience time.Duration) error {
@@ -67,7 +68,13 @@ func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience t
 func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	a.mu.Lock()
 	defer a.unlock()
-	l.queue = append(l.queue, w)
+	r := w.reservation
+	if r.place == 0 || r.bytes == 0 {
+		a.lastPlace++
+		r.place = a.lastPlace
+	}
+	at := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].reservation.place > r.place })
+	l.queue = slices.Insert(l.queue, at, w)
 	l.waiting.Add(1)
 	a.waiting.Add(1)
 	a.grantLocked() // memory may have been returned before the waiter was counted
