@@ -90,7 +90,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.Invalidations = tracking.NewReporter(h, tracking.DefaultMaxKeys(n.cfg.MemoryBytes))
 	n.PubSub = channels.NewBroker(h, boot, n.cfg.Account.Reads/retainedPublicationsShare)
 	n.Search = queries.New(n.ctx, queries.Config{
-		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
+		Topology: n.Topology, Execute: uncounted{n}.Run, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scriptsource.New(n, n.Search, n.cfg.ScriptCacheBytes)
@@ -102,7 +102,8 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.fence = standbynode.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
-	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
+	execute := func(ctx context.Context, stage router.Batch) { n.executeStage(ctx, &stage) }
+	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: execute, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
 		Lock: &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,
@@ -168,4 +169,4 @@ type peerHandler struct {
 type uncounted struct{ *Node }
 
 // Run implements [activity.Shards].
-func (u uncounted) Run(ctx context.Context, batch router.Batch) { u.execute(ctx, batch) }
+func (u uncounted) Run(ctx context.Context, batch router.Batch) { u.execute(ctx, &batch) }

@@ -33,7 +33,7 @@ func (n *Node) control() {
 // then passes the task's Done callback to [Node.control], because only that goroutine may touch the controller's state.
 func (h host) Run(e *reactor.Task) {
 	h.group.Start(func() {
-		h.execute(h.ctx, e.Batch)
+		h.execute(h.ctx, &e.Batch)
 		h.logTask(e)
 		if e.Done == nil {
 			return

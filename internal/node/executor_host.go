@@ -94,7 +94,7 @@ func (h executorHost) drive(l *executor.Lane) {
 		case <-h.group.Stopped():
 			batch.Refuse(errStopped)
 		default:
-			h.execute(context.Background(), *batch)
+			h.execute(context.Background(), batch)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (h executorHost) drive(l *executor.Lane) {
 // executeStage executes one stage of a pipeline, a batch whose calls need no further ordering, and waits for its
 // replies. A transaction or script that needs keys of several shards at once goes to the cross-shard executor, and
 // anything else to [Node.execute]. Cross-shard commands and scripts are recorded for the activity summary.
-func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
+func (n *Node) executeStage(ctx context.Context, stage *router.Batch) {
 	topology := n.Topology()
 	if stage.Atomic != nil && topology.Map != nil && topology.Sharded() {
 		n.Activity.RecordCrossShardCommands(clock.Wall(), len(stage.Calls))
@@ -110,15 +110,22 @@ func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 	if stage.Receiver != nil {
 		defer stage.Receiver.Claim(stage.Calls)
 	}
-	if !executor.Needed(&stage) || topology.Map == nil {
-		if err := executor.DivideLarge(&stage, topology); err != nil {
-			stage.Refuse(err)
-			return
-		}
-		n.execute(ctx, stage)
-		n.recordRefusedScripts(stage.Calls)
+	if executor.Needed(stage) && topology.Map != nil {
+		n.submitToExecutor(ctx, stage)
 		return
 	}
+	err := executor.DivideLarge(stage, topology)
+	if err != nil {
+		stage.Refuse(err)
+		return
+	}
+	n.execute(ctx, stage)
+	n.recordRefusedScripts(stage.Calls)
+}
+
+// submitToExecutor runs a stage in the cross-shard executor, and waits for its replies.
+func (n *Node) submitToExecutor(ctx context.Context, original *router.Batch) {
+	stage := *original
 	// The executor asks the batch's Client whether the caller has gone. Without a connection, ctx decides.
 	if stage.Client == nil {
 		stage.Client = &waiter{ctx: ctx}

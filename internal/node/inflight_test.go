@@ -71,14 +71,42 @@ func TestShareGrowsWithFragments(t *testing.T) {
 	f := newInflight(account.New(account.Limits{Operations: limit}))
 	calls := []router.Call{{Operation: command.New("mget", []byte("a"), []byte("b"))}}
 	first, second := f.shareOf(calls, nil), f.shareOf(calls, nil)
-	if !f.tryAcquire(&first) || !f.tryAcquire(&second) || !first.Hold(limit*3/4) || second.Hold(limit/2) {
+	if !f.tryAcquire(&first) || !f.tryAcquire(&second) || first.Lend(limit*3/4) == 0 || second.Lend(limit/2) > 0 {
 		t.Fatal("the budget must hold the replies of the first batch, and not those of both")
 	}
 	f.release(&first)
 	f.release(&second)
 	calls[0].JoinedBytes = limit / 2
 	again := f.shareOf(calls, nil)
-	if !f.tryAcquire(&again) || !again.Hold(limit/2) || again.memory.Bytes() != again.bytes {
+	if !f.tryAcquire(&again) || again.Lend(limit/2) == 0 || again.memory.Bytes() != again.bytes {
 		t.Errorf("the next attempt holds %d bytes, want %d from its start", again.memory.Bytes(), again.bytes)
+	}
+}
+
+func TestTransactionsExpectRepliesLikeRecentOnes(t *testing.T) {
+	const limit = 16 << 20
+	f := newInflight(account.New(account.Limits{Operations: limit}))
+	reads := func(count, replyBytes int) []router.Call {
+		call := router.Call{Operation: command.New("get", []byte("k")), Reply: command.BulkReply(make([]byte, replyBytes))}
+		return slices.Repeat([]router.Call{call}, count)
+	}
+	shareOf := func(count int) *inflightShare {
+		s := f.shareOf(reads(count, 0), nil)
+		f.addExpectedReplies(&s, reads(count, 0))
+		return &s
+	}
+	first, waiting, other := shareOf(8), shareOf(8), shareOf(2)
+	first.recordReplies(reads(8, limit/8))
+	if shareOf(9).bytes < limit || !waiting.updateExpected() || waiting.bytes < limit {
+		t.Errorf("after large replies, a new share has %d bytes and a waiting one %d", shareOf(9).bytes, waiting.bytes)
+	}
+	if waiting.updateExpected() || other.updateExpected() {
+		t.Error("a share grows twice, or by the replies of unlike transactions")
+	}
+	for range 10 {
+		shareOf(8).recordReplies(reads(8, 1))
+	}
+	if got := shareOf(8).bytes; got != first.bytes {
+		t.Errorf("after small replies, a share has %d bytes, want %d", got, first.bytes)
 	}
 }

@@ -41,7 +41,16 @@ func (n *Node) prepareScripts(ctx context.Context, batch *router.Batch) (found, 
 }
 
 // execute fills in the replies of a batch, provisionally if it allows that and the shard can.
-func (n *Node) execute(ctx context.Context, batch router.Batch) {
+func (n *Node) execute(ctx context.Context, batch *router.Batch) {
+	if batch.Provisional == nil {
+		n.readOrRoute(ctx, batch)
+		return
+	}
+	n.executeProvisional(ctx, *batch)
+}
+
+// executeProvisional is [Node.execute] for a batch that accepts provisional replies. It may change its copy.
+func (n *Node) executeProvisional(ctx context.Context, batch router.Batch) {
 	batch.Execute(func(b router.Batch) { n.readOrRoute(ctx, &b) })
 }
 

@@ -76,19 +76,20 @@ func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 // unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
-		n.execute(ctx, batch)
+		n.execute(ctx, &batch)
 		return
 	}
-	audience := n.runClientBatch(ctx, batch)
+	// The batch is passed on by reference. It is large, and each copy would stay on the stack of every waiting client.
+	audience := n.runClientBatch(ctx, &batch)
 	if len(audience) > 0 {
 		n.PubSub.AwaitDelivery(ctx, audience)
 	}
 }
 
 // runClientBatch is [Node.Run] without the wait for the messages of scripts, whose audience it returns.
-func (n *Node) runClientBatch(ctx context.Context, batch router.Batch) channels.Audience {
+func (n *Node) runClientBatch(ctx context.Context, batch *router.Batch) channels.Audience {
 	begun := clock.Monotonic()
-	scripted, reading, err := n.prepareScripts(ctx, &batch)
+	scripted, reading, err := n.prepareScripts(ctx, batch)
 	if err != nil { // a transaction must not be executed without one of its commands
 		batch.Refuse(err)
 		return nil
@@ -101,8 +102,8 @@ func (n *Node) runClientBatch(ctx context.Context, batch router.Batch) channels.
 		n.readingScripts <- struct{}{}
 		defer func() { <-n.readingScripts }()
 	}
-	if n.fence.Needed(&batch) {
-		n.fence.Run(ctx, batch, n.dispatch)
+	if n.fence.Needed(batch) {
+		n.fence.Run(ctx, *batch, func(ctx context.Context, fenced router.Batch) { n.dispatch(ctx, &fenced) })
 	} else {
 		n.dispatch(ctx, batch)
 	}
@@ -147,29 +148,33 @@ func (n *Node) AskWith(ctx context.Context, level katakv.Consistency, ops []comm
 	for i := range ops {
 		calls[i].Operation = ops[i]
 	}
-	n.execute(ctx, router.Batch{Mode: router.Forward, Calls: calls, Read: level})
+	n.execute(ctx, &router.Batch{Mode: router.Forward, Calls: calls, Read: level})
 	return calls
 }
 
 // dispatch chooses how to execute a client's batch, once its script hashes are resolved, and waits for the replies. A
 // transaction runs as one stage. A blocking command or stream read on several slots goes to package blocking. Any other
 // batch is a pipeline, which is divided into stages that preserve the order of its commands.
-func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
+func (n *Node) dispatch(ctx context.Context, batch *router.Batch) {
 	switch {
 	case batch.Atomic != nil:
 		n.executeStage(ctx, batch)
-	case blocking.Handles(&batch):
-		n.blocking.Run(ctx, batch)
+	case blocking.Handles(batch):
+		n.blocking.Run(ctx, *batch)
 	default:
-		sequence := pipeline.New(batch)
+		sequence := pipeline.New(*batch)
 		n.executeStages(ctx, &sequence)
 	}
 }
 
 // executeStages executes the stages that a sequence has left.
 func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
-	for stage, more := sequence.Next(n.Topology()); more; stage, more = sequence.Next(n.Topology()) {
-		n.executeStage(ctx, stage)
+	for {
+		stage, more := sequence.Next(n.Topology())
+		if !more {
+			return
+		}
+		n.executeStage(ctx, &stage)
 	}
 }
 
@@ -256,7 +261,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	w.share = n.inflight.shareOf(w.batch.Calls, indexed)
 	if w.batch.Atomic != nil {
-		w.share.addGuessedReplies(w.batch.Calls)
+		n.inflight.addExpectedReplies(&w.share, w.batch.Calls)
 	}
 	if ctx.Err() != nil || !n.inflight.tryAcquire(&w.share) {
 		releasePeers, err := n.awaitMemory(ctx, w)
@@ -277,6 +282,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	}
 	<-w.done
 	w.ctx = nil
+	w.share.recordReplies(w.batch.Calls)
 }
 
 // awaitMemory waits until the waiter has its share. A batch that exceeds the budget reserves on other nodes too.
@@ -285,8 +291,16 @@ func (n *Node) awaitMemory(ctx context.Context, w *waiter) (releasePeers func(),
 		return nil, ctx.Err()
 	}
 	reserveOwn := func() error { return n.inflight.acquire(ctx, &w.share) }
-	if w.share.bytes <= w.share.memory.Limit() {
-		return func() {}, reserveOwn()
+	for w.share.bytes <= w.share.memory.Limit() {
+		err = reserveOwn()
+		if err != nil {
+			return nil, err
+		}
+		hasGrown := w.share.updateExpected()
+		if !hasGrown {
+			return func() {}, nil
+		}
+		n.inflight.release(&w.share)
 	}
 	defer n.makeRoom()
 	t := n.Topology()

@@ -158,7 +158,7 @@ func (s *submission) secondStage() (stage router.Batch, more bool) {
 func (s *submission) runRest(stage router.Batch) {
 	defer func() { s.deliver(clock.Monotonic()) }()
 	defer panics.Recover("pipeline", s.fail)
-	s.node.executeStage(s.ctx, stage)
+	s.node.executeStage(s.ctx, &stage)
 	s.node.executeStages(s.ctx, &s.sequence)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/scripting"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Mode says what the router does with an operation whose shard is led by another node.
@@ -69,7 +70,7 @@ type Receiver interface {
 
 // Loan is an account.Loan.
 type Loan interface {
-	Lend(total int) int
+	kv.Lender
 	AwaitDenied(context.Context) bool
 	Repay()
 }

@@ -13,7 +13,7 @@ import (
 // fixedMemory holds so many bytes.
 type fixedMemory int
 
-func (m fixedMemory) Hold(total int) bool { return total <= int(m) }
+func (m fixedMemory) Lend(int) int { return int(m) }
 
 func TestFragmentsAreDroppedWithoutMemory(t *testing.T) {
 	const valueBytes = 10_000

@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv"
 )
 
 const (
@@ -76,7 +77,7 @@ type Batch struct {
 	Loan Loan
 	// Fragments, unless nil, is the memory for the replies of calls that are split over shards, while others are
 	// missing. No call may write then. If it is too small, the router drops replies and sets Dropped: send it again.
-	Fragments FragmentMemory
+	Fragments kv.Lender
 	Dropped   bool
 	// Provisional, unless nil, allows provisional replies. Read must be strong then, and no call may block.
 	Provisional *Provisional
