@@ -11,9 +11,6 @@ import (
 
 var errNoMemory = katakv.Exhaustedf("this node is busy with large values: try again later, or ask another node")
 
-// freeBytes is the size of a body or a reply that needs no reservation, so that a small request never waits for memory.
-const freeBytes = 4 << 10
-
 // share is what one request holds of the node's memory.
 type share struct {
 	input, reply account.Reservation
@@ -28,7 +25,7 @@ func (a *API) newShare() share {
 // holdInput sets the memory for the request's body and what is made of it, and waits for its turn if necessary. It
 // returns false if the wait times out or ctx ends.
 func (s *share) holdInput(ctx context.Context, bytes int) bool {
-	return s.input.Resize(ctx, max(bytes-freeBytes, 0), s.patience) == nil
+	return s.input.Resize(ctx, max(bytes-account.FreeBytes, 0), s.patience) == nil
 }
 
 // holdReply is holdInput for the part of the response that is in memory.
@@ -52,7 +49,9 @@ func (s *share) holdRead(ctx context.Context, read func() *command.Reply) (*comm
 }
 
 // replyCharge is at most the whole budget, so that a larger reply can still be sent, alone.
-func (s *share) replyCharge(bytes int) int { return min(max(bytes-freeBytes, 0), s.reply.Limit()) }
+func (s *share) replyCharge(bytes int) int {
+	return min(max(bytes-account.FreeBytes, 0), s.reply.Limit())
+}
 
 func (s *share) release() {
 	s.input.Release()

@@ -17,6 +17,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
+var errTooManyBlocked = katakv.Exhaustedf("this node has no memory for more blocked clients; nothing was changed: " +
+	"use fewer connections, or give the node more memory")
+
 // runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
@@ -39,7 +42,8 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
 	draining := inPipeline && r.link.net.Gone() && !r.link.net.failed()
-	if draining && op.Wait != nil {
+	hasRoom := op.Wait == nil || r.link.turn.Yield()
+	if op.Wait != nil && (draining || !hasRoom) {
 		op.Wait = new(*op.Wait)
 		op.Wait.Timeout = time.Millisecond
 	}
@@ -55,7 +59,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	withError := false
 	// If a read runs again, it finds the same entries, because the router has put ids in place of $.
-	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
+	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch *router.Batch) {
 		withError = r.awaitElements(ctx, batch, draining)
 	})
 	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
@@ -67,6 +71,9 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if withError && call.Reply.NoElements() {
 		r.W.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
+	}
+	if !hasRoom && call.Reply.NoElements() {
+		call.Reply = command.ErrorReply(errTooManyBlocked)
 	}
 	r.respond(call, e)
 }
@@ -81,7 +88,7 @@ func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered 
 	op.Wait, r.submitter.RetryWrites = nil, true
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 	var popped command.Reply
-	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch router.Batch) {
+	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch *router.Batch) {
 		r.submitter.runBatch(ctx, batch)
 		if reply := &calls[0].Reply; wait != nil && wait.Takes && reply.Err == nil && !reply.NoElements() {
 			r.pop, popped = true, *reply
@@ -111,7 +118,7 @@ func poppedNothing(reply *command.Reply) bool {
 // awaitElements executes a blocking command, the only one in batch. Meanwhile a second goroutine cancels the command if
 // the client disconnects, or if the connection is dismissed (asked to close between commands). It reports whether
 // CLIENT UNBLOCK ERROR has ended the wait. With draining, the end of the input cancels nothing.
-func (r *request) awaitElements(ctx context.Context, batch router.Batch, draining bool) (withError bool) {
+func (r *request) awaitElements(ctx context.Context, batch *router.Batch, draining bool) (withError bool) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	batch.OutlivesClient = nil                  // the elements would be lost
@@ -151,7 +158,7 @@ type blockingCall struct {
 // run executes a blocking command, and publishes it meanwhile so that CLIENT UNBLOCK and ACL changes can cancel it. If
 // the user loses the permission, the reply becomes an error, unless the command has already popped an element, which
 // would otherwise be lost.
-func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
+func (w *blockingCall) run(ctx context.Context, r *request, batch *router.Batch) {
 	r.status.blockingCall.Store(w) // before the checks, so that EnforceUsers and CLIENT KILL cannot miss it
 	r.status.block(true)
 	defer func() {

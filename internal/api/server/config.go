@@ -71,9 +71,14 @@ const (
 	idleBufferBytes = 4 << 10
 
 	// freeCommandBytes is what a connection may hold of an incomplete command and an open transaction without a
-	// reservation: what one read into the first buffer can leave. freeBatchBytes is the same for a parsed batch, and
-	// freeReplyBytes for replies. So a small request never waits for memory, and touches no shared counter.
-	freeCommandBytes, freeBatchBytes, freeReplyBytes = 2 * idleBufferBytes, 2 << 10, 4 << 10
+	// reservation: what one read into the first buffer can leave. freeBatchBytes is the same for a parsed batch, as
+	// [account.FreeBytes] is for replies.
+	freeCommandBytes, freeBatchBytes = 2 * idleBufferBytes, 2 << 10
+
+	// briefInputBytes is the most input with which an [account.Turn] counts as brief: a few short commands.
+	briefInputBytes = 256
+	// largeInputBytes is from how much reserved input a connection needs no such turn: about the size of one.
+	largeInputBytes = 32 << 10
 
 	// DefaultIdleAfter is how long a connection is silent before its larger buffer is released.
 	DefaultIdleAfter = 2 * time.Second

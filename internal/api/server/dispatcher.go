@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
@@ -28,7 +30,7 @@ type dispatcher struct {
 // prepareAll makes all calls the running group, for a caller that starts it. It returns false if they need
 // [dispatcher.run] instead. It does not block.
 func (d *dispatcher) prepareAll(w *workspace) bool {
-	if d.identity.mayHaveChanged() || runsApart(&w.calls[0]) {
+	if d.identity.mayHaveChanged() || d.output.link.repliesLost || runsApart(&w.calls[0]) {
 		return false
 	}
 	d.prepareGroup(w)
@@ -59,8 +61,11 @@ func (d *dispatcher) run(w *workspace) {
 }
 
 // check waits until the budget has room for the replies of calls, and checks the permission for the first one again. If
-// either fails, it returns the calls that must be refused.
+// either fails, or nobody would see their result, it returns the calls that must be refused.
 func (d *dispatcher) check(calls []router.Call) (refused []router.Call, reason *katakv.Error) {
+	if d.output.link.repliesLost && !slices.ContainsFunc(calls, hasEffect) {
+		return calls, router.ErrGone // so the connection ends sooner, and returns its memory
+	}
 	if d.sequencer.Attempt() == sequencer.AfterPostponement {
 		d.output.replies.release() // connections that waited for capacity while holding some could deadlock
 	}
@@ -73,6 +78,11 @@ func (d *dispatcher) check(calls []router.Call) (refused []router.Call, reason *
 		return calls[:1], denial
 	}
 	return nil, nil
+}
+
+// hasEffect reports whether a call does more than reply. Even a read-only script may publish messages.
+func hasEffect(call router.Call) bool {
+	return call.Operation.Writes() || call.Operation.MayHaveScripts()
 }
 
 // prepareGroup sets w.running to the first group of the due calls. That also ends before a call whose permission was

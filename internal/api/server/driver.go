@@ -71,7 +71,11 @@ func (d *driver) advance(r runner) (idle bool) {
 func (d *driver) perform(effect sequencer.Effect) {
 	switch effect {
 	case sequencer.Collect:
-		d.awaitBatchMemory()
+		connected := d.awaitMemory()
+		if !connected {
+			d.sequencer.Abort()
+			return
+		}
 		d.collect()
 	case sequencer.Start:
 		d.start()
@@ -115,6 +119,7 @@ func (d *driver) endTurn() {
 	d.w = nil
 	d.output.release()
 	d.gate.endTurn()
+	d.link.turn.End()
 	if d.link.dismissed() {
 		d.link.extendGrace(d.server.config.StopGrace)
 	}
@@ -133,10 +138,42 @@ func (d *driver) expectedBatchBytes() int {
 	return expected
 }
 
-// awaitBatchMemory leaves a long pipeline unparsed until it is its turn, which takes much less memory than running it
-// in short batches. Those are used if the queue stands still, as behind clients that read no replies.
-func (d *driver) awaitBatchMemory() {
+// needsTurn reports whether the next batch begins a turn that must reserve its memory.
+func (d *driver) needsTurn() bool {
+	if !d.link.turn.Needed() || d.w != nil {
+		return false
+	}
+	// Few connections can hold much input, and others wait for that. During CLIENT PAUSE, paused clients may have all
+	// turns, and the command that ends the pause must not wait for them.
+	return d.reader.memory.Bytes() < largeInputBytes && !d.gate.hasPause()
+}
+
+// expectsBriefTurn reports whether the input is like that of a client which needs little memory.
+func (d *driver) expectsBriefTurn() bool {
+	return !d.wasLarge && d.parser.PendingBytes() <= briefInputBytes
+}
+
+// tryReserveMemory is [driver.awaitMemory] without waiting. It returns false if that is necessary.
+func (d *driver) tryReserveMemory() bool {
+	if d.needsTurn() && !d.link.turn.TryBegin(d.expectsBriefTurn()) {
+		return false
+	}
+	return d.batchMemory.TryResize(d.expectedBatchBytes())
+}
+
+// awaitMemory leaves the input unparsed until there is memory for it. For a long pipeline that takes much less than
+// running it in short batches. Those are used if the queue stands still, as behind clients that read no replies.
+// It returns false if the client has given up while it waited for its turn: it may have sent its writes elsewhere.
+func (d *driver) awaitMemory() (connected bool) {
+	if d.needsTurn() {
+		d.link.turn.Begin(d.server.ctx, d.expectsBriefTurn())
+		if d.link.mayHaveGone(d.server.config.Now()) {
+			d.reader.closeAtLimit(errGoneBeforeTurn) // for a client that has closed only its sending side
+			return false
+		}
+	}
 	_ = d.batchMemory.Resize(d.server.ctx, d.expectedBatchBytes(), batchPatience)
+	return true
 }
 
 // collect performs [sequencer.Collect].

@@ -244,7 +244,7 @@ func (r *request) writeExecuted(
 				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
 			r.server.recorder.CountQueuedReply(q.spec, &answers[0])
-			r.output.writeReply(r.W, topology, &answers[0])
+			r.output.writeElement(r.W, topology, &answers[0])
 			answers = answers[1:]
 			// A queued CLIENT TRACKING took effect only after this command had run, so its reads were not tracked.
 			if r.push.Tracking() != tracking {

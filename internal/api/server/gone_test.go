@@ -272,3 +272,26 @@ func TestResetBehindInputEndsTheConnection(t *testing.T) {
 	}
 	awaitClients(t, observer, " addr=", 1)
 }
+
+func TestReadsAreSkippedOnceRepliesAreLost(t *testing.T) {
+	const batches = 100
+	var executed atomic.Int64
+	closed := make(chan struct{})
+	n := startWithStoppedClocks(t, func(_ *server.Config, fake *fakeBackend) {
+		fake.before = func(context.Context, int) {
+			if executed.Add(1) > 1 { // all but the SET
+				<-closed
+			}
+		}
+	})
+	c, observer := connect(t, n.address()), connect(t, n.address())
+	observer.do("SET", "large", strings.Repeat("x", 2*control.FlushBytes))
+	c.do("PING")
+	c.send(strings.Repeat(encode("GET", "large")+encode("TIME"), batches))
+	_ = c.conn.Close()
+	close(closed)
+	awaitClients(t, observer, " addr=", 1)
+	if executed.Load() > batches/2 {
+		t.Errorf("%d of %d reads were executed", executed.Load(), batches)
+	}
+}

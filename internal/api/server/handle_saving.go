@@ -109,6 +109,7 @@ func (r *request) shutdown() {
 // socket.
 func (r *request) takeSocket() net.Conn {
 	r.sendWritten()
+	r.link.turn.End() // the caller may keep the socket for ever
 	r.sequencer.End()
 	r.push.Close(lingerTimeout)
 	_ = r.link.net.SetDeadline(time.Time{}) // if it fails, so does the next read or write

@@ -64,7 +64,8 @@ func (h *handover) isRunning() bool { return h.state.Load() != returned }
 func (d *driver) tryPerform(effect sequencer.Effect, r runner) (continues bool) {
 	switch {
 	case effect == sequencer.Collect && r == inReceive: // a completion only finishes its own batch
-		if !d.batchMemory.TryResize(d.expectedBatchBytes()) {
+		reserved := d.tryReserveMemory()
+		if !reserved {
 			return false
 		}
 		d.collect()

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -18,6 +19,9 @@ type link struct {
 	status    *clientStatus
 	now       func() time.Time
 	cluster   interface{ Topology() *router.Topology }
+
+	// turn is begun by the driver, and yielded by whoever waits for the client.
+	turn account.Turn
 
 	dismissal
 	// hasReadDeadline is set while the socket may have a read deadline.
@@ -36,6 +40,7 @@ type link struct {
 
 func (l *link) init(s *Server, client clientSocket, transport Transport, stats *statistics) {
 	l.net, l.status, l.now, l.cluster = client, stats.status, s.config.Now, s.config.Backend
+	l.turn = s.config.Memory.NewTurn()
 	l.socket = newSocketTransport(s, client, stats)
 	l.transport = cmp.Or[Transport](transport, &l.socket)
 }

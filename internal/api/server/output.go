@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/spool"
 )
@@ -79,7 +80,7 @@ func (o *output) write(w *resp.Writer) (connected bool) {
 	o.replies.loan.Repay()
 	o.replies.spilling.Release()
 	size := min(w.Len(), largestShare(o.replies.budget))
-	if size-o.replies.memory.Bytes() > freeReplyBytes { // not reserved, such as the reply to KEYS
+	if size-o.replies.memory.Bytes() > account.FreeBytes { // not reserved, such as the reply to KEYS
 		o.replies.memory.Force(size)
 	}
 	if unsent := size + o.outbox.Len(); unsent >= shownReplyBytes {
@@ -128,6 +129,7 @@ func (o *output) deliver(replies []byte) error {
 	if o.push.Active() {
 		if o.push.IsFull() {
 			o.link.hasReadDeadline = true
+			o.link.turn.Yield()
 			o.link.socket.readAheadDuring(func() int64 {
 				_, bytes := o.push.Queued()
 				return bytes
@@ -140,6 +142,7 @@ func (o *output) deliver(replies []byte) error {
 		return nil
 	}
 	o.link.hasReadDeadline = true
+	o.link.turn.Yield() // without room, others wait until the client reads or is closed
 	return o.link.transport.WriteAll(replies)
 }
 

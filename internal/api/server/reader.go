@@ -21,6 +21,8 @@ type reader struct {
 
 	// memory is what the connection holds of the input budget.
 	memory account.Reservation
+	// lastCommandBytes is [reader.commandBytes] before the last read. It falls only when a command or transaction ends.
+	lastCommandBytes int
 	// stalledFor is how long the client has sent nothing within a command or transaction, in steps of contendedStall.
 	stalledFor time.Duration
 }
@@ -29,9 +31,13 @@ type reader struct {
 // close.
 func (r *reader) prepare() bool {
 	r.parser.Space(readBytes) // grows the buffer now, so that its new size is charged
+	r.renewAfterCommand()
 	fits := r.memory.TryResize(r.heldInput())
-	if !fits || r.memory.DelaysOthers() { // a large buffer only saves system calls
-		r.parser.ShrinkBuffer()
+	switch {
+	case !fits: // the connection is about to wait, and reads nothing meanwhile
+		r.parser.ShrinkBuffer(0)
+	case r.memory.DelaysOthers(): // a large buffer only saves system calls
+		r.parser.ShrinkBuffer(idleBufferBytes)
 	}
 	charged := r.accountInput()
 	if !charged {
@@ -48,6 +54,16 @@ func (r *reader) prepare() bool {
 	}
 	r.push.AcceptRedirects()
 	return true
+}
+
+// renewAfterCommand sends the connection to the end of the queue once a command or transaction has ended. Otherwise a
+// pipeline of large values would pass its memory from each to the next, while others wait.
+func (r *reader) renewAfterCommand() {
+	bytes := r.commandBytes()
+	if bytes < r.lastCommandBytes {
+		r.memory.Renew(r.chargeFor(bytes))
+	}
+	r.lastCommandBytes = bytes
 }
 
 // received adds n bytes from the socket to the parser's input.
@@ -110,10 +126,16 @@ func (r *reader) unfinished() bool {
 
 // heldInput returns how many bytes the connection must reserve of the input budget. A large argument counts whole.
 // Otherwise many clients would each hold a part of theirs, and only one at a time could continue.
-func (r *reader) heldInput() int {
-	buffer := r.parser.BufferBytes()
-	commands := r.parser.HeldBytes() + r.parser.ComingBytes() - buffer + r.transaction.heldBytes()
-	return max(buffer-idleBufferBytes, 0) + max(commands-freeCommandBytes, 0)
+func (r *reader) heldInput() int { return r.chargeFor(r.commandBytes() + r.parser.ComingBytes()) }
+
+// commandBytes returns the memory of the incomplete command and the open transaction.
+func (r *reader) commandBytes() int {
+	return r.parser.HeldBytes() - r.parser.BufferBytes() + r.transaction.heldBytes()
+}
+
+// chargeFor returns the reservation for the buffer and so many bytes of commands.
+func (r *reader) chargeFor(commandBytes int) int {
+	return max(r.parser.BufferBytes()-idleBufferBytes, 0) + max(commandBytes-freeCommandBytes, 0)
 }
 
 // accountInput resizes the connection's reservation to the memory of its buffered input and open transaction, and waits
@@ -129,7 +151,7 @@ func (r *reader) accountInput() bool {
 
 // shed returns the memory that the connection does not need while a command blocks.
 func (r *reader) shed() {
-	r.parser.ShrinkBuffer()
+	r.parser.ShrinkBuffer(idleBufferBytes)
 	r.releaseAnswered()
 }
 

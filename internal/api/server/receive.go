@@ -42,7 +42,8 @@ func (d *driver) close() {
 	}
 	d.gate.setWriting(false)
 	d.endTurn()
-	d.batchMemory.Release() // if no turn has begun with it
+	d.batchMemory.Release() // if no turn has begun with them
+	d.link.turn.End()
 	d.transaction.end()
 	d.push.Close(lingerTimeout)
 	d.reader.close()

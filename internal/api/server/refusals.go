@@ -17,6 +17,8 @@ var (
 		"send less at a time, and use RESP instead of long inline commands")
 	errStalledSender = katakv.Exhaustedf("closed a client that stalled within a large command or transaction: " +
 		"send it without pauses, and check the client's network")
+	errGoneBeforeTurn = katakv.Exhaustedf("this command and all later ones were not executed: the client " +
+		"disconnected while it waited for memory; use fewer connections, or give the node more memory")
 	errStalledReader = katakv.Exhaustedf(
 		"closed a client that does not read: read replies without long pauses, or request less at a time")
 )

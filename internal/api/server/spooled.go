@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -36,6 +37,15 @@ func (o *output) writeReply(w *resp.Writer, topology *router.Topology, reply *co
 	if spooled.Bytes > 0 {
 		o.outbox.Queue(w.Bytes(), spooled.ID)
 		w.Reset()
+	}
+}
+
+// writeElement is writeReply for the reply to a command of a transaction. If the replies exceed the node's budget, they
+// move to the spool while they are encoded, so that they are not in memory twice.
+func (o *output) writeElement(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
+	o.writeReply(w, topology, reply)
+	if o.replies.excess && o.shared == nil && o.outputFull(w.Len()) {
+		o.spill(w)
 	}
 }
 
@@ -79,7 +89,7 @@ func (o *output) sendSpooled() error {
 // then returns true: the calls must be executed again, and be passed to [output.keepReplies].
 func (o *output) holdReplies(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
-	if size > freeReplyBytes && o.maySpool() && o.outbox.HasSpace(size) {
+	if size > account.FreeBytes && o.maySpool() && o.outbox.HasSpace(size) {
 		again = o.replies.reserveSpill(calls, size)
 	} else {
 		again = o.replies.reserve(calls)

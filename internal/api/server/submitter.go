@@ -25,13 +25,13 @@ type submitter struct {
 }
 
 // runBatch executes a batch of a handler, and waits for its replies.
-func (s *submitter) runBatch(ctx context.Context, batch router.Batch) {
-	if s.overtakesFailedWrite(&batch) {
+func (s *submitter) runBatch(ctx context.Context, batch *router.Batch) {
+	if s.overtakesFailedWrite(batch) {
 		batch.Refuse(pipeline.ErrSkipped)
 		return
 	}
-	s.output.joinSharedSync(&batch)
-	s.Run(ctx, batch)
+	s.output.joinSharedSync(batch)
+	s.Run(ctx, *batch)
 	s.recordFailure(batch.Calls, batch.Order)
 }
 
@@ -51,7 +51,7 @@ func (s *submitter) recordFailure(calls []router.Call, order router.Order) {
 // runAlone executes the request as one call, or with atomic as a cross-shard transaction of several, and returns the
 // result. run executes the batch. [request.finish] keeps the statistics.
 func (r *request) runAlone(
-	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, router.Batch),
+	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, *router.Batch),
 ) *router.Call {
 	batch := r.attempt(calls, atomic, e, run)
 	if atomic != nil {
@@ -65,6 +65,7 @@ func (r *request) runAlone(
 			r.output.keepReplies(calls)
 		}
 	}
+	*batch = router.Batch{} // the workspace must not keep the replies alive
 	r.limitSharedSync(calls)
 	r.routing.reads.recordServed(&calls[0])
 	return &calls[0]
@@ -73,8 +74,8 @@ func (r *request) runAlone(
 // attempt executes the calls of [request.runAlone] once. It refuses them if the budget has no room for their replies,
 // or if the user has lost the permission.
 func (r *request) attempt(
-	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, router.Batch),
-) router.Batch {
+	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, *router.Batch),
+) *router.Batch {
 	refusal := errUnread
 	hasRoom := r.output.replies.awaitCapacity(calls)
 	if hasRoom {
@@ -88,7 +89,8 @@ func (r *request) attempt(
 	if atomic != nil {
 		o.Atomic, o.Read = atomic, katakv.Consistency{}
 	}
-	batch := r.submitter.Batch(calls, &o)
+	batch := &r.w.running // the calls before the request have their replies
+	r.submitter.SetBatch(batch, calls, &o)
 	if refusal != nil {
 		batch.Refuse(refusal)
 		r.submitter.recordFailure(batch.Calls, batch.Order)
@@ -123,7 +125,7 @@ func failedCall(err *katakv.Error) *router.Call { return &router.Call{Reply: com
 // Forward executes operations whose replies a handler uses itself. They run in parallel, and are never redirected. It
 // implements [fanout.Conn].
 func (r *request) Forward(calls []router.Call) {
-	r.submitter.runBatch(r.server.ctx, r.submitter.Batch(calls, &dispatch.Options{}))
+	r.submitter.runBatch(r.server.ctx, new(r.submitter.Batch(calls, &dispatch.Options{})))
 	r.limitSharedSync(calls)
 }
 

@@ -237,7 +237,7 @@ func (r *request) watch() {
 	// The reads need no order, because EXEC validates the revisions.
 	mode := r.routing.mode(&calls[0].Operation, nil, r.Topology)
 	o := r.routing.options(mode, router.Unordered, envelope{}, r.Topology)
-	r.submitter.runBatch(r.server.ctx, r.submitter.Batch(calls, &o))
+	r.submitter.runBatch(r.server.ctx, new(r.submitter.Batch(calls, &o)))
 	for i := range calls {
 		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {

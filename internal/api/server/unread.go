@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Replies stay in memory until their client has read them. A batch whose replies exceed freeReplyBytes takes a share of
+// Replies stay in memory until their client has read them. A batch with more than account.FreeBytes takes a share of
 // the node's budget for replies. If the budget is exhausted, the replies exceed it until they have moved to the spool.
 // If that is full or lags, a read-only batch drops its replies, waits for its turn, and is executed again, while the
 // replies of writes stay. Until the excess is returned, no further write that returns values begins. So clients that
@@ -157,7 +157,7 @@ func (s *replyShare) dropAndAwait(calls []router.Call, r *account.Reservation, b
 
 // tryHold charges replies of a size, and reports whether the budget has room for them. It does not block.
 func (s *replyShare) tryHold(size int) bool {
-	if size <= freeReplyBytes {
+	if size <= account.FreeBytes {
 		return true
 	}
 	held := s.memory.TryResize(s.with(size))
@@ -221,7 +221,7 @@ func (s *replyShare) hold(reply *command.Reply) { s.force(reply.Bytes()) }
 // force charges replies of a size, even if that exceeds the budget.
 func (s *replyShare) force(size int) {
 	s.unwritten = size
-	if size > freeReplyBytes {
+	if size > account.FreeBytes {
 		s.memory.Force(s.with(size))
 		s.excess = s.excess || size > largestShare(s.budget) || s.budget.Exceeded()
 	}

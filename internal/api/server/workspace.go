@@ -112,7 +112,7 @@ func (w *workspace) release(readAtOnce bool) (wasLarge bool) {
 
 // isLarge reports whether the workspace keeps more than small turns leave, whose slices may have doubled.
 func (w *workspace) isLarge() bool {
-	return w.batchBytes()-w.bytes > 2*freeBatchBytes || w.writer.HeldBytes() > 2*freeReplyBytes
+	return w.batchBytes()-w.bytes > 2*freeBatchBytes || w.writer.HeldBytes() > 2*account.FreeBytes
 }
 
 // shed frees the memory of a batch whose replies are sent, before its control command blocks.
@@ -183,7 +183,7 @@ func (w *workspace) unanswered() []router.Call { return w.calls[w.encodedCalls:]
 
 // discardEncoded empties the writer.
 func (w *workspace) discardEncoded() {
-	w.wasLarge = w.wasLarge || w.writer.Peak() > freeReplyBytes
+	w.wasLarge = w.wasLarge || w.writer.Peak() > account.FreeBytes
 	w.writer.Reset()
 	w.replyStart = 0
 }

@@ -27,7 +27,7 @@ type Parser struct {
 	bulkLeft int  // Bytes of that argument still to come.
 	bytes    int  // Declared sizes of its arguments so far, together.
 	data     []byte
-	marks    []int // Ends of the complete arguments in data.
+	marks    []int32 // Ends of the complete arguments in data.
 	refused  *TooLargeError
 }
 
@@ -120,7 +120,7 @@ func isFinal(err error) bool {
 func (p *Parser) Pending() bool { return p.argsLeft > 0 || len(p.in.unread()) > 0 }
 
 // HeldBytes returns how much memory the buffer and the incomplete command take.
-func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 8*cap(p.marks) }
+func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 4*cap(p.marks) }
 
 // ComingBytes returns by how much [Parser.HeldBytes] will grow for a large argument. It is zero until a part of that
 // has arrived, because a client may declare a length and send nothing.
@@ -141,12 +141,13 @@ func (p *Parser) BufferBytes() int { return cap(p.in.data) }
 // BufferedBytes returns the number of bytes in the buffer that are not parsed yet.
 func (p *Parser) BufferedBytes() int { return len(p.in.unread()) }
 
-// ShrinkBuffer replaces a buffer that has grown by one of the first size, if the unread bytes fit into half of that.
-func (p *Parser) ShrinkBuffer() {
+// ShrinkBuffer replaces a buffer of more than keptBytes by a copy of its unread bytes, if those are few. The next
+// [Parser.Space] then allocates one of the first size.
+func (p *Parser) ShrinkBuffer(keptBytes int) {
 	unread := p.in.unread()
 	p.in.want = 0
-	if cap(p.in.data) > minBufferBytes && len(unread) <= minBufferBytes/2 {
-		p.in.data, p.in.read = append(make([]byte, 0, minBufferBytes), unread...), 0
+	if cap(p.in.data) > keptBytes && len(unread) <= minBufferBytes/2 {
+		p.in.data, p.in.read = append([]byte(nil), unread...), 0
 	}
 }
 
@@ -259,7 +260,7 @@ func (p *Parser) argument() error {
 	}
 	p.in.consume(2)
 	if p.refused == nil {
-		p.marks = append(p.marks, len(p.data))
+		p.marks = append(p.marks, int32(len(p.data))) // see maxDeclaredBytes
 	}
 	p.inBulk = false
 	p.argsLeft--
@@ -340,7 +341,7 @@ func (p *Parser) endCommand() ([][]byte, error) {
 		data = []byte{} // All arguments are empty, and an empty argument is not a missing one.
 	}
 	args := make([][]byte, len(marks))
-	start := 0
+	start := int32(0)
 	for i, end := range marks {
 		args[i] = data[start:end:end]
 		start = end
