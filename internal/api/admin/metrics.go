@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 )
 
@@ -77,25 +79,46 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	send(gauge("katakv_shards_locked",
 		"Shards of the cluster in which a transaction has locked keys for more than five seconds.", len(health.Locked)))
 	if t := c.backend.Topology(); t.Map != nil {
-		sendProblems(send, c.observer.view(t).Problems)
+		view := c.observer.view(t)
+		sendProblems(send, view.Problems)
+		sendPlacement(send, &view)
 		send(gauge("katakv_map_epoch", "Version of the cluster map, which rises with each change of the cluster.",
 			t.Map.Epoch))
 		for i := range t.Map.Nodes {
 			send(gauge("katakv_member", "Always 1; one series for each cluster member.", 1,
 				"node", strconv.FormatUint(uint64(t.Map.Nodes[i].ID), 10), "cluster", t.Map.Cluster.String()))
 		}
-		moves := 0
-		for i := range t.Map.Shards {
-			if s := &t.Map.Shards[i]; s.Move != nil || s.Splitting {
-				moves++
-			}
-		}
-		send(gauge("katakv_moves", "Shards of the cluster with a move or a split under way.", moves))
 	}
 	sendReplicas(send, c.backend.Replicas())
 	for _, m := range c.backend.Metrics() {
 		send(m)
 	}
+}
+
+// sendPlacement sends the Prometheus gauges of replica moves, and the capacity by which this node gets its share.
+func sendPlacement(send func(Metric), view *adminapi.ClusterView) {
+	send(gauge("katakv_moves", "Shards of the cluster with a move or a split under way.", view.Moving))
+	send(gauge("katakv_moves_planned", "Replica moves that have not begun.", view.Planned))
+	send(gauge("katakv_moves_missing_bytes", "Disk space for which replica moves wait.", view.MissingBytes))
+	running := map[placement.MoveReason]int{}
+	for i := range view.Moves {
+		if move := &view.Moves[i]; move.State == adminapi.MoveRunning {
+			running[move.Reason]++
+		}
+	}
+	for _, reason := range placement.MoveReasons {
+		send(gauge("katakv_moves_running", "Replica moves that the controller has begun for this reason.",
+			running[reason], "reason", string(reason)))
+	}
+	capacity := int64(0)
+	for i := range view.Nodes {
+		n := &view.Nodes[i]
+		isMeasured := n.Usage != nil && n.Usage.Disk != placement.Disk{}
+		if n.ID == view.Self && isMeasured {
+			capacity = n.Usage.Disk.Capacity()
+		}
+	}
+	send(gauge("katakv_capacity_bytes", "Size by which the node gets its share of the data; 0 if unknown.", capacity))
 }
 
 // sendProblems sends one Prometheus gauge for every kind of cluster problem: 1 if it is in found, otherwise 0. Sending

@@ -7,11 +7,10 @@ const defaultDeadAfterMs = 5 * 60e3;
 
 let most = 0; // largest number of moves since they began
 
-// direction returns where a move comes from and goes to.
-function direction(s) {
-  const to = s.move ? s.replicas.filter((r) => r.learner).map((r) => node(r.node)) : [s.copy.node].filter(Boolean).map(node);
-  const from = s.replicas.filter((r) => r.leaving).map((r) => node(r.node));
-  return [from.length > 0 ? `from ${from}` : '', to.length > 0 ? `to ${to}` : ''].filter(Boolean).join(' ');
+// describe returns where a move comes from and goes to, and why.
+function describe({ source, target, secondTarget, reason }) {
+  const to = [target, secondTarget].filter(Boolean).map(node).join(' and ');
+  return [source && `from ${node(source)}`, to && `to ${to}`, reason && `(${reason})`].filter(Boolean).join(' ');
 }
 
 // stage returns the progress of a move, or of a replica that is catching up.
@@ -23,11 +22,20 @@ function stage(s) {
   return `${s.move ?? 'catching up'}${percent}${remaining}`;
 }
 
-function moveRow(s) {
-  return el('li', {}, el('b', {}, shard(s.id)), ` ${direction(s)} `, el('small', {}, stage(s)),
-    s.move === 'copying'
+// moveRow returns the row of a move of the shard s, which is running, planned, or waiting for disk space.
+function moveRow(move, s) {
+  const state = { planned: 'planned', waiting: 'waits for disk space' }[move.state];
+  return el('li', { 'data-state': move.state }, el('b', {}, shard(s.id)), ` ${describe(move)} `, el('small', {}, state ?? stage(s)),
+    !state && s.move === 'copying'
       ? el('button', { type: 'button', click: () => propose({ cancelMove: { shard: s.id } }) }, 'Cancel…')
       : '');
+}
+
+// moveRows returns the rows of the replicas that are catching up, and then those of the moves.
+function moveRows(view) {
+  const shards = new Map(view.shards.map((s) => [s.id, s]));
+  const catchUps = view.shards.filter((s) => s.copy && !s.move).map((s) => ({ shard: s.id, target: s.copy.node, state: 'running' }));
+  return [...catchUps, ...(view.moves ?? [])].map((move) => moveRow(move, shards.get(move.shard)));
 }
 
 export function showMoves(view) {
@@ -35,11 +43,12 @@ export function showMoves(view) {
   most = open === 0 ? 0 : Math.max(most, open);
   const held = view.settings.hold ?? false;
   const moves = open > 0 ? `${count(view.moving)} running, ${count(view.planned)} planned` : 'none';
-  say(byID('moving'), `Replica moves: ${moves}${held ? ' (paused)' : ''}`);
+  const missing = view.waiting ? `, ${bytes(view.missingBytes ?? 0)} of disk space missing` : '';
+  say(byID('moving'), `Replica moves: ${moves}${missing}${held ? ' (paused)' : ''}`);
   byID('progress').value = most === 0 ? 1 : (most - open) / most;
   byID('progress').classList.toggle('idle', most === 0);
   showSettings(view);
-  byID('moves').replaceChildren(...view.shards.filter((s) => s.move || s.copy).map(moveRow));
+  byID('moves').replaceChildren(...moveRows(view));
   const hold = byID('hold');
   hold.disabled = false;
   say(hold, held ? 'Resume moves…' : 'Pause moves…');
