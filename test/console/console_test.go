@@ -157,6 +157,7 @@ func testChanges(t *testing.T, page *tab, c *cluster) {
 
 // testJoin lets a node join while moves are held, and then lets them begin.
 func testJoin(t *testing.T, page *tab, c *cluster) {
+	c.waitScreen(t, []string{"set", "moves=1"}) // more could all finish between two updates of the page
 	c.serve(t, "--join", c.nodes[0].Peer)
 	page.wait("the new node is there", `document.querySelector('.node[data-node="4"]')`)
 	page.wait("its share is to follow", `/0 running, \d+ planned \(paused/.test(document.getElementById('moving').textContent)`)
