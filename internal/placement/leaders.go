@@ -72,12 +72,13 @@ func balanceLeaders(nodes []Node, members [][]int, leaders []int) {
 			b.led[best] = append(b.led[best], shard)
 		}
 	}
-	for from := 0; from < len(nodes); {
-		if !b.handOffOne(from) {
-			from++
-			continue
+	for changed := true; changed; { // a chain may open a way for an earlier node
+		changed = false
+		for from := range nodes {
+			for b.handOffOne(from) {
+				changed = true
+			}
 		}
-		from = 0 // the chain may have opened a way for an earlier node
 	}
 }
 
