@@ -194,7 +194,8 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	plan := &adminapi.Plan{
 		Change: change, Summary: change.String(), Least: summary.Minimum, BySize: planned.BySize,
 		Moves: e.withSizes(moves), Waiting: e.withSizes(planned.Waiting), MissingBytes: planned.MissingBytes,
-		Risks: append(risks, zoneRisks(after)...), Splits: forecast.Splits, Shards: len(next.Shards) - 1,
+		Risks:  append(risks, zoneRisks(after, planned.Waiting)...),
+		Splits: forecast.Splits, Shards: len(next.Shards) - 1,
 	}
 	for _, n := range summary.Nodes {
 		plan.Nodes = append(plan.Nodes, adminapi.NodeChange{NodeChange: n, Usage: usageOf(&survey, n.ID)})

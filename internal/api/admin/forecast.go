@@ -19,9 +19,13 @@ func forecastSplits(
 	return placement.AfterSplits(next, shards, changesLimits)
 }
 
-// zoneRisks returns a warning if the loss of one zone would stop shards of the map that a plan leads to.
-func zoneRisks(after *placement.Map) []string {
-	zones := placement.CriticalZones(after)
+// zoneRisks returns a warning if the loss of one zone would stop shards of the map that a plan leads to, either
+// once the moves that wait for disk space have followed, or until then.
+func zoneRisks(after *placement.Map, waiting []placement.BeginMove) []string {
+	zones := placement.CriticalZones(placement.After(after, waiting))
+	if len(zones) == 0 {
+		zones = placement.CriticalZones(after)
+	}
 	if len(zones) == 0 {
 		return nil
 	}

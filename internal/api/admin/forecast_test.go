@@ -100,3 +100,25 @@ func TestPlansShowSplits(t *testing.T) {
 		t.Errorf("without auto-split: got %+v", plan)
 	}
 }
+
+// The moves that empty zone c would happen as soon as there is space, without another plan.
+func TestPlansWarnOfCriticalZonesWhileMovesWait(t *testing.T) {
+	const size = 1 << 30
+	m := zonedMap(t, "a a b c", placement.Settings{Replicas: 3})
+	ms := placement.Measurements{Sizes: map[katakv.ShardID]int64{}, Nodes: map[katakv.NodeID]placement.NodeSpace{}}
+	for _, s := range m.Shards {
+		ms.Sizes[s.ID] = size
+		for _, r := range s.Replicas {
+			space := ms.Nodes[r.Node]
+			space.DataBytes += size
+			space.FreeBytes, space.ReserveBytes, space.Stored = size, size, append(space.Stored, s.ID)
+			ms.Nodes[r.Node] = space
+		}
+	}
+	drain := placement.Change{SetNodeState: &placement.SetNodeState{ID: 4, State: placement.NodeDraining}}
+	plan := planOf(t, &fakeBackend{clusterMap: m, survey: usage.Survey{Placement: ms}}, drain)
+	const want = "loss of zone a would stop 13 of 13 shards"
+	if risks := strings.Join(plan.Risks, "; "); len(plan.Waiting) == 0 || !strings.Contains(risks, want) {
+		t.Errorf("got %d waiting moves and the risks %q, want %q", len(plan.Waiting), risks, want)
+	}
+}

@@ -80,6 +80,10 @@ func TestFind(t *testing.T) {
 		{"no space to rebuild", 4, 3, func(f *facts) {
 			f.Shards[1].Replicas[0].Quarantined, f.Moves = true, problems.Moves{Waiting: 2, MissingBytes: 3 << 30}
 		}, "under-replicated moves-lack-space", "enlarge the disks"},
+		{"new zone without space", 4, 3, func(f *facts) {
+			f.Nodes[0].Zone, f.Nodes[1].Zone, f.Nodes[2].Zone, f.Nodes[3].Zone = "a", "a", "b", "c"
+			f.Moves = problems.Moves{Waiting: 2, MissingBytes: 3 << 30}
+		}, "critical-zone moves-lack-space", "until the zone returns. Add"},
 		{"diverged", 3, 3, func(f *facts) { f.Shards[2].Diverged = true }, "replicas-diverged", "katakv audit s2"},
 		{"read-only", 3, 3, func(f *facts) { f.Settings.ReadOnly = true }, "read-only", "read-only=false"},
 		{"full", 3, 3, func(f *facts) {

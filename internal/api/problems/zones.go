@@ -25,6 +25,8 @@ func criticalZone(c *cluster) *Problem {
 		p.Action = "Add a node in another zone."
 	case c.Settings.Hold:
 		p.Action = "Replica moves are paused. Resume them with 'katakv set hold=false'."
+	case c.Moves.allWait():
+		p.Action = addSpace
 	}
 	for _, zone := range zones {
 		p.Shards = append(p.Shards, zone.Shards...)
