@@ -49,7 +49,8 @@ func report(o *Options, workloads []workload, samples []sample) string {
 				ratios = append(ratios, s.OperationsPerSecond/baseline[round].OperationsPerSecond)
 				costs = append(costs, s.ServerMicrosPerOperation)
 				used = append(used, 100*s.ServerCores/float64(nodes)/o.Quota)
-				machine = append(machine, 100*(s.ServerCores+s.ClientCores+s.OtherCores)/float64(o.CPUs))
+				others := max(s.OtherCores, 0) // the kernel samples the machine's total, which may come out too low
+				machine = append(machine, 100*(s.ServerCores+s.ClientCores+others)/float64(o.CPUs))
 				for _, count := range s.Errors {
 					failed += count
 				}
