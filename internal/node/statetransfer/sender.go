@@ -1,9 +1,10 @@
 package statetransfer
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -96,7 +97,9 @@ type outgoing struct {
 func NewSender(host Host, bytesPerSecond int, log *slog.Logger) *Sender {
 	s := &Sender{host: host, log: log, group: group.New()}
 	// A receiver may still have the streams from before this node's restart, so their numbers must not be used again.
-	s.mu.next = rand.Uint64()
+	var first [8]byte
+	_, _ = rand.Read(first[:]) // it never fails
+	s.mu.next = binary.BigEndian.Uint64(first[:])
 	s.mu.streams = make(map[uint64]*outgoing)
 	s.mu.attempts = make(map[target]*attempts)
 	s.mu.limiter.BytesPerSecond = bytesPerSecond
