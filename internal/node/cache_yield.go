@@ -38,7 +38,7 @@ func (c *cacheYield) adjust() bool {
 }
 
 // A very large request waits up to maxFlushWait for the memtables of the last one, and checks them every flushPoll.
-const maxFlushWait, flushPoll = 2 * time.Second, 5 * time.Millisecond
+const maxFlushWait, flushPoll = 5 * time.Second, 5 * time.Millisecond
 
 // makeRoom is called once a very large request has its reservation. If memory is short, the caches yield, and the
 // engine gets time to write its full memtables: no reservation covers those.
