@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/base/clock"
 )
 
 // Many clients send a whole pipeline before they read the first reply. Once replies fill the socket buffers, such a
@@ -23,6 +24,10 @@ const deliverBytes = 64 << 10
 
 // crowdingBytes is less than the receive buffer of any socket holds.
 const crowdingBytes = 16 << 10
+
+// Once backlogs take 1/eagerShare of their budget, a connection reads ahead only if its replies are still not delivered
+// after readAheadDelay. A client that reads while it sends needs no backlog, and could fill the budget in milliseconds.
+const eagerShare, readAheadDelay = 8, 100 * time.Millisecond
 
 // backlog holds commands that arrived while the client read no replies.
 type backlog struct {
@@ -60,6 +65,8 @@ func (b *backlog) hasSpareCapacity() bool {
 	const maxBlockedBytes = 8 << 20
 	return !b.lost && len(b.chunks)*backlogChunkBytes < maxBlockedBytes && b.budget.Used() < b.budget.Limit()/4
 }
+
+func (b *backlog) isScarce() bool { return b.budget.Used() >= b.budget.Limit()/eagerShare }
 
 func (b *backlog) add(n int) {
 	last := &b.chunks[len(b.chunks)-1]
@@ -124,7 +131,15 @@ func (t *socketTransport) readAheadDuring(progress func() int64, wait func()) {
 // lack of memory, input is read and discarded, so that the client finishes sending and starts to read the replies.
 func (t *socketTransport) readAhead(delivering context.Context, progress func() int64) {
 	var forgotten []byte
+	hasWaited := false
 	for {
+		if !hasWaited && t.backlog.isScarce() {
+			hasWaited = true
+			isStalled := clock.SleepUnless(delivering.Done(), readAheadDelay)
+			if !isStalled {
+				return
+			}
+		}
 		space := forgotten
 		if !t.backlog.lost {
 			space = t.backlog.space()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -126,5 +127,19 @@ func TestBacklogOfABlockedClientIsCapped(t *testing.T) {
 		if used != c.want {
 			t.Errorf("with a budget of %d bytes the backlog has %d, want %d", c.budget, used, c.want)
 		}
+	}
+}
+
+func TestBriefDeliveriesDoNotFillTheBacklogs(t *testing.T) {
+	const budgetBytes = 64 * backlogChunkBytes
+	transport, _ := connectTransport(t, budgetBytes)
+	others := transport.backlog.budget.Reserve()
+	others.TryResize(budgetBytes / eagerShare)
+	delivering, delivered := context.WithCancel(t.Context())
+	delivered()
+	transport.wake() // as the end of a delivery does
+	transport.readAhead(delivering, func() int64 { return 0 })
+	if got := transport.backlog.memory.Bytes(); got > 0 {
+		t.Errorf("the backlog has taken %d bytes", got)
 	}
 }
