@@ -289,3 +289,25 @@ func TestGrowingReservationKeepsItsPlace(t *testing.T) {
 		group.Wait()
 	})
 }
+
+func TestSmallLaneIsPatientWhileItsHoldersQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const smallBytes, ahead = limit / 128, 10
+		b := &account.New(account.Limits{Replies: limit}).Replies
+		var group sync.WaitGroup
+		for i := range ahead + 16 {
+			group.Go(func() {
+				r := b.Reserve()
+				if i >= ahead {
+					r.TryResize(smallBytes)
+				}
+				_ = r.Resize(t.Context(), limit, patience)
+				time.Sleep(patience / 3)
+				r.Release()
+			})
+			synctest.Wait()
+		}
+		reserve(t, b, smallBytes).Release()
+		group.Wait()
+	})
+}

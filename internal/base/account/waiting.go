@@ -56,7 +56,7 @@ func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience t
 		case <-timer.C:
 		}
 		before := grants
-		grants = a.grantsOf(l)
+		grants = r.budget.progressOf(l)
 		if grants == before {
 			return a.giveUp(l, w, ErrStalled)
 		}
@@ -64,7 +64,7 @@ func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience t
 	}
 }
 
-// enqueue adds a waiter to a lane, and returns [lane.grants].
+// enqueue adds a waiter to a lane, and returns [Budget.progressOf].
 func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	a.mu.Lock()
 	defer a.unlock()
@@ -78,13 +78,21 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	l.waiting.Add(1)
 	a.waiting.Add(1)
 	a.grantLocked() // memory may have been returned before the waiter was counted
-	return l.grants
+	return r.budget.progressLocked(l)
 }
 
-func (a *Account) grantsOf(l *lane) uint64 {
-	a.mu.Lock()
-	defer a.unlock()
-	a.grantLocked() // a failed TryResize holds bytes for a moment, and wakes nobody
+// progressOf returns a number that rises while the queue of a lane advances.
+func (b *Budget) progressOf(l *lane) uint64 {
+	b.account.mu.Lock()
+	defer b.account.unlock()
+	b.account.grantLocked() // a failed TryResize holds bytes for a moment, and wakes nobody
+	return b.progressLocked(l)
+}
+
+func (b *Budget) progressLocked(l *lane) uint64 {
+	if l == &b.small { // its holders may wait to become large
+		return l.grants + b.large.grants
+	}
 	return l.grants
 }
 
