@@ -105,7 +105,10 @@ func (a *Account) Attainable() int { return int(a.total.limit) - a.Connections.U
 // portion returns the most that the work for one request reserves now. What the requests behind it hold is not returned
 // until it has run, and the last quarter is for the replies of others.
 func (a *Account) portion() int64 {
-	return int64(a.Attainable()-a.Input.Used()-a.turns.Used()-a.Spills.Used()) / 4 * 3
+	// Backlogs may wait behind it too. If they are very large, running beside them could get the node killed.
+	backlogs := min(a.Backlogs.Used(), int(a.total.limit/4))
+	behind := a.Input.Used() + a.turns.Used() + a.Spills.Used() + backlogs
+	return int64(a.Attainable()-behind) / 4 * 3
 }
 
 // Observe tells the account how much memory is in use, as measured. What exceeds the reservations belongs to caches,

@@ -311,3 +311,14 @@ func TestSmallLaneIsPatientWhileItsHoldersQueue(t *testing.T) {
 		group.Wait()
 	})
 }
+
+func TestLargeOperationRunsBeforeTheBacklogsBehindIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.Limits{Total: 16 * limit, Operations: limit})
+		reserve(t, &a.Backlogs, 6*limit)
+		got := reserve(t, &a.Operations, 16*limit).Bytes()
+		if got != 9*limit {
+			t.Errorf("got %d bytes", got)
+		}
+	})
+}
