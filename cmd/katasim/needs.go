@@ -13,18 +13,19 @@ type needs []string
 
 // planFeatures tells for each name whether a plan has the feature.
 var planFeatures = map[string]func(*sim.Plan) bool{
-	"contention":   func(p *sim.Plan) bool { return p.Workload.Contended },
-	"cuts":         func(p *sim.Plan) bool { return p.Options.Cuts },
-	"databases":    func(p *sim.Plan) bool { return p.Workload.Database > 0 },
-	"growth":       func(p *sim.Plan) bool { return len(p.Options.Growth) > 0 },
-	"history":      func(p *sim.Plan) bool { return p.Options.History },
-	"idle-shards":  func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
-	"late-maps":    func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },
-	"leases":       func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsLease },
-	"moves":        func(p *sim.Plan) bool { return p.Moves.Every > 0 },
-	"no-pipelines": func(p *sim.Plan) bool { return p.Workload.Pipeline == 1 },
-	"pebble":       func(p *sim.Plan) bool { return p.Options.Pebble },
-	"pipelines":    func(p *sim.Plan) bool { return p.Workload.Pipeline > 1 },
+	"contention":    func(p *sim.Plan) bool { return p.Workload.Contended },
+	"crashing-node": func(p *sim.Plan) bool { return p.Options.Capacity.Has(sim.CrashingNodeJoins) },
+	"cuts":          func(p *sim.Plan) bool { return p.Options.Cuts },
+	"databases":     func(p *sim.Plan) bool { return p.Workload.Database > 0 },
+	"growth":        func(p *sim.Plan) bool { return len(p.Options.Growth) > 0 },
+	"history":       func(p *sim.Plan) bool { return p.Options.History },
+	"idle-shards":   func(p *sim.Plan) bool { return p.Workload.Think >= sim.IdleThink },
+	"late-maps":     func(p *sim.Plan) bool { return p.Options.MapDelay > 0 },
+	"leases":        func(p *sim.Plan) bool { return p.Options.StrongReads == placement.StrongReadsLease },
+	"moves":         func(p *sim.Plan) bool { return p.Moves.Every > 0 },
+	"no-pipelines":  func(p *sim.Plan) bool { return p.Workload.Pipeline == 1 },
+	"pebble":        func(p *sim.Plan) bool { return p.Options.Pebble },
+	"pipelines":     func(p *sim.Plan) bool { return p.Workload.Pipeline > 1 },
 	"shared-syncs": func(p *sim.Plan) bool {
 		return p.Options.Nodes == 1 && p.Options.Shards == 1 && !p.Options.DeferredSyncs
 	},

@@ -27,6 +27,7 @@ type planChanges struct {
 	contend bool
 	grow    bool
 	search  bool
+	disks   bool
 }
 
 // register defines the flags of the changes.
@@ -45,6 +46,7 @@ func (c *planChanges) register(flags *flag.FlagSet) {
 		"\"yes\" or \"no\" instead of what is drawn: replicas move, nodes come and go")
 	flags.BoolVar(&c.contend, "contend", false, "let transactions over shards hold locks most of the time")
 	flags.BoolVar(&c.grow, "grow", false, "begin with one node, and let others join and be discarded")
+	flags.BoolVar(&c.disks, "disks", false, "place skewed shards on disks of different sizes, with little space")
 	flags.BoolVar(&c.search, "search", false, "replace the clients by writers and searchers of indexed documents")
 }
 
@@ -60,6 +62,9 @@ func parsePlanChanges(text string) (planChanges, error) {
 // plan draws a seed's plan and applies the changes.
 func (c *planChanges) plan(seed uint64) (sim.Plan, error) {
 	p := sim.Draw(seed)
+	if c.disks && len(p.Options.Capacity.Machines) == 0 {
+		p.LimitCapacity(rand.New(rand.NewPCG(seed, 3)))
+	}
 	if c.search {
 		p.Search()
 	}
@@ -181,6 +186,9 @@ func (c *planChanges) flags() string {
 	}
 	if c.grow {
 		b.WriteString(" --grow")
+	}
+	if c.disks {
+		b.WriteString(" --disks")
 	}
 	if c.search {
 		b.WriteString(" --search")

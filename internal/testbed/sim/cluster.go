@@ -24,6 +24,7 @@ type Cluster struct {
 	trace      trace
 	witness    *witness
 	timedReads *timedReads
+	placements *placements
 
 	installs int
 	moved    int // moves that controllers have finished
@@ -84,6 +85,7 @@ func (c *Cluster) populate() error {
 	}
 	c.witness = newWitness(c, m)
 	c.timedReads = newTimedReads(c)
+	c.placements = newPlacements(c, m)
 	for i := range m.Nodes {
 		n, err := newNode(c, m.Nodes[i].ID, m)
 		if err != nil {
@@ -102,6 +104,7 @@ func (c *Cluster) bootstrapMap() (*placement.Map, error) {
 	nodes, level := make([]placement.Node, c.opts.Nodes), c.firstLevel()
 	for i := range nodes {
 		nodes[i] = placement.Node{Weight: 1, Addresses: addresses(i+1, 0), FeatureLevel: level}
+		nodes[i].Zone = c.machine(katakv.NodeID(i + 1)).Zone
 	}
 	m, err := placement.Bootstrap(katakv.ClusterID(c.opts.Seed|1), nodes, c.opts.Shards, placement.Settings{
 		Replicas: c.opts.Replicas, MaxValueBytes: katakv.DefaultMaxValueBytes,

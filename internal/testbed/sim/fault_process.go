@@ -160,7 +160,7 @@ func (s *strike) moveAddress(n *Node) {
 	}
 	n.moves++
 	change := placement.Change{UpdateNode: &placement.UpdateNode{
-		ID: n.id, Addresses: addresses(int(n.id), n.moves),
+		ID: n.id, Zone: s.machine(n.id).Zone, Addresses: addresses(int(n.id), n.moves),
 		FeatureLevel: katakv.MaxFeatureLevel,
 	}}
 	e := reactor.Propose(change)

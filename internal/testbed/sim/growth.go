@@ -54,7 +54,7 @@ func (p *Plan) Grow(rng *rand.Rand) {
 	p.Faults, p.Moves, p.Severed, p.Slow = p.Without(damagedState).Faults, Moves{}, SeveredNot, SlowNothing
 	o.Nodes, o.Replicas, o.Shards = 1, 1, min(o.Shards, 6)
 	o.Controlled, o.DeadAfter = true, between(rng, placement.MinDeadAfter, 8*time.Second).Round(time.Millisecond)
-	o.Splits = placement.SplitLimits{}
+	o.Splits, o.Capacity = placement.SplitLimits{}, Capacity{}
 	if chance(rng, 0.3) { // shards are split for new nodes, but not for their size or load
 		o.Splits = placement.SplitLimits{Bytes: math.MaxInt32, Operations: math.MaxInt32, Shards: 4}
 	}

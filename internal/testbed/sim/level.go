@@ -17,7 +17,8 @@ const (
 
 // firstLevel returns the feature level of the nodes in the first cluster map.
 func (c *Cluster) firstLevel() katakv.FeatureLevel {
-	if c.opts.Controlled && !c.grows() && chance(newRand(c.opts.Seed, "feature level"), risingShare) {
+	mayRise := c.opts.Controlled && !c.grows() && !c.hasCapacity()
+	if mayRise && chance(newRand(c.opts.Seed, "feature level"), risingShare) {
 		return katakv.MinFeatureLevel
 	}
 	return katakv.MaxFeatureLevel

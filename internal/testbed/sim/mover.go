@@ -43,6 +43,8 @@ type mover struct {
 	rng     *rand.Rand
 	stopped bool // starts nothing any more
 	joined  int
+	// isJoining is set while a [CapacityEvent] waits for its new node.
+	isJoining bool
 	// targetSeen is when the mover first saw each target.
 	targetSeen map[katakv.ReplicaID]time.Duration
 	// finished counts finished moves.
@@ -62,6 +64,7 @@ func newMover(c *Cluster, moves Moves) *mover {
 	if c.grows() {
 		(&grower{mover: m, steps: c.opts.Growth}).step()
 	}
+	m.startEvents(c.opts.Capacity.Events)
 	return m
 }
 
@@ -126,6 +129,7 @@ func (m *mover) addNodeAt(n *Node, at placement.Addresses) {
 	m.joined++
 	token := fmt.Sprintf("joined-%d", m.joined)
 	add := &placement.AddNode{Token: token, Addresses: at, FeatureLevel: katakv.MaxFeatureLevel}
+	add.Zone = c.machine(katakv.NodeID(c.opts.Nodes + m.joined)).Zone
 	ask := func(n *Node) {
 		if !n.up {
 			return

@@ -36,6 +36,7 @@ type Node struct {
 	cluster *Cluster
 	id      katakv.NodeID
 	disk    *storage
+	volume  volume // used with Options.Capacity
 	// savedMap is the cluster map on the node's disk. It is durable before any part of the node uses it.
 	savedMap *placement.Map
 	// coreMap is the map that the core uses. The core gets a newer one in its next pass.
@@ -114,7 +115,7 @@ func newNode(c *Cluster, id katakv.NodeID, m *placement.Map) (*Node, error) {
 		return nil, err
 	}
 	return &Node{
-		cluster: c, id: id, disk: disk, savedMap: m,
+		cluster: c, id: id, disk: disk, volume: c.newVolume(id, m), savedMap: m,
 		clock: nodeClock{rate: million}, passDelay: normalPassDelay,
 	}, nil
 }
@@ -281,6 +282,10 @@ func (n *Node) startTimers() {
 	}
 	if n.cluster.opts.Controlled {
 		n.every(reactor.ControlInterval, kindMove, n.control)
+	}
+	if n.cluster.hasCapacity() {
+		n.after(0, kindMove, n.reportDisk)
+		n.every(diskReportInterval, kindMove, n.reportDisk)
 	}
 	if n.cluster.opts.Affinity {
 		n.reportClients()

@@ -70,9 +70,10 @@ type Options struct {
 	// selects them.
 	Loads []string
 
-	Search  Search
-	Network Network
-	Disk    Disk
+	Search   Search
+	Capacity Capacity
+	Network  Network
+	Disk     Disk
 
 	// EventLog receives a readable log of the run; nil disables it.
 	EventLog io.Writer

@@ -114,6 +114,10 @@ func Draw(seed uint64) Plan {
 	} else {
 		p.shrink(newRand(seed, "small clusters"))
 	}
+	capacity := newRand(seed, "capacity")
+	if p.Options.Controlled && p.Moves.Every > 0 && chance(capacity, capacityShare) {
+		p.LimitCapacity(capacity)
+	}
 	return p
 }
 
@@ -171,6 +175,7 @@ const movingShare = 0.3
 func (p *Plan) Migrate(rng *rand.Rand) {
 	p.Moves = Moves{Every: between(rng, 200*time.Millisecond, 3*time.Second), Joins: rng.IntN(3), Drains: rng.IntN(2)}
 	o := &p.Options
+	o.Capacity = Capacity{}    // explicit moves ignore space and zones
 	o.Growth = nil             // explicit moves may put the only replica on any node
 	if o.Nodes == o.Replicas { // otherwise no node can take another replica
 		o.Nodes++
@@ -445,7 +450,7 @@ func (p Plan) String() string {
 	if o.Search.enabled() {
 		s += fmt.Sprintf("; search %+v", o.Search)
 	}
-	s += o.features()
+	s += o.features() + o.Capacity.describe()
 	if o.Splits != (placement.SplitLimits{}) {
 		s += fmt.Sprintf("; shards are split beyond %d bytes or %v operations a second, up to %d a node",
 			o.Splits.Bytes, o.Splits.Operations, o.Splits.Shards)

@@ -82,7 +82,7 @@ const contendedShare = 0.15
 func (p *Plan) Contend(rng *rand.Rand) {
 	o, w := &p.Options, &p.Workload
 	w.Contended, w.Clients, w.Readers, w.Think, w.LargeBytes = true, 3, 0, 200*time.Millisecond, 0
-	o.Shards, o.Pebble, o.RequestRetention = pick(rng, 2, 3, 4), false, 0
+	o.Shards, o.Pebble, o.RequestRetention, o.Capacity = pick(rng, 2, 3, 4), false, 0, Capacity{}
 	o.Network = Network{MaxDelay: pick(rng, time.Millisecond, 10*time.Millisecond), Slow: pick(rng, 0.002, 0.01)}
 	restarting := []string{"crash-loop", "kill", "terminate", "isolate"}
 	// with more faults, few transactions would get as far as their commit

@@ -53,6 +53,8 @@ type Result struct {
 	Installs int
 	// Moved is the number of finished moves of replicas.
 	Moved int
+	// Waiting is the number of moves that wait for disk space in the end.
+	Waiting int
 	// Split is the number of finished splits of shards.
 	Split int
 	// Cuts is the number of moments at which all shards could be restored together.
@@ -81,7 +83,7 @@ func Run(p Plan) Result {
 		r.Err = c.failed // closing the engines found a leak
 	}
 	r.Trace, r.Simulated, r.Events, r.Installs = c.Trace(), c.Now(), c.trace.events, c.installs
-	r.Cuts = c.cuts.Count()
+	r.Cuts, r.Waiting = c.cuts.Count(), c.placements.waiting
 	if run.clients != nil {
 		cs := run.clients
 		r.Acknowledged, r.NotApplied, r.Unknown, r.History = cs.Acknowledged, cs.NotApplied, cs.Unknown, cs.history
@@ -158,6 +160,9 @@ func (r *run) execute() error {
 		r.network.makeReliable()
 	}
 	r.sever()
+	if err := r.placements.awaitRepairs(); err != nil {
+		return err
+	}
 	if err := r.checkLiveness(); err != nil {
 		return fmt.Errorf("liveness: %w", err)
 	}
@@ -195,6 +200,9 @@ func (r *run) checkLiveness() error {
 	if err := r.RunUntil(finishJobsTime, func() bool {
 		return !slices.ContainsFunc(loads, func(l *load) bool { return !l.idle() })
 	}); err != nil {
+		return err
+	}
+	if err := r.placements.awaitRest(); err != nil {
 		return err
 	}
 	if err := r.RunUntil(r.movesTime(), r.mover.idle); err != nil {

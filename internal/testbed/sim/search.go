@@ -42,6 +42,7 @@ type SearchCounts struct {
 // Search replaces the clients of a plan by those of package searchload, and adds faults of indexes. [Draw] never does.
 func (p *Plan) Search() {
 	o, rng := &p.Options, newRand(p.Options.Seed, "search")
+	o.Capacity = Capacity{}
 	o.Search = Search{
 		MemoryBytes: pick(rng, 32<<10, 128<<10, 512<<10, 4<<20), Speed: pick(rng, 1, 4, 20),
 		MaxDelay: pick(rng, 200*time.Microsecond, 3*time.Millisecond, 20*time.Millisecond),

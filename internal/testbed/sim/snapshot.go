@@ -39,6 +39,9 @@ type chunkKey struct {
 type outgoingSnapshot struct {
 	core.SnapshotSend
 	*reactor.Delivery
+	// deliver begins the delivery of the chunks. They follow the bulk, if there is one.
+	deliver func() *reactor.Delivery
+	bulk    *bulk
 	// timer counts the calls of pump that were scheduled. Only the last is made.
 	timer int
 	// readyAt is when the next chunk can have been read.
@@ -73,8 +76,10 @@ func (n *Node) sendSnapshot(s core.SnapshotSend) {
 	limits := reactor.DeliveryLimits{
 		Window: snapshotWindow, QueryAfter: snapshotPatience / 6, Timeout: snapshotPatience,
 	}
-	delivery := reactor.NewDelivery(n.cluster.queue.now, stream, limits, read)
-	n.sending[stream] = &outgoingSnapshot{SnapshotSend: s, Delivery: delivery}
+	deliver := func() *reactor.Delivery { return reactor.NewDelivery(n.cluster.queue.now, stream, limits, read) }
+	out := &outgoingSnapshot{SnapshotSend: s, Delivery: deliver(), deliver: deliver}
+	out.bulk = n.newBulk(out)
+	n.sending[stream] = out
 	n.pumpAt(stream, n.cluster.queue.now)
 }
 
@@ -109,6 +114,10 @@ func (n *Node) pumpAt(stream uint64, at time.Duration) {
 
 // pump sends the next message of a stream, if one is due.
 func (n *Node) pump(stream uint64, out *outgoingSnapshot) {
+	if out.bulk != nil && out.bulk.leftBytes > 0 {
+		n.pumpBulk(stream, out)
+		return
+	}
 	now, m := n.cluster.queue.now, n.router.Topology().Map
 	message, err := out.Next(now, m.FeatureLevel)
 	switch {

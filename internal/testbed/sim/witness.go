@@ -466,6 +466,7 @@ func (w *witness) logDamaged(n *Node, path string, offset int64) {
 // mapAdopted is called when a node has a new cluster map on disk and starts to use it.
 func (w *witness) mapAdopted(n *Node) {
 	w.recordReplicas(n.savedMap)
+	w.report(w.cluster.placements.mapAdopted(n.savedMap))
 	sum := digest(n.savedMap)
 	w.report(w.epochs.Durable(n.id, n.savedMap.Epoch, sum))
 	w.report(w.epochs.RecordUsed(n.id, n.savedMap.Epoch, sum))
