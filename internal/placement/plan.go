@@ -277,6 +277,7 @@ func (p *planner) movesTo(s *Shard, members []int) (moves []BeginMove) {
 	})
 	// Too few active nodes: some replicas stay on draining or dead nodes, which is better than no replica.
 	sources = sources[:max(0, len(sources)-(p.m.WantedVoters(s.ID)-len(members)))]
+	p.m.pairByZone(sources, targets)
 	// A second voter without a third would make the shard depend on two nodes instead of one.
 	if len(before) == 1 && len(targets) == 1 && p.keepsSoleVoters {
 		return nil
@@ -296,6 +297,21 @@ func (p *planner) movesTo(s *Shard, members []int) (moves []BeginMove) {
 		moves = append(moves, move)
 	}
 	return moves
+}
+
+// pairByZone reorders targets, so that as many as possible are in the zone of the source at the same index. Otherwise
+// a zone could get its new replica one move before it loses the old one, and be critical in between.
+func (m *Map) pairByZone(sources, targets []katakv.NodeID) {
+	sharesZone := func(source, target int) bool {
+		return source < len(sources) && m.Node(sources[source]).Zone == m.Node(targets[target]).Zone
+	}
+	for i := range targets {
+		for j := range targets {
+			if !sharesZone(i, i) && !sharesZone(j, j) && sharesZone(i, j) {
+				targets[i], targets[j] = targets[j], targets[i]
+			}
+		}
+	}
 }
 
 // liveCopies counts the replicas that a shard has on nodes that are not dead, once its move has finished.

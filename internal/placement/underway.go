@@ -19,13 +19,13 @@ func (m *Map) nodesAfterMove(s *Shard) []katakv.NodeID {
 	return nodes
 }
 
-// mustCancel reports whether the shard is being copied to a node that should have no replicas, or only for balance
-// while it needs a repair: a shard has one move at a time.
+// mustCancel reports whether the shard is being copied to a node that should have no replicas, or to a worse zone
+// without need. So it does for a copy for balance while the shard needs a repair: a shard has one move at a time.
 func (m *Map) mustCancel(s *Shard) bool {
 	if s.MoveStage() != MoveCopying {
 		return false
 	}
-	return slices.ContainsFunc(s.Replicas, func(r Replica) bool {
+	return m.crowdsZoneNeedlessly(s) || slices.ContainsFunc(s.Replicas, func(r Replica) bool {
 		state := m.Node(r.Node).State
 		if s.Move.adds(r.ID) {
 			return state != NodeActive
@@ -35,8 +35,30 @@ func (m *Map) mustCancel(s *Shard) bool {
 	})
 }
 
-// PlanCancels returns the cancellations of moves whose target has been drained or declared dead meanwhile, and of those
-// that delay a repair. [PlanMoves] assumes that they are carried out.
+// crowdsZoneNeedlessly reports whether the dead or draining source of a shard's move is active again, and the move
+// would spread the voters less evenly over zones.
+func (m *Map) crowdsZoneNeedlessly(s *Shard) bool {
+	if s.Move.Reason != ReasonDeadNode && s.Move.Reason != ReasonDrain {
+		return false
+	}
+	source, _ := s.Replica(s.Move.Source)
+	target, _ := s.Replica(s.Move.Target)
+	from, to := m.Node(source.Node), m.Node(target.Node)
+	if from == nil || from.State != NodeActive || from.Zone == to.Zone {
+		return false
+	}
+	voters := map[string]int{}
+	for _, r := range s.Voters() {
+		if n := m.Node(r.Node); n.State == NodeActive {
+			voters[n.Zone]++
+		}
+	}
+	return voters[to.Zone] >= voters[from.Zone]
+}
+
+// PlanCancels returns the cancellations of moves whose target has been drained or declared dead meanwhile, of those
+// that delay a repair, and of those that would crowd a zone although their source has returned. [PlanMoves] assumes
+// that they are carried out.
 func PlanCancels(m *Map) []CancelMove {
 	var cancels []CancelMove
 	for i := range m.Shards {
