@@ -192,7 +192,7 @@ func (p *placements) await(patience, lasting time.Duration, check func() error) 
 func (p *placements) checkStays(s *placement.Shard, id katakv.NodeID, waiting []placement.BeginMove) error {
 	m, n := p.last, p.cluster.node(id)
 	isActive := m.Node(id).State == placement.NodeActive
-	isCrowded := isActive && p.othersInZone(s, id, m.Node(id).Zone) >= p.zoneLimit()
+	isCrowded := isActive && p.othersInZone(s, id, m.Node(id).Zone) >= p.zoneLimit(s)
 	if isActive && !isCrowded {
 		if s.Slots == nil || !n.up || spareBytes(n, 0.5) >= 0 {
 			return nil
@@ -225,7 +225,7 @@ func (p *placements) targetFor(s *placement.Shard, source katakv.NodeID, margins
 			continue
 		}
 		fits := spareBytes(n, margins) >= c.opts.Capacity.shardBytes(s.ID, c.Now())
-		if fits && p.othersInZone(s, source, node.Zone) < p.zoneLimit() {
+		if fits && p.othersInZone(s, source, node.Zone) < p.zoneLimit(s) {
 			return node.ID
 		}
 	}
@@ -251,8 +251,8 @@ func (p *placements) othersInZone(s *placement.Shard, except katakv.NodeID, zone
 }
 
 // zoneLimit returns the fewest replicas of a shard that one zone must be allowed, for the active nodes to hold all.
-func (p *placements) zoneLimit() int {
-	replicas := p.cluster.opts.Replicas
+func (p *placements) zoneLimit(s *placement.Shard) int {
+	replicas := len(s.Voters())
 	for limit := 1; limit < replicas; limit++ {
 		inZone, places := map[string]int{}, 0
 		for i := range p.last.Nodes {
