@@ -129,6 +129,14 @@ func TestRepairWaitsForSpace(t *testing.T) {
 	}
 }
 
+func TestMetaShardIsRepairedFirst(t *testing.T) {
+	s := newStorage(t, equalDisks(4, 100*gib), 12, equalSizes(gib))
+	s.m.Node(s.m.Shards[0].Replicas[0].Node).State = placement.NodeDead
+	if moves := placement.PlanMoves(s.m, s.measure()).Moves; moves[0].Shard != katakv.MetaShard {
+		t.Errorf("got %v, want the meta shard first", moves)
+	}
+}
+
 func TestSmallDiskGetsSmallShare(t *testing.T) {
 	for _, size := range []int64{0, gib} {
 		s := newStorage(t, append(equalDisks(4, 60*gib), 10*gib), 20, equalSizes(size))

@@ -65,7 +65,8 @@ func PlanMoves(m *Map, ms *Measurements) MovePlan {
 	}
 	slices.SortStableFunc(changed, func(a, b urgentMoves) int {
 		return cmp.Or(
-			a.liveCopies-b.liveCopies, a.moves[0].Reason.rank()-b.moves[0].Reason.rank(), cmp.Compare(b.bytes, a.bytes))
+			a.liveCopies-b.liveCopies, a.moves[0].Reason.rank()-b.moves[0].Reason.rank(),
+			cmp.Compare(b.precedence(), a.precedence()))
 	})
 	plan := MovePlan{BySize: p.packed}
 	for i := range changed {
@@ -79,6 +80,15 @@ type urgentMoves struct {
 	moves      []BeginMove
 	liveCopies int
 	bytes      int64
+}
+
+// precedence orders equally urgent shards. The largest take longest, and begin first. The meta shard precedes even
+// those: it is copied at once, and no other repair can advance without it.
+func (u *urgentMoves) precedence() int64 {
+	if u.moves[0].Shard == katakv.MetaShard {
+		return math.MaxInt64
+	}
+	return u.bytes
 }
 
 // admit adds the moves of a shard to a plan. From the first one that does not fit, they wait.

@@ -159,8 +159,10 @@ func (w *model) check(c *placement.Change) {
 	traffic := map[katakv.NodeID]int{}
 	for i := range w.m.Shards {
 		if s := &w.m.Shards[i]; s.Move != nil {
+			target, _ := s.Replica(s.Move.Target)
 			for _, id := range []katakv.ReplicaID{s.Move.Source, s.Move.Target, s.Move.SecondTarget} {
-				if r, ok := s.Replica(id); ok {
+				isIdleSource := id == s.Move.Source && w.crashing[target.Node] && !s.Move.Reason.OnlyBalances()
+				if r, ok := s.Replica(id); ok && !isIdleSource {
 					traffic[r.Node]++
 				}
 			}

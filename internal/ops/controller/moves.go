@@ -38,6 +38,9 @@ func (c *Controller) advanceMoves(d *pendingChanges) {
 			if upToDate {
 				d.add(placement.Change{FinishMove: &placement.FinishMove{Shard: s.ID, Configured: s.Configured}})
 			}
+			if upToDate && s.MoveStage() == placement.MoveCancelled {
+				c.plannedMoves.moves = nil // the plan lacks the move that must take the place of this one
+			}
 		}
 	}
 }

@@ -103,6 +103,12 @@ func (c *Controller) beginPlanned(d *pendingChanges) {
 // stale, and is dropped. If one no longer fits, all are dropped, so that a new plan is made.
 func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) (left []placement.BeginMove) {
 	active, limit := countActiveMoves(d.m), cmp.Or(d.m.Settings.Moves, c.limits.Moves)
+	// A stalled repair without another target goes on. It must not hold up the other repairs of its source.
+	for _, move := range d.m.RunningMoves() {
+		if isNeeded(move) && c.stalledTargets[move.Target] {
+			active.byNode[move.Source]--
+		}
+	}
 	neededWaits := false
 	for i, move := range moves {
 		if active.total >= limit || len(d.changes) == maxChanges {

@@ -97,6 +97,37 @@ func TestRepairAvoidsCrashingNode(t *testing.T) {
 	}
 }
 
+// The repairs of some shards fit only on the crashing node. The others must not wait behind them.
+func TestStalledRepairsHoldUpNoOthers(t *testing.T) {
+	w := newMeasuredModel(t, 4, 32)
+	w.disks[4] = -70 * gib // no room
+	id := w.join()
+	w.crashing = map[katakv.NodeID]bool{id: true}
+	w.declareDead(2)
+	w.run(3 * time.Minute)
+	for i := range w.m.Shards {
+		s := &w.m.Shards[i]
+		_, needsRepair := s.ReplicaOn(2)
+		_, isOnFullDisk := s.ReplicaOn(4)
+		if needsRepair && isOnFullDisk {
+			t.Errorf("%v is not repaired, although it fits on n1 or n3: %+v", s.ID, s.Replicas)
+		}
+	}
+}
+
+func TestCancelledRepairBeginsAgainAtOnce(t *testing.T) {
+	w := newMeasuredModel(t, 4, 48)
+	w.crashing = map[katakv.NodeID]bool{w.join(): true}
+	w.declareDead(2)
+	for w.countSteps("cancel") == 0 {
+		w.tick()
+	}
+	w.run(20 * time.Second)
+	if got := w.replicas(2); got > 0 {
+		t.Errorf("%d replicas are not rebuilt", got)
+	}
+}
+
 func TestStalledRepairWithoutAlternativeGoesOn(t *testing.T) {
 	w := newMeasuredModel(t, 3, 12)
 	w.declareDead(2)
