@@ -116,10 +116,12 @@ func (n *Node) diskWith(sizedAt time.Duration) wire.Disk {
 	for _, shard := range held {
 		data += c.opts.Capacity.shardBytes(shard, sizedAt)
 	}
+	staged := map[katakv.ShardID]int64{} // a real node keeps one incomplete copy of a shard, even if two leaders send
 	for _, sender := range c.nodes {
 		for _, out := range sender.runningCopies() {
 			if out.To == n.id && out.bulk.targetLife == n.life && !slices.Contains(held, out.Shard) {
-				data += out.bulk.sentBytes
+				data += max(out.bulk.sentBytes-staged[out.Shard], 0)
+				staged[out.Shard] = max(out.bulk.sentBytes, staged[out.Shard])
 			}
 		}
 	}

@@ -123,6 +123,7 @@ func (p *placements) awaitRepairs() error {
 		return nil
 	}
 	defer func() { p.crashing = nil }()
+	p.cluster.network.makeReliable() // each new controller would time the stalls anew
 	return p.await(repairTime, 0, func() error {
 		for i := range p.last.Shards {
 			s := &p.last.Shards[i]

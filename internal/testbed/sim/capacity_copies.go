@@ -39,7 +39,8 @@ func (n *Node) newBulk(out *outgoingSnapshot) *bulk {
 func (n *Node) pumpBulk(stream uint64, out *outgoingSnapshot) {
 	c, b, target := n.cluster, out.bulk, n.cluster.node(out.To)
 	replica := katakv.ReplicaID(out.Message.GetTo())
-	isWanted := reactor.HasReplica(n.router.Topology().Map, out.Shard, replica)
+	leader, _ := n.router.Leader(out.Shard)
+	isWanted := leader == n.id && reactor.HasReplica(n.router.Topology().Map, out.Shard, replica)
 	if !isWanted || !target.up || target.life != b.targetLife || c.Now()-b.advancedAt > snapshotPatience {
 		n.snapshotEnds(stream, false)
 		return

@@ -49,7 +49,7 @@ func (p *Plan) LimitCapacity(rng *rand.Rand) {
 	o := Options{
 		Seed: old.Seed, Nodes: len(zones), Shards: pick(rng, 4, 6, 8, 12), Replicas: 3, Loads: []string{},
 		Controlled: true, DeadAfter: between(rng, 3*time.Second, 6*time.Second).Round(time.Millisecond),
-		Timeout: old.Timeout, StrongReads: old.StrongReads, Network: old.Network, Disk: old.Disk,
+		Timeout: old.Timeout, StrongReads: old.StrongReads, Network: old.Network,
 	}
 	k := &o.Capacity
 	k.Skew, k.Growth, k.CopyRate = pick(rng, 0, 0.5, 1), pick(rng, 0, 0.05, 0.1), 2*gib
