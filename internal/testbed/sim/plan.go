@@ -114,7 +114,7 @@ func Draw(seed uint64) Plan {
 	} else {
 		p.shrink(newRand(seed, "small clusters"))
 	}
-	capacity := newRand(seed, "capacity")
+	capacity := newRand(seed, "disk capacity")
 	if p.Options.Controlled && p.Moves.Every > 0 && chance(capacity, capacityShare) {
 		p.LimitCapacity(capacity)
 	}
