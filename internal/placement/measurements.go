@@ -13,6 +13,8 @@ import (
 type Measurements struct {
 	// Sizes has the bytes that one replica of each shard takes. A shard is missing until it is measured.
 	Sizes map[katakv.ShardID]int64
+	// Unconfirmed has the largest report of each shard that is missing in Sizes. A running copy keeps that much room.
+	Unconfirmed map[katakv.ShardID]int64
 	// Nodes has the nodes that have reported their disks.
 	Nodes map[katakv.NodeID]NodeSpace
 	// Full are the nodes whose disks are nearly full, or [Disk.IsShort]. They get no replica.
@@ -67,6 +69,9 @@ func (ms *Measurements) rooms(m *Map) map[katakv.NodeID]int64 {
 		for _, r := range s.Replicas {
 			if !r.Leaving && !ms.stores(r.Node, s.ID) {
 				rooms[r.Node] -= ms.Sizes[s.ID]
+			}
+			if !r.Leaving && s.Move != nil && s.Move.adds(r.ID) {
+				rooms[r.Node] -= ms.Unconfirmed[s.ID]
 			}
 		}
 	}

@@ -45,8 +45,9 @@ func (s *Survey) measurements(
 	m *placement.Map, stored map[katakv.NodeID]map[katakv.ShardID]int64,
 ) placement.Measurements {
 	ms := placement.Measurements{
-		Sizes: make(map[katakv.ShardID]int64, len(m.Shards)),
-		Nodes: make(map[katakv.NodeID]placement.NodeSpace, len(s.Nodes)),
+		Sizes:       make(map[katakv.ShardID]int64, len(m.Shards)),
+		Nodes:       make(map[katakv.NodeID]placement.NodeSpace, len(s.Nodes)),
+		Unconfirmed: make(map[katakv.ShardID]int64),
 	}
 	for i := range m.Nodes {
 		id := m.Nodes[i].ID
@@ -62,6 +63,9 @@ func (s *Survey) measurements(
 		shard := &m.Shards[i]
 		size, known := s.sizeOf(shard, stored)
 		if !known {
+			for _, r := range shard.Replicas {
+				ms.Unconfirmed[shard.ID] = max(ms.Unconfirmed[shard.ID], stored[r.Node][shard.ID])
+			}
 			continue
 		}
 		ms.Sizes[shard.ID] = size

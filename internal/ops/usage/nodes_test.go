@@ -50,3 +50,40 @@ func TestAddNodes(t *testing.T) {
 		t.Errorf("got %+v, want the sizes of node 1 and the last known disks", s.Placement)
 	}
 }
+
+// The size of a shard can be unknown for a moment, as when one voter is new and another is unreachable.
+func TestCopyOfUnmeasuredShardKeepsItsRoom(t *testing.T) {
+	nodes := slices.Repeat([]placement.Node{{FeatureLevel: katakv.MaxFeatureLevel}}, 4)
+	m, err := placement.Bootstrap(1, nodes, 2, placement.Settings{Replicas: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const target = katakv.NodeID(5)
+	m, err = m.Apply(placement.Change{AddNode: &placement.AddNode{Token: "t", FeatureLevel: katakv.MaxFeatureLevel}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	reports := map[katakv.NodeID]*wire.Measured{}
+	for _, n := range m.Nodes {
+		reports[n.ID] = &wire.Measured{Disk: wire.Disk{FreeBytes: 1000}}
+	}
+	for _, r := range m.Shard(2).Replicas {
+		reports[r.Node].Usages = []wire.Usage{{Shard: 2, Bytes: 600}}
+	}
+	source := m.Shard(1).Replicas[0].Node
+	reports[source].Usages = append(reports[source].Usages, wire.Usage{Shard: 1, Bytes: 600})
+	var s usage.Survey
+	s.AddNodes(m, func(id katakv.NodeID) *wire.Measured { return reports[id] })
+
+	second := &placement.BeginMove{Shard: 2, Target: target}
+	if !s.Placement.Fits(m, second) {
+		t.Fatal("one shard does not fit on the empty disk")
+	}
+	m, err = m.Apply(placement.Change{BeginMove: &placement.BeginMove{Shard: 1, Source: source, Target: target}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.Placement.Fits(m, second) {
+		t.Error("two shards of 600 bytes fit into 1000")
+	}
+}
