@@ -9,10 +9,10 @@
 // docs/internals/protocols.md lists. The controller calls these functions after every change, and proposes what they
 // return, until all return nothing:
 //
-//	PlanCancels(m)    // cancel moves whose target is no longer active
-//	Plan(m)           // begin moves, the most urgent first; see also PairAdditions
-//	PlanLeaders(m)    // choose the leaders of shards; then PlanLeadersByLoad
-//	PlanLevel(m)      // raise the feature level to what all nodes support
+//	PlanCancels(m)            // cancel moves that are no longer wanted
+//	PlanMoves(m, measured)    // begin moves, the most urgent first; see also PairAdditions
+//	PlanLeaders(m)            // choose the leaders of shards; then PlanLeadersByLoad
+//	PlanLevel(m)              // raise the feature level to what all nodes support
 //
 // [Summarize] describes a plan to operators. [SettingTable] defines the settings that they can change.
 //
