@@ -41,13 +41,15 @@ func (c *cacheYield) adjust() bool {
 const maxFlushWait, flushPoll = 5 * time.Second, 5 * time.Millisecond
 
 // makeRoom is called once a very large request has its reservation. If memory is short, the caches yield, and the
-// engine gets time to write its full memtables: no reservation covers those.
+// engine hurries to write its full memtables: no reservation covers those.
 func (n *Node) makeRoom() {
 	m := n.backend.Load()
 	if m == nil || !m.caches.adjust() {
 		return
 	}
-	for waited := time.Duration(0); waited < maxFlushWait && m.engine.HasSealed(); waited += flushPoll {
+	began := clock.Monotonic()
+	m.engine.HurrySealed(func() bool {
 		<-clock.After(flushPoll)
-	}
+		return clock.Monotonic()-began < maxFlushWait
+	})
 }

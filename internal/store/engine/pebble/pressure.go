@@ -22,8 +22,14 @@ func (e *Engine) Pressure() engine.Pressure {
 	return max(pressure, memtablePressure(e.memtables.Newest(), w.tableBytes))
 }
 
-// HasSealed reports whether full memtables wait to be written. It takes no lock.
-func (e *Engine) HasSealed() bool { return len(e.writer.sealTokens) > 0 }
+// HurrySealed writes full memtables at full speed while it calls wait, until none is left or wait returns false. It is
+// for a caller that needs their memory: beside reads, the throttle would take seconds for very many small records.
+func (e *Engine) HurrySealed(wait func() bool) {
+	defer e.writer.throttle.skipPauses()()
+	for waits := true; waits && len(e.writer.sealTokens) > 0; {
+		waits = wait()
+	}
+}
 
 func layersPressure(layers int) engine.Pressure {
 	return engine.PressureOf(int64(layers-pressedLayers), blockedLayers-pressedLayers)

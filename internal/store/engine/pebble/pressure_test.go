@@ -68,3 +68,26 @@ func awaitNoPressure(t *testing.T, e *Engine) {
 		return nil
 	})
 }
+
+func TestSealedMemtablesAreHurriedOnlyWhileAwaited(t *testing.T) {
+	e, err := Open(t.TempDir(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	waiters, waits := &e.writer.throttle.waiters, 0
+	e.writer.sealTokens <- struct{}{}
+	e.HurrySealed(func() bool {
+		waits++
+		if waiters.Load() == 0 {
+			t.Error("the throttle applies")
+		}
+		if waits == 3 {
+			<-e.writer.sealTokens
+		}
+		return true
+	})
+	if waits != 3 || waiters.Load() != 0 {
+		t.Errorf("it has waited %d times, and %d waiters are left", waits, waiters.Load())
+	}
+}
