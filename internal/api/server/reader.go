@@ -142,7 +142,10 @@ func (r *reader) chargeFor(commandBytes int) int {
 // for its turn if necessary. If that takes too long, it sends the client an error and returns false: the connection
 // must close.
 func (r *reader) accountInput() bool {
-	err := r.memory.Resize(r.server.ctx, r.heldInput(), r.server.config.InputWait)
+	const argumentWeight = 256 // an element takes about as much memory and time as so many bytes of a value
+	held := r.heldInput()
+	args, bytes := r.parser.Declared()
+	err := r.memory.ResizeWeighted(r.server.ctx, held, max(held, bytes+args*argumentWeight), r.server.config.InputWait)
 	if err != nil {
 		r.closeAtLimit(errInputFull)
 	}

@@ -3,6 +3,7 @@ package account
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 )
@@ -59,8 +60,6 @@ type Account struct {
 	// waiting counts the waiters in all lanes, and mu guards their queues.
 	waiting atomic.Int32
 	mu      sync.Mutex
-	// lastPlace is the last [Reservation.place] that was given. mu guards it.
-	lastPlace uint64
 	// returned is set while memory was returned that the waiters have not been offered.
 	returned atomic.Bool
 }
@@ -168,6 +167,8 @@ type Budget struct {
 	// isEstimated is set if sizes are estimates for the worst case. A reservation beyond the limit then gets
 	// [Account.portion] at most.
 	isEstimated bool
+	// lastPlaces has the last [Reservation.place] given to a request of each magnitude. Account.mu guards it.
+	lastPlaces [bits.UintSize + 1]uint64
 }
 
 // Reserve returns an empty reservation.

@@ -322,3 +322,29 @@ func TestLargeOperationRunsBeforeTheBacklogsBehindIt(t *testing.T) {
 		}
 	})
 }
+
+func TestInputOfEachMagnitudeGetsAnEqualShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &account.New(account.Limits{Input: limit}).Input
+		holder := reserve(t, b, 2*limit)
+		served := make(chan byte, 100)
+		for _, size := range []byte("LLLLLssssssssss") {
+			go func() {
+				r, weight := b.Reserve(), map[byte]int{'L': 8 * limit, 's': 2 * limit}[size]
+				_ = r.ResizeWeighted(t.Context(), 2*limit, weight, patience) // one at a time
+				served <- size
+				r.Release()
+			}()
+			synctest.Wait()
+		}
+		holder.Release()
+		const want = "LsssLssssLsssLL"
+		var order []byte
+		for range want {
+			order = append(order, <-served)
+		}
+		if string(order) != want {
+			t.Errorf("got the order %s, want %s", order, want)
+		}
+	})
+}

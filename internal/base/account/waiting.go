@@ -3,6 +3,7 @@ package account
 import (
 	"context"
 	"errors"
+	"math/bits"
 	"slices"
 	"sort"
 	"time"
@@ -17,16 +18,22 @@ var ErrStalled = errors.New("no memory became available")
 type waiter struct {
 	reservation *Reservation
 	want        int64
+	weight      int // see [Reservation.ResizeWeighted]
 	granted     chan struct{}
 }
 
 // Resize changes the size of the reservation, and waits for its turn if necessary. It waits for as long as the queue
 // advances, and returns [ErrStalled] if that stands still for patience. After an error the size is unchanged.
 func (r *Reservation) Resize(ctx context.Context, bytes int, patience time.Duration) error {
+	return r.ResizeWeighted(ctx, bytes, bytes, patience)
+}
+
+// ResizeWeighted is Resize for a request that will grow further. weight is about its final size.
+func (r *Reservation) ResizeWeighted(ctx context.Context, bytes, weight int, patience time.Duration) error {
 	if r.TryResize(bytes) {
 		return nil
 	}
-	return r.await(ctx, r.budget.laneFor(int64(bytes)), int64(bytes), patience)
+	return r.await(ctx, r.budget.laneFor(int64(bytes)), &waiter{want: int64(bytes), weight: weight}, patience)
 }
 
 // AwaitCapacity waits like [Reservation.Resize] until the budget is not [Budget.Exceeded].
@@ -36,11 +43,12 @@ func (b *Budget) AwaitCapacity(ctx context.Context, patience time.Duration) erro
 	}
 	r := b.Reserve()
 	defer r.Release()
-	return r.await(ctx, &b.large, b.smallBytes+1, patience) // the least that is not small
+	return r.await(ctx, &b.large, &waiter{want: b.smallBytes + 1}, patience) // the least that is not small
 }
 
-func (r *Reservation) await(ctx context.Context, l *lane, want int64, patience time.Duration) error {
-	a, w := r.budget.account, &waiter{reservation: r, want: want, granted: make(chan struct{})}
+func (r *Reservation) await(ctx context.Context, l *lane, w *waiter, patience time.Duration) error {
+	a := r.budget.account
+	w.reservation, w.granted = r, make(chan struct{})
 	if r.lane == &r.budget.oversize { // it waits only for the total, and others wait for it
 		l = &r.budget.oversize
 	}
@@ -70,8 +78,7 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	defer a.unlock()
 	r := w.reservation
 	if r.place == 0 || r.bytes == 0 {
-		a.lastPlace++
-		r.place = a.lastPlace
+		r.place = r.budget.nextPlaceLocked(w.weight)
 	}
 	at := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].reservation.place > r.place })
 	l.queue = slices.Insert(l.queue, at, w)
@@ -79,6 +86,25 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	a.waiting.Add(1)
 	a.grantLocked() // memory may have been returned before the waiter was counted
 	return r.budget.progressLocked(l)
+}
+
+// nextPlaceLocked returns the place for a new request. That is the end of the queue, except for input, where very large
+// commands would make all others wait for minutes. There each magnitude of weight has a queue of its own, in effect,
+// and all advance by equal numbers of bytes (weighted fair queuing).
+func (b *Budget) nextPlaceLocked(weight int) uint64 {
+	if b != &b.account.Input {
+		b.lastPlaces[0]++
+		return b.lastPlaces[0]
+	}
+	front := slices.Max(b.lastPlaces[:])
+	for _, l := range [...]*lane{&b.small, &b.large} {
+		if len(l.queue) > 0 {
+			front = min(front, l.queue[0].reservation.place)
+		}
+	}
+	last := &b.lastPlaces[bits.Len(uint(weight))]
+	*last = max(*last, front) + uint64(weight)
+	return *last
 }
 
 // progressOf returns a number that rises while the queue of a lane advances.

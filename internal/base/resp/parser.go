@@ -135,6 +135,9 @@ func (p *Parser) ComingBytes() int {
 	return max(p.expectedBytes()-cap(p.data), 0)
 }
 
+// Declared returns the number of arguments of the incomplete command, and the bytes of those that have begun.
+func (p *Parser) Declared() (args, bytes int) { return p.argCount, p.bytes }
+
 // BufferBytes returns the part of [Parser.HeldBytes] that the buffer takes.
 func (p *Parser) BufferBytes() int { return cap(p.in.data) }
 
