@@ -49,12 +49,14 @@ func (c *Core) isIndexed(node katakv.NodeID, m *member) bool {
 
 // indexedSuccessors returns the voters to which a leader should transfer its shard because this node is rebuilding the
 // shard's search indexes; nil if it is not. It leaves out voters that would transfer the shard back (they are
-// rebuilding too, slow or short of disk space), and those that need a snapshot.
+// rebuilding too, slow or short of disk space), and those that need a snapshot. A slow voter will do if the quorum
+// needs it in any case.
 func (c *Core) indexedSuccessors(m *member) []katakv.ReplicaID {
 	if c.isIndexed(c.cfg.Self, m) {
 		return nil
 	}
 	return slices.DeleteFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
-		return !c.isIndexed(c.nodeOf[id], m) || !c.isFast(id) || !c.hasSpace(id) || !m.CanCatchUpByLog(id)
+		isTooSlow := !c.isFast(id) && c.hasFastQuorum(m)
+		return !c.isIndexed(c.nodeOf[id], m) || isTooSlow || !c.hasSpace(id) || !m.CanCatchUpByLog(id)
 	})
 }

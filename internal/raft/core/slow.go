@@ -47,6 +47,12 @@ func (c *Core) leaveSlowNode(m *member) {
 	if len(targets) == 0 {
 		return
 	}
+	// So may one that is rebuilding search indexes.
+	isReindexing := func(id katakv.ReplicaID) bool { return !c.isIndexed(c.nodeOf[id], m) }
+	indexed := slices.DeleteFunc(slices.Clone(targets), isReindexing)
+	if len(indexed) > 0 {
+		targets = indexed
+	}
 	if term := m.Leadership().Term; m.slowTransfers.term != term {
 		m.slowTransfers = slowTransfers{term: term}
 	}
