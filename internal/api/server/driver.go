@@ -119,7 +119,9 @@ func (d *driver) endTurn() {
 	d.w = nil
 	d.output.release()
 	d.gate.endTurn()
-	d.link.turn.End()
+	if !d.link.repliesLost { // otherwise it works off its input at once, and so makes room for a new connection
+		d.link.turn.End()
+	}
 	if d.link.dismissed() {
 		d.link.extendGrace(d.server.config.StopGrace)
 	}

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"runtime"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // crowd connections leave about 370 KiB of crowdedBytes: three turns, or 16 blocked clients.
@@ -89,6 +91,7 @@ func TestBlockedClientsOfACrowdedNodeLeaveRoom(t *testing.T) {
 
 // Those clients may have sent their writes to another node.
 func TestClientsThatLeaveTheQueueWriteNothing(t *testing.T) {
+	const turns = 3
 	var seconds, writes atomic.Int64
 	release := make(chan struct{})
 	n, clients, _ := startCrowded(t, func(config *server.Config, b *fakeBackend) {
@@ -101,9 +104,12 @@ func TestClientsThatLeaveTheQueueWriteNothing(t *testing.T) {
 	})
 	set := encode("SET", "k", strings.Repeat("v", 500))
 	want := n.Metrics().ReceivedBytes + int64(crowd*len(set))
-	for _, c := range clients {
+	for i, c := range clients {
 		c.send(set)
 		_ = c.conn.(*net.TCPConn).CloseWrite()
+		for writes.Load() < int64(min(i+1, turns)) { // the first ones take all turns
+			runtime.Gosched()
+		}
 	}
 	for n.Metrics().ReceivedBytes < want {
 		runtime.Gosched()
@@ -121,4 +127,46 @@ func TestClientsThatLeaveTheQueueWriteNothing(t *testing.T) {
 	if executed > crowd/2 || writes.Load() != executed {
 		t.Errorf("%d writes were executed, and %d acknowledged", writes.Load(), executed)
 	}
+}
+
+// Otherwise no connection of a full node would end before the queue has advanced once for each of its reads.
+func TestClosedClientFinishesInOneTurn(t *testing.T) {
+	const turns, writes = 3, 50
+	var waiting atomic.Int64
+	closed, release := make(chan struct{}), make(chan struct{})
+	n, clients, _ := startCrowded(t, func(_ *server.Config, b *fakeBackend) {
+		b.written = func(op *command.Operation) {
+			switch string(op.Key(0)) {
+			case "closing":
+				waiting.Add(1)
+				<-closed
+			case "held":
+				waiting.Add(1)
+				<-release
+			}
+		}
+	})
+	defer close(release)
+	value := strings.Repeat("v", 500)
+	closing := clients[0]
+	closing.send(encode("SET", "closing", value) + encode("GET", "closing") +
+		strings.Repeat(encode("SET", "k", value), writes))
+	for waiting.Load() == 0 {
+		runtime.Gosched()
+	}
+	for _, c := range clients[1:] {
+		c.send(encode("SET", "held", value))
+	}
+	for waiting.Load() < turns {
+		runtime.Gosched()
+	}
+	_ = closing.conn.(*net.TCPConn).SetLinger(0) // a reset, so that the first reply is lost already
+	_ = closing.conn.Close()
+	close(closed)
+	require.Eventually(t, time.Minute, func() error {
+		if n.Connections() > crowd {
+			return errors.New("the closed connection waits behind the others")
+		}
+		return nil
+	})
 }

@@ -95,16 +95,15 @@ func (r *Reservation) growIn(l *lane, want int64) bool {
 	if l == r.lane {
 		more -= r.bytes
 	}
-	isAlone := l == &b.large && l.used.Load() == want-more
-	lacksRoom := l == &b.large && !isAlone && !b.hasRoom(more)
-	if lacksRoom || !l.take(more) {
+	if !l.take(more) {
 		return false
 	}
-	total := &b.account.total
-	switch {
-	case b.mayOverdraw && l != &b.oversize:
+	// The lane is charged before these checks, so that reservations which grow at the same time see each other.
+	total, hasCompany := &b.account.total, l == &b.large && l.used.Load() > want
+	fits := !hasCompany || b.hasRoom(more)
+	if fits && b.mayOverdraw && l != &b.oversize {
 		total.used.Add(want - r.bytes)
-	case !total.take(want - r.bytes):
+	} else if !fits || !total.take(want-r.bytes) {
 		l.used.Add(-more)
 		return false
 	}
@@ -116,10 +115,10 @@ func (r *Reservation) growIn(l *lane, want int64) bool {
 	return true
 }
 
-// hasRoom reports whether the limits that change with the load let the large lane grow by so many bytes.
+// hasRoom reports whether the limits that change with the load allow so many bytes, which the large lane has taken.
 func (b *Budget) hasRoom(more int64) bool {
 	a := b.account
-	if b == &a.turns && b.large.used.Load()+more > int64(a.Attainable()/turnShare) {
+	if b == &a.turns && b.large.used.Load() > int64(a.Attainable()/turnShare) {
 		return false
 	}
 	return b == &a.Connections || more+a.unreserved.Load() <= int64(a.Free())

@@ -36,15 +36,17 @@ func (t *Turn) Needed() bool {
 
 // TryBegin begins the turn if that needs no waiting. Brief turns wait behind no others.
 func (t *Turn) TryBegin(isBrief bool) bool {
-	return t.active.Bytes() > 0 || t.active.TryResize(sizeOfTurn(isBrief))
+	return t.hasBegun() || t.active.TryResize(sizeOfTurn(isBrief))
 }
 
 // Begin waits until the turn has begun. If the queue stands still or ctx ends, the connection continues without one.
 func (t *Turn) Begin(ctx context.Context, isBrief bool) {
-	if t.active.Bytes() == 0 {
+	if !t.hasBegun() {
 		_ = t.active.Resize(ctx, sizeOfTurn(isBrief), turnPatience)
 	}
 }
+
+func (t *Turn) hasBegun() bool { return t.active.Bytes()+t.yielded.Bytes() > 0 }
 
 func sizeOfTurn(isBrief bool) int {
 	if isBrief {
