@@ -18,7 +18,7 @@ func PlanLeaders(m *Map) []SetLeader {
 	var plan []SetLeader
 	for _, shards := range [][]Shard{m.Shards[:1], m.Shards[1:]} {
 		t := newLeaderTable(p, shards)
-		balanceLeaders(t.nodes, t.members, t.leaders)
+		balanceLeaders(t.weighted, t.members, t.leaders)
 		for i, s := range t.shards {
 			if n := t.nodes[t.leaders[i]].ID; n != s.Leader {
 				plan = append(plan, SetLeader{Shard: s.ID, Node: n})
@@ -30,14 +30,15 @@ func PlanLeaders(m *Map) []SetLeader {
 
 // leaderTable has the shards that an active node can lead. Members and leaders are positions in nodes.
 type leaderTable struct {
-	nodes   []Node
-	shards  []*Shard
-	members [][]int // by shard: the nodes that may lead it
-	leaders []int   // by shard; -1: none
+	nodes    []Node
+	weighted []Node // see [planner.leadingNodes]
+	shards   []*Shard
+	members  [][]int // by shard: the nodes that may lead it
+	leaders  []int   // by shard; -1: none
 }
 
 func newLeaderTable(p *planner, shards []Shard) *leaderTable {
-	t := &leaderTable{nodes: p.nodes}
+	t := &leaderTable{nodes: p.nodes, weighted: p.leadingNodes(shards)}
 	for i := range shards {
 		s := &shards[i]
 		leader := s.Leader
@@ -54,6 +55,35 @@ func newLeaderTable(p *planner, shards []Shard) *leaderTable {
 		}
 	}
 	return t
+}
+
+// weightScale lets the weights by which nodes lead be fractions of [Node.Weight].
+const weightScale = 100
+
+// leadingNodes returns the active nodes with the weights by which they lead the shards. A node with under two thirds of
+// its share of replicas by number, as with a small disk or large shards, gets that fraction of its weight. It would
+// otherwise have to lead all that it holds, however busy those shards are.
+func (p *planner) leadingNodes(shards []Shard) []Node {
+	nodes, held, allHeld := slices.Clone(p.nodes), make([]int, len(p.nodes)), 0
+	if len(nodes) == 0 {
+		return nil
+	}
+	for i := range shards {
+		for _, at := range p.positions(p.m.nodesAfterMove(&shards[i])) {
+			held[at]++
+			allHeld++
+		}
+	}
+	replicas := min(p.m.Settings.Replicas, len(nodes))
+	places := len(shards) * replicas
+	for at, share := range newSharing(nodes, len(shards), replicas).divide(places) {
+		expected := share.least * allHeld / places // replicas that are still to be rebuilt do not count
+		nodes[at].Weight *= weightScale
+		if 3*held[at] < 2*expected {
+			nodes[at].Weight = max(nodes[at].Weight*held[at]/expected, 1)
+		}
+	}
+	return nodes
 }
 
 // balanceLeaders sets the leader of each shard to one of its members (positions in nodes), so that every node leads its

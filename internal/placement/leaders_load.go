@@ -73,7 +73,7 @@ func newLoadBalancer(m *Map, facts LeaderFacts) *loadBalancer {
 	p := newPlanner(m)
 	t := newLeaderTable(p, m.Shards[1:])
 	b := &loadBalancer{
-		leaderBalancer: newLeaderBalancer(t.nodes, t.members, t.leaders), table: t, history: facts.History,
+		leaderBalancer: newLeaderBalancer(t.weighted, t.members, t.leaders), table: t, history: facts.History,
 		carried: make([][]int, len(t.nodes)), share: make([]float64, len(t.nodes)),
 	}
 	avoided, weight := make([]bool, len(t.nodes)), 0

@@ -308,3 +308,18 @@ func BenchmarkPlanBySize(b *testing.B) {
 	s.settle(b)
 	b.Run("balanced", run)
 }
+
+// A node with a few large replicas would otherwise lead them all, and have no quiet shard to take in exchange.
+func TestNodeWithFewReplicasLeadsFew(t *testing.T) {
+	s := newStorage(t, append(equalDisks(5, 100*gib), 30*gib), 24, equalSizes(gib))
+	s.settle(t)
+	led := 0
+	for _, id := range s.m.DataShards() {
+		if s.m.Shard(id).Leader == 6 {
+			led++
+		}
+	}
+	if held := len(s.measure().Nodes[6].Stored); held != 4 || led > 2 {
+		t.Errorf("the node leads %d of its %d replicas, want at most 2 of 4", led, held)
+	}
+}
