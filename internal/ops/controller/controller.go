@@ -60,11 +60,11 @@ type Controller struct {
 	usage     map[katakv.ShardID]placement.Usage
 	started   bool
 	lastSplit time.Duration
-	// measurements are the disks and the sizes of shards, and copies the progress of moves. stalledTargets are the
-	// nodes to which a copy has stalled, and none has succeeded since.
-	measurements   placement.Measurements
-	copies         map[katakv.ShardID]wire.Copy
-	stalledTargets map[katakv.NodeID]bool
+	// measurements are the disks and the sizes of shards, and copies the progress of moves. lastStall has when a
+	// copy to each node last stalled.
+	measurements placement.Measurements
+	copies       map[katakv.ShardID]wire.Copy
+	lastStall    map[katakv.NodeID]time.Duration
 	// After a proposal nothing is proposed until awaitUntil, unless a map of awaitedEpoch arrives before: an older map
 	// may lack some of the accepted changes.
 	awaitUntil   time.Duration
@@ -82,7 +82,7 @@ func New(limits Limits) *Controller {
 	limits.setDefaults()
 	return &Controller{
 		limits: limits, silentSince: map[katakv.NodeID]time.Duration{},
-		watched: map[katakv.ShardID]*watched{}, stalledTargets: map[katakv.NodeID]bool{},
+		watched: map[katakv.ShardID]*watched{}, lastStall: map[katakv.NodeID]time.Duration{},
 	}
 }
 

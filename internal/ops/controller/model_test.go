@@ -31,6 +31,8 @@ type model struct {
 	disks map[katakv.NodeID]int64
 	// crashing are nodes that seem alive, but never finish a copy.
 	crashing map[katakv.NodeID]bool
+	// fitsBetweenCrashes is the size of the shards that do arrive on them.
+	fitsBetweenCrashes int64
 
 	steps []string // what was proposed and accepted
 	moves int      // that began
@@ -193,7 +195,8 @@ func (w *model) status(shard katakv.ShardID) *internode.ShardStatus {
 	}
 	status := &internode.ShardStatus{Configured: s.Configured}
 	for _, r := range s.Learners() {
-		if !w.down[r.Node] && !w.crashing[r.Node] && w.rng.IntN(2) == 0 {
+		isInterrupted := w.crashing[r.Node] && (w.fitsBetweenCrashes == 0 || w.sizes[shard] > w.fitsBetweenCrashes)
+		if !w.down[r.Node] && !isInterrupted && w.rng.IntN(2) == 0 {
 			w.ready[r.ID] = true
 		}
 		if w.ready[r.ID] {

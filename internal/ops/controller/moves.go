@@ -30,9 +30,6 @@ func (c *Controller) advanceMoves(d *pendingChanges) {
 		case placement.MoveCopying:
 			if upToDate && c.mayPromote(s, w.status.Ready) {
 				d.add(placement.Change{PromoteMove: &placement.PromoteMove{Shard: s.ID, Configured: s.Configured}})
-				for _, target := range s.Targets() {
-					delete(c.stalledTargets, target.Node)
-				}
 			}
 		case placement.MovePromoted, placement.MoveCancelled:
 			if upToDate {

@@ -105,7 +105,7 @@ func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) 
 	active, limit := countActiveMoves(d.m), cmp.Or(d.m.Settings.Moves, c.limits.Moves)
 	// A stalled repair without another target goes on. It must not hold up the other repairs of its source.
 	for _, move := range d.m.RunningMoves() {
-		if isNeeded(move) && c.stalledTargets[move.Target] {
+		if isNeeded(move) && c.hasStalled(move.Target, repairsAvoidTime) {
 			active.byNode[move.Source]--
 		}
 	}
@@ -141,13 +141,17 @@ func (d *pendingChanges) begin(move placement.BeginMove) bool {
 // isDue reports whether the measurements justify a move now. See unevenTime, for which a source does not wait that
 // has used two thirds of its space.
 func (c *Controller) isDue(move placement.BeginMove) bool {
+	isRisky := !isNeeded(move) && c.hasStalled(move.Target, balanceAvoidTime)
+	if isRisky || !c.measurements.Knows(&move) {
+		return false
+	}
 	if !evensDisks(move) {
-		return c.measurements.Knows(&move)
+		return true
 	}
 	p, source := &c.plannedMoves, c.measurements.Nodes[move.Source]
 	isLasting, hasCause := c.now-p.unevenSince >= unevenTime, p.unevenSince-p.nodesChanged < unevenTime
 	isPressing := 2*source.Room() < source.DataBytes
-	return (isLasting || hasCause || isPressing) && c.measurements.Knows(&move)
+	return isLasting || hasCause || isPressing
 }
 
 // mayBegin reports whether the nodes that are alive allow a replica move. Its targets must be. A move without a target

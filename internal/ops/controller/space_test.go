@@ -57,7 +57,8 @@ func (w *model) copies() map[katakv.ShardID]wire.Copy {
 	copies := map[katakv.ShardID]wire.Copy{}
 	for _, move := range w.m.RunningMoves() {
 		if w.crashing[move.Target] {
-			copies[move.Shard] = wire.Copy{Shard: move.Shard, Node: move.Target, Sent: uint64(w.now % (3 * time.Second))}
+			sent := w.now%(3*time.Second) + w.now/1000 // a little more each time
+			copies[move.Shard] = wire.Copy{Shard: move.Shard, Node: move.Target, Sent: uint64(sent)}
 		}
 	}
 	return copies
@@ -217,5 +218,20 @@ func TestReplicasStayPutForADay(t *testing.T) {
 		if settled == 0 || w.moves > settled {
 			t.Errorf("%s: %d moves at first, and %d during the day", name, settled, w.moves-settled)
 		}
+	}
+}
+
+// Small shards arrive between the crashes, and the copy of a large one gets a little further each time.
+func TestRepairAvoidsNodeThatOnlyTakesSmallShards(t *testing.T) {
+	w := newMeasuredModel(t, 5, 20)
+	for _, id := range w.m.DataShards()[:10] {
+		w.sizes[id] = gib / 8
+	}
+	id := w.join()
+	w.crashing, w.fitsBetweenCrashes = map[katakv.NodeID]bool{id: true}, gib/8
+	w.declareDead(2)
+	w.run(50 * time.Second)
+	if got := w.replicas(2); got > 0 {
+		t.Errorf("%d replicas are not rebuilt: %q", got, w.steps)
 	}
 }

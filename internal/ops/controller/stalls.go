@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,13 @@ const (
 	// A copy also gets 1/stallShare of the time for which it has advanced: installing a large one takes longer, and
 	// more is lost by giving it up.
 	stallShare = 4
+	// maxRestarts is how often a copy may start again from zero, and still make progress by getting further.
+	maxRestarts = 1
+
+	// After a copy to a node has stalled, repairs prefer other nodes for repairsAvoidTime, although small shards may
+	// arrive there between its failures. Moves for balance wait for balanceAvoidTime, in which a copy that is still
+	// stalled is noticed again.
+	repairsAvoidTime, balanceAvoidTime = 10 * time.Minute, 2 * stallTime
 )
 
 // copyProgress follows the copy of one move.
@@ -24,8 +32,9 @@ type copyProgress struct {
 	began, advanced time.Duration
 	// reconsidered is when the stalled move was last found to be without an alternative.
 	reconsidered time.Duration
-	// mostSent does not fall when a copy starts again, so a target that keeps crashing makes no progress.
-	mostSent, behind uint64
+	// sent is the latest progress of a snapshot. mostSent does not fall when that starts again.
+	sent, mostSent, behind uint64
+	restarts               int
 }
 
 // observe records the latest report of the copy to a replica.
@@ -35,11 +44,15 @@ func (p *copyProgress) observe(now time.Duration, target katakv.ReplicaID, repor
 	}
 	isReported := report.Shard != 0 || report.Node != 0
 	catchesUp := isReported && report.Behind < p.behind
-	if isReady || catchesUp || report.Sent > p.mostSent {
+	if report.Sent > 0 && report.Sent < p.sent {
+		p.restarts++
+	}
+	getsFurther := report.Sent > p.mostSent && p.restarts <= maxRestarts
+	if isReady || catchesUp || getsFurther {
 		p.advanced = now
 	}
 	if isReported {
-		p.mostSent, p.behind = max(p.mostSent, report.Sent), report.Behind
+		p.sent, p.mostSent, p.behind = cmp.Or(report.Sent, p.sent), max(p.mostSent, report.Sent), report.Behind
 	}
 }
 
@@ -77,13 +90,19 @@ func (c *Controller) abandonMoves(d *pendingChanges) {
 	}
 }
 
-// recordStall remembers the nodes of the targets that have not caught up, until a copy to them succeeds.
+// recordStall remembers the nodes of the targets that have not caught up.
 func (c *Controller) recordStall(targets []placement.Replica, ready []katakv.ReplicaID) {
 	for _, r := range targets {
 		if !slices.Contains(ready, r.ID) {
-			c.stalledTargets[r.Node] = true
+			c.lastStall[r.Node] = c.now
 		}
 	}
+}
+
+// hasStalled reports whether a copy to the node has stalled within a time.
+func (c *Controller) hasStalled(node katakv.NodeID, within time.Duration) bool {
+	at, stalled := c.lastStall[node]
+	return stalled && c.now-at < within
 }
 
 // unreliableNodes returns the nodes to which a copy has stalled, or would, in the order of the map.
@@ -91,7 +110,7 @@ func (c *Controller) unreliableNodes(m *placement.Map) (nodes []katakv.NodeID) {
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
 		since, isSilent := c.silentSince[n.ID]
-		isUnreliable := c.stalledTargets[n.ID] || isSilent && c.now-since >= stallTime
+		isUnreliable := c.hasStalled(n.ID, repairsAvoidTime) || isSilent && c.now-since >= stallTime
 		if isUnreliable && n.State == placement.NodeActive {
 			nodes = append(nodes, n.ID)
 		}
