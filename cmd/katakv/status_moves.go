@@ -36,6 +36,11 @@ func describeMoves(view *adminapi.ClusterView) string {
 	if len(view.Moves) == 0 { // only splits are under way
 		return text + "\n"
 	}
+	first := &view.Moves[0]
+	awaitsLastingDifference := first.State == adminapi.MovePlanned && first.Reason == placement.ReasonEvenDisks
+	if awaitsLastingDifference && !view.Settings.Hold {
+		text += ". Disks are evened out once their difference has lasted a minute"
+	}
 	rows := [][]string{append([]string{"", "STATE"}, moveColumns...)}
 	for i := range view.Moves[:min(len(view.Moves), maxMovesShown)] {
 		m := &view.Moves[i]

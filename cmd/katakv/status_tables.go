@@ -39,6 +39,9 @@ func nodeTable(view *adminapi.ClusterView) string {
 			state += ", DISK NEARLY FULL"
 		}
 		data, free, operations := usageCells(n.Usage)
+		if n.Silent {
+			data, free, operations = usageCells(nil)
+		}
 		rows = append(rows, []string{
 			n.ID.String(), state, n.Zone, fmt.Sprint(n.Replicas), fmt.Sprint(n.Leads), data, free, operations,
 			a.Peer, a.Cluster, a.Plain, a.HTTP, cmp.Or(n.Version, "-"),

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/problems"
+	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
@@ -183,13 +184,14 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	measurements, e := survey.Placement.Forecast(t.Map, next), newEstimator(t, next, survey)
 	planned := placement.PlanMoves(next, measurements)
 	moves, after := planned.Moves, placement.After(next, planned.Moves)
-	summary := placement.Summarize(next, moves, measurements.Sizes)
+	sizes := e.sizes()
+	summary := placement.Summarize(next, moves, sizes)
 	if begun := change.BeginMove; begun != nil { // the plan begins with this move
 		if !survey.Placement.Fits(t.Map, begun) {
 			return nil, fmt.Errorf("%v: the target has too little disk space above its reserve", begun)
 		}
 		moves, summary.Minimum = append([]placement.BeginMove{*begun}, moves...), summary.Minimum+1
-		summary.Nodes = placement.Summarize(t.Map, moves, measurements.Sizes).Nodes
+		summary.Nodes = placement.Summarize(t.Map, moves, sizes).Nodes
 	}
 	plan := &adminapi.Plan{
 		Change: change, Summary: change.String(), Least: summary.Minimum, BySize: planned.BySize,
@@ -275,8 +277,8 @@ func risksOf(m *placement.Map) []string {
 		}
 	}
 	if short > 0 {
-		risks = append(risks, fmt.Sprintf("%d shards are under-replicated: "+
-			"do not stop another node until they are rebuilt", short))
+		risks = append(risks, english.Count(short, "shard")+english.Plural(short, " is", " are")+
+			" under-replicated: do not stop another node until the replicas are rebuilt")
 	}
 	if m.Settings.Hold {
 		risks = append(risks, "moves are on hold: resume them with 'katakv set hold=false'")

@@ -46,6 +46,18 @@ func (e *estimator) size(id katakv.ShardID) *int64 {
 	return &bytes
 }
 
+// sizes returns the sizes of all shards, as far as they are known.
+func (e *estimator) sizes() map[katakv.ShardID]int64 {
+	sizes := make(map[katakv.ShardID]int64, len(e.m.Shards))
+	for i := range e.m.Shards {
+		id := e.m.Shards[i].ID
+		if bytes := e.size(id); bytes != nil {
+			sizes[id] = *bytes
+		}
+	}
+	return sizes
+}
+
 // withSizes returns the moves with the sizes of their shards.
 func (e *estimator) withSizes(moves []placement.BeginMove) []adminapi.Move {
 	sized := make([]adminapi.Move, len(moves))

@@ -54,7 +54,7 @@ func (o *observer) run(stopping <-chan struct{}, gate *doze.Gate) {
 func (o *observer) view(t *router.Topology) adminapi.ClusterView {
 	survey := o.backend.Survey()
 	view, now := newView(o.backend, t, &survey), clock.Wall()
-	o.planner.addMoves(&view, t.Map, &survey.Placement)
+	o.planner.addMoves(&view, t.Map, &survey)
 	found := view.FindProblems(now)
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -24,8 +25,8 @@ type plannedMoves struct {
 }
 
 // addMoves completes a view with the moves that run, are planned, or wait for space.
-func (p *movePlanner) addMoves(view *adminapi.ClusterView, m *placement.Map, ms *placement.Measurements) {
-	plan := p.last.Load()
+func (p *movePlanner) addMoves(view *adminapi.ClusterView, m *placement.Map, survey *usage.Survey) {
+	plan, ms := p.last.Load(), &survey.Placement
 	if plan == nil || plan.clusterMap != m || !reflect.DeepEqual(plan.measurements, ms) { // a map is immutable
 		forecast := ms.Forecast(m, m)
 		plan = &plannedMoves{m, ms, placement.PlanMoves(m, forecast)}
@@ -37,8 +38,8 @@ func (p *movePlanner) addMoves(view *adminapi.ClusterView, m *placement.Map, ms 
 	list := func(state adminapi.MoveState, moves []placement.BeginMove) {
 		for _, move := range moves {
 			row := adminapi.MoveRow{Move: adminapi.Move{BeginMove: move}, State: state}
-			if bytes, measured := ms.Sizes[move.Shard]; measured {
-				row.Bytes = &bytes
+			if u, measured := survey.Shards[move.Shard]; measured {
+				row.Bytes = &u.Bytes
 			}
 			view.Moves = append(view.Moves, row)
 		}

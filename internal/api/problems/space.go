@@ -24,9 +24,10 @@ func movesLackSpace(c *cluster) *Problem {
 	}
 	return &Problem{
 		Summary: DescribeMissingSpace(c.Moves.Waiting, c.Moves.MissingBytes),
-		Cause:   "No node that may hold these replicas has the space for them above its reserve.",
-		Risk:    "Lost replicas are not rebuilt, and drains do not finish.",
-		Action:  addSpace,
+		Cause: "No node that may hold these replicas has room for them besides its reserve and a margin for growth. " +
+			"Both grow with a disk, so add up to half as much again.",
+		Risk:   "Lost replicas are not rebuilt, and drains do not finish.",
+		Action: addSpace,
 	}
 }
 

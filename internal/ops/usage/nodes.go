@@ -29,8 +29,8 @@ func (s *Survey) AddNodes(m *placement.Map, lastReport func(katakv.NodeID) *wire
 			n.ReadsPerSecond += float64(row.Reads) / Window.Seconds()
 			n.WritesPerSecond += float64(row.Writes) / Window.Seconds()
 		}
-		if slices.Contains(s.Suspects, id) {
-			n.ReadsPerSecond, n.WritesPerSecond = 0, 0
+		if slices.Contains(s.Suspects, id) { // its load has ended, and its replicas may have been rebuilt elsewhere
+			n = placement.NodeUsage{Disk: n.Disk}
 		}
 		s.Nodes[id] = n
 		hasDisks = hasDisks || report.Disk != wire.Disk{}
