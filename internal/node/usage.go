@@ -205,6 +205,7 @@ type sizes struct {
 	at        time.Duration
 	diskBytes int64 // of the whole engine
 	epoch     katakv.Epoch
+	large     int64 // the size at which shards were split
 	of        map[katakv.ShardID]size
 }
 
@@ -231,6 +232,9 @@ func sizeOf(e engine.Engine, m *inventory.ShardMeta, large int64) (size, error) 
 // update makes s.of have the replicas in metas. It measures those that are new, or have changed.
 func (s *sizes) update(e engine.Engine, m *placement.Map, metas []inventory.ShardMeta) error {
 	large := cmp.Or(m.Settings.SplitBytes, placement.DefaultSplitBytes)
+	if large != s.large { // other replicas need a split point now
+		s.of, s.large = nil, large
+	}
 	of := make(map[katakv.ShardID]size, len(metas))
 	for i := range metas {
 		meta, slots, configured := &metas[i], 0, katakv.Epoch(0)
