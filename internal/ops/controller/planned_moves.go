@@ -114,10 +114,12 @@ func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) 
 		if active.total >= limit || len(d.changes) == maxChanges {
 			return append(left, moves[i:]...)
 		}
+		// A move for balance must not overtake another of its shard: it would be cancelled if that is a repair.
 		followsOther := len(left) > 0 && left[len(left)-1].Shard == move.Shard
+		yields := !isNeeded(move) && (followsOther || neededWaits)
 		nodeMoves := max(active.byNode[move.Source], active.byNode[move.Target], active.byNode[move.SecondTarget])
 		switch {
-		case followsOther, neededWaits && !isNeeded(move), !c.isDue(move), !c.mayBegin(d.m, &move):
+		case yields, !c.isDue(move), !c.mayBegin(d.m, &move):
 			left = append(left, move)
 		case nodeMoves >= c.limits.NodeMoves:
 			left, neededWaits = append(left, move), neededWaits || isNeeded(move)

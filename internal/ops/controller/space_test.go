@@ -235,3 +235,17 @@ func TestRepairAvoidsNodeThatOnlyTakesSmallShards(t *testing.T) {
 		t.Errorf("%d replicas are not rebuilt: %q", got, w.steps)
 	}
 }
+
+// Only the replica that is down can be removed first: otherwise the quorum would need it.
+func TestRemovalOvertakesOneThatMustWait(t *testing.T) {
+	w := newMeasuredModel(t, 3, 2)
+	w.down[3] = true
+	w.change(placement.Change{SetReplicas: &placement.SetReplicas{Replicas: 1}})
+	for _, id := range []katakv.NodeID{2, 3} {
+		w.change(placement.Change{SetNodeState: &placement.SetNodeState{ID: id, State: placement.NodeDraining}})
+	}
+	w.run(time.Minute)
+	if got := w.replicas(2) + w.replicas(3); got > 0 {
+		t.Errorf("%d replicas are left on the draining nodes: %q", got, w.steps)
+	}
+}
