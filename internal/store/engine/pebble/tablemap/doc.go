@@ -8,6 +8,7 @@
 //   - until keys are looked up often, so a node whose values are all cached spends no memory on it;
 //   - for keys of which Pebble may have a change that is not in the mapped tables yet;
 //   - for tables beyond its limits, and for forms of tables and records that the engine does not write;
+//   - for blocks with a very large record;
 //   - after an error in a lookup, which Pebble then meets and reports.
 //
 // Blocks are checked and decoded by Pebble's own packages.

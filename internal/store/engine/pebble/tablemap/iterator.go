@@ -51,7 +51,11 @@ func (it *Iterator) Open() bool {
 			}
 			s := source{table: p.table}
 			if p.table.filter.mayHaveCollection(r.collection.Start) {
-				s.cursor = r.cursorFor(p.table, p.table.blocksOf(it.bounds))
+				blocks := p.table.blocksOf(it.bounds)
+				if p.table.hasLargeBlock(blocks) {
+					return false
+				}
+				s.cursor = r.cursorFor(p.table, blocks)
 			}
 			it.sources = append(it.sources, s)
 		}

@@ -184,3 +184,23 @@ func TestLongScansReadAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeBlocksAreLeftToPebble(t *testing.T) {
+	m := newMapped(t, 0, noLimits)
+	large := make([]byte, 2*maxBlockBytes)
+	for i := range large {
+		large[i] = byte(m.random.Uint32())
+	}
+	m.writeCollection(0)
+	b := m.db.NewBatch()
+	m.must(b.Set(keyOf(collectionKeys), large, nil))
+	m.apply(b)
+	m.writeCollection(2 * collectionKeys)
+	m.openAll()
+
+	_, state := m.Get(keyOf(collectionKeys), bytes.Clone)
+	if state != memtable.Unknown || m.openIterator(wholeCollection(collectionKeys)) != nil {
+		t.Errorf("the map reads the large block; the lookup has the state %d", state)
+	}
+	m.lookUp(0, 3*collectionKeys-1)
+}

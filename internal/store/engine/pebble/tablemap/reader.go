@@ -99,6 +99,9 @@ func (r *reader) get(t *table, key []byte) ([]byte, memtable.State, error) {
 	if !found {
 		return nil, state, nil
 	}
+	if t.hasLargeBlock(blockRange{block, block}) {
+		return nil, memtable.Unknown, errForm
+	}
 	c := r.cursorFor(t, blockRange{block, block})
 	c.seekGE(key, block)
 	switch {

@@ -25,7 +25,13 @@ type table struct {
 	filter    filter
 	index     index
 	deletions []deletion // in order, without overlap
+	// largeBlocks has the numbers of the blocks over maxBlockBytes, in order.
+	largeBlocks []int
 }
+
+// maxBlockBytes is the size of the largest stored block that the map reads. A cursor has two copies of its block, and
+// keeps them for the next read, whereas Pebble's readers share one.
+const maxBlockBytes = 128 << 10
 
 // deletion deletes the keys from start up to end that are older than it, or in an older table.
 type deletion struct {
@@ -115,6 +121,9 @@ func (t *table) loadIndex(file vfs.File, layout *sstable.Layout) error {
 		for more := index.First(); more; more = index.Next() {
 			// Index entries and data blocks are in the same order.
 			at := layout.Data[builder.index.blocks()]
+			if at.Length > maxBlockBytes {
+				t.largeBlocks = append(t.largeBlocks, builder.index.blocks())
+			}
 			if !builder.add(index.Separator(), uint32(at.Offset), uint32(at.Offset+at.Length+block.TrailerLen)) {
 				return errForm
 			}
@@ -194,6 +203,12 @@ func (t *table) blockOf(key []byte) (int, bool) {
 // blocksOf returns the blocks that may have keys of a span.
 func (t *table) blocksOf(span engine.Span) blockRange {
 	return blockRange{t.index.search(span.Start), min(t.index.search(span.End), t.index.blocks()-1)}
+}
+
+// hasLargeBlock reports whether one of some blocks exceeds maxBlockBytes.
+func (t *table) hasLargeBlock(blocks blockRange) bool {
+	next := sort.SearchInts(t.largeBlocks, blocks.first)
+	return next < len(t.largeBlocks) && t.largeBlocks[next] <= blocks.last
 }
 
 // storedBytes returns the size of some blocks in the file.
