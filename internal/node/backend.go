@@ -210,7 +210,7 @@ func (n *Node) buildCore(
 	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
-		BriefBytes: n.cfg.Account.Reads / briefShare,
+		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(kv.LargeElements),
 	}
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }

@@ -149,8 +149,10 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	case c.read.mode != modeRead && r.Creation.Index() == c.read.pending.index:
 		// A new collection has only pending subkeys.
 	default:
-		if value, found, ok = c.cache().Get(r.ValueID(c.read.database, c.slot), name); !ok {
+		value, found, ok = c.cache().Get(r.ValueID(c.read.database, c.slot), name)
+		if !ok && c.mayLoad(r) {
 			value, found = c.read.view.readBeforePending(c.read.key, c.read.view.subkeyGetter())
+			c.read.shard.Memory.Large.record(c.read.key, len(value))
 		}
 	}
 	if !c.read.meter.mayPass(len(value)) {
@@ -331,7 +333,7 @@ func (c *elements) mayScan(r *layout.Record) bool {
 	// This look-up starts the index of pending subkeys. From then on a write replaces the earlier one of the same
 	// subkey, so the entry holds each tree node only once.
 	c.read.view.pendingWrite([]byte{layout.PrefixSubkey})
-	return true
+	return c.mayLoad(r)
 }
 
 // counted returns visit with a check that the command may read so much.
@@ -370,7 +372,11 @@ func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) erro
 	if string(span.Start) >= string(span.End) {
 		return nil
 	}
-	take := func(key, value []byte) bool { return visit(key[prefixBytes:], value) }
+	large := c.read.shard.Memory.Large
+	take := func(key, value []byte) bool {
+		large.record(key, len(key)+len(value))
+		return visit(key[prefixBytes:], value)
+	}
 	return c.read.view.merge(span, r.Down, c.record.Creation.Index(), take)
 }
 

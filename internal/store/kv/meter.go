@@ -21,6 +21,8 @@ type CommandMemory struct {
 	// BriefBytes is what the reads of one request may hold on a core. Larger ones wait for their turn as long reads.
 	// Zero means no limit.
 	BriefBytes int
+	// Large may be nil.
+	Large *LargeElements
 }
 
 // On a small node, the part of a pipeline in one entry changes up to pipelineBriefs times BriefBytes, because an entry

@@ -144,7 +144,7 @@ func (c call) matches(path *jsonpath.Path) []*document.Node {
 // each returns an array with the result of reply for each JSON value. It charges the array to the command's work limit
 // before it allocates it, and stops at the first error.
 func (c call) each(nodes []*document.Node, reply func(*document.Node) command.Reply) command.Reply {
-	if !c.Spend(replyWork * len(nodes)) {
+	if !c.Allocate(replyWork * len(nodes)) {
 		return command.Reply{}
 	}
 	replies := make([]command.Reply, len(nodes))

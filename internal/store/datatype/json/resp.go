@@ -64,7 +64,7 @@ func (c call) expand(n *document.Node, format replyFormat) command.Reply {
 	if n.Kind() == value.Object {
 		reply.Kind, bracket, size = command.ReplyMap, "{", 2*size
 	}
-	if !c.Spend(replyWork * (1 + size)) {
+	if !c.Allocate(replyWork * (1 + size)) {
 		return reply
 	}
 	if reply.Array = make([]command.Reply, 0, 1+size); format == tagged {

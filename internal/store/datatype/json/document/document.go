@@ -145,6 +145,15 @@ func (d *Document) Spend(work int) bool {
 	return d.err == nil
 }
 
+// Allocate is [Document.Spend] for memory that the command keeps until it ends.
+func (d *Document) Allocate(bytes int) bool {
+	isRefused := d.Spend(bytes) && d.store != nil && !d.store.Hold(bytes)
+	if isRefused {
+		d.err = errUnreadable
+	}
+	return d.err == nil
+}
+
 // read returns a subkey of a large JSON document: a B-tree page or a bucket of a member index. A missing one is
 // reported as corruption. A write that is staged for Commit takes precedence over the stored version.
 func (d *Document) read(name subkeyName) []byte {
@@ -158,8 +167,6 @@ func (d *Document) read(name subkeyName) []byte {
 	if len(data) == 0 {
 		d.damaged("corrupt document: missing page or index bucket")
 	}
-	if d.Spend(pageWork+len(data)) && !d.store.Hold(len(data)) {
-		d.err = errUnreadable
-	}
+	d.Allocate(pageWork + len(data))
 	return data
 }

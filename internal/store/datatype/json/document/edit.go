@@ -15,7 +15,8 @@ func (d *Document) admit(text []byte, depth uint8) bool {
 	d.changed = true
 	depthLeft := value.MaxDepth - int(depth)
 	// Each level of nesting takes two brackets, so a short text needs no scan. At depth 0, Compact has checked it.
-	if d.Spend(2*len(text)) && depth > 0 && len(text)/2 > depthLeft && value.Depth(text) > depthLeft {
+	isPaid := d.Spend(len(text)) && d.Allocate(len(text)) // each place gets a copy when the document is stored
+	if isPaid && depth > 0 && len(text)/2 > depthLeft && value.Depth(text) > depthLeft {
 		d.Fail(errTooDeep)
 	}
 	return d.err == nil

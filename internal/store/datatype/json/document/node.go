@@ -55,7 +55,8 @@ func (n *Node) open() *page {
 		d.damaged("corrupt document: nesting too deep")
 	}
 	n.body = &body{}
-	if d.Spend(pageWork); isReference(n.text) {
+	d.Allocate(pageWork)
+	if isReference(n.text) {
 		_, r, _, _ := cutReference(n.text)
 		n.body.root = d.readPage(r.kind, r.root)
 		n.body.index = d.storedIndex(n.body.root)
@@ -84,7 +85,7 @@ func (n *Node) At(position int) *Node {
 }
 
 func (n *Node) newChild(name, text []byte) *Node {
-	n.doc.Spend(nodeWork)
+	n.doc.Allocate(nodeWork)
 	return &Node{doc: n.doc, parent: n, name: name, text: text, depth: n.depth + 1}
 }
 

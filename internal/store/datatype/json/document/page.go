@@ -116,7 +116,7 @@ func (d *Document) scan(p *page) *page {
 		i = value.EntryEnd(p.text, i)
 		ends = append(ends, int32(i))
 	}
-	if d.Spend(entryWork * len(ends)) {
+	if d.Allocate(entryWork * len(ends)) {
 		p.entries, p.count = make([]entry, len(ends)), len(ends)
 		start := int32(0)
 		for i, end := range ends {

@@ -33,7 +33,7 @@ type evaluation struct {
 // the command's work limit is exceeded.
 func (e *evaluation) follow(n *document.Node, steps []step) {
 	if len(steps) == 0 {
-		if e.doc.Spend(stepWork) {
+		if e.doc.Allocate(stepWork) {
 			e.matches = append(e.matches, n)
 		}
 		return
