@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"sync"
 )
 
 const (
@@ -32,33 +33,44 @@ func (m *Map) Names() [][]byte {
 	return names
 }
 
-// filter returns the names that are in m if present is true, for an intersection, or else those that are not, for a
-// difference. It reuses the memory of names.
-func (m *Map) filter(names [][]byte, present bool) [][]byte {
-	has := func(i int) bool { return m.Has(names[i]) }
-	// With many names, one scan of m is cheaper than a lookup for each.
-	if len(names) > lookupCost && m.size < lookupCost*len(names) {
-		defer m.store.Pass(m.store.Pass(true))
-		if !m.CanRead(m.size) {
-			return nil
+// filter returns the names that are in one of the sets if present is true, for an intersection, or else those that are
+// in none, for a difference. It reuses the memory of names.
+func filter(names [][]byte, sets []*Map, present bool) [][]byte {
+	found := make([]bool, len(names))
+	index := sync.OnceValue(func() Index { return NewIndex(len(names), func(i int) []byte { return names[i] }) })
+	for _, m := range sets {
+		// With many names, one scan of m is cheaper than a lookup for each.
+		scans := len(names) > lookupCost && m.size < lookupCost*len(names)
+		if scans {
+			m.markByScan(index(), found)
+			continue
 		}
-		found := make([]bool, len(names))
-		index := NewIndex(len(names), func(i int) []byte { return names[i] })
-		m.All(func(name, _ []byte) bool {
-			if i, ok := index.Find(name); ok {
-				found[i] = true
-			}
-			return true
-		})
-		has = func(i int) bool { return found[i] }
+		for i, name := range names {
+			found[i] = found[i] || m.Has(name)
+		}
 	}
 	kept := names[:0]
 	for i, name := range names {
-		if has(i) == present {
+		if found[i] == present {
 			kept = append(kept, name)
 		}
 	}
 	return kept
+}
+
+// markByScan sets found at the positions of m's names in an index, unless the command is refused.
+func (m *Map) markByScan(index Index, found []bool) {
+	defer m.store.Pass(m.store.Pass(true))
+	if !m.CanRead(m.size) {
+		return
+	}
+	m.All(func(name, _ []byte) bool {
+		i, ok := index.Find(name)
+		if ok {
+			found[i] = true
+		}
+		return true
+	})
 }
 
 func bySize(sets []*Map) []*Map {
@@ -69,8 +81,8 @@ func bySize(sets []*Map) []*Map {
 func Intersect(sets []*Map) [][]byte {
 	sets = bySize(sets)
 	names := sets[0].Names()
-	for _, other := range sets[1:] {
-		names = other.filter(names, true)
+	for i := 1; i < len(sets); i++ {
+		names = filter(names, sets[i:i+1], true)
 	}
 	return names
 }
@@ -121,10 +133,4 @@ func Unite(sets []*Map) [][]byte {
 }
 
 // Subtract returns the names that only the first set has.
-func Subtract(sets []*Map) [][]byte {
-	names := sets[0].Names()
-	for _, other := range sets[1:] {
-		names = other.filter(names, false)
-	}
-	return names
-}
+func Subtract(sets []*Map) [][]byte { return filter(sets[0].Names(), sets[1:], false) }

@@ -232,3 +232,25 @@ func linesOf(text string) (lines []string) {
 	}
 	return lines
 }
+
+// The work of a difference must not be the product of its members and its inputs.
+func TestDifferenceOfManySets(t *testing.T) {
+	const members, mostBytes = 4000, 16 << 20
+	l := newLeader(t)
+	var names []string
+	for i := range members {
+		names = append(names, fmt.Sprint("{k}", i))
+	}
+	l.executeAll(t, do("sadd", append([]string{"{k}0"}, names...)...), do("sadd", "{k}1", "{k}7"))
+	for _, op := range []command.Operation{
+		do("sdiffstore", append([]string{"{k}set"}, names...)...),
+		do("zdiffstore", append([]string{"{k}sorted", fmt.Sprint(members)}, names...)...),
+	} {
+		before := allocatedHeap()
+		replies, _ := l.executeAll(t, op)
+		allocated := allocatedHeap() - before
+		if !strings.Contains(replies[0], fmt.Sprint(members-1)) || allocated > mostBytes {
+			t.Errorf("%s: got %s after allocating %d MiB", op.Args[0], replies[0], allocated>>20)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -31,7 +32,7 @@ var (
 		"the intersection of sorted sets",
 		"O(N*M) for M sets, of which the smallest has N members", aggregateSyntax, "2.0.0", intersection)...)
 	_ = commands.Add(sortedAlgebraSpecs("zdiff", "the difference of sorted sets",
-		"O(N*M) for M sets, of which the first has N members", "", "6.2.0", difference)...)
+		"O(N) for N members of all sets", "", "6.2.0", difference)...)
 )
 
 // sortedAlgebraSpecs returns the command table rows of a set operation, such as ZINTER, and of its variant that
@@ -169,12 +170,12 @@ func (c *combination) combine() []Scored {
 		elements = c.unite()
 	case c.limit > 0:
 		elements = c.firstCommon()
+	case c.algebra == difference:
+		elements = c.filter(c.inputs[0].all(), c.inputs[1:])
 	default:
 		elements = c.inputs[0].all()
-		candidates := len(elements)
-		for i := range c.inputs[1:] {
-			in := &c.inputs[1+i]
-			elements = c.filter(elements, in, in.size() <= lookupCost*candidates)
+		for i := 1; i < len(c.inputs); i++ {
+			elements = c.filter(elements, c.inputs[i:i+1])
 		}
 	}
 	if !meter.CanRead(0) {
@@ -223,19 +224,24 @@ func (c *combination) unite() []Scored {
 	return elements
 }
 
-// filter keeps the elements whose members another input has, for an intersection, and aggregates their scores. For a
-// difference it keeps the others. It either scans the input, or looks up each member. It reuses the memory of elements.
-func (c *combination) filter(elements []Scored, in *input, scan bool) []Scored {
+// filter keeps the elements whose members one of the inputs has, for an intersection, and aggregates their scores. For
+// a difference it keeps the others. It scans an input, or looks up each member. It reuses the memory of elements.
+func (c *combination) filter(elements []Scored, inputs []input) []Scored {
 	found := make([]bool, len(elements))
 	match := func(i int, score float64) { found[i], elements[i].Score = true, c.aggregate(elements[i].Score, score) }
-	if scan && in.canRead(in.size()) {
-		index := collection.NewIndex(len(elements), func(i int) []byte { return elements[i].Member })
-		in.eachStored(func(member []byte, score float64) {
-			if i, ok := index.Find(member); ok {
-				match(i, in.times(score))
-			}
-		})
-	} else {
+	index := sync.OnceValue(func() collection.Index {
+		return collection.NewIndex(len(elements), func(i int) []byte { return elements[i].Member })
+	})
+	for _, in := range inputs {
+		scans := in.size() <= lookupCost*c.inputs[0].size()
+		if scans && in.canRead(in.size()) {
+			in.eachStored(func(member []byte, score float64) {
+				if i, ok := index().Find(member); ok {
+					match(i, in.times(score))
+				}
+			})
+			continue
+		}
 		for i := range elements {
 			if score, ok := in.score(elements[i].Member); ok {
 				match(i, score)
