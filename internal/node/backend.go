@@ -27,6 +27,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/largeelements"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -210,7 +211,7 @@ func (n *Node) buildCore(
 	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
-		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(kv.LargeElements),
+		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(largeelements.Table),
 	}
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }

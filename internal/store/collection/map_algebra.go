@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"sync"
 )
 
 const (
@@ -37,12 +36,12 @@ func (m *Map) Names() [][]byte {
 // in none, for a difference. It reuses the memory of names.
 func filter(names [][]byte, sets []*Map, present bool) [][]byte {
 	found := make([]bool, len(names))
-	index := sync.OnceValue(func() Index { return NewIndex(len(names), func(i int) []byte { return names[i] }) })
+	index := NewIndex(len(names), func(i int) []byte { return names[i] })
 	for _, m := range sets {
 		// With many names, one scan of m is cheaper than a lookup for each.
 		scans := len(names) > lookupCost && m.size < lookupCost*len(names)
 		if scans {
-			m.markByScan(index(), found)
+			m.markByScan(&index, found)
 			continue
 		}
 		for i, name := range names {
@@ -59,7 +58,7 @@ func filter(names [][]byte, sets []*Map, present bool) [][]byte {
 }
 
 // markByScan sets found at the positions of m's names in an index, unless the command is refused.
-func (m *Map) markByScan(index Index, found []bool) {
+func (m *Map) markByScan(index *Index, found []bool) {
 	defer m.store.Pass(m.store.Pass(true))
 	if !m.CanRead(m.size) {
 		return

@@ -152,7 +152,7 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 		value, found, ok = c.cache().Get(r.ValueID(c.read.database, c.slot), name)
 		if !ok && c.mayLoad(r) {
 			value, found = c.read.view.readBeforePending(c.read.key, c.read.view.subkeyGetter())
-			c.read.shard.Memory.Large.record(c.read.key, len(value))
+			c.read.shard.Memory.Large.Record(c.read.key, len(value))
 		}
 	}
 	if !c.read.meter.mayPass(len(value)) {
@@ -374,7 +374,7 @@ func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) erro
 	}
 	large := c.read.shard.Memory.Large
 	take := func(key, value []byte) bool {
-		large.record(key, len(key)+len(value))
+		large.Record(key, len(key)+len(value))
 		return visit(key[prefixBytes:], value)
 	}
 	return c.read.view.merge(span, r.Down, c.record.Creation.Index(), take)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/largeelements"
 )
 
 // subkeyProbe counts the reads of collections.
@@ -31,7 +32,7 @@ func (p *subkeyProbe) Scan(span engine.Span, visit func(key, value []byte) bool)
 
 func TestLargeElementsAreLoadedOnlyWithMemory(t *testing.T) {
 	l := newLeader(t)
-	l.machine.Memory.Large = new(kv.LargeElements)
+	l.machine.Memory.Large = new(largeelements.Table)
 	large := strings.Repeat("x", largeBytes)
 	l.executeAll(t, do("hset", "large", "field", large, "small", "1"), do("hset", "small", "field", large[:8<<10]))
 	// try reports whether a read with so much memory is answered. One that is deferred must have loaded nothing.

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/largeelements"
 )
 
 // MaxHeldBytes limits the memory that one command or transaction holds, unless its node is small. The largest reply
@@ -22,7 +23,7 @@ type CommandMemory struct {
 	// Zero means no limit.
 	BriefBytes int
 	// Large may be nil.
-	Large *LargeElements
+	Large *largeelements.Table
 }
 
 // On a small node, the part of a pipeline in one entry changes up to pipelineBriefs times BriefBytes, because an entry

@@ -269,7 +269,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)
-			m.Memory.Large.record(key, len(key)+len(value))
+			m.Memory.Large.Record(key, len(key)+len(value))
 			if w.expectReads && layout.IsRecordKey(key) && len(value) <= maxPrecachedBytes {
 				w.batch.ExpectReads() // this node leads the shard, so the value cache keeps the new value
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"sync"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -229,14 +228,12 @@ func (c *combination) unite() []Scored {
 func (c *combination) filter(elements []Scored, inputs []input) []Scored {
 	found := make([]bool, len(elements))
 	match := func(i int, score float64) { found[i], elements[i].Score = true, c.aggregate(elements[i].Score, score) }
-	index := sync.OnceValue(func() collection.Index {
-		return collection.NewIndex(len(elements), func(i int) []byte { return elements[i].Member })
-	})
+	index := collection.NewIndex(len(elements), func(i int) []byte { return elements[i].Member })
 	for _, in := range inputs {
 		scans := in.size() <= lookupCost*c.inputs[0].size()
 		if scans && in.canRead(in.size()) {
 			in.eachStored(func(member []byte, score float64) {
-				if i, ok := index().Find(member); ok {
+				if i, ok := index.Find(member); ok {
 					match(i, in.times(score))
 				}
 			})
