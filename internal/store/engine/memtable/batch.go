@@ -14,6 +14,8 @@ type Batch struct {
 	keys      [][]byte // memory for Replay
 	bytes     int
 	deletions int
+	// isRun is set once changes belongs to a [Run].
+	isRun bool
 }
 
 var _ engine.Batch = (*Batch)(nil)
@@ -30,7 +32,7 @@ const (
 type change struct {
 	kind        changeKind
 	expectReads bool
-	keyBytes    int
+	keyBytes    uint32
 	data        []byte // the key and its value, or the start and end of a range
 }
 
@@ -49,7 +51,7 @@ func (b *Batch) SetDeferred(keyBytes, valueBytes int) (key, value []byte) {
 
 // SetShared implements [engine.Batch].
 func (b *Batch) SetShared(record []byte, keyBytes int) {
-	b.changes = append(b.changes, change{kind: changeSet, keyBytes: keyBytes, data: record[:len(record):len(record)]})
+	b.changes = append(b.changes, change{kind: changeSet, keyBytes: uint32(keyBytes), data: slices.Clip(record)})
 	b.bytes += recordBytes
 }
 
@@ -75,6 +77,9 @@ func (b *Batch) DeleteRange(span engine.Span) {
 // Empty implements [engine.Batch].
 func (b *Batch) Empty() bool { return len(b.changes) == 0 }
 
+// Len returns the number of changes.
+func (b *Batch) Len() int { return len(b.changes) }
+
 // Bytes implements [engine.Batch].
 func (b *Batch) Bytes() int { return b.bytes }
 
@@ -85,9 +90,11 @@ func (b *Batch) add(kind changeKind, key, value []byte) {
 // addOwned adds a change. data is an allocation of its own, so that it is freed when the key is overwritten.
 func (b *Batch) addOwned(kind changeKind, data []byte, keyBytes int) {
 	if len(b.changes) == cap(b.changes) {
-		b.changes = slices.Grow(b.changes, len(b.changes)+1) // append would copy a long batch five times over
+		// append would copy a long batch five times over. A very long one grows by half, to save memory.
+		room := max(min(len(b.changes)+1, maxKeptChanges), len(b.changes)/2)
+		b.changes = append(make([]change, 0, len(b.changes)+room), b.changes...)
 	}
-	b.changes = append(b.changes, change{kind: kind, keyBytes: keyBytes, data: data})
+	b.changes = append(b.changes, change{kind: kind, keyBytes: uint32(keyBytes), data: data})
 	b.bytes += len(data) + recordBytes
 }
 
@@ -115,7 +122,7 @@ func (b *Batch) Replay(to Cache) {
 		for i := range group {
 			switch c := &group[i]; c.kind {
 			case changeSet:
-				to.Set(c.key(), c.value(), c.expectReads)
+				to.Set(c.key(), c.value(), c.expectReads && !b.isRun) // a run would displace all other values
 			case changeDelete:
 				to.Delete(c.key())
 			case changeDeleteRange:
@@ -130,8 +137,8 @@ const maxKeptChanges = 1 << 15
 
 // Reset empties the batch for its next use.
 func (b *Batch) Reset() {
-	if cap(b.changes) > maxKeptChanges {
-		b.changes = nil
+	if cap(b.changes) > maxKeptChanges || b.isRun {
+		b.changes, b.isRun = nil, false
 	}
 	clear(b.changes)
 	b.changes, b.bytes, b.deletions = b.changes[:0], 0, 0

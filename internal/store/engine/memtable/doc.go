@@ -14,6 +14,9 @@
 // value. New keys are inserted into the tree only when a scan or a view needs the order: inserting them sorted
 // costs less than half, and a table that nobody has scanned is written without its trees.
 //
+// A commit of very many records does not enter a table. Its batch is sorted, and becomes a sealed table of its own: a
+// [Run].
+//
 // The deletion of a range removes the table's own records there and hides the range in older tables and in the
 // underlying engine.
 //

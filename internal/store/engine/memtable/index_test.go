@@ -20,7 +20,7 @@ func TestIndexWithFewHashes(t *testing.T) {
 		for step := range 300 {
 			i := rng.IntN(keys)
 			if key := []byte(strconv.Itoa(i)); rng.IntN(5) < 3 {
-				want[i] = newCell(key, len(key), 0, false, false)
+				want[i] = newCell(key, uint32(len(key)), 0, false, false)
 				x.put(hashes[i], want[i])
 			} else {
 				want[i] = nil

@@ -14,6 +14,9 @@ type Sealed struct{ table *table }
 
 // Bytes returns about how many bytes CopyTo writes.
 func (s Sealed) Bytes() (bytes int) {
+	if s.table.run != nil {
+		return s.table.run.bytes
+	}
 	s.table.each(0, engine.Partitions-1, func(_ int, p *partition) { bytes += p.bytes })
 	return bytes
 }
@@ -31,6 +34,10 @@ func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
 	hidden := s.table.hiddenSpans()
 	for _, span := range hidden {
 		b.DeleteRange(span)
+	}
+	if s.table.run != nil {
+		s.table.run.copyTo(b, hidden)
+		return
 	}
 	s.table.each(0, engine.Partitions-1, func(_ int, p *partition) {
 		p.ascendSealed(func(r record) bool {

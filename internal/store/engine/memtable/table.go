@@ -42,8 +42,8 @@ type cell struct {
 	keyPrefix    [headBytes]byte // the start of the key, to compare most keys without reading data
 }
 
-func newCell(data []byte, keyBytes int, views uint32, deleted, deletedFirst bool) *cell {
-	c := &cell{data: data, keyBytes: uint32(keyBytes), views: views, deleted: deleted, deletedFirst: deletedFirst}
+func newCell(data []byte, keyBytes, views uint32, deleted, deletedFirst bool) *cell {
+	c := &cell{data: data, keyBytes: keyBytes, views: views, deleted: deleted, deletedFirst: deletedFirst}
 	copy(c.keyPrefix[:], c.key())
 	return c
 }
@@ -115,6 +115,8 @@ type table struct {
 	bytes          atomic.Int64 // memory of the records
 	committed      atomic.Int64 // size of all commits, including overwritten records
 	rangeDeletions atomic.Int64 // by commits, not by Cursor.Prune
+	// run, unless nil, has all records in place of the partitions.
+	run *Run
 
 	hiddenMu sync.Mutex
 	// hidden lists deleted ranges and gaps. Older tables and the underlying engine are not read there; the table's own
@@ -169,10 +171,11 @@ func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 			return c.result()
 		}
 	}
-	if t.hiddenSpans().contains(key) {
+	value, state := t.run.get(key)
+	if state == Unknown && t.hiddenSpans().contains(key) {
 		return nil, Deleted
 	}
-	return nil, Unknown
+	return value, state
 }
 
 // prefetch loads into the CPU cache the memory that put will read for up to [prefetch.Group] changes, and returns the

@@ -154,19 +154,29 @@ func (t *Tables) Seal(minBytes int64) bool {
 
 // WriteOldest passes the oldest sealed memtable to write, which stores it in the underlying engine. Only then does it
 // drop the memtable, so readers always find the records in one of the two. It returns false if no memtable is sealed.
-// One goroutine at a time may call it.
+// One goroutine at a time may call it. A [Run] is written with the table before it.
 func (t *Tables) WriteOldest(write func(Sealed) error) (bool, error) {
 	all := *t.all.Load()
 	if len(all) == 1 {
 		return false, nil
 	}
-	if err := write(Sealed{all[len(all)-1]}); err != nil {
-		return false, err
+	oldest := all[len(all)-1:]
+	if all[len(all)-2].run != nil {
+		oldest = all[len(all)-2:]
+	}
+	for _, table := range slices.Backward(oldest) {
+		if table.committed.Load() == 0 {
+			continue
+		}
+		err := write(Sealed{table})
+		if err != nil {
+			return false, err
+		}
 	}
 	t.commits.Lock()
 	defer t.commits.Unlock()
 	all = *t.all.Load() // commits continued during the write, and Seal may have added a table
-	t.setTables(slices.Clone(all[:len(all)-1]))
+	t.setTables(slices.Clone(all[:len(all)-len(oldest)]))
 	return true, nil
 }
 

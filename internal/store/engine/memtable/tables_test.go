@@ -66,9 +66,13 @@ func drawSpan(rng *rand.Rand) engine.Span {
 }
 
 func (w *world) commit(rng *rand.Rand) {
-	for range 1 + rng.IntN(20) {
+	changes, isRun := 1+rng.IntN(20), rng.IntN(12) == 0
+	if isRun {
+		changes *= 10
+	}
+	for range changes {
 		key := drawKey(rng)
-		switch rng.IntN(10) {
+		switch rng.IntN(max(changes/2, 10)) {
 		case 0:
 			span := drawSpan(rng)
 			w.batch.DeleteRange(span)
@@ -82,7 +86,11 @@ func (w *world) commit(rng *rand.Rand) {
 			w.want.Set(key, value)
 		}
 	}
-	w.tables.Commit(&w.batch)
+	if isRun {
+		w.tables.CommitRun(memtable.NewRun(&w.batch))
+	} else {
+		w.tables.Commit(&w.batch)
+	}
 	w.batch.Reset()
 }
 

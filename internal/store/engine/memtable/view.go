@@ -92,7 +92,7 @@ func (t *Tables) layers(from, to int) []layer {
 			}
 			l.trees = append(l.trees, partitionTree{index, tree})
 		})
-		if len(l.trees)+len(l.hidden) > 0 {
+		if len(l.trees)+len(l.hidden) > 0 || table.run != nil {
 			layers = append(layers, l)
 		}
 	}
@@ -112,6 +112,10 @@ func (v *View) Get(key []byte) ([]byte, State) {
 			if r, ok := l.trees[n].tree.Get(searchRecord(key)); ok {
 				return r.result()
 			}
+		}
+		value, state := l.table.run.get(key)
+		if state != Unknown {
+			return value, state
 		}
 		if l.hidden.contains(key) {
 			return nil, Deleted
@@ -149,7 +153,7 @@ func (v *View) Cursor(span engine.Span) *Cursor {
 	c := &Cursor{view: v, span: span, layers: make([]layerIterator, len(v.layers))}
 	for i := range v.layers {
 		trees := v.layers[i].trees
-		c.layers[i] = layerIterator{span: span, trees: trees[firstTree(trees, span.Start):]}
+		c.layers[i] = layerIterator{span: span, trees: trees[firstTree(trees, span.Start):], run: v.layers[i].table.run}
 		c.layers[i].fill()
 	}
 	return c
@@ -165,7 +169,7 @@ func (v *View) CursorDown(span engine.Span) *Cursor {
 		if n < len(trees) && trees[n].partition == engine.Partition(span.End) {
 			n++
 		}
-		c.layers[i] = layerIterator{span: span, trees: trees[:n], down: true}
+		c.layers[i] = layerIterator{span: span, trees: trees[:n], run: v.layers[i].table.run, down: true}
 		c.layers[i].fill()
 	}
 	return c
@@ -243,6 +247,7 @@ const firstRecords, bufferedRecords = 4, 32
 type layerIterator struct {
 	span    engine.Span
 	trees   []partitionTree // those that are not finished
+	run     *Run            // in place of trees, or nil
 	records []record        // the next ones, stored in buffer
 	buffer  [bufferedRecords]record
 	last    record // the last record copied from the current tree, ascending only; its cell is nil at a tree's start
@@ -269,6 +274,10 @@ func (w *layerIterator) advance() {
 // starts small and doubles, since many scans need only a few records.
 func (w *layerIterator) fill() {
 	w.records, w.limit = w.buffer[:0], min(max(2*w.limit, firstRecords), bufferedRecords)
+	if w.run != nil {
+		w.fillFromRun()
+		return
+	}
 	if w.down {
 		w.fillDown()
 		return

@@ -242,14 +242,14 @@ func (e *Engine) Commit(b engine.Batch) error {
 	if own.Empty() {
 		return nil
 	}
-	if err := e.sealBeforeDeleting(own); err != nil {
-		return err
-	}
 	e.writer.throttle.usage.countCommit(own.Bytes())
 	if n := own.Deletions(); n > 0 {
 		e.writer.throttle.usage.deletions.Add(int64(n))
 	}
-	e.memtables.Commit(own)
+	err := e.addToMemtables(own)
+	if err != nil {
+		return err
+	}
 	own.Replay(e.values) // after the memtables, or a reader could put an old value back into the cache
 	own.Reset()
 	e.sweepValues()

@@ -183,6 +183,11 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 			}
 			set("last", fmt.Sprint(commits))
 			set(fmt.Sprintf("k%02d", rng.IntN(50)), fmt.Sprint(commits)+filler)
+			if rng.IntN(steps) == 0 { // so many records become a sealed table of their own
+				for i := range 9000 {
+					set(fmt.Sprintf("k%02d-%d", i%50, i), fmt.Sprint(commits))
+				}
+			}
 			if large {
 				key := fmt.Sprintf("k%02d", rng.IntN(50))
 				b.Delete([]byte(key))

@@ -26,6 +26,10 @@ const (
 	// milliseconds; sealBeforeDeleting avoids larger ones. maxClearedManual is the limit with ManualCompaction.
 	maxCleared, maxClearedManual = 8192, 16
 
+	// minRunRecords is the length from which a batch that fills a memtable becomes a [memtable.Run]. The cells of fewer
+	// records take at most 2 MiB.
+	minRunRecords = 8192
+
 	// longGapManual replaces [memtable.LongGap] with ManualCompaction.
 	longGapManual = 3
 
@@ -114,6 +118,33 @@ func (w *tableWriter) follow(db *pebble.DB) {
 	w.countLayers()
 }
 
+// addToMemtables makes a batch visible. One with very many records is sealed at once, and may have to wait for that.
+func (e *Engine) addToMemtables(b *memtable.Batch) error {
+	if b.Len() >= minRunRecords && int64(b.Bytes()) >= e.writer.tableBytes {
+		run := memtable.NewRun(b)
+		e.awaitSealToken()
+		e.memtables.CommitRun(run)
+		return e.startWriting()
+	}
+	err := e.sealBeforeDeleting(b)
+	if err == nil {
+		e.memtables.Commit(b)
+	}
+	return err
+}
+
+// awaitSealToken blocks while maxSealed memtables are unwritten, which is the engine's write stall.
+func (e *Engine) awaitSealToken() {
+	w := e.writer
+	select {
+	case w.sealTokens <- struct{}{}:
+	default:
+		e.counters.writeStalls.Add(1)
+		w.log.Warn("write stall: waiting for the state engine's disk")
+		w.sealTokens <- struct{}{}
+	}
+}
+
 // sealIfFull runs after each commit. If the newest memtable is full, it seals the memtable: a new one takes the
 // commits, and the sealed one is written to Pebble. If maxSealed others are still unwritten, it blocks, which is the
 // engine's write stall.
@@ -133,9 +164,7 @@ func (e *Engine) sealIfFull() error {
 		if !full {
 			return nil
 		}
-		e.counters.writeStalls.Add(1)
-		w.log.Warn("write stall: waiting for the state engine's disk")
-		w.sealTokens <- struct{}{}
+		e.awaitSealToken()
 	}
 	// The minimum size keeps this call from sealing a fresh memtable if a concurrent commit has sealed the full one.
 	return e.seal(min(fill.Committed, w.tableBytes))
@@ -168,6 +197,12 @@ func (e *Engine) seal(minBytes int64) error {
 		<-w.sealTokens
 		return nil
 	}
+	return e.startWriting()
+}
+
+// startWriting follows the sealing of a memtable.
+func (e *Engine) startWriting() error {
+	w := e.writer
 	if w.manual {
 		return e.writeSealed(maxSealed)
 	}
@@ -186,9 +221,10 @@ func (e *Engine) updateThrottle() {
 	w := e.writer
 	m := w.measureLayers()
 	flushesLag := len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables
+	isOversized := e.memtables.Bytes() > (maxSealed+1)*w.tableBytes // after a very large commit
 	// Pebble also compacts a deep level 0 into itself, throttled like a flush, and no other compaction can have those
 	// tables meanwhile.
-	w.throttle.backlog.Store(flushesLag || m.Levels[0].Sublevels >= urgentLayers)
+	w.throttle.backlog.Store(flushesLag || isOversized || m.Levels[0].Sublevels >= urgentLayers)
 }
 
 // writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing
