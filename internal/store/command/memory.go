@@ -36,19 +36,35 @@ func (op *Operation) MemoryBytes() int {
 }
 
 // writtenRecords estimates how many records the operation writes: one for each key and element, and two for a member
-// with a score.
+// with a score or an element with a TTL.
 func (op *Operation) writtenRecords() int {
 	if !op.Spec.Flags.Has(SpecWrite) {
 		return 0
 	}
-	switch op.Spec.Group {
-	case GroupSet, GroupList, GroupSortedSet, GroupGeo:
+	switch group := op.Spec.Group; {
+	case group == GroupSet, group == GroupList, op.writesPairs():
 		return len(op.Args) - 1
-	case GroupHash:
+	case group == GroupHash:
 		return len(op.Args) / 2
 	default:
 		return op.NumKeys()
 	}
+}
+
+// writesPairs reports whether each element may have a second record, in the order of scores or of expiry times.
+func (op *Operation) writesPairs() bool {
+	return op.Spec.Group == GroupSortedSet || op.Spec.Group == GroupGeo || op.Spec.Name == "msetex" ||
+		op.Spec.Name == "hsetex"
+}
+
+// MostRecords estimates how many records the operation writes if its elements exist: a new score or TTL also deletes
+// the record of the old one.
+func (op *Operation) MostRecords() int {
+	records := op.writtenRecords()
+	if op.writesPairs() && op.Spec.Group != GroupGeo { // a place has three arguments
+		return records + records/2
+	}
+	return records
 }
 
 // TransactionBytes is the least memory of a transaction with so many commands, and bytes in their arguments.

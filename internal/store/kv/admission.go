@@ -106,3 +106,21 @@ func (kw *keyWriter) mustFit(alone *katakv.Error) {
 		kw.refuse(errNoCapacity)
 	}
 }
+
+// A write takes at least pendingWriteBytes in lists and indexes, and entryCopies times its size: in the entry, the log
+// and the engine.
+const pendingWriteBytes, entryCopies = 150, 3
+
+// mustFitMemory refuses the current operation once its writes would get the node killed. Its arguments do not show how
+// much it overwrites, deletes or copies. Without a savepoint, an operation writes only one string.
+func (kw *keyWriter) mustFitMemory() {
+	e, total := kw.eval, kw.meter.totalBytes
+	if !e.undoable || total == 0 {
+		return
+	}
+	writes, size := len(e.pending.list)-len(e.before.list), e.pending.bytes-e.before.bytes
+	needed := writes*pendingWriteBytes + entryCopies*size
+	if needed > total && kw.refusal == nil && !kw.meter.committed() {
+		kw.refuse(command.CheckMemory("command", needed, total))
+	}
+}

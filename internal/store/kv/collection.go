@@ -242,6 +242,7 @@ func (c *elements) SetSubkey(name, value []byte) {
 	}
 	c.read.meter.step()
 	c.read.pending.set(c.engineKey(name), value)
+	c.write.mustFitMemory()
 }
 
 // DeleteSubkey implements [collection.Store]. It adds the deletion of one subkey to the pending entry, unless the
@@ -253,6 +254,7 @@ func (c *elements) DeleteSubkey(name []byte) {
 	c.changing = true   // load keeps the cached record until Set ends the change
 	c.read.meter.step() // counts toward the work after which the evaluator yields its core
 	c.read.pending.delete(c.engineKey(name))
+	c.write.mustFitMemory()
 }
 
 // DeleteSubkeys implements [collection.Store]. It deletes the subkeys with names in [from, to). A large collection gets

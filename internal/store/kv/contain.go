@@ -21,6 +21,9 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
 	if t.mode != modeRead {
 		changes = t.eval.pending.changes
+		if len(op.Args) > maxKeptWrites {
+			t.eval.pending.expect(op)
+		}
 	}
 	defer func() {
 		if returned || t.mode != modeRead && !t.eval.mayAbandon(op, changes) {

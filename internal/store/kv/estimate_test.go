@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/engine/memtable"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
@@ -25,6 +26,9 @@ func TestMemoryEstimates(t *testing.T) {
 		head, element string
 		// next, if set, is a command in the same entry, as that of a blocked client is.
 		next string
+		// tail ends the command. With overwrites it has run before, and with a lower SCORE.
+		tail       string
+		overwrites bool
 	}{
 		{head: "rpush k", element: "#"},
 		{head: "rpush k", element: "#", next: "lmove k other right left"},
@@ -34,6 +38,11 @@ func TestMemoryEstimates(t *testing.T) {
 		{head: "hset k", element: "# #"},
 		{head: "mset", element: "k# #"},
 		{head: "mget", element: "k#"},
+		{head: "msetex 10000", element: "k# #", tail: " ex 100"},
+		{head: "msetex 10000", element: "k# #", tail: " ex 100", overwrites: true},
+		{head: "hsetex k ex 100 fields 10000", element: "# #"},
+		{head: "hset k", element: "# #", overwrites: true},
+		{head: "zadd k", element: "SCORE #", overwrites: true},
 		{head: "rpush k", element: "#VALUE"},
 		{head: "hset k", element: "# VALUE"},
 		{head: "mset", element: "k# VALUE"},
@@ -47,7 +56,12 @@ func TestMemoryEstimates(t *testing.T) {
 			element := strings.ReplaceAll(use.element, "#", fmt.Sprint(i))
 			line = append(line, " "+strings.ReplaceAll(element, "VALUE", strings.Repeat("v", largeValue))...)
 		}
-		estimate, peak := measureEntry(t, line, use.next)
+		line = append(line, use.tail...)
+		l := newLeader(t)
+		if use.overwrites {
+			l.executeAll(t, in(memoryDatabase, words(strings.ReplaceAll(string(line), "SCORE", "1"))))
+		}
+		estimate, peak := measureEntry(t, l, bytes.ReplaceAll(line, []byte("SCORE"), []byte("2")), use.next)
 		percent := 100 * peak / estimate
 		t.Logf("%+v: %d %%", use, percent)
 		if percent < leastPercent || percent > mostPercent {
@@ -57,10 +71,9 @@ func TestMemoryEstimates(t *testing.T) {
 }
 
 // measureEntry parses and evaluates a command and the next one. It returns the estimate for the first, and the higher
-// of two peaks: when the entry is built, and when it is replicated.
-func measureEntry(t *testing.T, line []byte, next string) (estimate, peak int) {
+// of two peaks: when the entry is built, and when it is applied.
+func measureEntry(t *testing.T, l *leader, line []byte, next string) (estimate, peak int) {
 	t.Helper()
-	l := newLeader(t)
 	before := liveHeap()
 	var ops []command.Operation
 	for _, text := range [][]byte{bytes.Clone(line), []byte(next)} {
@@ -88,10 +101,29 @@ func measureEntry(t *testing.T, line []byte, next string) (estimate, peak int) {
 	}
 	peak = liveHeap() - before
 	if entry != nil {
-		const copies = 3 // in the frames to followers, and the batches of the log and the engine
+		const copies = 2 // in Raft's log, and in the frames to followers or the batch of the log
 		l.evaluator.Proposed(entry)
+		run := runOf(t, entry)
 		peak = max(peak, liveHeap()-before+copies*len(entry))
+		runtime.KeepAlive(run)
 	}
 	runtime.KeepAlive([]any{l, line, ops, replies, entry})
 	return ops[0].MemoryBytes(), peak
+}
+
+// runOf returns what the engine on disk holds for a large entry.
+func runOf(t *testing.T, data []byte) *memtable.Run {
+	t.Helper()
+	var batch memtable.Batch
+	entry, err := layout.DecodeEntry(data)
+	if err == nil {
+		err = entry.EachEffect(func(_ layout.Effect, key, value []byte) error {
+			batch.Set(key, value)
+			return nil
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return memtable.NewRun(&batch)
 }

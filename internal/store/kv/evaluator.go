@@ -176,16 +176,13 @@ func (e *Evaluator) Bytes() int { return e.pending.bytes }
 // Full reports whether the entry has so many writes that it should take no further command.
 func (e *Evaluator) Full() bool { return e.pending.position > fullPosition }
 
-// maxOverlaidWrites is the size of the largest unapplied entry after which further commands are executed.
+// maxOverlaidWrites is the largest number of unapplied writes after which further commands are executed.
 const maxOverlaidWrites = 1 << 16
 
-// Congested reports whether further requests should wait until the last proposed entry is applied, because that entry
-// is very large. Indexing its effects for their reads would take longer than the wait, and their entries cannot be
-// applied before it anyway.
-func (e *Evaluator) Congested() bool {
-	layers := e.overlay.layers
-	return len(layers) > 0 && layers[len(layers)-1].writes > maxOverlaidWrites
-}
+// Congested reports whether further requests should wait until the proposed entries are applied, because those are
+// very large. Indexing their effects for reads would take longer than the wait, and later entries cannot be applied
+// before them anyway.
+func (e *Evaluator) Congested() bool { return e.overlay.writes > maxOverlaidWrites }
 
 // DeletionDue reports whether the core should make an entry to delete keys that have expired, or must be evicted, when
 // now is the shard's time. The entry may find none.
@@ -255,7 +252,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	}
 	size := len(head.Annotations) + d.bytes + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)
-	return d.appendTo(data), nil
+	data = d.appendTo(data)
+	d.release()
+	return data, nil
 }
 
 // entryHeadBytes is the capacity reserved for an entry's head, which precedes the effects.
@@ -273,7 +272,7 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	d.damageAudited = d.damageAudited || d.auditsDamage
 	e.overlay.add(layer{
 		index: d.index, effects: head.Data, state: d.state,
-		expiring: d.expiring, writes: len(d.list),
+		expiring: d.expiring, writes: len(d.list) + d.released,
 	}, append(d.cleared, d.ranges...))
 	if e.limits.exist() {
 		e.limits.proposed()

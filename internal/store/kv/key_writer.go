@@ -53,6 +53,7 @@ func (kw *keyWriter) mayWrite(key []byte) bool {
 		invariant.Check(false, "a command that reads writes %q", key)
 	}
 	kw.changes++
+	kw.mustFitMemory()
 	if kw.refusal != nil || !kw.read.mayUse(slot.In(kw.database, key), key) || !kw.mayDirty(key) {
 		return false
 	}

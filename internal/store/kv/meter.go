@@ -24,6 +24,8 @@ type CommandMemory struct {
 	BriefBytes int
 	// Large may be nil.
 	Large *largeelements.Table
+	// TotalBytes, unless zero, is all that the node has for requests. It limits the writes of one operation.
+	TotalBytes int
 }
 
 // On a small node, the part of a pipeline in one entry changes up to pipelineBriefs times BriefBytes, because an entry
@@ -90,6 +92,8 @@ type work struct {
 	// passing is set while the command does not keep what it reads.
 	passing bool
 	reads   readCounter
+	// totalBytes is [CommandMemory.TotalBytes]; zero: no limit.
+	totalBytes int
 }
 
 // removalBudget is a variable so that tests can lower it.
@@ -114,6 +118,7 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation, defersLongR
 		return
 	}
 	m.mostHeld, m.share = cmp.Or(memory.HeldBytes, MaxHeldBytes), memory.ShareBytes
+	m.totalBytes = memory.TotalBytes
 	switch {
 	case m.lender != nil:
 		m.granted = unchargedBytes

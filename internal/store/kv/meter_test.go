@@ -126,3 +126,26 @@ func TestShareLimitsOnlyWhatOlderReleasesRefuse(t *testing.T) {
 		}
 	}
 }
+
+// The arguments of these commands do not show how much memory they need.
+func TestTotalLimitsWrites(t *testing.T) {
+	l := withLargeValues(t)
+	var pairs, keys string
+	for i := range 2000 {
+		pairs, keys = pairs+fmt.Sprintf(" k%d v", i), keys+fmt.Sprintf(" k%d", i)
+	}
+	l.executeAll(t, words("msetex 2000"+pairs+" ex 100"))
+	for _, line := range []string{
+		"zunionstore out 1 z", "sunionstore out s", "sort l alpha store out", "msetex 2000" + pairs + " ex 200",
+		"del" + keys,
+	} {
+		for total, isRefused := range map[int]bool{512 << 10: true, 16 << 20: false} {
+			l.machine.Memory.TotalBytes = total
+			data, replies := evaluate(t, l.evaluator, l.next, noon, words(line))
+			got := text(replies[0])
+			if strings.Contains(got, "give the node more memory") != isRefused || isRefused && data != nil {
+				t.Errorf("%.30s in %d bytes: got %.200s, and an entry of %d bytes", line, total, got, len(data))
+			}
+		}
+	}
+}

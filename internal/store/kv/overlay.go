@@ -15,6 +15,7 @@ import (
 type overlay struct {
 	layers []layer // by ascending index
 	bytes  int     // of their effects
+	writes int     // their number
 	// subkeys holds the effects on subkeys, and others all other effects.
 	subkeys, others effectIndex
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
@@ -57,6 +58,14 @@ type keyEffect struct {
 // UnappliedBytes returns the size of the effects that were proposed and are not applied yet.
 func (e *Evaluator) UnappliedBytes() int { return e.overlay.bytes }
 
+// indexedEffectBytes is about what an effect takes in the indexes of the overlay, or in the engine's batch.
+const indexedEffectBytes = 64
+
+// UnappliedMemory is [Evaluator.UnappliedBytes] with a fixed cost for each effect.
+func (e *Evaluator) UnappliedMemory() int {
+	return e.overlay.bytes + e.overlay.writes*indexedEffectBytes
+}
+
 // KeyFilter selects clients' keys.
 type KeyFilter func(database uint8, key []byte) bool
 
@@ -83,6 +92,7 @@ func (o *overlay) last() (layer, bool) {
 
 func (o *overlay) add(l layer, cleared []engine.Span) {
 	o.layers, o.bytes = append(o.layers, l), o.bytes+len(l.effects)
+	o.writes += l.writes
 	if len(cleared) > 0 {
 		o.cleared = append(o.cleared, clearing{l.index, cleared})
 	}
@@ -145,6 +155,7 @@ func (o *overlay) drop(index katakv.Index) {
 	for n < len(o.layers) && o.layers[n].index <= index {
 		l := &o.layers[n]
 		o.bytes -= len(l.effects)
+		o.writes -= l.writes
 		if n < o.inOrder {
 			o.forget(l)
 		}

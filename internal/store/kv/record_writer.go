@@ -116,7 +116,7 @@ func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Rec
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
 func (w *recordWriter) deleteExpiryMarker(database uint8, key []byte, expireAt int64) {
 	if expireAt != 0 {
-		w.pending.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
+		w.pending.delete(w.pending.expiryKey(database, expireAt, key))
 	}
 }
 
@@ -167,7 +167,7 @@ func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 // value tells the sweep whether it must delete subkeys too. The marker is also listed in pending.expiring, which
 // schedules the sweep of its slot or database once the entry is applied.
 func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Record) {
-	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
+	n := layout.Write{Effect: layout.EffectPut, Key: w.pending.expiryKey(database, r.ExpireAt, key)}
 	if r.MayHaveSubkeys() {
 		n.Value = []byte{layout.SubkeysMarker}
 	}

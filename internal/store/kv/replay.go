@@ -16,10 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
-// replayBatchBytes is the size at which a replay commits a batch. It bounds memory, and is large enough that commits
-// cost little.
-const replayBatchBytes = 4 << 20
-
 // Replay rebuilds the state that shards had at an index of their logs, in an engine that nothing else uses: it installs
 // copies, which are snapshot streams, and applies the changes after them as replicas do.
 //
@@ -111,7 +107,7 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 	case !effective:
 		return 0, fmt.Errorf("entry %d of %v was made for other slots than %v: changes before it are missing", index,
 			shard, m.meta.Slots)
-	case !layout.IsSplit(payload) && r.writer.batch.Bytes() < replayBatchBytes:
+	case !layout.IsSplit(payload):
 		return 0, nil
 	}
 	if err := r.writer.Commit(); err != nil {

@@ -65,11 +65,18 @@ func (w *Writer) ExpectReads(on bool) { w.expectReads = on }
 // touches do not count.
 func (w *Writer) KeyWrites() uint64 { return w.keyWrites }
 
+// maxBatchBytes is the size at which a batch is committed before the next entry. It bounds memory, and is large enough
+// that commits cost little.
+const maxBatchBytes = 4 << 20
+
 // Apply applies the entry at index, which must follow m's applied index. data is its payload, empty for Raft's own
 // entries. It returns false if the entry has no effect because the shard's slots have changed since it was made: its
 // requests must then be executed again. An error means that the entry or the engine cannot be trusted: the open batch
 // is never committed, and the node must stop.
 func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data []byte) (bool, error) {
+	if w.batch.Bytes() >= maxBatchBytes {
+		w.failed = w.Commit()
+	}
 	if w.failed = w.beginEntry(m, index, term); w.failed != nil {
 		return false, w.failed
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
@@ -21,6 +22,8 @@ type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []layout.Write
+	// released is how many writes the list had before [writes.release].
+	released int
 	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position after the
 	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
@@ -66,7 +69,7 @@ type writes struct {
 
 // index maps keys to the positions of their writes, for the first upTo writes. It is empty until the first look-up.
 type index struct {
-	byKey keytable.Table[int]
+	byKey keytable.Positions
 	upTo  int
 	// records is for walks over keys; nil until the first one.
 	records *sortedRecords
@@ -89,7 +92,7 @@ const maxKeptWrites = 1 << 12
 // clear empties the writes for the next Raft entry. It reuses their buffers, unless an unusually large entry has grown
 // them: that memory is released.
 func (w *writes) clear() {
-	if cap(w.list) > maxKeptWrites {
+	if cap(w.list) > maxKeptWrites || w.released > 0 {
 		*w = writes{cache: w.cache, view: w.view}
 		return
 	}
@@ -104,7 +107,16 @@ func (w *writes) clear() {
 	w.releaseSavepoints()
 }
 
-func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
+// release frees a long list once it is encoded, before Raft copies the entry. Only clear may change w afterwards.
+// The list stays if [Evaluator.Changed] has yet to look at it.
+func (w *writes) release() {
+	if len(w.list) > maxKeptWrites && len(w.changed) == 0 {
+		w.released, w.list, w.records, w.unapplied = len(w.list), nil, nil, nil
+		w.subkeys, w.others = index{}, index{}
+	}
+}
+
+func (w *writes) empty() bool { return len(w.cleared)+len(w.list)+w.released == 0 }
 
 // clearRanges adds the deletion of whole ranges of engine keys to the pending entry, for FLUSHDB and FLUSHALL. It
 // rewrites the entry's earlier writes in those ranges, and resets the indexes and caches that depend on them.
@@ -307,6 +319,13 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 	return slices.Clip(layout.AppendRecordKey(w.keySpace(layout.DatabaseKeyBytes+len(key)), database, key))
 }
 
+// expiryKey returns the engine key of an expiry marker, valid until the next clear.
+func (w *writes) expiryKey(database uint8, at int64, key []byte) []byte {
+	const timeBytes = 8
+	space := w.keySpace(layout.DatabaseKeyBytes + timeBytes + len(key))
+	return slices.Clip(layout.AppendExpiryKey(space, database, at, key))
+}
+
 // subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
 func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
 	space := w.keySpace(layout.CreationBytes + 1 + len(name))
@@ -389,7 +408,7 @@ func (w *writes) put(next layout.Write) {
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			w.bytes -= w.list[at].Size()
-			next.Key = w.list[at].Key // the indexes keep this copy alive anyway
+			next.Key = w.list[at].Key // so that the buffer of the new copy can be freed
 			// A touch that replaces a change must count as that change.
 			next.Touch = next.Touch && w.list[at].Touch
 			w.retire(replaced{at, w.list[at]})
@@ -399,9 +418,26 @@ func (w *writes) put(next layout.Write) {
 	}
 	if len(w.list) == cap(w.list) {
 		// append would copy a long list ten times. Twice as many would take more memory than tiny subkeys themselves.
-		w.list = slices.Grow(w.list, max(min(len(w.list)+1, maxDoubledWrites), len(w.list)/2))
+		w.grow(max(min(len(w.list)+1, maxDoubledWrites), len(w.list)/2))
 	}
 	w.list = append(w.list, next)
+}
+
+// grow makes room for so many further writes. Unlike [slices.Grow], it allocates no more than that.
+func (w *writes) grow(writes int) {
+	if cap(w.list)-len(w.list) < writes {
+		w.list = append(make([]layout.Write, 0, len(w.list)+writes), w.list...)
+	}
+}
+
+// expect makes room for the writes of a command with very many arguments. Growing in steps would need the old and the
+// new list at a time. The margin is for the nodes of a collection's trees, and for other commands.
+func (w *writes) expect(op *command.Operation) {
+	const marginShare = 16
+	most := op.MostRecords()
+	if cap(w.list)-len(w.list) < most {
+		w.grow(max(most+most/marginShare, len(w.list)/2))
+	}
 }
 
 // maxDoubledWrites is the length up to which the list doubles. A much longer one grows by half.
@@ -433,11 +469,13 @@ func (w *writes) find(key []byte) (int, bool) {
 	x := w.indexOf(key)
 	for ; x.upTo < len(w.list); x.upTo++ {
 		if next := &w.list[x.upTo]; w.indexOf(next.Key) == x && next.Effect != layout.EffectDeleteRange {
-			x.byKey.Add(next.Key, x.upTo)
+			x.byKey.Add(x.upTo, w.keyAt)
 		}
 	}
-	return x.byKey.Get(key)
+	return x.byKey.Get(key, w.keyAt)
 }
+
+func (w *writes) keyAt(at int) []byte { return w.list[at].Key }
 
 // appendTo appends the effects to dst in the format of a Raft entry: first the flushed ranges, then the writes in
 // order.
