@@ -212,7 +212,10 @@ func (n *Node) buildCore(
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
 		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(largeelements.Table),
+		TotalBytes: n.cfg.Account.Total,
 	}
+	const unappliedShare = 4 // of the budget for operations, which counts six copies of their bytes
+	cfg.UnappliedBytes = n.cfg.Account.Operations / unappliedShare / n.cfg.Cores
 	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	// markBusy lets the core announce large work, so that its slow pass does not count as a hang.

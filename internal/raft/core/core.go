@@ -63,6 +63,9 @@ type Config struct {
 	SubkeyCacheBytes int
 	// Congested is [replica.Config.Congested]. Call [Core.Relieved] when it turns false.
 	Congested func() bool
+	// UnappliedBytes is the memory of all leaders' unapplied entries above which writes wait; zero means no limit. A
+	// short command may write very much, so the size of requests does not bound it.
+	UnappliedBytes int
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
 	// Accesses is [kv.ShardState.Accesses].
@@ -161,6 +164,8 @@ type Core struct {
 	// reportsWritten is what ReportWritten has set.
 	reportsWritten bool
 	dirty          []*member
+	// proposed is at least the memory of the unapplied entries of all leaders.
+	proposed replica.Proposed
 	// windowBudget is the memory for the log entries of all replicas; see budgetWindows.
 	windowBudget int
 
@@ -305,7 +310,8 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		SubkeyCache:    c.subkeyCache,
 		CommandMemory:  c.cfg.CommandMemory,
 		Accesses:       c.cfg.Accesses,
-		Congested:      c.cfg.Congested,
+		Congested:      c.congested,
+		Proposed:       &c.proposed,
 		Now:            &c.now,
 		Grants:         &c.grants,
 		AwaitClocks:    c.cfg.AwaitClocks,
@@ -555,6 +561,7 @@ func (c *Core) round() error {
 			c.markDirty(m)
 		}
 	}
+	c.recountProposed()
 	// If no log batch is on its way to the disk, the responses have nothing to wait for.
 	if len(c.out.Updates) == 0 && c.durable == c.seq && len(c.out.Awaiting) > 0 {
 		waiting := c.out.Awaiting

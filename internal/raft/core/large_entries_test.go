@@ -2,9 +2,11 @@ package core_test
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -85,5 +87,31 @@ func TestExpensiveWritesYieldTheCore(t *testing.T) {
 		if h.settle(); !pipelined && busy != 3*perScan { // the router sends the rest of a pipeline again
 			t.Errorf("all passes did %d units of work, want %d", busy, 3*perScan)
 		}
+	}
+}
+
+// The leaders of a core propose one large entry at a time, and a shard with many of them does not starve the other.
+func TestLargeEntriesTakeTurns(t *testing.T) {
+	const valueBytes = 300 << 10
+	h := newHarness(t, 1, 2, func(cfg *core.Config) { cfg.UnappliedBytes = valueBytes / 2 })
+	h.elect()
+	for _, shard := range []katakv.ShardID{1, 1, 1, 2, 2} {
+		set := command.New("set", h.key(shard), bytes.Repeat([]byte("x"), valueBytes))
+		h.cores[0].Submit(&replica.Request{Shard: shard, Operations: []command.Operation{set}})
+	}
+	h.holdDisk = true
+	var order []katakv.ShardID
+	for range 5 {
+		h.settle()
+		held := h.held
+		h.held = nil
+		for _, durable := range held {
+			durable()
+		}
+		h.settle()
+		order = append(order, h.take(1)[0].Request.Shard)
+	}
+	if want := []katakv.ShardID{1, 2, 1, 2, 1}; !slices.Equal(order, want) {
+		t.Errorf("got replies from the shards %v, want %v", order, want)
 	}
 }

@@ -47,6 +47,8 @@ type writePath struct {
 	limits    limits
 	stepping  proposedStep
 	throttle  throttle
+	// lastProposal is [Proposed.Entries] after this replica's last entry.
+	lastProposal uint64
 	// answered are the completions that the next Finish hands out, after the engine has committed.
 	answered []Completion
 	// warmUps leave the core with the next Finish.
@@ -139,6 +141,7 @@ func (w *writePath) propose() error {
 		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
 		// may be proposed between here and Propose; proposals.number checks that.
 		index := w.raft.nextIndex()
+		unapplied := w.evaluator.UnappliedMemory()
 		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
@@ -163,6 +166,7 @@ func (w *writePath) propose() error {
 			requests = w.withoutProvisional(requests, index)
 			p.proposed(w.withoutLongReads(requests, index), w.evaluator.Proposed(data), w.raft.term, index)
 		}
+		w.countProposed(unapplied)
 		w.settleWaits()
 		p.dequeue(taken)
 		w.settleBlocked()

@@ -66,3 +66,31 @@ func (r *Replica) excuseFollowers() {
 		r.raft.imitateHeartbeatResponse(id)
 	}
 }
+
+// Proposed counts the entries that several leaders propose, and their memory until they are applied. Leaders only add.
+type Proposed struct {
+	Entries uint64
+	Bytes   int
+}
+
+// countProposed follows the evaluation of an entry. before is the memory of the unapplied entries without it.
+func (w *writePath) countProposed(before int) {
+	all := w.cfg.Proposed
+	if all != nil {
+		all.Entries++
+		all.Bytes += w.evaluator.UnappliedMemory() - before
+		w.lastProposal = all.Entries
+	}
+}
+
+// LastProposal returns [Proposed.Entries] as it was after this replica's last entry.
+func (r *Replica) LastProposal() uint64 { return r.writes.lastProposal }
+
+// UnappliedMemory returns this replica's part of [Proposed.Bytes] that is not applied yet. It is zero for a leader that
+// does not hear a majority, which must not make other shards wait.
+func (r *Replica) UnappliedMemory() int {
+	if r.writes.evaluator == nil || !r.raft.hearsMajority(r.cfg.silent) {
+		return 0
+	}
+	return r.writes.evaluator.UnappliedMemory()
+}

@@ -75,8 +75,10 @@ type Config struct {
 	Backlog func(katakv.ShardID) *dirtykeys.Filter
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
 	SubkeyCache *subkeycache.Pool
-	// Congested, unless nil, reports whether writes must wait because earlier replies still fill the node's memory.
+	// Congested, unless nil, reports whether writes must wait because earlier ones still fill the node's memory.
 	Congested func() bool
+	// Proposed, unless nil, is shared by the replicas of a core.
+	Proposed *Proposed
 	// CommandMemory limits the memory of commands.
 	CommandMemory kv.CommandMemory
 	// Accesses is [kv.ShardState.Accesses].
