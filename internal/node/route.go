@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/account"
@@ -283,6 +284,21 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	<-w.done
 	w.ctx = nil
 	w.share.recordReplies(w.batch.Calls)
+	if w.share.bytes > w.share.memory.Limit() {
+		n.awaitCommits(w.share.memory.Limit())
+	}
+}
+
+// maxCommitWait ends [Node.awaitCommits] if a shard is unavailable.
+const maxCommitWait = 5 * time.Second
+
+// awaitCommits waits until this node's unfinished transactions over shards take at most limit bytes. They have their
+// replies before the shards apply them, which takes as much memory again. So a very large one keeps its reservations.
+func (n *Node) awaitCommits(limit int) {
+	began := clock.Monotonic()
+	for n.reactor.Transactions().UnfinishedBytes > limit && clock.Monotonic()-began < maxCommitWait {
+		<-clock.After(flushPoll)
+	}
 }
 
 // awaitMemory waits until the waiter has its share. A batch that exceeds the budget reserves on other nodes too.

@@ -18,6 +18,8 @@ type attempt struct {
 	locking []*Transaction
 	// size is the number of transactions that share the attempt.
 	size uint64
+	// memoryBytes is its part of [Stats.UnfinishedBytes].
+	memoryBytes int
 	// participants has one element for each shard, the primary first.
 	participants []participant
 	// began is when the prepares were sent, by the clock that also runs while the machine is suspended.
@@ -106,6 +108,10 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)), provisional: t.Provisional,
 		transaction: t, locking: locking, began: c.boot, participants: make([]participant, len(t.shares)),
 	}
+	for i := range t.Commands {
+		a.memoryBytes += t.Commands[i].MemoryBytes()
+	}
+	c.stats.UnfinishedBytes += a.memoryBytes
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}
 	slots := make([]katakv.Slot, len(t.shares))
 	for i := range t.shares {

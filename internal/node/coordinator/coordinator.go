@@ -105,6 +105,8 @@ type Stats struct {
 	Waited uint64
 	// Unfinished is how many attempts the coordinator has not finished yet.
 	Unfinished int
+	// UnfinishedBytes is the estimated memory of their commands, which shards execute after the client's reply.
+	UnfinishedBytes int
 }
 
 // Coordinator is the state machine. See the package comment.

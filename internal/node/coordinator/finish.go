@@ -149,6 +149,7 @@ func (c *Coordinator) forgetIfDue() {
 func (c *Coordinator) end(a *attempt) {
 	c.unlocked(a)
 	c.stats.Unfinished--
+	c.stats.UnfinishedBytes -= a.memoryBytes
 	if a.takenOver {
 		delete(c.takenOver, a.id)
 	}

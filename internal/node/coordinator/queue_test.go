@@ -31,6 +31,9 @@ func TestSameKeysWait(t *testing.T) {
 			}
 		})
 	}
+	if n.c.Stats().UnfinishedBytes == 0 {
+		t.Error("the first attempt counts no memory")
+	}
 	if !w.runUntil(time.Minute, w.settled) || len(order) != 100 {
 		t.Fatalf("%d transactions are answered", len(order))
 	}
@@ -39,7 +42,7 @@ func TestSameKeysWait(t *testing.T) {
 			t.Fatalf("they were answered in the order %v", order)
 		}
 	}
-	if f := n.c.Stats(); f.Repeated > 1 || f.Waited != 99 {
+	if f := n.c.Stats(); f.Repeated > 1 || f.Waited != 99 || f.UnfinishedBytes != 0 {
 		t.Errorf("got %+v", f)
 	}
 	if got := n.c.Conflicts(); len(got) != 1 || got[0].Key != "hot" || got[0].Count < 99 {
