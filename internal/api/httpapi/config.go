@@ -33,8 +33,8 @@ const (
 	// writeChunkBytes is how much is written under one deadline. So a slow client can still receive a large value.
 	writeChunkBytes = 256 << 10
 
-	// lineBufferBytes is the buffer for the lines of a listing.
-	lineBufferBytes = 32 << 10
+	// lineBufferBytes is the buffer for the lines of a long response, and minLineBufferBytes that for a short one.
+	lineBufferBytes, minLineBufferBytes = 32 << 10, 1 << 10
 
 	// retryAfter is the Retry-After header, in seconds, of errors that will pass by themselves. One second is the
 	// smallest possible value; most of these errors are over by then.

@@ -115,7 +115,7 @@ func FuzzTransactionBody(f *testing.F) {
 			}
 			return
 		}
-		counted := countSteps(body) // an empty list or a repeated field counts too
+		counted, _ := countSteps(body) // an empty list or a repeated field counts too
 		if parsed := len(steps) + len(transaction.Watched); counted < parsed {
 			t.Fatalf("counted %d of %d steps", counted, parsed)
 		}
@@ -206,7 +206,7 @@ func FuzzHeaders(f *testing.F) {
 
 func TestCountStepsSkipsValues(t *testing.T) {
 	body := `{"if":[{"key":"a,\"],","absent":true}],"do":[{"put":{"key":"\\","value":"[{,,"}},{"run":["GET","a"]}]}`
-	if got := countSteps([]byte(body)); got != 3 {
-		t.Errorf("got %d steps, want 3", got)
+	if steps, args := countSteps([]byte(body)); steps != 3 || args != 1 {
+		t.Errorf("got %d steps and %d arguments, want 3 and 1", steps, args)
 	}
 }

@@ -89,7 +89,7 @@ func (x *exchange) items(key []byte) *Problem {
 		return problem
 	}
 	page.record.Key = key
-	x.writeItems(page)
+	x.writeItems(page, &held)
 	return nil
 }
 

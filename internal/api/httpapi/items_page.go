@@ -113,7 +113,7 @@ func textBytes(component *command.Reply) int {
 //	{"field":"apples","value":"3"},
 //	{"fieldBase64":"/w==","value":""}
 //	],"next":"/v1/kv/?items=2&key=cart&start=17"}
-func (x *exchange) writeItems(p *itemsPage) {
+func (x *exchange) writeItems(p *itemsPage, held *share) {
 	h := x.w.Header()
 	h.Set("ETag", quote(p.record.Revision.String()))
 	if p.record.ExpireAt != 0 {
@@ -125,7 +125,7 @@ func (x *exchange) writeItems(p *itemsPage) {
 	if x.r.Method == http.MethodHead {
 		return
 	}
-	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
+	out := x.newWriter(held)
 	_ = out.WriteByte('{')
 	writeAttributes(out, &p.record)
 	switch {

@@ -68,7 +68,7 @@ func (x *exchange) list() *Problem {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusOK)
-	out := bufio.NewWriterSize(connectionWriter{w, x.api}, lineBufferBytes)
+	out := x.newWriter(&s.held)
 	var problem *Problem
 	for {
 		s.write(out)
@@ -80,6 +80,7 @@ func (x *exchange) list() *Problem {
 			return nil // the client has gone
 		}
 		problem = s.read()
+		out = x.newWriter(&s.held)
 	}
 	if problem != nil {
 		NoteRefusal(w, problem.cause)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"context"
 	"time"
 
@@ -37,7 +38,7 @@ func (s *share) holdReply(ctx context.Context, bytes int) bool {
 // meanwhile, and is read again.
 func (s *share) holdRead(ctx context.Context, read func() *command.Reply) (*command.Reply, *Problem) {
 	reply := read()
-	size := reply.Bytes()
+	size := responseBytes(reply)
 	if s.reply.TryResize(s.replyCharge(size)) {
 		return reply, nil
 	}
@@ -45,7 +46,28 @@ func (s *share) holdRead(ctx context.Context, read func() *command.Reply) (*comm
 	if !s.holdReply(ctx, size) {
 		return nil, problemOf(errNoMemory)
 	}
-	return read(), nil
+	reply = read()
+	s.keepReply(reply) // the data may have changed
+	return reply, nil
+}
+
+// keepReply charges a reply that cannot be dropped, even if that exceeds the budget.
+func (s *share) keepReply(reply *command.Reply) { s.reply.Force(s.replyCharge(responseBytes(reply))) }
+
+// responseBytes returns the memory for sending a reply: the reply itself, the decoded form of its elements, and the
+// buffer of [exchange.newWriter].
+func responseBytes(reply *command.Reply) int {
+	const decodedBytes = 32
+	size := reply.Bytes()
+	return size + len(reply.Array)*decodedBytes + bufferBytes(size)
+}
+
+// bufferBytes returns the size of the buffer for encoding so many bytes.
+func bufferBytes(bytes int) int { return min(max(bytes/2, minLineBufferBytes), lineBufferBytes) }
+
+// newWriter returns a buffered writer for a response, whose size follows the reservation for its reply.
+func (x *exchange) newWriter(held *share) *bufio.Writer {
+	return bufio.NewWriterSize(connectionWriter{x.w, x.api}, bufferBytes(held.reply.Bytes()))
 }
 
 // replyCharge is at most the whole budget, so that a larger reply can still be sent, alone.

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bufio"
 	"net/http"
 	"net/url"
 
@@ -66,33 +65,38 @@ func (x *exchange) transact() *Problem {
 		return WriteProblemOf(katakv.Errorf(katakv.CodeInternal,
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
-	x.writeResults(steps, reply.Array)
+	x.writeResults(steps, reply.Array, &held)
 	return nil
 }
 
-// The parser holds parsedCopies of a body, and parsedStepBytes for each operation or condition.
-const parsedCopies, parsedStepBytes = 3, 400
+// The parser holds parsedCopies of a body, parsedStepBytes for each operation or condition, and parsedArgBytes for each
+// argument of a command.
+const parsedCopies, parsedStepBytes, parsedArgBytes = 3, 400, 100
+
+// unpackedStepBytes is for the call that an operation becomes before the node reserves its memory.
+const unpackedStepBytes = 500
 
 // holdParsed reserves the memory for parsing the body of a transaction. It refuses one that could never run.
 func (x *exchange) holdParsed(body []byte, held *share) *Problem {
-	steps := countSteps(body)
-	parsed := parsedCopies*len(body) + steps*parsedStepBytes
+	steps, args := countSteps(body)
+	parsed := parsedCopies*len(body) + steps*parsedStepBytes + args*parsedArgBytes
 	needed := parsed + command.TransactionBytes(steps, len(body))
 	err := command.CheckMemory("transaction", needed, x.api.config.Memory.Attainable())
 	if err != nil {
 		return problemOf(err)
 	}
-	if !held.holdInput(x.r.Context(), parsed) {
+	if !held.holdInput(x.r.Context(), parsed+min(steps*unpackedStepBytes, held.input.Limit())) {
 		return problemOf(errNoMemory)
 	}
 	return nil
 }
 
 // countSteps returns the number of operations and conditions in the body of a transaction, without parsing it: the
-// commas between them are at the second level of nesting. The parser reports any errors.
-func countSteps(body []byte) int {
-	const stepDepth = 2
-	steps, depth, inString := 1, 0, false
+// commas between them are at the second level of nesting. args counts the commas in the arrays of the verb "run", two
+// levels deeper. The parser reports any errors.
+func countSteps(body []byte) (steps, args int) {
+	const stepDepth, argDepth = 2, 4
+	steps, depth, inString, inArray := 1, 0, false, false
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
 		case c == '\\':
@@ -102,13 +106,18 @@ func countSteps(body []byte) int {
 		case inString:
 		case c == '{', c == '[':
 			depth++
+			if depth == argDepth {
+				inArray = c == '['
+			}
 		case c == '}', c == ']':
 			depth--
 		case c == ',' && depth <= stepDepth:
 			steps++
+		case c == ',' && depth == argDepth && inArray:
+			args++
 		}
 	}
-	return steps
+	return steps, args
 }
 
 // executeHeld executes a transaction, and reserves the memory of its reply.
@@ -117,8 +126,12 @@ func (x *exchange) executeHeld(op command.Operation, held *share) (*command.Repl
 	if !op.Writes() {
 		return held.holdRead(x.r.Context(), execute)
 	}
+	// The results of a write cannot be dropped. So none begins while earlier ones exceed the budget.
+	if op.ReturnsValues() && x.api.config.Memory.Replies.AwaitCapacity(x.r.Context(), held.patience) != nil {
+		return nil, problemOf(errNoMemory)
+	}
 	reply := execute()
-	held.holdReply(x.r.Context(), reply.Bytes()) // the write was applied, so its results are sent even without memory
+	held.keepReply(reply)
 	return reply, nil
 }
 
@@ -169,12 +182,12 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 }
 
 // writeResults responds to a transaction with the results of all operations, in order.
-func (x *exchange) writeResults(steps []step, replies []command.Reply) {
+func (x *exchange) writeResults(steps []step, replies []command.Reply, held *share) {
 	h := x.w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
 	x.w.WriteHeader(http.StatusOK)
-	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
+	out := x.newWriter(held)
 	_, _ = out.WriteString(`{"results":[` + "\n")
 	for i := range steps {
 		NoteRefusal(x.w, replies[i].Err)
