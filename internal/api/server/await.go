@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -33,8 +34,6 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.obligations.flush(r.w) {
 		return
 	}
-	r.reader.shed() // the wait may last for ever, and must not hold memory that others wait for
-	r.w.shed()
 	if op.Wait != nil && r.link.repliesLost { // the elements would be lost too
 		r.sequencer.End()
 		return
@@ -42,7 +41,13 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
 	draining := inPipeline && r.link.net.Gone() && !r.link.net.failed()
-	hasRoom := op.Wait == nil || r.link.turn.Yield()
+	hasRoom := op.Wait != nil && r.makeRoomToBlock(&op)
+	if !hasRoom { // it ends soon, so others can wait for its memory
+		defer r.reader.releaseAnswered()
+		if r.Failed(r.reserveInput(op.MemoryBytes())) {
+			return
+		}
+	}
 	if op.Wait != nil && (draining || !hasRoom) {
 		op.Wait = new(*op.Wait)
 		op.Wait.Timeout = time.Millisecond
@@ -72,10 +77,27 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		r.W.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 		return
 	}
-	if !hasRoom && call.Reply.NoElements() {
+	if op.Wait != nil && !hasRoom && call.Reply.NoElements() {
 		call.Reply = command.ErrorReply(errTooManyBlocked)
 	}
 	r.respond(call, e)
+}
+
+// makeRoomToBlock charges a blocking command to its connection, and returns all other memory: the wait may last for
+// ever, and must not hold what others wait for. It returns false if the node has no room.
+func (r *request) makeRoomToBlock(op *command.Operation) bool {
+	// The leader of the keys also holds them for the clients of other nodes, which reserve nothing there.
+	const maxCopies = 3
+	copies := maxCopies
+	if m := r.Topology.Map; m != nil {
+		copies = min(len(m.Nodes), maxCopies)
+	}
+	hasRoom := r.link.turn.Block(copies * max(op.MemoryBytes()-account.FreeBytes, 0))
+	if hasRoom {
+		r.reader.shed()
+		r.w.shed()
+	}
+	return hasRoom
 }
 
 // tryWithoutWaiting answers a blocking command whose elements are there, so that the replies before it need not be sent

@@ -101,13 +101,21 @@ func (t *socketTransport) WriteAll(replies []byte) (err error) {
 	t.readAheadDuring(taken.Load, func() {
 		for len(replies) > 0 && err == nil {
 			chunk := replies[:min(len(replies), deliverBytes)]
-			err = t.WriteWithin(t.server.config.WriteTimeout, chunk)
+			err = t.WriteWithin(t.writeTimeout(), chunk)
 			replies = replies[len(chunk):]
 			taken.Add(1)
 		}
 	})
 	_ = t.SetWriteDeadline(time.Time{})
 	return err
+}
+
+// writeTimeout returns how long the client may neither read nor send while replies wait for it.
+func (t *socketTransport) writeTimeout() time.Duration {
+	if t.delaysOthers {
+		return min(t.server.config.WriteTimeout, contendedStall)
+	}
+	return t.server.config.WriteTimeout
 }
 
 // readAheadDuring calls wait, which waits for the client to read replies. Meanwhile a second goroutine reads further
@@ -165,7 +173,7 @@ func (t *socketTransport) readAhead(delivering context.Context, progress func() 
 		}
 		t.backlog.add(n)
 		t.stats.recordInput()
-		_ = t.SetWriteDeadline(deadline(t.server.config.WriteTimeout)) // a client that sends is alive
+		_ = t.SetWriteDeadline(deadline(t.writeTimeout())) // a client that sends is alive
 	}
 }
 

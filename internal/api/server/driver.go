@@ -145,9 +145,10 @@ func (d *driver) needsTurn() bool {
 	if !d.link.turn.Needed() || d.w != nil {
 		return false
 	}
-	// Few connections can hold much input, and others wait for that. During CLIENT PAUSE, paused clients may have all
-	// turns, and the command that ends the pause must not wait for them.
-	return d.reader.memory.Bytes() < largeInputBytes && !d.gate.hasPause()
+	// Few connections can hold much input or its oversize lane, and those that have turns may wait for that.
+	holdsInput := d.reader.memory.Bytes() >= largeInputBytes || d.reader.memory.IsOversize()
+	// During CLIENT PAUSE, paused clients may have all turns, and the command that ends it must not wait for them.
+	return !holdsInput && !d.gate.hasPause()
 }
 
 // expectsBriefTurn reports whether the input is like that of a client which needs little memory.
@@ -169,13 +170,24 @@ func (d *driver) tryReserveMemory() bool {
 func (d *driver) awaitMemory() (connected bool) {
 	if d.needsTurn() {
 		d.link.turn.Begin(d.server.ctx, d.expectsBriefTurn())
-		if d.link.mayHaveGone(d.server.config.Now()) {
+		if d.link.mayHaveGone(d.server.config.Now()) && d.mayHaveWrites() {
 			d.reader.closeAtLimit(errGoneBeforeTurn) // for a client that has closed only its sending side
 			return false
 		}
 	}
 	_ = d.batchMemory.Resize(d.server.ctx, d.expectedBatchBytes(), batchPatience)
 	return true
+}
+
+// mayHaveWrites reports whether the input, in the parser or the socket, may have a command that writes.
+func (d *driver) mayHaveWrites() bool {
+	args, _ := d.parser.Declared()
+	isWithinRequest := args > 0 || d.transaction.open
+	if isWithinRequest || d.link.transport.HasInput() {
+		return true
+	}
+	found, pending := d.collector.findWrite(maxBatchCommands)
+	return found || pending
 }
 
 // collect performs [sequencer.Collect].

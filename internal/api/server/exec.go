@@ -120,6 +120,12 @@ func (r *request) executeTransaction(options execOptions) {
 			return
 		}
 	}
+	refusal := r.reserveInput(len(commands) * unpackedBytes)
+	defer r.reader.releaseAnswered()
+	if refusal != nil {
+		r.abortExec(refusal)
+		return
+	}
 	// Searches run first, because they must not see the transaction's writes.
 	r.searched = r.runQueuedSearches(commands)
 	call := r.runTransaction(options)
@@ -210,6 +216,7 @@ func (r *request) collectTransaction() *crossSlotTxn {
 			AbsentSince: r.transaction.absent.since(k),
 		}})
 	}
+	t.commands = make([]command.Operation, 0, len(r.transaction.commands))
 	for _, q := range r.transaction.commands {
 		selected = r.db.selectedAfter(q, selected)
 		if q.spec.FullName() == "client|caching" && r.push.Tracking().OptIn() {

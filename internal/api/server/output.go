@@ -142,7 +142,8 @@ func (o *output) deliver(replies []byte) error {
 		return nil
 	}
 	o.link.hasReadDeadline = true
-	o.link.turn.Yield() // without room, others wait until the client reads or is closed
+	hasYielded := o.link.turn.Yield()
+	o.link.socket.delaysOthers = !hasYielded
 	return o.link.transport.WriteAll(replies)
 }
 

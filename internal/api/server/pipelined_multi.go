@@ -35,10 +35,12 @@ func (c *collector) addMulti(w *workspace) (added bool) {
 	if !added && len(queued) == len(commands) && c.betweenWrites(w) {
 		call, added = pipeline.LookupCall(commands)
 	}
-	if !added {
+	unpacked := len(queued) * unpackedBytes
+	if !added || !w.reserve(unpacked) { // the handlers can wait for memory
 		c.parser.Rewind(bookmark)
 		return false
 	}
+	w.extraBytes += unpacked
 	if len(w.calls) == 0 {
 		w.tally.Args = execArgs // for the slow log
 	}

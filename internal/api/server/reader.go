@@ -152,9 +152,27 @@ func (r *reader) accountInput() bool {
 	return err == nil
 }
 
+// tryGrow raises the reservation to the connection's input and so many further bytes, if that needs no waiting.
+func (r *reader) tryGrow(bytes int) bool { return r.memory.TryResize(r.grownBy(bytes)) }
+
+// grow is tryGrow that waits. It returns false if that takes too long.
+func (r *reader) grow(bytes int) bool {
+	return r.memory.Resize(r.server.ctx, r.grownBy(bytes), r.server.config.InputWait) == nil
+}
+
+// grownBy returns the reservation with further bytes. Those count up to the size of the budget, beyond which one request
+// runs at a time anyway.
+func (r *reader) grownBy(bytes int) int {
+	return max(r.chargeFor(r.commandBytes()+min(bytes, r.memory.Limit())), r.memory.Bytes())
+}
+
 // shed returns the memory that the connection does not need while a command blocks.
 func (r *reader) shed() {
-	r.parser.ShrinkBuffer(idleBufferBytes)
+	keptBytes := idleBufferBytes
+	if r.link.turn.Needed() {
+		keptBytes = 0
+	}
+	r.parser.ShrinkBuffer(keptBytes)
 	r.releaseAnswered()
 }
 

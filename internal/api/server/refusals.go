@@ -23,6 +23,9 @@ var (
 		"closed a client that does not read: read replies without long pauses, or request less at a time")
 )
 
+var errInputBusy = katakv.Exhaustedf("this node holds too many bytes of unfinished commands; nothing was changed: " +
+	"try again later")
+
 // recordRefusal records err under a command, if it is a refusal at a limit. A nil spec means the whole connection.
 func (s *statistics) recordRefusal(spec *command.Spec, err *katakv.Error) {
 	if !refusals.Is(err) {

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/base/resp"
@@ -20,7 +21,7 @@ type responder struct {
 	status    *clientStatus
 	stats     *statistics
 	input     interface{ Pending() bool }
-	reader    interface{ shed() }
+	reader    handlerReader
 	limits    *commandLimits
 
 	identity    *identity
@@ -45,6 +46,14 @@ type handlerSequencer interface {
 	RefusesDeferred() bool
 	RefusesExec() bool
 	WatchFailed()
+}
+
+// handlerReader is [reader] as handlers use it.
+type handlerReader interface {
+	tryGrow(bytes int) bool
+	grow(bytes int) bool
+	releaseAnswered()
+	shed()
 }
 
 // handlerObligations is [obligations] as handlers use it.
@@ -106,6 +115,26 @@ func (r *request) answerWith(handler func(*request)) {
 	if r.output.shared.effects() > effects {
 		r.output.withhold(r.W, r.w.replyStart, r.pop)
 	}
+}
+
+// reserveInput charges the open transaction to the input budget, with further bytes that the handler is about to
+// allocate. They are returned by [reader.releaseAnswered]. If it must wait, it first gives up all other memory of the
+// connection, for which others may be waiting.
+func (r *request) reserveInput(bytes int) *katakv.Error {
+	reserved := r.reader.tryGrow(bytes)
+	if reserved {
+		return nil
+	}
+	connected := r.obligations.flush(r.w)
+	if !connected {
+		return errClosedWhileWaiting
+	}
+	r.w.shed()
+	reserved = r.reader.grow(bytes)
+	if !reserved {
+		return errInputBusy
+	}
+	return nil
 }
 
 // skip refuses a command that would overtake a failed write of its pipeline.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -51,7 +52,10 @@ type watchedState struct {
 
 const (
 	// argBytes is the memory for an argument or watched key besides its bytes.
-	argBytes = 24
+	argBytes = resp.ArgBytes
+	// queuedBytes is what each place in the queue of a transaction counts for: its element, and the arguments of a
+	// short command, which may fill it before the next reservation.
+	queuedBytes = 64
 	// maxWatchedBytes bounds the watched keys of a connection: some ten thousand, while applications watch a few.
 	maxWatchedBytes = 1 << 20
 	// maxTransactionArgs reserves arguments for the watched keys and their revisions, which travel in the same
@@ -70,7 +74,7 @@ var (
 )
 
 // heldBytes is the memory that the transaction holds.
-func (t *transaction) heldBytes() int { return t.bytes + t.watchedBytes }
+func (t *transaction) heldBytes() int { return t.bytes + cap(t.commands)*queuedBytes + t.watchedBytes }
 
 // end discards the queued commands and the watched keys.
 func (t *transaction) end() {
@@ -144,7 +148,11 @@ func (r *request) enqueue() *katakv.Error {
 		return err
 	}
 	t.writes = t.writes || r.Spec.Flags.Has(command.SpecWrite)
+	grows := len(t.commands) == cap(t.commands)
 	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})
+	if grows { // one read can bring thousands of commands
+		return r.reserveInput(0)
+	}
 	return nil
 }
 
@@ -222,6 +230,10 @@ func (r *request) watch() {
 		err = errManyWatched
 	}
 	calls := []router.Call{{Operation: op}}
+	if err == nil && !op.OneSlot() {
+		err = r.reserveInput(op.Bytes() + op.NumKeys()*unpackedBytes)
+		defer r.reader.releaseAnswered()
+	}
 	if err == nil && !op.OneSlot() {
 		if calls = revisionsBySlot(&op); !r.routing.acceptsSeveralSlots() {
 			err = crossSlotError(r.server.clustered())

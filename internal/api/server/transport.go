@@ -36,12 +36,17 @@ type socketTransport struct {
 	stats    *statistics
 	backlog  backlog
 	unparked chan struct{}
+	// delaysOthers is set if the connection keeps its turn while it waits for its client to read.
+	delaysOthers bool
 }
 
 var errBacklogLost = errors.New("the backlog was dropped")
 
 func newSocketTransport(s *Server, client clientSocket, stats *statistics) socketTransport {
-	return socketTransport{client, s, stats, newBacklog(&s.config.Memory.Backlogs), make(chan struct{}, 1)}
+	return socketTransport{
+		clientSocket: client, server: s, stats: stats, backlog: newBacklog(&s.config.Memory.Backlogs),
+		unparked: make(chan struct{}, 1),
+	}
 }
 
 // Receive implements [Transport]. Input that was read ahead into the backlog comes before the socket.

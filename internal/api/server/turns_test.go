@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-// crowd connections leave about 370 KiB of crowdedBytes: three turns, or 16 blocked clients.
+// crowd connections leave about 370 KiB of crowdedBytes: three turns, or 29 blocked clients.
 const crowd, crowdedBytes = 40, 1 << 20
 
 // startCrowded returns a node with crowd connections, and one more.
@@ -64,9 +65,9 @@ func TestCrowdedConnectionsTakeTurns(t *testing.T) {
 }
 
 func TestBlockedClientsOfACrowdedNodeLeaveRoom(t *testing.T) {
-	const room = 16
+	const room = 29
 	blocked, release := make(chan struct{}, crowd), make(chan struct{})
-	_, clients, other := startCrowded(t, func(_ *server.Config, b *fakeBackend) {
+	n, clients, other := startCrowded(t, func(_ *server.Config, b *fakeBackend) {
 		b.written = func(op *command.Operation) {
 			if op.Wait != nil && op.Wait.Timeout == 0 {
 				blocked <- struct{}{}
@@ -86,6 +87,98 @@ func TestBlockedClientsOfACrowdedNodeLeaveRoom(t *testing.T) {
 	other.do("RPUSH", "filled", "element")
 	if got := late.do("BLPOP", "filled", "0"); got != `["filled" "element"]` {
 		t.Errorf("a command that need not wait got %s", got)
+	}
+	if got := connect(t, n.address()).do("PING"); got != "+PONG" {
+		t.Errorf("a new client got %s", got)
+	}
+}
+
+func TestBlockedCommandReservesForItsKeys(t *testing.T) {
+	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+		config.Memory = account.New(account.Limits{Total: crowdedBytes})
+	})
+	// The command fits into the account, but would leave less than a tenth.
+	words := slices.Concat([]string{"BLPOP"}, slices.Repeat([]string{"k"}, 4200), []string{"0"})
+	got := connect(t, n.address()).do(words...)
+	if !strings.HasPrefix(got, "-TRYAGAIN this node has no memory for more blocked") {
+		t.Errorf("got %.100s", got)
+	}
+}
+
+func TestTransactionReservesBeforeItRuns(t *testing.T) {
+	const commands, leastBytes = 1000, 400
+	for name, after := range map[string]string{"alone": "", "in a pipeline": encode("PING")} {
+		t.Run(name, func(t *testing.T) {
+			memory := account.New(account.Limits{})
+			var reserved atomic.Int64
+			n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
+				config.Memory = memory
+				b.before = func(context.Context, int) { reserved.Store(int64(memory.Input.Used())) }
+			})
+			c, size := connect(t, n.address()), commands
+			if after != "" {
+				size = commands / 10 // it arrives in one read
+			}
+			c.send(encode("MULTI") + strings.Repeat(encode("INCR", "k"), size) + encode("EXEC") + after)
+			for range size + 2 {
+				c.next()
+			}
+			if reserved.Load() < int64(size*leastBytes) {
+				t.Errorf("%d commands have run with %d bytes", size, reserved.Load())
+			}
+		})
+	}
+}
+
+// Each of the transactions needs more than the budget for input, and they have all turns while they wait for it.
+func TestTransactionsOfACrowdedNodeDoNotDeadlock(t *testing.T) {
+	const commands = 200
+	_, clients, _ := startCrowded(t, func(config *server.Config, _ *fakeBackend) {
+		config.Memory = account.New(account.Limits{Total: 2 * crowdedBytes, Input: 16 << 10})
+	})
+	for _, c := range clients {
+		c.send(encode("MULTI") + strings.Repeat(encode("SET", "k", "v"), commands) + encode("EXEC"))
+	}
+	for _, c := range clients {
+		for range commands + 1 {
+			c.next()
+		}
+		if got := c.next(); !strings.HasPrefix(got, "[+OK") {
+			t.Fatalf("got %.100s", got)
+		}
+	}
+}
+
+func TestHalfClosedClientGetsItsReadsAfterALongWait(t *testing.T) {
+	const turns = 3
+	var seconds, writes atomic.Int64
+	release := make(chan struct{})
+	n, clients, reader := startCrowded(t, func(config *server.Config, b *fakeBackend) {
+		began := time.Now()
+		config.Now = func() time.Time { return began.Add(time.Duration(seconds.Load()) * time.Second) }
+		b.written = func(*command.Operation) {
+			writes.Add(1)
+			<-release
+		}
+	})
+	long := strings.Repeat("v", 500)
+	set, get := encode("SET", "k", long), encode("GET", long)
+	want := n.Metrics().ReceivedBytes + int64(turns*len(set)+len(get))
+	for _, c := range clients[:turns] {
+		c.send(set)
+	}
+	for writes.Load() < turns {
+		runtime.Gosched()
+	}
+	reader.send(get)
+	_ = reader.conn.(*net.TCPConn).CloseWrite()
+	for n.Metrics().ReceivedBytes < want {
+		runtime.Gosched()
+	}
+	seconds.Add(10)
+	close(release)
+	if got := reader.next(); strings.HasPrefix(got, "-") {
+		t.Errorf("got %s", got)
 	}
 }
 

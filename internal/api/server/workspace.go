@@ -42,7 +42,8 @@ type workspace struct {
 
 // batchState is the part of a workspace that is zero at the start of each batch.
 type batchState struct {
-	bytes int
+	// bytes is the size of the calls' arguments. extraBytes is the memory of long lists of them, and of transactions.
+	bytes, extraBytes int
 	// writes is set if one of the calls writes, and asksFrequency if one is OBJECT FREQ, which may wait for other
 	// nodes.
 	writes, asksFrequency bool
@@ -147,7 +148,9 @@ func (w *workspace) clear() {
 
 // add appends a call to the batch, and returns it.
 func (w *workspace) add(op *command.Operation, e envelope) *router.Call {
+	const usualArgs = 8 // the reservation has enough to spare for their slices
 	w.bytes += op.Bytes()
+	w.extraBytes += max(len(op.Args)-usualArgs, 0) * argBytes
 	w.writes = w.writes || op.Writes()
 	w.envelopes = append(w.envelopes, e)
 	w.calls = append(w.calls, router.Call{})
@@ -162,6 +165,10 @@ var (
 	deferredBytes = int(reflect.TypeFor[deferred]().Size())
 )
 
+// unpackedBytes is the memory of a command while its transaction waits in the node: as an operation, in the packed
+// transaction, and as a call.
+var unpackedBytes = callBytes + 2*int(reflect.TypeFor[command.Operation]().Size())
+
 // batchBytes returns the memory of the batch.
 func (w *workspace) batchBytes() int {
 	return cap(w.calls)*callBytes + cap(w.deferred)*deferredBytes + w.bytes
@@ -173,7 +180,12 @@ func (w *workspace) reserveCommand() bool {
 	if len(w.calls)+len(w.deferred) >= maxBatchCommands || w.bytes >= maxBatchBytes {
 		return false
 	}
-	needed := len(w.calls)*callBytes + len(w.deferred)*deferredBytes + w.bytes
+	return w.reserve(0)
+}
+
+// reserve reports whether the batch has the memory for its commands and further bytes. It does not block.
+func (w *workspace) reserve(bytes int) bool {
+	needed := len(w.calls)*callBytes + len(w.deferred)*deferredBytes + w.bytes + w.extraBytes + bytes
 	// A reservation covers the next doubling of the slices.
 	return needed < freeBatchBytes || needed < w.memory.Bytes() || w.memory.TryResize(2*needed)
 }

@@ -50,8 +50,8 @@ type Account struct {
 	// Jobs is for the chunks of background jobs.
 	Jobs Budget
 
-	// turns is for connections that are busy: see [Turn].
-	turns Budget
+	// turns is for connections that are busy, and yields for those that wait for a client: see [Turn].
+	turns, yields Budget
 
 	budgets []*Budget
 	total   pool
@@ -78,6 +78,7 @@ func New(limits Limits) *Account {
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
 	a.add(&a.turns, int(a.total.limit/turnShare))
+	a.add(&a.yields, int(a.total.limit))
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
 		b.allowsOversize = true
@@ -99,7 +100,9 @@ func (a *Account) add(b *Budget, limit int) {
 }
 
 // Attainable returns the most that one request can get by waiting: the total, less what the connections hold.
-func (a *Account) Attainable() int { return int(a.total.limit) - a.Connections.Used() }
+func (a *Account) Attainable() int {
+	return int(a.total.limit) - a.Connections.Used() - a.yields.Used()
+}
 
 // portion returns the most that the work for one request reserves now. What the requests behind it hold is not returned
 // until it has run, and the last quarter is for the replies of others.

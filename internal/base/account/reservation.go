@@ -16,6 +16,9 @@ func (r *Reservation) Bytes() int { return int(r.bytes) }
 // Limit returns [Budget.Limit].
 func (r *Reservation) Limit() int { return r.budget.Limit() }
 
+// IsOversize reports whether the reservation is in the oversize lane.
+func (r *Reservation) IsOversize() bool { return r.lane == &r.budget.oversize }
+
 // Release returns all bytes.
 func (r *Reservation) Release() {
 	if r.bytes > 0 {
@@ -121,7 +124,10 @@ func (b *Budget) hasRoom(more int64) bool {
 	if b == &a.turns && b.large.used.Load() > int64(a.Attainable()/turnShare) {
 		return false
 	}
-	return b == &a.Connections || more+a.unreserved.Load() <= int64(a.Free())
+	if b == &a.Connections {
+		return a.Attainable() >= int(a.total.limit/unconnectedShare)
+	}
+	return more+a.unreserved.Load() <= int64(a.Free())
 }
 
 // enter records that a lane has been charged with all bytes of the reservation, and takes them out of its last lane.

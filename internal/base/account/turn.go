@@ -9,12 +9,15 @@ const (
 	// turnBytes is what a busy connection takes besides its own reservation: a deep stack, a short batch and small
 	// replies. A brief turn has one short command. A yielded one has little but the stack.
 	turnBytes, briefTurnBytes, yieldedBytes = 32 << 10, 24 << 10, 16 << 10
+	// blockedBytes replaces yieldedBytes for a blocked client, which has neither replies nor a buffer.
+	blockedBytes = 9 << 10
 	// Turns get 1/turnShare of what the connections leave. The rest is for the requests in them.
 	turnShare = 3
 	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed that.
 	crowdedShare = 7
-	// Yielded turns leave 1/unyieldedShare of the total, so that the requests for which they wait can run.
-	unyieldedShare = 10
+	// Yielded turns leave 1/unyieldedShare of the total, so that the requests for which they wait can run. New
+	// connections leave less, 1/unconnectedShare, so that the clients which send those requests can connect.
+	unyieldedShare, unconnectedShare = 10, 16
 	// turnPatience is how long the queue for turns may stand still. Requests in progress end sooner.
 	turnPatience = time.Minute
 )
@@ -25,7 +28,7 @@ const (
 type Turn struct{ active, yielded Reservation }
 
 // NewTurn returns a turn that has not begun.
-func (a *Account) NewTurn() Turn { return Turn{a.turns.Reserve(), a.Connections.Reserve()} }
+func (a *Account) NewTurn() Turn { return Turn{a.turns.Reserve(), a.yields.Reserve()} }
 
 // Needed reports whether the node has so many connections that a turn must begin with [Turn.TryBegin] or [Turn.Begin].
 // It reads no counter that requests change.
@@ -55,17 +58,26 @@ func sizeOfTurn(isBrief bool) int {
 	return turnBytes
 }
 
-// Yield precedes a wait that only a client can end. It charges the memory to the connection, and lets another one begin
-// its turn. If the node has no room for that, it returns false and keeps the turn.
-func (t *Turn) Yield() bool {
-	if t.active.Bytes() == 0 {
-		return true
+// Yield precedes a wait for the client to read. It charges the memory to the connection, and lets another one begin its
+// turn. If the node has no room for that, it returns false and keeps the turn.
+func (t *Turn) Yield() bool { return t.active.Bytes() == 0 || t.yield(yieldedBytes) }
+
+// Block is Yield for a command that waits for elements, and holds so many bytes for its keys. If turns are needed, the
+// connection must free its buffer.
+func (t *Turn) Block(bytes int) bool {
+	if t.Needed() {
+		bytes += blockedBytes
 	}
-	a := t.active.budget.account
-	if a.Attainable()-yieldedBytes < int(a.total.limit/unyieldedShare) {
+	return t.yield(bytes)
+}
+
+func (t *Turn) yield(bytes int) bool {
+	a, before := t.active.budget.account, t.yielded.Bytes()
+	t.yielded.Force(bytes) // before the check, so that connections which yield at the same time see each other
+	if bytes > before && a.Attainable() < int(a.total.limit/unyieldedShare) {
+		t.yielded.Force(before)
 		return false
 	}
-	t.yielded.Force(yieldedBytes)
 	t.active.Release()
 	return true
 }

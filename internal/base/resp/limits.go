@@ -9,6 +9,9 @@ const (
 	// MaxInlineBytes bounds an inline command, as in Redis. Only people who type commands use them.
 	MaxInlineBytes = 64 << 10
 
+	// ArgBytes is the memory of a parsed argument besides its bytes.
+	ArgBytes = 24
+
 	// maxHeaderBytes bounds a line such as "$128\r\n". Every 64-bit number fits.
 	maxHeaderBytes = 32
 

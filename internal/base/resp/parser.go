@@ -122,17 +122,26 @@ func (p *Parser) Pending() bool { return p.argsLeft > 0 || len(p.in.unread()) > 
 // HeldBytes returns how much memory the buffer and the incomplete command take.
 func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 4*cap(p.marks) }
 
-// ComingBytes returns by how much [Parser.HeldBytes] will grow for a large argument. It is zero until a part of that
-// has arrived, because a client may declare a length and send nothing.
+// ComingBytes returns by how much the memory of the incomplete command will exceed [Parser.HeldBytes]: for the slices
+// of its arguments, and for the input of the next read. A large argument counts whole once a part of it has arrived.
+// Before that, a client may declare a length and send nothing.
 func (p *Parser) ComingBytes() int {
-	isUnderWay := p.inBulk && p.refused == nil && p.bulkLeft >= directBytes && len(p.data) >= directBytes
+	if p.argsLeft == 0 || p.refused != nil {
+		return 0
+	}
+	capacity := cap(p.data)
+	if capacity-len(p.data) < cap(p.in.data) { // the next read may fill it
+		capacity = max(capacity, min(2*capacity, p.expectedBytes()))
+	}
+	isUnderWay := p.inBulk && p.bulkLeft >= directBytes && len(p.data) >= directBytes
 	switch {
 	case !isUnderWay:
-		return 0
 	case p.argsLeft-1 > fewArgs:
-		return max(len(p.data)+p.bulkLeft-cap(p.data), 0)
+		capacity = max(capacity, len(p.data)+p.bulkLeft)
+	default:
+		capacity = max(capacity, p.expectedBytes())
 	}
-	return max(p.expectedBytes()-cap(p.data), 0)
+	return capacity - cap(p.data) + len(p.marks)*ArgBytes
 }
 
 // Declared returns the number of arguments of the incomplete command, and the bytes of those that have begun.
