@@ -103,7 +103,9 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.accesses = &accessReports{host: h, stats: n.accessStats, wake: make(chan struct{}, 1)}
 	execute := func(ctx context.Context, stage router.Batch) { n.executeStage(ctx, &stage) }
-	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: execute, Topology: n.Topology, Go: n.group.Start})
+	n.blocking = blocking.New(n.ctx, blocking.Config{
+		Execute: execute, Topology: n.Topology, Go: n.group.Start, Hold: new(n.Memory.NewTurn()).Hold,
+	})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
 		Lock: &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,

@@ -144,6 +144,10 @@ func (r *reader) chargeFor(commandBytes int) int {
 func (r *reader) accountInput() bool {
 	const argumentWeight = 256 // an element takes about as much memory and time as so many bytes of a value
 	held := r.heldInput()
+	fits := r.memory.TryResize(held)
+	if !fits { // thousands of connections may wait with what their first read has brought
+		r.parser.TrimCommand()
+	}
 	args, bytes := r.parser.Declared()
 	err := r.memory.ResizeWeighted(r.server.ctx, held, max(held, bytes+args*argumentWeight), r.server.config.InputWait)
 	if err != nil {

@@ -9,8 +9,9 @@ const (
 	// turnBytes is what a busy connection takes besides its own reservation: a deep stack, a short batch and small
 	// replies. A brief turn has one short command. A yielded one has little but the stack.
 	turnBytes, briefTurnBytes, yieldedBytes = 32 << 10, 24 << 10, 16 << 10
-	// blockedBytes replaces yieldedBytes for a blocked client, which has neither replies nor a buffer.
-	blockedBytes = 9 << 10
+	// The stacks of blocked clients may take 1/spareShare of the total in addition, and at most maxSpareBytes. The
+	// kernel then evicts pages of the program, of which a node with waiting clients uses few.
+	spareShare, maxSpareBytes = 4, 20 << 20
 	// Turns get 1/turnShare of what the connections leave. The rest is for the requests in them.
 	turnShare = 3
 	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed that.
@@ -25,10 +26,14 @@ const (
 // Turn is the memory that a connection needs from the arrival of input until it has replied. That is several times what
 // it takes when idle. So if a node has very many connections for its size, they take turns, and the others wait with
 // their input unparsed.
-type Turn struct{ active, yielded Reservation }
+type Turn struct {
+	active, yielded Reservation
+	// hasSpare is set while the connection has yieldedBytes of [Account.spare].
+	hasSpare bool
+}
 
 // NewTurn returns a turn that has not begun.
-func (a *Account) NewTurn() Turn { return Turn{a.turns.Reserve(), a.yields.Reserve()} }
+func (a *Account) NewTurn() Turn { return Turn{active: a.turns.Reserve(), yielded: a.yields.Reserve()} }
 
 // Needed reports whether the node has so many connections that a turn must begin with [Turn.TryBegin] or [Turn.Begin].
 // It reads no counter that requests change.
@@ -49,7 +54,7 @@ func (t *Turn) Begin(ctx context.Context, isBrief bool) {
 	}
 }
 
-func (t *Turn) hasBegun() bool { return t.active.Bytes()+t.yielded.Bytes() > 0 }
+func (t *Turn) hasBegun() bool { return t.active.Bytes()+t.yielded.Bytes() > 0 || t.hasSpare }
 
 func sizeOfTurn(isBrief bool) int {
 	if isBrief {
@@ -60,18 +65,21 @@ func sizeOfTurn(isBrief bool) int {
 
 // Yield precedes a wait for the client to read. It charges the memory to the connection, and lets another one begin its
 // turn. If the node has no room for that, it returns false and keeps the turn.
-func (t *Turn) Yield() bool { return t.active.Bytes() == 0 || t.yield(yieldedBytes) }
+func (t *Turn) Yield() bool { return t.active.Bytes() == 0 || t.Hold(yieldedBytes) }
 
-// Block is Yield for a command that waits for elements, and holds so many bytes for its keys. If turns are needed, the
-// connection must free its buffer.
+// Block is Yield for a command that waits for elements, and holds so many bytes for its keys. It also charges a
+// connection that needs no turn.
 func (t *Turn) Block(bytes int) bool {
-	if t.Needed() {
-		bytes += blockedBytes
+	t.hasSpare = t.hasSpare || t.active.budget.account.spare.take(yieldedBytes)
+	if !t.hasSpare {
+		bytes += yieldedBytes
 	}
-	return t.yield(bytes)
+	return t.Hold(bytes)
 }
 
-func (t *Turn) yield(bytes int) bool {
+// Hold replaces the turn by so many bytes that may be held for ever. It returns false if the node has no room for them,
+// and never blocks.
+func (t *Turn) Hold(bytes int) bool {
 	a, before := t.active.budget.account, t.yielded.Bytes()
 	t.yielded.Force(bytes) // before the check, so that connections which yield at the same time see each other
 	if bytes > before && a.Attainable() < int(a.total.limit/unyieldedShare) {
@@ -86,4 +94,8 @@ func (t *Turn) yield(bytes int) bool {
 func (t *Turn) End() {
 	t.active.Release()
 	t.yielded.Release()
+	if t.hasSpare {
+		t.hasSpare = false
+		t.active.budget.account.spare.used.Add(-yieldedBytes)
+	}
 }

@@ -1,6 +1,9 @@
 package resp
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // Parser decodes commands from the bytes of a connection. It can resume anywhere within a command.
 //
@@ -130,7 +133,7 @@ func (p *Parser) ComingBytes() int {
 		return 0
 	}
 	capacity := cap(p.data)
-	if capacity-len(p.data) < cap(p.in.data) { // the next read may fill it
+	if capacity-len(p.data) < max(cap(p.in.data), minBufferBytes) { // the next read may fill it
 		capacity = max(capacity, min(2*capacity, p.expectedBytes()))
 	}
 	isUnderWay := p.inBulk && p.bulkLeft >= directBytes && len(p.data) >= directBytes
@@ -160,6 +163,13 @@ func (p *Parser) ShrinkBuffer(keptBytes int) {
 	p.in.want = 0
 	if cap(p.in.data) > keptBytes && len(unread) <= minBufferBytes/2 {
 		p.in.data, p.in.read = append([]byte(nil), unread...), 0
+	}
+}
+
+// TrimCommand frees the spare capacity of an incomplete command of which little has arrived.
+func (p *Parser) TrimCommand() {
+	if len(p.data) <= minBufferBytes && cap(p.data) > minBufferBytes {
+		p.data = slices.Clone(p.data)
 	}
 }
 

@@ -16,7 +16,12 @@ import (
 // sweepInterval bounds how long a skipped attempt, or the refusal of a read-only cluster, is delayed.
 const sweepInterval = 100 * time.Millisecond
 
+// queueBytes is the memory of a queue. Most of it is the stack of its watch.
+const queueBytes = 20 << 10
+
 var (
+	errManyKeys = katakv.Exhaustedf("this node has no memory to wait for more keys; nothing was changed: " +
+		"wait for fewer keys, give them one hash tag, or give the node more memory")
 	errReadOnly = katakv.Errorf(katakv.CodeClosed,
 		"the cluster is read-only or a standby, and this command would take elements: connect to the primary")
 	errStopping = katakv.Errorf(katakv.CodeClusterDown,
@@ -30,6 +35,8 @@ type Config struct {
 	Topology func() *router.Topology
 	// Go starts a goroutine. It returns false if the node is stopping.
 	Go func(func()) bool
+	// Hold sets the memory of all queues, and returns false if the node has no room for it. It must not block.
+	Hold func(bytes int) bool
 }
 
 // Hub executes the commands of one node's clients.
@@ -135,6 +142,7 @@ func (h *Hub) sweep() {
 		if h.mu.sweep(); readOnly {
 			h.mu.wakeConsumers()
 		}
+		h.config.Hold(len(h.mu.bySource) * queueBytes)
 		more = len(h.mu.bySource) > 0
 		h.mu.sweeping = more
 		h.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,9 @@ type cluster struct {
 	t       *testing.T
 	hub     *blocking.Hub
 	replies chan command.Reply
+	// held is the memory that the hub has asked for last. With isFull it gets none.
+	held   atomic.Int64
+	isFull atomic.Bool
 
 	mu                  sync.Mutex
 	store               *kvtest.Store
@@ -59,6 +63,10 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		})
 		c.hub = blocking.New(t.Context(), blocking.Config{
 			Execute: c.execute, Topology: func() *router.Topology { return c.topology }, Go: goroutines.Start,
+			Hold: func(bytes int) bool {
+				c.held.Store(int64(bytes))
+				return !c.isFull.Load()
+			},
 		})
 		test(t, c)
 	})
@@ -434,4 +442,27 @@ func TestOtherTypeDoesNotFailATimeout(t *testing.T) {
 			c.want(2*time.Second, 1, "nil")
 		})
 	}
+}
+
+func TestQueuesReserveTheirMemory(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.block(1, "BLPOP a b 0")
+		one := c.held.Load()
+		c.block(1, "BLPOP b a 0")
+		if one == 0 || c.held.Load() != one {
+			t.Errorf("one client holds %d bytes, and two with the same keys %d", one, c.held.Load())
+		}
+		c.write("RPUSH a first second")
+		c.want(time.Second, 2, "a")
+		if c.held.Load() != 0 {
+			t.Errorf("%d bytes are held without clients", c.held.Load())
+		}
+
+		c.isFull.Store(true)
+		c.block(1, "BLPOP a b 0")
+		c.want(0, 1, "no memory")
+		c.write("RPUSH b element")
+		c.block(1, "BLPOP a b 0")
+		c.want(0, 1, "element")
+	})
 }

@@ -55,6 +55,13 @@ func (w *waiter) run(ctx context.Context) {
 	}
 	call.Reply = command.Reply{Kind: command.ReplyNilArray}
 	asleep := w.join()
+	if w.client == nil {
+		w.attempt(ctx, false)
+		if call.Reply.NoElements() {
+			call.Reply = command.ErrorReply(errManyKeys)
+		}
+		return
+	}
 	defer w.leave()
 	for ; asleep || !w.try(ctx); asleep = false {
 		select {
@@ -106,6 +113,7 @@ func (w *waiter) timeOut(ctx context.Context) {
 // join registers the blocked command in the hub's wait queues, one for each of its keys, so that it is woken when a key
 // may have elements. It reports whether the client starts asleep: if many others already wait for all its keys, it
 // relies on their watches and skips its own first attempt. Otherwise the caller must make that attempt.
+// w.client stays nil if the node has no memory for the queues.
 func (w *waiter) join() (asleep bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	op, wait := &call.Operation, call.Operation.Wait
@@ -128,6 +136,16 @@ func (w *waiter) join() (asleep bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer panics.Fatal() // all blocked clients share the queues
+	needed := len(h.mu.bySource)
+	for _, s := range sources {
+		if h.mu.bySource[s] == nil {
+			needed++
+		}
+	}
+	hasRoom := h.config.Hold(needed * queueBytes)
+	if !hasRoom {
+		return false
+	}
 	// The sweeper must run while there are queues: it wakes the clients that no watch will wake, such as one that has
 	// skipped its attempt.
 	if !h.mu.sweeping {
