@@ -30,9 +30,12 @@ type reader struct {
 // prepare sets the memory and the deadline for the next read of the socket. It returns false if the connection must
 // close.
 func (r *reader) prepare() bool {
-	r.parser.Space(readBytes) // grows the buffer now, so that its new size is charged
 	r.renewAfterCommand()
 	fits := r.memory.TryResize(r.heldInput())
+	if fits {
+		r.parser.Space(readBytes) // grows the buffer now, so that its new size is charged
+		fits = r.memory.TryResize(r.heldInput())
+	}
 	switch {
 	case !fits: // the connection is about to wait, and reads nothing meanwhile
 		r.parser.ShrinkBuffer(0)
@@ -144,10 +147,6 @@ func (r *reader) chargeFor(commandBytes int) int {
 func (r *reader) accountInput() bool {
 	const argumentWeight = 256 // an element takes about as much memory and time as so many bytes of a value
 	held := r.heldInput()
-	fits := r.memory.TryResize(held)
-	if !fits { // thousands of connections may wait with what their first read has brought
-		r.parser.TrimCommand()
-	}
 	args, bytes := r.parser.Declared()
 	err := r.memory.ResizeWeighted(r.server.ctx, held, max(held, bytes+args*argumentWeight), r.server.config.InputWait)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-// crowd connections leave about 370 KiB of crowdedBytes: three turns, or 32 blocked clients.
+// crowd connections leave about 370 KiB of crowdedBytes: three turns, or 16 blocked clients.
 const crowd, crowdedBytes = 40, 1 << 20
 
 // startCrowded returns a node with crowd connections, and one more.
@@ -65,7 +65,7 @@ func TestCrowdedConnectionsTakeTurns(t *testing.T) {
 }
 
 func TestBlockedClientsOfACrowdedNodeLeaveRoom(t *testing.T) {
-	const room = 32
+	const room = 16
 	blocked, release := make(chan struct{}, crowd), make(chan struct{})
 	n, clients, other := startCrowded(t, func(_ *server.Config, b *fakeBackend) {
 		b.written = func(op *command.Operation) {

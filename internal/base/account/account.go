@@ -52,8 +52,6 @@ type Account struct {
 
 	// turns is for connections that are busy, and yields for those that wait for a client: see [Turn].
 	turns, yields Budget
-	// spare is for blocked clients, and is no part of the total: see spareShare.
-	spare pool
 
 	budgets []*Budget
 	total   pool
@@ -81,7 +79,6 @@ func New(limits Limits) *Account {
 	a.add(&a.Jobs, limits.Jobs)
 	a.add(&a.turns, int(a.total.limit/turnShare))
 	a.add(&a.yields, int(a.total.limit))
-	a.spare.limit = min(a.total.limit/spareShare, maxSpareBytes)
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
 	for _, b := range []*Budget{&a.Input, &a.Operations, &a.LongReads, &a.Jobs} {
 		b.allowsOversize = true

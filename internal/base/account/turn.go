@@ -9,9 +9,6 @@ const (
 	// turnBytes is what a busy connection takes besides its own reservation: a deep stack, a short batch and small
 	// replies. A brief turn has one short command. A yielded one has little but the stack.
 	turnBytes, briefTurnBytes, yieldedBytes = 32 << 10, 24 << 10, 16 << 10
-	// The stacks of blocked clients may take 1/spareShare of the total in addition, and at most maxSpareBytes. The
-	// kernel then evicts pages of the program, of which a node with waiting clients uses few.
-	spareShare, maxSpareBytes = 4, 20 << 20
 	// Turns get 1/turnShare of what the connections leave. The rest is for the requests in them.
 	turnShare = 3
 	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed that.
@@ -26,11 +23,7 @@ const (
 // Turn is the memory that a connection needs from the arrival of input until it has replied. That is several times what
 // it takes when idle. So if a node has very many connections for its size, they take turns, and the others wait with
 // their input unparsed.
-type Turn struct {
-	active, yielded Reservation
-	// hasSpare is set while the connection has yieldedBytes of [Account.spare].
-	hasSpare bool
-}
+type Turn struct{ active, yielded Reservation }
 
 // NewTurn returns a turn that has not begun.
 func (a *Account) NewTurn() Turn { return Turn{active: a.turns.Reserve(), yielded: a.yields.Reserve()} }
@@ -54,7 +47,7 @@ func (t *Turn) Begin(ctx context.Context, isBrief bool) {
 	}
 }
 
-func (t *Turn) hasBegun() bool { return t.active.Bytes()+t.yielded.Bytes() > 0 || t.hasSpare }
+func (t *Turn) hasBegun() bool { return t.active.Bytes()+t.yielded.Bytes() > 0 }
 
 func sizeOfTurn(isBrief bool) int {
 	if isBrief {
@@ -69,13 +62,7 @@ func (t *Turn) Yield() bool { return t.active.Bytes() == 0 || t.Hold(yieldedByte
 
 // Block is Yield for a command that waits for elements, and holds so many bytes for its keys. It also charges a
 // connection that needs no turn.
-func (t *Turn) Block(bytes int) bool {
-	t.hasSpare = t.hasSpare || t.active.budget.account.spare.take(yieldedBytes)
-	if !t.hasSpare {
-		bytes += yieldedBytes
-	}
-	return t.Hold(bytes)
-}
+func (t *Turn) Block(bytes int) bool { return t.Hold(yieldedBytes + bytes) }
 
 // Hold replaces the turn by so many bytes that may be held for ever. It returns false if the node has no room for them,
 // and never blocks.
@@ -94,8 +81,4 @@ func (t *Turn) Hold(bytes int) bool {
 func (t *Turn) End() {
 	t.active.Release()
 	t.yielded.Release()
-	if t.hasSpare {
-		t.hasSpare = false
-		t.active.budget.account.spare.used.Add(-yieldedBytes)
-	}
 }

@@ -108,5 +108,9 @@ func reserve(data []byte, n, target int) []byte {
 		return data
 	}
 	size := max(len(data)+n, min(2*(len(data)+n), target))
+	isFirstPart := len(data) < n && size < target
+	if isFirstPart { // thousands of connections may wait for memory with theirs
+		size = len(data) + n
+	}
 	return append(make([]byte, 0, size), data...)
 }

@@ -1,9 +1,6 @@
 package resp
 
-import (
-	"errors"
-	"slices"
-)
+import "errors"
 
 // Parser decodes commands from the bytes of a connection. It can resume anywhere within a command.
 //
@@ -134,7 +131,8 @@ func (p *Parser) ComingBytes() int {
 	}
 	capacity := cap(p.data)
 	if capacity-len(p.data) < max(cap(p.in.data), minBufferBytes) { // the next read may fill it
-		capacity = max(capacity, min(2*capacity, p.expectedBytes()))
+		filled := max(capacity, len(p.data)+min(len(p.data), minBufferBytes))
+		capacity = max(capacity, min(2*filled, p.expectedBytes()))
 	}
 	isUnderWay := p.inBulk && p.bulkLeft >= directBytes && len(p.data) >= directBytes
 	switch {
@@ -163,13 +161,6 @@ func (p *Parser) ShrinkBuffer(keptBytes int) {
 	p.in.want = 0
 	if cap(p.in.data) > keptBytes && len(unread) <= minBufferBytes/2 {
 		p.in.data, p.in.read = append([]byte(nil), unread...), 0
-	}
-}
-
-// TrimCommand frees the spare capacity of an incomplete command of which little has arrived.
-func (p *Parser) TrimCommand() {
-	if len(p.data) <= minBufferBytes && cap(p.data) > minBufferBytes {
-		p.data = slices.Clone(p.data)
 	}
 }
 
@@ -264,6 +255,9 @@ func (p *Parser) argument() error {
 	if unread := p.in.unread(); p.bulkLeft > 0 && len(unread) > 0 {
 		chunk := unread[:min(p.bulkLeft, len(unread))]
 		if p.refused == nil {
+			if p.data == nil { // the command is incomplete, so all input belongs to it
+				p.data = make([]byte, 0, min(len(unread), p.expectedBytes()))
+			}
 			p.data = append(reserve(p.data, len(chunk), p.expectedBytes()), chunk...)
 		} else if p.argsLeft == p.argCount {
 			p.refused = p.refused.withName(chunk)
