@@ -18,22 +18,37 @@ type deadlines struct {
 	// active has every unanswered group, and some answered ones, by deadline.
 	active []*group
 	live   int // number of unanswered groups in active
+	// endedBytes is the memory of the groups that were answered since the last compaction.
+	endedBytes int
 	// busy are the nodes that report large work; see [policy.withOvertime].
 	busy []katakv.NodeID
 }
 
-// minCompact is the length of deadlines.active below which answered groups are not worth removing.
-const minCompact = 1024
+// An answered group takes about groupBytes besides its arguments. The list of deadlines is compacted once such groups
+// may hold minCompactBytes, and liveCompactBytes for each unanswered group, which makes the scan worth its time.
+const groupBytes, minCompactBytes, liveCompactBytes = 1 << 10, 1 << 20, 256
 
-// add starts to track the deadline of a request to a shard (a group). Answered requests normally leave the list of
-// deadlines only at its front, so one slow request would keep thousands in memory. The list is therefore compacted when
-// most of it is answered.
+// add starts to track the deadline of a request to a shard (a group).
 func (d *deadlines) add(g *group) {
-	if len(d.active) >= minCompact && len(d.active) > 4*d.live {
-		d.active = slices.DeleteFunc(d.active, (*group).ended)
-	}
 	d.live++
 	d.active = append(d.active, g)
+}
+
+// end counts a group as answered. It keeps its operations, which a core may still use.
+func (d *deadlines) end(g *group) {
+	d.live--
+	d.endedBytes += groupBytes
+	for i := range g.request.Operations {
+		d.endedBytes += g.request.Operations[i].Bytes()
+	}
+}
+
+// compact removes all answered groups if they may hold much memory. They normally leave the list only at its front, so
+// one slow request or blocked client would keep thousands of them, with their values.
+func (d *deadlines) compact() {
+	if d.endedBytes >= minCompactBytes+d.live*liveCompactBytes {
+		d.active, d.endedBytes = slices.DeleteFunc(d.active, (*group).ended), 0
+	}
 }
 
 // dropAnswered removes the answered groups at the front of the list, and passes them to dropped.

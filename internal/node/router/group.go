@@ -148,5 +148,5 @@ func (r *Router) endGroup(g *group) {
 	}
 	r.admission.loads.end(g, true)
 	g.batch, g.fragments = nil, nil
-	r.deadlines.live--
+	r.deadlines.end(g)
 }

@@ -205,6 +205,7 @@ func New(timeout time.Duration, boot katakv.BootID) *Router {
 // Effects returns the effects since the last call.
 func (r *Router) Effects() Effects {
 	r.coordinate()
+	r.deadlines.compact()
 	out := r.out
 	r.out = Effects{}
 	return out

@@ -313,3 +313,19 @@ func TestAnsweredGroupsAreLetGo(t *testing.T) {
 		t.Errorf("%d groups are held for one unanswered", n)
 	}
 }
+
+func TestLargeValuesAreLetGo(t *testing.T) {
+	h := newHarness(t)
+	h.start(router.Forward, set(h.key(2, 0))) // never answered
+	h.router.Effects()
+	large := command.New("set", h.key(1, 0), make([]byte, 2<<20))
+	for range 10 {
+		h.start(router.Forward, large)
+		fx := h.router.Effects()
+		h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Replies: []command.Reply{command.OKReply()}}})
+		h.router.Effects()
+	}
+	if n := h.router.Held(); n != 1 {
+		t.Errorf("%d groups are held for one unanswered", n)
+	}
+}
