@@ -163,8 +163,8 @@ func (r *reader) grow(bytes int) bool {
 	return r.memory.Resize(r.server.ctx, r.grownBy(bytes), r.server.config.InputWait) == nil
 }
 
-// grownBy returns the reservation with further bytes. Those count up to the size of the budget, beyond which one request
-// runs at a time anyway.
+// grownBy returns the reservation with further bytes. Those count up to the size of the budget, beyond which one
+// request runs at a time anyway.
 func (r *reader) grownBy(bytes int) int {
 	return max(r.chargeFor(r.commandBytes()+min(bytes, r.memory.Limit())), r.memory.Bytes())
 }

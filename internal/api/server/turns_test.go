@@ -263,3 +263,32 @@ func TestClosedClientFinishesInOneTurn(t *testing.T) {
 		return nil
 	})
 }
+
+// The blocked clients leave no room for a further turn to be yielded.
+func TestClientThatKeepsATurnMustRead(t *testing.T) {
+	t.Parallel()
+	const room = 16
+	blocked, release := make(chan struct{}, crowd), make(chan struct{})
+	n, clients, deaf := startCrowded(t, func(config *server.Config, b *fakeBackend) {
+		config.WriteTimeout = time.Hour
+		b.written = func(op *command.Operation) {
+			if op.Wait != nil {
+				blocked <- struct{}{}
+				<-release
+			}
+		}
+	})
+	defer close(release)
+	clients[room].do("SET", "k", strings.Repeat("v", 200_000))
+	for _, c := range clients[:room] {
+		c.send(encode("BLPOP", "list", "0"))
+		<-blocked
+	}
+	deaf.send(strings.Repeat(encode("GET", "k"), 150))
+	require.Eventually(t, time.Minute, func() error {
+		if n.Connections() > crowd {
+			return errors.New("the client keeps its turn")
+		}
+		return nil
+	})
+}
