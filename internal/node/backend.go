@@ -156,6 +156,7 @@ func (n *Node) openEngine(m *backend) error {
 		ReadsYield:     true,
 		Logger:         n.cfg.Logger,
 		Barrier:        n.Sync,
+		Relieved:       n.reactor.Relieved,
 		OnFlush: func() {
 			if m.flusher != nil {
 				notify(m.flusher.wake)
@@ -208,7 +209,8 @@ func (n *Node) buildCore(
 	cfg.Retention = retentionDisk{dir: n.dir.Path(), watch: &n.disk}
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
-	cfg.Congested, cfg.Accesses = n.Spool.Congested, n.accesses
+	cfg.Congested = func() bool { return n.Spool.Congested() || m.engine.Congested() }
+	cfg.Accesses = n.accesses
 	cfg.CommandMemory = kv.CommandMemory{
 		HeldBytes: n.cfg.HeldBytes, ShareBytes: int(n.cfg.MemoryBytes / commandShare),
 		BriefBytes: n.cfg.Account.Reads / briefShare, Large: new(largeelements.Table),

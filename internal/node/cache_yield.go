@@ -40,11 +40,15 @@ func (c *cacheYield) adjust() bool {
 // A very large request waits up to maxFlushWait for the memtables of the last one, and checks them every flushPoll.
 const maxFlushWait, flushPoll = 5 * time.Second, 5 * time.Millisecond
 
-// makeRoom is called once a very large request has its reservation. If memory is short, the caches yield, and the
-// engine hurries to write its full memtables: no reservation covers those.
+// makeRoom is called once a very large request has its reservation. If memory is short, the caches yield. Then, and
+// after a very large commit, the engine hurries to write its full memtables: no reservation covers those.
 func (n *Node) makeRoom() {
 	m := n.backend.Load()
-	if m == nil || !m.caches.adjust() {
+	if m == nil {
+		return
+	}
+	isShort := m.caches.adjust()
+	if !isShort && !m.engine.Congested() {
 		return
 	}
 	began := clock.Monotonic()

@@ -170,6 +170,7 @@ func (r *Replica) Finish(out *Output) {
 	for _, m := range r.committed.responses {
 		r.raft.step(m)
 	}
+	clear(r.committed.responses) // they refer to their entries
 	r.committed.responses = r.committed.responses[:0]
 	r.writes.beginEvaluating()
 	r.writes.updateLimits(out)

@@ -136,3 +136,16 @@ func (t *Tables) CommitRun(r *Run) {
 	defer t.commits.Unlock()
 	t.setTables(slices.Concat([]*table{{}, sealed}, *t.all.Load()))
 }
+
+// RunBytes returns the part of [Tables.Bytes] that runs take.
+func (t *Tables) RunBytes() (bytes int64) {
+	for _, table := range *t.all.Load() {
+		if table.run != nil {
+			bytes += table.bytes.Load()
+		}
+	}
+	return bytes
+}
+
+// IsRun reports whether the table is a [Run].
+func (s Sealed) IsRun() bool { return s.table.run != nil }

@@ -449,3 +449,28 @@ func TestManyPointReadsOfASnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestVeryLargeCommitCongestsUntilItIsWritten(t *testing.T) {
+	mayWrite, relieved := make(chan struct{}), make(chan struct{}, 1)
+	e := open(t, vfs.NewMem(), func(o *pebble.Options) {
+		o.MemTableBytes, o.Relieved = 256<<10, func() { relieved <- struct{}{} }
+		o.Barrier = func() error {
+			<-mayWrite
+			return nil
+		}
+	})
+	keys := make([]string, 40_000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key", i)
+	}
+	write(t, e, "value", keys...)
+	if !e.Congested() || len(enginetest.Contents(t, e)) != len(keys) {
+		t.Errorf("before it is written: congested %t, or keys are missing", e.Congested())
+	}
+	close(mayWrite)
+	<-relieved
+	if e.Congested() || len(enginetest.Contents(t, e)) != len(keys) {
+		t.Errorf("once it is written: congested %t, or keys are missing", e.Congested())
+	}
+	closeEngine(t, e)
+}

@@ -135,6 +135,8 @@ type Options struct {
 
 	// OnFlush is called after each flush, when Durable shows its effect. The package comment says what it may do.
 	OnFlush func()
+	// Relieved is called when [Engine.Congested] may have turned false. It must not block.
+	Relieved func()
 	// Fatal is called when the engine can no longer be trusted, such as after a failed write or sync or for a corrupt
 	// file. It must stop the process. If it returns, the goroutine that met the error blocks for ever. Nil panics.
 	// [disk.Full] tells whether the error is only a full disk: then the data is intact and can be opened again.

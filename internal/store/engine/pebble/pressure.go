@@ -22,6 +22,13 @@ func (e *Engine) Pressure() engine.Pressure {
 	return max(pressure, memtablePressure(e.memtables.Newest(), w.tableBytes))
 }
 
+// Congested reports whether very large commits that Pebble does not have yet take more memory than all memtables
+// usually do. Writes should wait until [Options.Relieved] is called. It takes no lock.
+func (e *Engine) Congested() bool { return e.memtables.RunBytes() > e.writer.mostBytes() }
+
+// mostBytes returns the size of the memtables when all are full.
+func (w *tableWriter) mostBytes() int64 { return (maxSealed + 1) * w.tableBytes }
+
 // HurrySealed writes full memtables at full speed while it calls wait, until none is left or wait returns false. It is
 // for a caller that needs their memory: beside reads, the throttle would take seconds for very many small records.
 func (e *Engine) HurrySealed(wait func() bool) {

@@ -49,6 +49,7 @@ type tableWriter struct {
 	log        *slog.Logger
 	fatal      func(error)
 	onFlush    func()
+	relieved   func() // may be nil
 	barrier    func() error
 
 	// counting guards db, which is nil unless it is open. It also keeps an older count from replacing a newer one.
@@ -75,6 +76,7 @@ func newTableWriter(o *Options) *tableWriter {
 	w := &tableWriter{
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
+		relieved: o.Relieved,
 	}
 	if w.barrier = o.Barrier; w.barrier == nil {
 		w.barrier = func() error { return nil }
@@ -221,7 +223,7 @@ func (e *Engine) updateThrottle() {
 	w := e.writer
 	m := w.measureLayers()
 	flushesLag := len(w.sealTokens) == maxSealed || m.MemTable.Count > backlogMemTables
-	isOversized := e.memtables.Bytes() > (maxSealed+1)*w.tableBytes // after a very large commit
+	isOversized := e.memtables.Bytes() > w.mostBytes() // after a very large commit
 	// Pebble also compacts a deep level 0 into itself, throttled like a flush, and no other compaction can have those
 	// tables meanwhile.
 	w.throttle.backlog.Store(flushesLag || isOversized || m.Levels[0].Sublevels >= urgentLayers)
@@ -245,11 +247,18 @@ func (e *Engine) writeSealed(limit int) error {
 	e.writer.writeMu.Lock()
 	defer e.writer.writeMu.Unlock()
 	for range limit {
-		written, err := e.memtables.WriteOldest(e.write)
+		isRun := false
+		written, err := e.memtables.WriteOldest(func(m memtable.Sealed) error {
+			isRun = m.IsRun()
+			return e.write(m)
+		})
 		if !written || err != nil {
 			return err
 		}
 		<-e.writer.sealTokens
+		if isRun && e.writer.relieved != nil {
+			e.writer.relieved()
+		}
 		if !e.writer.manual {
 			e.updateThrottle()
 		}
