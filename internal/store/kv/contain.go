@@ -21,7 +21,7 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
 	if t.mode != modeRead {
 		changes = t.eval.pending.changes
-		if len(op.Args) > maxKeptWrites {
+		if len(op.Args) > maxKeptWrites && !t.read.view.warmsUp { // a warm-up stops early
 			t.eval.pending.expect(op)
 		}
 	}

@@ -219,6 +219,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	// log, or a new leader with a slower clock would show the key again.
 	if empty && !d.audit && !d.logsTime && len(d.events) == 0 {
 		e.settleSweeps()
+		d.release()
 		return nil, nil
 	}
 	// The effects are valid only for the slots for which they were evaluated. Replicas skip the entry if a split has

@@ -110,7 +110,7 @@ func (w *writes) clear() {
 // release frees a long list once it is encoded, before Raft copies the entry. Only clear may change w afterwards.
 // The list stays if [Evaluator.Changed] has yet to look at it.
 func (w *writes) release() {
-	if len(w.list) > maxKeptWrites && len(w.changed) == 0 {
+	if cap(w.list) > maxKeptWrites && len(w.changed) == 0 {
 		w.released, w.list, w.records, w.unapplied = len(w.list), nil, nil, nil
 		w.subkeys, w.others = index{}, index{}
 	}
