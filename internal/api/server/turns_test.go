@@ -279,12 +279,11 @@ func TestClientThatKeepsATurnMustRead(t *testing.T) {
 		}
 	})
 	defer close(release)
-	clients[room].do("SET", "k", strings.Repeat("v", 200_000))
 	for _, c := range clients[:room] {
 		c.send(encode("BLPOP", "list", "0"))
 		<-blocked
 	}
-	deaf.send(strings.Repeat(encode("GET", "k"), 150))
+	deaf.send(strings.Repeat(encode("COMMAND"), 200)) // long replies to so little input that it needs a turn
 	require.Eventually(t, time.Minute, func() error {
 		if n.Connections() > crowd {
 			return errors.New("the client keeps its turn")
