@@ -169,7 +169,11 @@ func (d *driver) tryReserveMemory() bool {
 // It returns false if the client has given up while it waited for its turn: it may have sent its writes elsewhere.
 func (d *driver) awaitMemory() (connected bool) {
 	if d.needsTurn() {
-		d.link.turn.Begin(d.server.ctx, d.expectsBriefTurn())
+		hasBegun := d.link.turn.TryBegin(d.expectsBriefTurn())
+		if !hasBegun { // most connections of the node may be in this queue
+			d.parser.ShrinkBuffer(0)
+			d.link.turn.Begin(d.server.ctx, d.expectsBriefTurn())
+		}
 		if d.link.mayHaveGone(d.server.config.Now()) && d.mayHaveWrites() {
 			d.reader.closeAtLimit(errGoneBeforeTurn) // for a client that has closed only its sending side
 			return false
