@@ -90,7 +90,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.Invalidations = tracking.NewReporter(h, tracking.DefaultMaxKeys(n.cfg.MemoryBytes))
 	n.PubSub = channels.NewBroker(h, boot, n.cfg.Account.Reads/retainedPublicationsShare)
 	n.Search = queries.New(n.ctx, queries.Config{
-		Topology: n.Topology, Execute: uncounted{n}.Run, Engine: h.Engine, Random: newSeed,
+		Topology: n.Topology, Execute: uncounted{n}.Run, Engine: h.Engine, Random: newSeed, Memory: &n.Memory.LongReads,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scriptsource.New(n, n.Search, n.cfg.ScriptCacheBytes)

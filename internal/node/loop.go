@@ -197,9 +197,14 @@ func (n *Node) answerSearch(c *replica.LongRead) {
 		for n.ctx.Err() == nil && n.reactor.Clogged() && !gone() { // the answer could not be sent yet
 			<-clock.After(reactor.RouterInterval)
 		}
+		memory := n.Memory.LongReads.Reserve()
+		defer memory.Release()
 		n.coreAnswered([]replica.Completion{c.Search(func(op *command.Operation, latest int64) command.Reply {
-			return n.Search.Answer(op, c.Request().Shard, latest, gone)
+			return n.Search.Answer(op, c.Request().Shard, latest, &memory, gone)
 		})})
+		if memory.Bytes() >= largeAnswerBytes { // the answer may still be in a send queue
+			awaitDrained(n.transport.Stats, n.Memory.Reads.Limit())
+		}
 	})
 	if !started {
 		n.rejectStopped([]*replica.Request{c.Request()})

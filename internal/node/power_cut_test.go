@@ -133,7 +133,7 @@ func (l *lone) start(mode node.SyncMode) {
 	}
 	n, err := node.Open(cfg)
 	l.must(err)
-	l.Node, l.search = n, ft.New(n, n.Changes, n.Search, n.Activity, 1<<30)
+	l.Node, l.search = n, ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, 1<<30)
 	n.Start()
 }
 

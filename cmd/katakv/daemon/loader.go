@@ -66,7 +66,7 @@ func startLoader(
 	l.server = server.New(server.Config{
 		Listener: l.listener, Mode: router.Forward, Logger: logger, Activity: n.Activity, WriteTimeout: loaderTimeout,
 		Backend: redisBackend{n, n.Changes, n.PubSub, n.Invalidations}, DropIndexes: n.Search.DropAll,
-		Search: ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes),
+		Search: ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes),
 	})
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go func() {

@@ -123,7 +123,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var httpServer *admin.Server
 	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
-	search := ft.New(n, n.Changes, n.Search, n.Activity, memory.SearchBytes)
+	search := ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes)
 	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{

@@ -46,19 +46,24 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
 	call.Database, call.User, call.AwaitCapacity = x.database, x.user, x.awaitCapacity
+	limit, isHeld := max(x.api.config.Memory.Replies.Limit(), katakv.MaxValueBytes), false
+	call.HoldReply = func(reply *command.Reply) {
+		size := reply.Bytes()
+		isHeld = size <= limit && held.holdReply(x.r.Context(), size)
+	}
 	reply := x.metered(command.Operation{Spec: call.Spec, Args: call.Args}, func(calls []router.Call) {
 		calls[0].Reply = x.api.config.Search.Execute(x.r.Context(), call)
 	}).Reply
-	switch size, limit := reply.Bytes(), max(x.api.config.Memory.Replies.Limit(), katakv.MaxValueBytes); {
+	switch {
 	case call.NoIndex:
 		return nil, NewProblem(http.StatusNotFound, codeNotFound,
 			"no such index in this database: GET "+indexesPath+" lists the indexes")
 	case reply.Kind == command.ReplyError:
 		return nil, problemOf(reply.Err)
-	case size > limit:
+	case !isHeld && reply.Bytes() > limit:
 		return nil, problemOf(katakv.Errorf(katakv.CodeTooLarge,
 			`the result exceeds %d MiB: use a smaller "limit", or "return" fewer fields`, limit>>20))
-	case !held.holdReply(x.r.Context(), size):
+	case !isHeld:
 		return nil, problemOf(errNoMemory)
 	}
 	h := x.w.Header()

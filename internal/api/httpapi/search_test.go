@@ -17,7 +17,11 @@ import (
 
 type searcherFunc func(*ft.Call) command.Reply
 
-func (f searcherFunc) Execute(_ context.Context, call *ft.Call) command.Reply { return f(call) }
+func (f searcherFunc) Execute(_ context.Context, call *ft.Call) command.Reply {
+	reply := f(call)
+	call.HoldReply(&reply)
+	return reply
+}
 
 // TestSearchesShareTheMemoryBudget has replies of as many MiB as the index's name has bytes. Real searches are in
 // test/search.

@@ -43,6 +43,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
 		User: r.identity.user, Client: r.link.net, Forward: r.Forward, OnIndex: r.confirmDocuments,
+		HoldReply: r.output.replies.hold,
 		AwaitCapacity: func() error {
 			// A transaction must not wait for its own share.
 			if r.output.replies.memory.Bytes() == 0 && !r.output.replies.awaitBudget() {
@@ -55,7 +56,6 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	if d := call.Denial; d.Reason != access.Allowed {
 		r.server.recorder.LogDenial(r.status, d.Reason, d.Object, call.User.Name(), r.identity.denialContext())
 	}
-	r.output.replies.hold(&reply)
 	return &reply
 }
 

@@ -49,6 +49,10 @@ type Account struct {
 	Backlogs Budget
 	// Jobs is for the chunks of background jobs.
 	Jobs Budget
+	// Searches is for the results of queries on their clients' node. It has the size of LongReads, which shards use.
+	Searches Budget
+	// Indexing is for documents on their way into a search index. It has the size of Jobs, but queries wait for it.
+	Indexing Budget
 
 	// turns is for connections that are busy, and yields for those that wait for a client: see [Turn].
 	turns, yields Budget
@@ -77,6 +81,8 @@ func New(limits Limits) *Account {
 	a.add(&a.Spills, limits.Spills)
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
+	a.add(&a.Searches, limits.LongReads)
+	a.add(&a.Indexing, limits.Jobs)
 	a.add(&a.turns, int(a.total.limit/turnShare))
 	a.add(&a.yields, int(a.total.limit))
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
@@ -87,6 +93,8 @@ func New(limits Limits) *Account {
 		b.mayOverdraw = true
 	}
 	a.Operations.isEstimated, a.LongReads.isEstimated = true, true
+	a.Searches.allowsOversize, a.Searches.mayOverdraw, a.Searches.isEstimated = true, true, true
+	a.Indexing.mayOverdraw = true
 	return a
 }
 

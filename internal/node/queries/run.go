@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/router"
@@ -126,7 +127,9 @@ func (s *Service) execute(c *caller, request *search.Request, operations []comma
 			replies[at] = gather.Unavailable()
 		default:
 			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Origin: request}
-			replies[at] = s.answer(&operations[at], task, c.Gone)
+			memory := s.cfg.Memory.Reserve()
+			defer memory.Release() // the query's own reservation covers the answer
+			replies[at] = s.answer(&operations[at], task, &memory, c.Gone)
 		}
 	})
 	return replies
@@ -152,15 +155,19 @@ func inParallel(n, helpers int, work func(int)) {
 }
 
 // Answer executes a search that has passed the read barrier of a shard on this node: see [gather.Task]. It stops soon
-// after gone has returned true.
-func (s *Service) Answer(op *command.Operation, shard katakv.ShardID, latest int64, gone func() bool) command.Reply {
-	return s.answer(op, gather.Task{Shard: shard, Latest: latest}, gone)
+// after gone has returned true. The caller releases memory, a reservation of [Config.Memory], once the answer is sent.
+func (s *Service) Answer(
+	op *command.Operation, shard katakv.ShardID, latest int64, memory *account.Reservation, gone func() bool,
+) command.Reply {
+	return s.answer(op, gather.Task{Shard: shard, Latest: latest}, memory, gone)
 }
 
 // answer searches this node's index of one shard, after the shard's read barrier, under the scheduler's CPU limits. If
 // the indexer does not know the index yet, the definitions are reloaded first. If that fails, or the search stops while
 // it waits for admission, the reply makes the client's node retry.
-func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bool) (r command.Reply) {
+func (s *Service) answer(
+	op *command.Operation, task gather.Task, memory *account.Reservation, gone func() bool,
+) (r command.Reply) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
 	defer panics.Recover("search", func() { r = command.ErrorReply(kv.ErrPanicked) })
 	request, ok := internode.SearchOf(op)
@@ -178,11 +185,24 @@ func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bo
 		s.define()
 		ix = c.ByID(request.Index)
 	}
-	t := s.cpu.admit(s.ctx, request.Timeout, gone)
+	task.Search, task.Queries = request, &s.queries
+	borrowed, begun := loan{memory: memory}, clock.Monotonic()
+	for {
+		task.Holding = &search.Holding{Reserve: borrowed.reserve}
+		r = s.schedule(&task, ix, gone)
+		if !borrowed.awaitDenied(s.ctx) || gone() {
+			return r
+		}
+		task.Timeout = request.Timeout - (clock.Monotonic() - begun)
+	}
+}
+
+// schedule runs a task once the scheduler admits it.
+func (s *Service) schedule(task *gather.Task, ix *schema.Index, gone func() bool) command.Reply {
+	t := s.cpu.admit(s.ctx, task.Timeout, gone)
 	if t == nil {
 		return gather.Unavailable()
 	}
 	defer t.end()
-	task.Search, task.Queries = request, &s.queries
-	return gather.Answer(&task, ix, s.cfg.Indexer(), t)
+	return gather.Answer(task, ix, s.cfg.Indexer(), t)
 }

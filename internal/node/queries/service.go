@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
@@ -32,6 +33,8 @@ type Config struct {
 	// Engine and Indexer are called only once the node has a cluster map.
 	Engine  func() engine.Engine
 	Indexer func() *indexer.Indexer
+	// Memory is for what the tasks of this node's shards hold.
+	Memory *account.Budget
 	// Random returns numbers that do not repeat in any process.
 	Random func() uint64
 }

@@ -73,7 +73,7 @@ func (*aggregation) encodeRound(*encoder) {}
 func (r *Request) documents(view View) func(*match.Row) *aggregate.Document {
 	var row *match.Row
 	doc := aggregate.Document{
-		Content: func() (schema.Content, error) { return view.Content(row.Key) },
+		Content: func() (schema.Content, error) { return view.load(row.Key) },
 		SortKey: func(field int) schema.SortKey { return row.SortKeyOf(field) },
 	}
 	return func(next *match.Row) *aggregate.Document {
@@ -88,7 +88,11 @@ func (r *Request) documents(view View) func(*match.Row) *aggregate.Document {
 func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
 	shard, documentOf := a.plan.NewShard(a.goOn), a.documents(view)
 	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(row *match.Row) error {
-		return shard.Add(documentOf(row))
+		err := shard.Add(documentOf(row))
+		if err != nil {
+			return err
+		}
+		return view.Holding.holdResults(answerCopies * shard.Bytes())
 	})
 	if err != nil {
 		return nil, err

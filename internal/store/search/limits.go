@@ -57,6 +57,10 @@ const largeResultAdvice = "use a smaller LIMIT, return fewer fields, or use FT.A
 var errLargeAnswer = katakv.Errorf(katakv.CodeTooLarge,
 	"the result has more than %d MiB from one shard that another node leads: %s", maxAnswerBytes>>20, largeResultAdvice)
 
+var errLongKeys = katakv.Errorf(katakv.CodeTooLarge,
+	"the keys, sort keys or tags of one shard exceed its share of the query's memory: "+
+		"use a smaller LIMIT, sort by a shorter field, or use FT.AGGREGATE with a narrower query")
+
 func errLargeResult(limit int) error {
 	return katakv.Errorf(katakv.CodeTooLarge, "the result exceeds %d MiB: %s", limit>>20, largeResultAdvice)
 }

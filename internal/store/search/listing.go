@@ -63,7 +63,11 @@ func (b *batch) list(d *decoder, view View, capacity int) ([]byte, error) {
 		after = d.Bytes()
 	}
 	l, total, documentOf := listing{capacity: capacity}, 0, b.documents(view)
-	err := match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
+	err := view.Holding.holdResults(answerCopies * min(capacity, hitBytes*view.entries()))
+	if err != nil {
+		return nil, err
+	}
+	err = match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
 		var ok bool
 		position, ok, err = b.stream.AppendPosition(position[:0], documentOf(row))
 		if total++; ok && (!continues || bytes.Compare(position, after) > 0) {

@@ -147,6 +147,11 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 		return nil, d.err()
 	}
 	s.limitHits(w.depth)
+	rankedBytes := hitBytes * min(w.depth, view.entries())
+	err := view.Holding.holdResults(rankedBytes)
+	if err != nil {
+		return nil, err
+	}
 	total, hits, err := match.Run(view.Segments, s.query, s.match, s.goOn)
 	if err != nil {
 		return nil, err
@@ -165,13 +170,19 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 	var e, fields encoder
 	e.count(total)
 	e.count(len(hits))
+	excess := 0 // of long keys and sort keys, beyond the memory that each hit is assumed to take
 	for i := range hits {
+		excess += max(len(hits[i].Key)+len(hits[i].SortKey.Text)-hitBytes, 0)
+		if excess > s.memory.Bytes {
+			return nil, errLongKeys
+		}
+		expected := len(e)
 		wanted := from <= i && i < to && capacity >= 0
 		if wanted {
 			if !s.goOn() {
 				return nil, ErrTimeout
 			}
-			content, err := view.Content(hits[i].Key)
+			content, err := view.load(hits[i].Key)
 			if err != nil {
 				return nil, err
 			}
@@ -180,9 +191,14 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 				return nil, err
 			}
 			if capacity -= len(fields); i == from { // growing step by step would copy a large answer five times
-				e = slices.Grow(e, min(capacity+len(fields), (to-from)*len(fields)*9/8)+(len(hits)-i)*listedBytes)
+				expected += min(capacity+len(fields), (to-from)*len(fields)*9/8) + (len(hits)-i)*listedBytes
 			}
 		}
+		err := view.Holding.holdResults(rankedBytes + answerCopies*expected)
+		if err != nil {
+			return nil, err
+		}
+		e = slices.Grow(e, expected-len(e))
 		if e.hit(&hits[i]); e.flag(wanted && capacity >= 0) {
 			e.bytes(fields)
 		}

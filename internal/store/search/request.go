@@ -30,6 +30,16 @@ type View struct {
 	// Origin, if not nil, is the request that has made the message on this node. It saves parsing the query at all.
 	// The answer then stays on this node, and need not fit into a message.
 	Origin *Request
+	// Holding, if not nil, reserves the memory of the search.
+	Holding *Holding
+}
+
+// entries returns the number of documents, including deleted ones that are not merged away yet.
+func (v *View) entries() (n int) {
+	for _, live := range v.Segments {
+		n += live.Len()
+	}
+	return n
 }
 
 // Request is a command that reads an index.
@@ -132,10 +142,13 @@ func (r *Request) Next() (message []byte, more bool) {
 	// FT.INFO lets a shard that is still building the index answer with its number of keys.
 	e.flag(r.Info() != nil && r.Info().Building)
 	e.list(r.args)
-	if r.Scan != nil {
-		e.count(r.memory.Bytes) // not divided: a cursor's shards process one row at a time
-	} else {
+	switch {
+	case r.Scan == nil:
 		e.count(r.memory.share(r.shards))
+	case r.Scan.NeedsList():
+		e.count(r.memory.Bytes) // not divided: the shards keep no rows
+	default: // each shard with a key of the batch may return one row of this size
+		e.count(r.memory.share(min(r.shards, r.Scan.batchKeys)))
 	}
 	e.flag(r.lacksStatistics())
 	if e.flag(r.match.Statistics != nil) {

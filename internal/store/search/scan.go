@@ -38,6 +38,14 @@ type Scan struct {
 // NeedsList reports whether the next request lists keys. More memory then saves passes over the index.
 func (s *Scan) NeedsList() bool { return len(s.keys) == 0 && !s.listedAll }
 
+// Narrow makes the next batch a single row, which may then use all of a request's memory. It returns false if that
+// changes nothing.
+func (s *Scan) Narrow() bool {
+	wasWider := s.batchKeys > 1
+	s.batchKeys = 1
+	return wasWider
+}
+
 // Bytes returns the memory that the scan keeps, without its rows.
 func (s *Scan) Bytes() int { return s.listBytes + len(s.after) }
 
@@ -51,7 +59,9 @@ type batch struct {
 	asked  int // keys
 }
 
-func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.CapacityBytes) }
+func (b *batch) targetBytes() int {
+	return min(batchBytes, b.Scan.CapacityBytes, b.memory.Bytes/maxSkew)
+}
 
 // encodeRound appends the parameters of a cursor's next round to the message for all shards. If no listed keys are
 // left, the shards are to list the keys after the last position. Otherwise they are to compute the rows of the next
@@ -104,6 +114,10 @@ func (b *batch) answer(d *decoder, view View) ([]byte, error) {
 			encoded = command.AppendReply(encoded[:0], &row)
 			rows.count(covered)
 			rows.bytes(encoded)
+		}
+		err = view.Holding.holdResults(answerCopies * len(rows))
+		if err != nil {
+			return nil, err
 		}
 	}
 	e.count(covered)

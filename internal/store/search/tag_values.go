@@ -35,11 +35,22 @@ func (*tagValues) encodeRound(*encoder) {}
 
 // answer returns one shard's share of FT.TAGVALS: the encoded list of the field's distinct tags.
 func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {
+	terms := 0
+	for _, live := range view.Segments {
+		terms += live.Tags(t.field).Len()
+	}
+	err := view.Holding.holdResults(terms * hitBytes)
+	if err != nil {
+		return nil, err
+	}
 	tags, err := match.TagValues(view.Segments, t.field, t.goOn)
 	var e encoder
 	e.count(len(tags))
 	for _, tag := range tags {
 		e.bytes([]byte(tag))
+		if len(e) > t.memory.Bytes {
+			return nil, errLongKeys
+		}
 	}
 	return e, err
 }

@@ -29,13 +29,19 @@ func (x execution) openCursor(ix *schema.Index, r *search.Request) (_ command.Re
 
 // fill runs a cursor's aggregation, batch by batch, until the cursor has buffered more than one page of rows or the
 // scan has ended. Reading beyond the page shows whether it is the last one. If a FILTER drops so many rows that the
-// timeout passes first, a shorter page is accepted. Only a timeout without any row is an error.
+// timeout passes first, or memory is short, a shorter page is accepted. Only a timeout without any row is an error.
 func (x execution) fill(c *cursor) error {
+	page := x.budget.Reserve()
+	defer page.Release()
 	for begun := clock.Monotonic(); c.scan != nil && len(c.rows) <= c.Rows && c.rowBytes <= maxPageBytes; {
 		if clock.Monotonic()-begun > c.timeout {
 			if len(c.rows) == 0 {
 				return search.ErrTimeout
 			}
+			break
+		}
+		x.memory.Release()
+		if !page.TryResize(c.rowBytes) {
 			break
 		}
 		// x is a copy. From here on it runs the FT.AGGREGATE that opened the cursor, not the FT.CURSOR READ.

@@ -53,7 +53,9 @@ type cursorResponse struct{ Cursor cursorPage }
 
 // serveCursor answers another node's read of a cursor of this node.
 func (s *Service) serveCursor(ctx context.Context, q cursorQuery) *cursorResponse {
-	return &cursorResponse{execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(q.Cursor)}
+	x := execution{Service: s, Call: new(Call), ctx: ctx, memory: newQueryMemory(s.budget)}
+	defer x.memory.Release()
+	return &cursorResponse{x.readOwnCursor(q.Cursor)}
 }
 
 // readRemoteCursor sends a cursor read to the node that holds the cursor, and waits for the page. Computing a page may

@@ -23,14 +23,18 @@ import (
 const infoBuildWait = 1500 * time.Millisecond
 
 // run parses a search command, executes it on all shards, and returns the request with its result. The memory that a
-// query needs is not known in advance. So run tries the size classes from small to large, and starts over in the next
-// one whenever the query exceeds its memory limit. All attempts share the command's timeout. buildWait limits the wait
-// for an index that is still being built; zero waits until the timeout.
+// query needs is not known in advance. So run starts over with a higher limit whenever the query exceeds its memory.
+// All attempts share the command's timeout. buildWait limits the wait for an index that is still being built; zero
+// waits until the timeout.
 func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration) (r *search.Request, err error) {
 	begun := clock.Monotonic()
 	left := func() time.Duration { return r.Timeout - (clock.Monotonic() - begun) }
 	goOn := func() bool { return x.ctx.Err() == nil && left() > 0 }
-	attempt := func() error {
+	attempt := func(limit int) error {
+		err := x.memory.await(x.ctx, limit, left())
+		if err != nil {
+			return err
+		}
 		if x.AwaitCapacity != nil {
 			if err := x.AwaitCapacity(); err != nil {
 				return err
@@ -43,24 +47,36 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		options := queries.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
 		return x.indexes.Run(x.ctx, ix, r, options)
 	}
-	classes := x.classes
-	// A cursor that must list its next keys skips the smallest class: with more memory it needs fewer passes over the
-	// index.
+	limit := x.memory.firstLimit()
+	// With more memory, a cursor that must list its next keys needs fewer passes over the index.
 	if x.cursor != nil && x.cursor.scan.NeedsList() {
-		classes = classes[1:]
+		limit = max(x.largeBytes/limitGrowth, limit)
 	}
-	for _, class := range classes {
-		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
-			break
+	var scan *search.Scan
+	if x.cursor != nil {
+		scan = x.cursor.scan
+	}
+	for {
+		memory := search.Memory{Bytes: limit, Provisional: limit < x.largeBytes}
+		r, err = search.ParseWithin(memory, args, ix, x.indexes.Shards(x.Database), goOn)
+		if err != nil {
+			return r, err
 		}
-		if x.cursor != nil {
-			r.Continue(x.cursor.scan)
+		if scan != nil {
+			r.Continue(scan)
 		}
-		if err = class.admit(x.ctx, left(), attempt); err == nil || coded(err).Code != katakv.CodeTooLarge {
-			break
+		err = attempt(limit)
+		switch {
+		case err == nil || coded(err).Code != katakv.CodeTooLarge:
+			return r, err
+		case memory.Provisional:
+			limit = min(limitGrowth*limit, x.largeBytes)
+		case r.Scan != nil && r.Scan.Narrow():
+			scan = r.Scan
+		default:
+			return r, err
 		}
 	}
-	return r, err
 }
 
 // runAvailable runs the search command without waiting for a rebuild, if possible. After FT.ALTER, the index with the

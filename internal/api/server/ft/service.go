@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/router"
@@ -36,15 +37,21 @@ type Service struct {
 	settings Settings
 	indexes  *queries.Service
 	hub      *activity.Hub
-	classes  []sizeClass
-	cursors  cursors
+	budget   *account.Budget
+	// largeBytes is the most that one query may use.
+	largeBytes int
+	cursors    cursors
 }
 
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
-// memoryBytes is the memory of the whole node.
-func New(node Node, settings Settings, indexes *queries.Service, hub *activity.Hub, memoryBytes int64) *Service {
-	s := &Service{node: node, settings: settings, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
-	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
+// Queries reserve from budget. memoryBytes is the memory of the whole node.
+func New(
+	node Node, settings Settings, indexes *queries.Service, hub *activity.Hub, budget *account.Budget, memoryBytes int64,
+) *Service {
+	s := &Service{
+		node: node, settings: settings, indexes: indexes, hub: hub, budget: budget, largeBytes: largeBytes(memoryBytes),
+	}
+	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), s.largeBytes/2
 	activity.Handle(hub, activity.QueryCursor, s.serveCursor)
 	return s
 }
@@ -62,6 +69,8 @@ type Call struct {
 	Forward func([]router.Call)
 	// AwaitCapacity, if set, is called before documents are read. It waits while unsent replies take too much memory.
 	AwaitCapacity func() error
+	// HoldReply, if set, charges the reply to the client, while the memory of its query is still reserved.
+	HoldReply func(*command.Reply)
 	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
 	// over. It may add options to Args.
 	OnIndex func(*schema.Index) error
@@ -75,7 +84,8 @@ type Call struct {
 type execution struct {
 	*Service
 	*Call
-	ctx context.Context
+	ctx    context.Context
+	memory *queryMemory
 	// cursor is set while its next batch is computed.
 	cursor *cursor
 }
@@ -125,12 +135,17 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	// Each shard parses the arguments itself. The dialect and the version of the plan are written into them
 	// here, so that all shards use the same ones.
 	c.Args = search.WithPlanOption(s.withDialect(c))
-	for attempt := 1; ; attempt++ {
-		reply, err := handlers[c.Spec.FullName()](execution{Service: s, Call: c, ctx: ctx})
-		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {
-			return command.ReplyUnless(refusal, reply)
-		}
+	x := execution{Service: s, Call: c, ctx: ctx, memory: newQueryMemory(s.budget)}
+	defer x.memory.Release()
+	reply, err := handlers[c.Spec.FullName()](x)
+	for attempt := 1; coded(err) == definitions.ErrChanged && attempt < maxAttempts; attempt++ {
+		reply, err = handlers[c.Spec.FullName()](x)
 	}
+	reply = command.ReplyUnless(coded(err), reply)
+	if c.HoldReply != nil {
+		c.HoldReply(&reply)
+	}
+	return reply
 }
 
 // coded converts an error to the [*katakv.Error] that clients see. An error of another type becomes an internal error,

@@ -26,6 +26,9 @@ func (s *Shard) Add(d *Document) error {
 	return s.run.err
 }
 
+// Bytes returns the most memory that the rows or groups have taken so far.
+func (s *Shard) Bytes() int { return s.run.peakBytes }
+
 // Finish returns the partial result. Counts and lengths are uvarints, and the plan determines the rest:
 //
 //	partial = passed-rows count (row... | group...)

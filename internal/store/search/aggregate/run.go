@@ -21,6 +21,7 @@ type budget struct {
 	scope    string // where maxBytes applies, for the error
 
 	untilPoll int
+	peakBytes int
 	err       error
 }
 
@@ -153,6 +154,7 @@ func (r *run) hold(bytes int) bool {
 // check fails the aggregation if bytes, the memory that the caller holds in total, exceeds the limit. It reports
 // whether to continue.
 func (b *budget) check(bytes int) bool {
+	b.peakBytes = max(b.peakBytes, bytes)
 	if bytes > b.maxBytes && b.err == nil {
 		b.err = katakv.Errorf(katakv.CodeTooLarge, "the aggregation needs more than %d MiB of memory%s; "+
 			"narrow the query, load fewer fields, form fewer groups, lower LIMIT, or use WITHCURSOR without GROUPBY",

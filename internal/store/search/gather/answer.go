@@ -17,9 +17,10 @@ type Task struct {
 	Shard katakv.ShardID
 	// Latest is the highest time that the shard's clock may have reached at the barrier.
 	Latest int64
-	// Queries and Origin are those of [search.View].
+	// Queries, Origin and Holding are those of [search.View].
 	Queries *search.QueryCache
 	Origin  *search.Request
+	Holding *search.Holding
 }
 
 // Scheduler gives CPU time to one task.
@@ -50,7 +51,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
 		view := search.View{
 			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
-			Queries: t.Queries, Origin: t.Origin,
+			Queries: t.Queries, Origin: t.Origin, Holding: t.Holding,
 		}
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err

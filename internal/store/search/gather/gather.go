@@ -15,18 +15,11 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-const (
-	// shardsAtOnce is the most shards to which one call of Next sends reads.
-	shardsAtOnce = 64
-	// maxRoundBytes bounds the answers of one round, which the client's node holds in memory.
-	maxRoundBytes = 2 * search.MaxReplyBytes
-)
+// shardsAtOnce is the most shards to which one call of Next sends reads.
+const shardsAtOnce = 64
 
 // pauses starts low, because most builds that a search meets are those of new, small indexes.
 var pauses = backoff.Exponential{First: time.Millisecond, Max: 100 * time.Millisecond}
-
-var errLargeRound = katakv.Errorf(katakv.CodeTooLarge,
-	"the results of the shards exceed %d MiB together: narrow the query, or return fewer fields", maxRoundBytes>>20)
 
 // Request is a command in rounds, such as a [search.Request].
 type Request interface {
@@ -62,7 +55,6 @@ type Gather struct {
 	message []byte
 	// Invariant: within a round, each slot of the database is in exactly one fragment of these three lists.
 	missing, asked, done []fragment
-	bytes                int // of the answers in done
 	retries              int
 	building             bool   // a shard of the last step is building the index
 	retryReason          []byte // why a shard of the last step was unavailable
@@ -148,7 +140,7 @@ func (g *Gather) beginRound(m *placement.Map) (more bool) {
 		return false
 	}
 	ranges := Ranges(m, uint8(g.Index.Database))
-	g.missing, g.done, g.bytes = slices.Grow(g.missing, len(ranges)), slices.Grow(g.done[:0], len(ranges)), 0
+	g.missing, g.done = slices.Grow(g.missing, len(ranges)), slices.Grow(g.done[:0], len(ranges))
 	for _, slots := range ranges {
 		g.missing = append(g.missing, fragment{Range: slots})
 	}
@@ -217,9 +209,6 @@ func (g *Gather) handleReply(p fragment, reply *command.Reply) (wait bool, err e
 	// An answer that extends beyond the requested slots is discarded, because another shard answers for those too. It
 	// comes from a shard that has yet to apply a split.
 	case o.kind == answered && covered.Valid() && covered.First == p.First && covered.Last <= p.Last:
-		if g.bytes += len(o.answer); g.bytes > maxRoundBytes {
-			return false, errLargeRound
-		}
 		// If the shard has split since the cluster map was read, its answer covers only the first of the slots.
 		if g.done = append(g.done, fragment{Range: covered, answer: o.answer}); covered.Last < p.Last {
 			g.missing = append(g.missing, fragment{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})

@@ -419,10 +419,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	if accepted && v.invalid == nil {
 		fingerprint = u.analyzer.Fingerprint(content)
 	}
-	size := len(content.JSON)
-	for _, text := range content.Pairs {
-		size += len(text)
-	}
+	size := content.Bytes()
 	if content.Stored != nil {
 		size = len(v.record.Payload) + v.subkeyBytes
 	}

@@ -13,6 +13,15 @@ type Content struct {
 	Stored collection.Store
 }
 
+// Bytes returns the size of the names and values, without what is Stored.
+func (c Content) Bytes() int {
+	size := len(c.JSON)
+	for _, text := range c.Pairs {
+		size += len(text)
+	}
+	return size
+}
+
 // Document is what an index holds about one key.
 type Document struct {
 	Key   []byte
