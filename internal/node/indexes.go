@@ -12,13 +12,17 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
+// documentQuarters is the part of the account's total that indexing one document may take. With more, the node would be
+// killed, and again after each start.
+const documentQuarters = 3
+
 // openIndexes opens the search indexes. The cores need them before they replay the log. The indexer calls Resume when
 // it has worked off a shard's backlog of changed keys, and the callback passes that on to the shard's core.
 func (n *Node) openIndexes(m *backend) (err error) {
 	m.indexes, err = indexing.Open(indexing.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
 		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger, Cluster: host{n},
-		Barrier: n.Sync,
+		Barrier: n.Sync, Account: n.Memory, DocumentBytes: n.cfg.Account.Total / 4 * documentQuarters,
 		Resume: func(shard katakv.ShardID) {
 			resume := func(c *core.Core) error { c.BacklogEnded(shard); return nil }
 			m.cores[reactor.CoreOf(shard, len(m.cores))].Put(reactor.Event{Do: resume})

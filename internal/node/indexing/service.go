@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/base/semaphore"
@@ -36,6 +37,9 @@ type Config struct {
 	Engine engine.Engine
 	// MemoryBytes is the limit for the whole process.
 	MemoryBytes int64
+	// Account has the budget for the steps of indexing. DocumentBytes is [indexer.Config.DocumentBytes].
+	Account       *account.Account
+	DocumentBytes int
 	// DiskNearlyFull stops the writing of segments, which would otherwise take the space that the node needs to run.
 	// It leaves them a part of the disk's reserve, because only merges free the space of deleted documents.
 	DiskNearlyFull func() bool
@@ -69,7 +73,8 @@ func Open(cfg Config) (_ *Service, err error) {
 	}
 	s.Indexer, err = indexer.Open(indexer.Config{
 		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
-		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
+		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume, DocumentBytes: cfg.DocumentBytes,
+		Reserve:      func(bytes int, goOn func() bool) (func(), bool) { return reserve(cfg.Account, bytes, goOn) },
 		NewStateLock: func() indexer.StateLock { return make(semaphore.Semaphore, 1) },
 		Warn: func(err error) {
 			if errors.Is(err, segment.ErrDamaged) {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/indexing"
@@ -75,7 +76,7 @@ func (f *fixture) start() {
 	f.Service, err = indexing.Open(indexing.Config{
 		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
 		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {}, Cluster: singleNode{},
-		ScrubInterval: f.scrubInterval,
+		ScrubInterval: f.scrubInterval, Account: account.New(account.Limits{}),
 	})
 	must(f.t, err)
 	f.shard, err = kv.Open(f.engine, 1)

@@ -17,13 +17,17 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// Config has what an [Indexer] needs. All fields but NewStateLock are required.
+// Config has what an [Indexer] needs. DocumentBytes, Reserve and NewStateLock are optional.
 type Config struct {
 	Engine engine.Engine
 	Files  Files
 	Peers  Peers
 	// MemoryBytes is the heap for building and merging segments. All size limits follow from it.
 	MemoryBytes int
+	// DocumentBytes is the most memory that the analysis of one document may take. A larger one is an indexing failure.
+	DocumentBytes int
+	// Reserve waits for the memory of an indexing step. It gives up soon after goOn has returned false.
+	Reserve func(bytes int, goOn func() bool) (release func(), ok bool)
 	// Now reads a monotonic clock. Wake asks for a call of [Indexer.Next]. Both are called under a lock: they must
 	// not block or call the Indexer.
 	Now  func() time.Duration
@@ -136,6 +140,9 @@ type partition struct {
 func Open(cfg Config) (*Indexer, error) {
 	if cfg.NewStateLock == nil {
 		cfg.NewStateLock = func() StateLock { return &uncontended{} }
+	}
+	if cfg.Reserve == nil {
+		cfg.Reserve = func(int, func() bool) (func(), bool) { return nil, true }
 	}
 	x := &Indexer{
 		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),

@@ -48,6 +48,9 @@ type update struct {
 	analyzer *schema.Analyzer
 	value    value
 	pairs    [][]byte
+	// reserved is the memory of the current step, and release returns it.
+	reserved int
+	release  func()
 }
 
 // batch collects the changes of one step.
@@ -186,6 +189,7 @@ func (u *update) step() error {
 	if s.awaitsTransfer() { // since this update began to wait for the state lock
 		return nil
 	}
+	defer u.releaseMemory()
 	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
 	// with its value in the snapshot, not with the value that it had when it was logged.
 	u.batch, s.segments, s.horizon = batch{}, slices.Clone(s.segments), u.meta.Applied
@@ -218,6 +222,7 @@ func (u *update) step() error {
 	if u.err != nil {
 		return u.err
 	}
+	u.dropDocument()
 	for i, entries := range u.replaced {
 		s.segments[i].delete(entries)
 	}
@@ -407,11 +412,17 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	if !v.open(&u.source, key, data) {
 		return false
 	}
+	// The size of a value with subkeys is known only once it is read.
+	mayBeLarge := v.record.MayHaveSubkeys() || u.work > unreservedWork
+	if mayBeLarge && !u.reserve(stepCopies*u.x.stepWork) {
+		return false
+	}
 	content, exists := v.indexedContent(u.pairs[:0])
 	u.pairs = content.Pairs
 	defer func() { u.err = errors.Join(u.err, v.err) }()
 	if u.analyzer == nil {
 		u.analyzer = u.index.analyzers.Get().(*schema.Analyzer)
+		u.analyzer.MaxBytes = u.x.cfg.DocumentBytes
 	}
 	// An unreadable value counts as accepted, so that it is recorded as a failure.
 	accepted := v.invalid != nil || exists && u.index.filter.Accepts(name, content)
@@ -430,6 +441,12 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	if kept = u.keepEntry(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
 		u.work += size / readShare
 		return kept
+	}
+	// A large document is dropped while the step waits for more memory, and then read again.
+	if needed := textExpansion * size; size > unreservedWork && needed > u.reserved {
+		u.err = errors.Join(u.err, v.err)
+		u.dropDocument()
+		return u.reserve(needed) && u.add(key, data, old)
 	}
 	if u.work += size; u.builder == nil {
 		if u.x.heapExhausted() {

@@ -22,6 +22,9 @@ const (
 
 // Analyzer extracts the documents of one index. It caches stems and reuses its buffers, so it should be kept.
 type Analyzer struct {
+	// MaxBytes, unless zero, limits the memory that indexing the words and tags of one document takes.
+	MaxBytes int
+
 	index     *Index
 	tokenizer text.Tokenizer
 	byPath    map[string][]int // the numbers of the fields that index a hash field
@@ -55,7 +58,8 @@ func (ix *Index) NewTokenizer() text.Tokenizer {
 // vectors and sort keys. The key must have the index's key type. The document aliases key and c, and only its strings
 // stay valid after the next call. An error is an indexing failure: the whole key is not indexed.
 func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
-	a.reset(key)
+	a.Reset()
+	a.document.Key = key
 	var json *document.Document
 	if a.index.On == JSON {
 		json = c.document()
@@ -74,6 +78,10 @@ func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 		} else if v.Present {
 			err = a.add(f, v, a.inHash[i])
 		}
+		if a.tokenizer.Exceeded() {
+			return nil, failuref("Too many words or tags for the memory of this node in field `%s`: "+
+				"split the document, or give the node more memory and write it again", f.Name)
+		}
 		// An invalid value does no harm in a field that is neither indexed nor sortable.
 		if err != nil && (!f.NoIndex || f.Sortable) {
 			return nil, fmt.Errorf("%w in field `%s`", err, f.Name)
@@ -87,9 +95,9 @@ func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 	return &a.document, nil
 }
 
-// reset prepares the analyzer for the next document. It reuses the buffers of the previous one, unless that was so
+// Reset prepares the analyzer for the next document. It reuses the buffers of the previous one, unless that was so
 // large that keeping them would waste memory.
-func (a *Analyzer) reset(key []byte) {
+func (a *Analyzer) Reset() {
 	values := a.document.Values
 	if a.size > maxRetainedBytes {
 		clear(values)
@@ -100,9 +108,11 @@ func (a *Analyzer) reset(key []byte) {
 		v.Present, v.SortKey, v.Tokens, v.Tags = false, SortKey{}, v.Tokens[:0], v.Tags[:0]
 		v.Numbers, v.Points, v.Vectors = v.Numbers[:0], v.Points[:0], v.Vectors[:0]
 	}
-	a.document = Document{Key: key, Score: float32(a.index.Score), Values: values}
+	a.document = Document{Score: float32(a.index.Score), Values: values}
 	a.tokenizer.Language, a.tokenizer.Position = a.index.Language, 0
+	a.tokenizer.Bytes, a.tokenizer.MaxBytes = 0, a.MaxBytes
 	a.size, a.arena = 0, a.arena[:0]
+	clear(a.inHash)
 }
 
 // IsAttribute reports whether a field of a hash is the LANGUAGE_FIELD or SCORE_FIELD. As in Redis, replies with the
@@ -187,7 +197,7 @@ func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 		}
 		v.Points = append(v.Points, point)
 	case f.Type == Tag:
-		v.Tags = f.appendTags(v.Tags, raw, a.index.TextRules)
+		a.addTags(f, v, raw)
 	default:
 		a.addText(f, v, raw)
 	}
@@ -218,6 +228,18 @@ func (a *Analyzer) addText(f *Field, v *Value, raw []byte) {
 	v.Tokens = t.Append(v.Tokens, raw, !f.NoStem, f.Phonetic != "")
 	length := uint64(a.document.Length) + uint64(t.Position-start)*uint64(f.Frequency())
 	a.document.Length = uint32(min(length, math.MaxUint32))
+}
+
+// addTags adds the tags in one value of a TAG field to v.Tags, unless they take too much memory.
+func (a *Analyzer) addTags(f *Field, v *Value, raw []byte) {
+	count := 1
+	if f.Separator != "" {
+		count += bytes.Count(raw, []byte(f.Separator))
+	}
+	a.tokenizer.Bytes += count * text.TermBytes
+	if !a.tokenizer.Exceeded() {
+		v.Tags = f.appendTags(v.Tags, raw, a.index.TextRules)
+	}
 }
 
 // appendTags splits the value of a TAG field at the field's separator, trims the parts, and appends them to tags.

@@ -101,10 +101,9 @@ func (d *dictionaryBuilder) add(term string, o occurrence, weight uint32) uint32
 		if d.numbers == nil {
 			d.numbers = map[string]int{}
 		}
-		kept := strings.Clone(term) // the term may be part of a long text
 		number = len(d.chains)
-		d.numbers[kept] = number
-		d.chains = push(d.chains, chain{term: kept, first: at})
+		d.numbers[term] = number
+		d.chains = push(d.chains, chain{term: term, first: at})
 		d.termBytes += len(term)
 	}
 	c := &d.chains[number]

@@ -5,6 +5,9 @@ const (
 	minStemBytes, minPhoneticBytes = 4, 3
 	// maxCachedWords covers most of a natural text with about 2 MB.
 	maxCachedWords = 14_000
+	// TokenBytes is the memory of a token until its document is in a segment, and TermBytes that of a distinct term
+	// besides its text.
+	TokenBytes, TermBytes = 64, 170
 )
 
 // Tokenizer splits the texts of one index into tokens. It caches stems, and does not allocate for a cached word.
@@ -15,6 +18,8 @@ type Tokenizer struct {
 	Language Language
 	// Position is that of the last word.
 	Position uint32
+	// Bytes grows by the memory that indexing the tokens takes. Beyond MaxBytes, unless that is zero, Append ends early.
+	Bytes, MaxBytes int
 
 	cache  map[string]*entry
 	buffer []byte
@@ -29,13 +34,19 @@ type entry struct {
 
 // Append appends the words of a text to tokens, with stems and phonetic codes if requested.
 func (t *Tokenizer) Append(tokens []Token, text []byte, stems, phonetic bool) []Token {
-	for {
+	for !t.Exceeded() {
 		if t.buffer, text = t.Rules.NextWord(t.buffer, text); len(t.buffer) == 0 {
 			return tokens
 		}
+		before := len(tokens)
 		tokens = t.AppendWord(tokens, t.buffer, stems, phonetic)
+		t.Bytes += (len(tokens) - before) * TokenBytes
 	}
+	return tokens
 }
+
+// Exceeded reports whether Bytes is above the limit, so that tokens may be missing.
+func (t *Tokenizer) Exceeded() bool { return t.MaxBytes > 0 && t.Bytes > t.MaxBytes }
 
 // AppendWord appends the tokens for one result of [Rules.NextWord]: the word itself and, if requested, its stem and its
 // phonetic code, all at the same position. A stop word yields no token and takes no position. Natural-language words
@@ -44,6 +55,7 @@ func (t *Tokenizer) AppendWord(tokens []Token, word []byte, stems, phonetic bool
 	e := t.cache[string(word)]
 	if e == nil {
 		term := Shorten(string(word))
+		t.Bytes += TermBytes + len(term) // a word that is not cached may be new to the segment
 		e = &entry{word: term, stop: t.Stopwords.Contains(term)}
 		if isNatural(term) {
 			e = t.remember(*e)
