@@ -73,6 +73,7 @@ func New(limits Limits) *Account {
 	a := &Account{}
 	a.total.limit = int64(cmp.Or(limits.Total, math.MaxInt))
 	a.add(&a.Connections, limits.Connections)
+	a.add(&a.Indexing, limits.Jobs)         // before those whose requests may wait for it
 	a.add(&a.LongReads, limits.LongReads)   // before Operations: a read in progress frees both
 	a.add(&a.Operations, limits.Operations) // before Input, for the same reason
 	a.add(&a.Replies, limits.Replies)
@@ -82,7 +83,6 @@ func New(limits Limits) *Account {
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
 	a.add(&a.Searches, limits.LongReads)
-	a.add(&a.Indexing, limits.Jobs)
 	a.add(&a.turns, int(a.total.limit/turnShare))
 	a.add(&a.yields, int(a.total.limit))
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
@@ -93,8 +93,9 @@ func New(limits Limits) *Account {
 		b.mayOverdraw = true
 	}
 	a.Operations.isEstimated, a.LongReads.isEstimated = true, true
-	a.Searches.allowsOversize, a.Searches.mayOverdraw, a.Searches.isEstimated = true, true, true
-	a.Indexing.mayOverdraw = true
+	for _, b := range []*Budget{&a.Searches, &a.Indexing} {
+		b.allowsOversize, b.mayOverdraw, b.isEstimated = true, true, true
+	}
 	return a
 }
 

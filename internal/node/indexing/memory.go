@@ -5,21 +5,40 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/account"
+	"github.com/katakv/katakv/internal/base/semaphore"
 )
 
-// stallInterval is how often a step checks whether it is still wanted, while the queue for memory stands still.
-const stallInterval = 250 * time.Millisecond
+// memoryPatience is how long the queue for memory may stand still. The requests that hold the rest of the account are
+// then probably waiting for indexing: queries, or writes under backpressure.
+const memoryPatience = time.Second
 
-// reserve implements [indexer.Config.Reserve]. A step that exceeds the budget runs alone. It does not wait for the rest
-// of its memory, which queries may hold while they wait for this step. Instead it takes most of what is free, so that
-// further large requests wait.
-func reserve(memory *account.Account, bytes int, goOn func() bool) (release func(), ok bool) {
-	r := memory.Indexing.Reserve()
-	for r.Resize(context.Background(), min(bytes, r.Limit()), stallInterval) != nil {
-		if !goOn() {
-			return nil, false
+// stepMemory reserves the memory of indexing steps.
+type stepMemory struct {
+	account *account.Account
+	// oversize has a token while a step exceeds the budget, even one that has stopped waiting for the account.
+	oversize semaphore.Semaphore
+}
+
+// reserve implements [indexer.Config.Reserve]. If the account stays full, a step that exceeds the budget runs anyway,
+// and takes most of what is free, so that further large requests wait.
+func (m stepMemory) reserve(bytes int, goOn func() bool) (release func(), ok bool) {
+	r := m.account.Indexing.Reserve()
+	if bytes <= r.Limit() {
+		for r.Resize(context.Background(), bytes, memoryPatience) != nil {
+			if !goOn() {
+				return nil, false
+			}
 		}
+		return r.Release, true
 	}
-	r.Force(min(bytes, r.Bytes()+max(memory.Free(), 0)/4*3))
-	return r.Release, true
+	if !m.oversize.Acquire(goOn) {
+		return nil, false
+	}
+	if r.Resize(context.Background(), bytes, memoryPatience) != nil {
+		r.Force(min(bytes, max(m.account.Free()/4*3, r.Limit())))
+	}
+	return func() {
+		r.Release()
+		m.oversize.Release()
+	}, true
 }

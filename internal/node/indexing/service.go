@@ -74,7 +74,7 @@ func Open(cfg Config) (_ *Service, err error) {
 	s.Indexer, err = indexer.Open(indexer.Config{
 		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume, DocumentBytes: cfg.DocumentBytes,
-		Reserve:      func(bytes int, goOn func() bool) (func(), bool) { return reserve(cfg.Account, bytes, goOn) },
+		Reserve:      stepMemory{cfg.Account, make(semaphore.Semaphore, 1)}.reserve,
 		NewStateLock: func() indexer.StateLock { return make(semaphore.Semaphore, 1) },
 		Warn: func(err error) {
 			if errors.Is(err, segment.ErrDamaged) {

@@ -142,7 +142,8 @@ func push[T any](s []T, elements ...T) []T {
 
 // Segment returns a segment on the heap, without vector graphs. The builder remains usable.
 func (b *Builder) Segment() (*Segment, error) {
-	out := &output{buf: make([]byte, 0, b.Bytes()/3)} // about the encoded size
+	// This is about the encoded size. Unlike the rest, the words do not shrink.
+	out := &output{buf: make([]byte, 0, b.Bytes()/3+b.dictionaries[wordDictionary].termBytes/2)}
 	if err := b.write(out); err != nil {
 		return nil, err
 	}
