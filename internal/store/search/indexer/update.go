@@ -27,6 +27,9 @@ const (
 	// that is in the dirty-key log many times would be analyzed again in each step. maxRemembered is more than
 	// backpressure lets accumulate.
 	largeWork, maxRemembered = 4 << 10, 16 << 10
+	// A builder of directShare times the limit for segments on the heap is written to a file at once. Its segment has
+	// about a third of its size.
+	directShare = 2
 )
 
 // update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds its stateLock.
@@ -227,12 +230,10 @@ func (u *update) step() error {
 		s.segments[i].delete(entries)
 	}
 	if u.builder != nil {
-		built, err := u.builder.Segment()
+		c, err := u.finishSegment()
 		if err != nil {
 			return err
 		}
-		c := segmentRef{id: u.x.lastSegmentID.Add(1), recheck: u.recheck}
-		c.set(built)
 		s.segments = append(s.segments, c)
 	}
 	u.rememberLarge()
@@ -241,6 +242,29 @@ func (u *update) step() error {
 	s.catchingUp = s.catchingUp && !u.complete
 	u.x.publishStep(u.p, s, done, u.complete)
 	return nil
+}
+
+// finishSegment encodes the batch's documents as a segment. That stays on the heap until a checkpoint, unless a large
+// document would make it exceed the limit for all such segments.
+func (u *update) finishSegment() (c segmentRef, err error) {
+	c = segmentRef{id: u.x.lastSegmentID.Add(1), recheck: u.recheck}
+	if u.builder.Bytes() > directShare*u.x.heapLimit {
+		c.file, _ = u.x.createFile(u.builder.Encode) // after an error it stays on the heap, and a checkpoint reports it
+	}
+	if c.file == nil {
+		built, err := u.builder.Segment()
+		if err == nil {
+			c.set(built)
+		}
+		return c, err
+	}
+	c.bytes = len(c.file.data)
+	u.pinned = append(slices.Clip(u.pinned), c)
+	err = c.open(u.index, u.x.cfg.Files)
+	if err == nil {
+		u.opened = append(slices.Clip(u.opened), c)
+	}
+	return c, err
 }
 
 // measureKeys records the mean cost of a key in this batch, which backpressure then assumes for each further dirty key.

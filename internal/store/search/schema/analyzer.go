@@ -18,6 +18,8 @@ const (
 	valueGap = 100
 	// maxRetainedBytes is the size of a document above which its buffers are not kept for the next one.
 	maxRetainedBytes = 256 << 10
+	// valueCopies is how often a value is in memory while it is indexed: in the content, and as a sort key.
+	valueCopies = 2
 )
 
 // Analyzer extracts the documents of one index. It caches stems and reuses its buffers, so it should be kept.
@@ -169,6 +171,7 @@ func (a *Analyzer) applyOverrides(c Content, json *document.Document) {
 // the value has in a hash. An error means that the value is invalid for the type. A NOINDEX field gets only a sort key.
 func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 	a.size += len(raw) + 1
+	a.tokenizer.Bytes += valueCopies * len(raw)
 	key := SortKey{Valid: true, Text: raw}
 	switch {
 	case f.Type == Vector:

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"io"
 	"math"
 	"slices"
 
@@ -142,12 +143,16 @@ func push[T any](s []T, elements ...T) []T {
 
 // Segment returns a segment on the heap, without vector graphs. The builder remains usable.
 func (b *Builder) Segment() (*Segment, error) {
-	// This is about the encoded size. Unlike the rest, the words do not shrink.
-	out := &output{buf: make([]byte, 0, b.Bytes()/3+b.dictionaries[wordDictionary].termBytes/2)}
+	out := &output{buf: make([]byte, 0, b.Bytes()/3)} // about the encoded size
 	if err := b.write(out); err != nil {
 		return nil, err
 	}
 	return Open(b.index, out.buf)
+}
+
+// Encode writes the bytes of [Builder.Segment] to w, without holding them all.
+func (b *Builder) Encode(w io.Writer) error {
+	return b.write(&output{w: w, goOn: func() bool { return true }})
 }
 
 // write encodes the collected documents as a segment, in the order of sections that format.go defines. The lists of
