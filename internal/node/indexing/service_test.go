@@ -41,6 +41,7 @@ type fixture struct {
 	writer        *kv.Writer
 	stopWorkers   func()
 	scrubInterval time.Duration
+	memory        *account.Account
 }
 
 // singleNode is a cluster without other nodes.
@@ -59,10 +60,11 @@ func newFixture(t *testing.T) *fixture {
 	e, err := pebble.Open(t.TempDir(), pebble.Options{})
 	must(t, err)
 	f := &fixture{t: t, dir: filepath.Join(t.TempDir(), "search"), engine: e}
+	f.memory = account.New(account.Limits{Total: 8 << 20, Jobs: 1 << 20})
 	b := e.NewBatch()
 	layout.WriteMeta(b, 1, &layout.Meta{Replica: 1, Slots: &slot.Split(1)[0], Applied: 1, AppliedTerm: 1})
 	must(t, e.Commit(b))
-	f.index, err = schema.Parse(bytes.Fields([]byte("index SCHEMA n NUMERIC")))
+	f.index, err = schema.Parse(bytes.Fields([]byte("index SCHEMA n NUMERIC t TEXT")))
 	must(t, err)
 	f.start()
 	f.Define([]*schema.Index{f.index})
@@ -76,7 +78,7 @@ func (f *fixture) start() {
 	f.Service, err = indexing.Open(indexing.Config{
 		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
 		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {}, Cluster: singleNode{},
-		ScrubInterval: f.scrubInterval, Account: account.New(account.Limits{}),
+		ScrubInterval: f.scrubInterval, Account: f.memory, DocumentBytes: 4 << 20,
 	})
 	must(f.t, err)
 	f.shard, err = kv.Open(f.engine, 1)
@@ -94,11 +96,14 @@ func (f *fixture) stop() {
 	f.Close()
 }
 
-func (f *fixture) write(keys ...int) {
+func (f *fixture) write(keys ...int) { f.writeText("", keys...) }
+
+func (f *fixture) writeText(text string, keys ...int) {
 	e, index := kv.NewEvaluator(f.engine, f.shard), f.shard.Meta().Applied+1
 	e.Begin(index, layout.Stamp{})
 	for _, key := range keys {
-		_, err := e.Execute([]command.Operation{command.New("hset", bytes.Fields(fmt.Appendf(nil, "%d n %d", key, index))...)}, kv.Options{})
+		args := append(bytes.Fields(fmt.Appendf(nil, "%d n %d t", key, index)), []byte(text))
+		_, err := e.Execute([]command.Operation{command.New("hset", args...)}, kv.Options{})
 		must(f.t, err)
 	}
 	entry, err := e.Entry()
@@ -236,4 +241,28 @@ func TestWaitingQueryCanTimeOut(t *testing.T) {
 	if second == nil {
 		t.Error("the second query did not give up")
 	}
+}
+
+func distinctWords(count int) string {
+	var text []byte
+	for i := range count {
+		text = fmt.Appendf(text, "word%d ", i)
+	}
+	return string(text)
+}
+
+// A document that exceeds the budget is indexed into a file. One that could never fit is an indexing failure.
+func TestLargeDocuments(t *testing.T) {
+	f := newFixture(t)
+	f.writeText(distinctWords(12_000), 1, 2)
+	f.writeText(distinctWords(50_000), 3)
+	f.write(4)
+	f.await(3)
+	f.stop()
+	if used := f.memory.Used(); used != 0 {
+		t.Errorf("%d bytes are still reserved", used)
+	}
+	f.start()
+	f.Define([]*schema.Index{f.index})
+	f.await(3)
 }

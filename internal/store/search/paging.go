@@ -257,6 +257,10 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	case err != nil:
 		return false, err
 	case to > s.memory.maxHits():
+		s.ExpectedBytes = to * hitBytes
+		if s.loads() {
+			s.ExpectedBytes += (to - from) * resultBytes
+		}
 		return false, katakv.Errorf(katakv.CodeTooLarge,
 			"LIMIT reaches beyond the first %d matches: page by ranges of a NUMERIC field", s.memory.maxHits())
 	case to > len(ranked): // some shard holds more than its share
@@ -273,7 +277,7 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	switch {
 	case !s.loads() || !slices.ContainsFunc(page, func(d *document) bool { return !d.loaded }):
 		s.page = page
-		return true, nil
+		return true, s.checkReply()
 	// A size limit is final if the shards were asked for just the page, or if the caller can retry with more memory.
 	// Otherwise it may be due to the first round's guess.
 	case overflow != nil && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
@@ -281,6 +285,25 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	}
 	s.loadAround(ranked, from, to)
 	return false, nil
+}
+
+// checkReply asks for more memory if the structure of the reply would exceed the limit. For documents with short
+// fields, it is several times as large as the shards' answers.
+func (s *search) checkReply() error {
+	if !s.memory.Provisional || s.load != nil { // FT.HYBRID counts its own rows
+		return nil
+	}
+	size := 0
+	for _, doc := range s.page {
+		for d := newDecoder(doc.fields); d.more() && !d.Failed; d.Bytes() {
+			size += fieldBytes
+		}
+	}
+	if size > s.memory.Bytes {
+		s.ExpectedBytes = size
+		return errLargeResult(s.memory.Bytes)
+	}
+	return nil
 }
 
 // loadAround makes the next round of FT.SEARCH load the documents of the page, ranked[from:to], and of a margin around

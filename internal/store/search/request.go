@@ -50,6 +50,8 @@ type Request struct {
 	Cursor *CursorOptions
 	// Scan is set if the cursor computes its rows in batches instead: see [Request.Continue].
 	Scan *Scan
+	// ExpectedBytes is the memory that a request which has exceeded its limit probably needs, if that is known.
+	ExpectedBytes int
 
 	args   [][]byte
 	index  *schema.Index

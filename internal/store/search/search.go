@@ -279,7 +279,11 @@ func (s *search) fieldsReply(doc *document) command.Reply {
 	if !doc.loaded {
 		_ = s.appendFields(&fields, &doc.Hit, schema.Content{}) // only distances and the key, which cannot fail
 	}
-	reply := command.Reply{Kind: command.ReplyMap}
+	count := 0
+	for d := newDecoder(fields); d.more(); d.Bytes() {
+		count++
+	}
+	reply := command.Reply{Kind: command.ReplyMap, Array: slices.Grow([]command.Reply(nil), count)}
 	for d := newDecoder(fields); d.more(); {
 		reply.Array = append(reply.Array, command.BulkReply(d.Bytes()), command.BulkReply(d.Bytes()))
 	}

@@ -22,7 +22,7 @@ const (
 	// minFirstBytes fits into the small lane of the smallest node, where it waits behind no large query. maxFirstBytes
 	// holds a hundred documents with embeddings in JSON.
 	minFirstBytes, maxFirstBytes = 32 << 10, 4 << 20
-	// limitGrowth is the factor between the limits of two attempts.
+	// limitGrowth is the least factor between the limits of two attempts.
 	limitGrowth = 8
 	// The last limit is 1/largeShare of the node's memory beyond fixedBytes, up to search.MaxReplyBytes. The program
 	// and its buffers take fixedBytes on a node of any size.
@@ -37,6 +37,13 @@ var errLargeQueries = katakv.Exhaustedf(
 // largeBytes returns the most that one query may use on a node with nodeBytes of memory.
 func largeBytes(nodeBytes int64) int {
 	return int(min(max((nodeBytes-fixedBytes)/largeShare, minLargeBytes), search.MaxReplyBytes))
+}
+
+// nextLimit returns the limit for the attempt after one that has exceeded its own. Each attempt runs on all shards, so
+// there are few.
+func (s *Service) nextLimit(exceeded, expected int) int {
+	second := min(s.largeBytes/limitGrowth, maxFirstBytes)
+	return min(max(limitGrowth*exceeded, second, expected), s.largeBytes)
 }
 
 // queryMemory is the reservation of a command on its client's node. Shards reserve from another budget, so that nodes

@@ -70,7 +70,7 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		case err == nil || coded(err).Code != katakv.CodeTooLarge:
 			return r, err
 		case memory.Provisional:
-			limit = min(limitGrowth*limit, x.largeBytes)
+			limit = x.nextLimit(limit, r.ExpectedBytes)
 		case r.Scan != nil && r.Scan.Narrow():
 			scan = r.Scan
 		default:

@@ -133,9 +133,12 @@ func (b *Builder) addCode(doc uint32, field int, code uint64) {
 	b.lists[fieldLists+field] = push(b.lists[fieldLists+field], pair{code, doc})
 }
 
-// push appends like append, but always doubles a full slice. Growing by a quarter would copy each element four times.
+// maxDoubled is the length up to which push doubles a slice. Beyond it, the unused half would be many MiB.
+const maxDoubled = 1 << 16
+
+// push appends like append, but doubles a full slice. Growing by a quarter would copy each element four times.
 func push[T any](s []T, elements ...T) []T {
-	if len(s)+len(elements) > cap(s) {
+	if len(s)+len(elements) > cap(s) && len(s) <= maxDoubled {
 		s = append(make([]T, 0, max(2*len(s), 4)+len(elements)), s...)
 	}
 	return append(s, elements...)
