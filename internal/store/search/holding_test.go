@@ -15,13 +15,13 @@ func TestShardsReserveWhatTheyHold(t *testing.T) {
 	c := oneShard(rand.Perm(documents))
 	c.padding = make([]byte, paddingBytes)
 	for line, least := range map[string]int{
-		"FT.SEARCH;i;*;NOCONTENT":              0,
-		"FT.SEARCH;i;*;LIMIT;0;100":            100 * paddingBytes,
-		"FT.SEARCH;i;*;LIMIT;0;1;RETURN;1;n":   paddingBytes,
-		"FT.SEARCH;i;*;NOCONTENT;LIMIT;0;9999": documents * 64,
-		"FT.AGGREGATE;i;*;LOAD;*;LIMIT;0;100":  100 * paddingBytes,
-		"FT.AGGREGATE;i;*;GROUPBY;1;@n":        documents * 32,
-		"FT.AGGREGATE;i;*;LOAD;*;WITHCURSOR":   1 << 20,
+		"FT.SEARCH;i;*;NOCONTENT":                    0,
+		"FT.SEARCH;i;*;LIMIT;0;100":                  100 * paddingBytes,
+		"FT.SEARCH;i;*;LIMIT;0;1;RETURN;1;n":         paddingBytes,
+		"FT.SEARCH;i;*;NOCONTENT;LIMIT;0;9999":       documents * 64,
+		"FT.AGGREGATE;i;*;LOAD;*;LIMIT;0;100":        100 * paddingBytes,
+		"FT.AGGREGATE;i;*;GROUPBY;1;@n":              documents * 32,
+		"FT.AGGREGATE;i;*;LOAD;*;WITHCURSOR":         1 << 20,
 		"FT.AGGREGATE;i;*;LOAD;1;@padding;LIMIT;0;1": paddingBytes,
 	} {
 		reserved, available := 0, search.MaxReplyBytes

@@ -13,7 +13,7 @@ const (
 	maxAnswerBytes = 60 << 20
 	// hitBytes is the memory for ranking one match. MaxReplyBytes then allows a million, like Redis's default.
 	hitBytes = 256
-	// resultBytes is about the memory for a small document in a reply, and fieldBytes that for each name or value in it.
+	// resultBytes is about the memory for a small document in a reply, and fieldBytes that for each name or value.
 	resultBytes, fieldBytes = 2 << 10, 128
 	// maxSkew is how many times its even share of an aggregation's memory a shard may use.
 	maxSkew = 2

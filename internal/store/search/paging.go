@@ -295,7 +295,7 @@ func (s *search) checkReply() error {
 	}
 	size := 0
 	for _, doc := range s.page {
-		for d := newDecoder(doc.fields); d.more() && !d.Failed; d.Bytes() {
+		for d := newDecoder(doc.fields); d.more(); d.Bytes() {
 			size += fieldBytes
 		}
 	}

@@ -46,7 +46,8 @@ type Service struct {
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
 // Queries reserve from budget. memoryBytes is the memory of the whole node.
 func New(
-	node Node, settings Settings, indexes *queries.Service, hub *activity.Hub, budget *account.Budget, memoryBytes int64,
+	node Node, settings Settings, indexes *queries.Service, hub *activity.Hub,
+	budget *account.Budget, memoryBytes int64,
 ) *Service {
 	s := &Service{
 		node: node, settings: settings, indexes: indexes, hub: hub, budget: budget, largeBytes: largeBytes(memoryBytes),

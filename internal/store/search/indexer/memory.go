@@ -8,7 +8,7 @@ const (
 	// unreservedWork is what a step may index without a reservation, so that a query after a few small writes waits for
 	// no other step.
 	unreservedWork = 32 << 10
-	// stepCopies is the memory of a step for each byte of its work, which also bounds its builder: that, and the segment.
+	// stepCopies is the memory of a step for each byte of its work: the builder, and then its segment.
 	stepCopies = 2
 	// textExpansion is the memory for each byte of a document while it is analyzed: its tokens, terms and postings.
 	textExpansion = 10

@@ -18,7 +18,7 @@ type Tokenizer struct {
 	Language Language
 	// Position is that of the last word.
 	Position uint32
-	// Bytes grows by the memory that indexing the tokens takes. Beyond MaxBytes, unless that is zero, Append ends early.
+	// Bytes grows by the memory that indexing the tokens takes. Append ends early beyond MaxBytes, unless zero.
 	Bytes, MaxBytes int
 
 	cache  map[string]*entry
