@@ -155,6 +155,7 @@ func (n *Node) wirePeers() {
 		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
 		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner}, Seed: newSeed(),
 		Readdressed: n.peerReaddressed, Guard: n.cfg.Guard,
+		Limits: transport.Limits{AnswerBytes: n.cfg.Account.Reads / answerShare},
 	})
 	// Membership and transport depend on each other. The membership components keep cfg, so they see this field.
 	cfg.Transport = n.transport

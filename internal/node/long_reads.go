@@ -10,8 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/replica"
-	"github.com/katakv/katakv/internal/raft/transport"
-	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 // maxCounts limits how many requests that count keys run at a time, so that CPUs stay free for others.
@@ -41,10 +39,6 @@ const copyWait = time.Second
 // congestionPoll is about the time in which a reply of some MB moves to the spool.
 const congestionPoll = 5 * time.Millisecond
 
-// largeAnswerBytes is the size of an answer from which it pays to look at the send queues. maxDrainWait keeps a peer
-// that hangs from holding up the reads of others.
-const largeAnswerBytes, maxDrainWait = 256 << 10, time.Second
-
 var errNoTurn = katakv.Exhaustedf("too many large reads are queued on this node: retry")
 
 // RunLongRead implements [reactor.Core]. It executes a read that would take too much time or memory on the core, such
@@ -71,34 +65,14 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		for c.Reads() && n.Spool.Congested() {
 			<-clock.After(congestionPoll)
 		}
-		replyBytes := l.answerLongRead(c, asked)
+		l.answerLongRead(c, asked)
 		// The turn lasts while the send queues to other nodes are full, since another answer would only take memory.
-		if replyBytes >= largeAnswerBytes {
-			awaitDrained(n.transport.Stats, n.Memory.Reads.Limit())
-		}
 		for c.Reads() && n.ctx.Err() == nil && n.reactor.Clogged() {
 			<-clock.After(reactor.RouterInterval)
 		}
 	})
 	if !started { // the node stops
 		l.answerLongRead(c, asked)
-	}
-}
-
-// awaitDrained waits while the queues for answers to other nodes hold more than so many bytes. Their own limit is more
-// than a small node has.
-func awaitDrained(stats func() []transport.PeerStats, limit int) {
-	for waited := time.Duration(0); waited < maxDrainWait; waited += congestionPoll {
-		queued := 0
-		for _, s := range stats() {
-			if s.Class == wire.ClassBulk {
-				queued += s.QueuedBytes
-			}
-		}
-		if queued <= limit {
-			return
-		}
-		<-clock.After(congestionPoll)
 	}
 }
 
@@ -119,20 +93,19 @@ func awaitTurn(ctx context.Context, limiter *semaphore.Weighted, c *replica.Long
 	return limiter.Acquire(ctx, 1) == nil
 }
 
-// answerLongRead executes a read that was queued at the time asked, unless its client no longer waits. It returns
-// the size of the replies in memory.
-func (l *coreLoop) answerLongRead(c *replica.LongRead, asked time.Duration) (replyBytes int) {
+// answerLongRead executes a read that was queued at the time asked, unless its client no longer waits.
+func (l *coreLoop) answerLongRead(c *replica.LongRead, asked time.Duration) {
 	n := l.node
 	abandoned := func(after time.Duration) bool {
 		return clock.BootByNow()-asked > after && !n.reactor.Awaited(c.Request())
 	}
 	if abandoned(longQueueWait) {
 		n.coreAnswered([]replica.Completion{c.Drop()})
-		return 0
+		return
 	}
 	if c.Suspended() && !l.resume(c) {
 		l.Submit([]*replica.Request{c.Request()})
-		return 0
+		return
 	}
 	spooler := n.Spool.NewWriter()
 	credit := n.Memory.LongReads.NewCredit(n.ctx)
@@ -147,13 +120,9 @@ func (l *coreLoop) answerLongRead(c *replica.LongRead, asked time.Duration) (rep
 	// The read has met a key that is locked or may have expired. The core must evaluate it like a write.
 	if c.NeedsLeader() {
 		l.Submit([]*replica.Request{done.Request})
-		return 0
-	}
-	for i := range done.Replies {
-		replyBytes += done.Replies[i].Bytes()
+		return
 	}
 	n.coreAnswered([]replica.Completion{done})
-	return replyBytes
 }
 
 // resume gives a suspended read a new snapshot, between two passes of the core.

@@ -103,6 +103,7 @@ func Open(cfg Config) (*Node, error) {
 		engineFailed:   make(chan struct{}),
 		router:         router.New(cfg.RequestTimeout, dir.Identity().Boot+1), // assemble has yet to count this start
 	}
+	n.router.LimitUnsent(cfg.Account.Reads / answerShare)
 	n.syncs.waiters = make(chan struct{}, maxSyncWaiters)
 	n.writePacer.pressure = n.writePressure
 	n.measureDisk()

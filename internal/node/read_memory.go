@@ -8,6 +8,8 @@ const (
 	briefShare = 64
 	// spoolShare is the memory of the spool, in addition.
 	spoolShare = 2
+	// answerShare is for the answers that wait for each other node, and again for those that do not fit there.
+	answerShare = 2
 )
 
 // commandShare is the part of [Config.MemoryBytes] for [kv.CommandMemory.ShareBytes]. Two long reads run at a time.

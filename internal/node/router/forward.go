@@ -41,20 +41,21 @@ func (r *Router) Unsent(f Frame) {
 	}
 }
 
-// maxUnsentBytes limits the answers to reads that are kept until the transport has capacity for them. One answer is
-// always kept, whatever its size.
-const maxUnsentBytes = katakv.MaxValueBytes
+// LimitUnsent limits the answers to reads that are kept until the transport has capacity for them. One answer is always
+// kept, whatever its size. Zero means [katakv.MaxValueBytes].
+func (r *Router) LimitUnsent(bytes int) { r.unsent.maxBytes = cmp.Or(bytes, katakv.MaxValueBytes) }
 
 // unsentFrames holds the answers and cancellations that did not fit into the transport's queue. Peers depend on them: a
 // leader that misses the cancellation of a blocking command gives elements to a client that has disconnected.
 type unsentFrames struct {
-	frames    []Frame
-	readBytes int // size of the answers to reads
+	frames []Frame
+	// readBytes is the size of the answers to reads, and maxBytes its limit.
+	readBytes, maxBytes int
 }
 
 // keep stores a message that the transport has refused, so that the next Tick offers it again, for timeout at most. To
 // bound memory, the answer to a read is replaced by a small retryable error if it has expired or exceeds
-// maxUnsentBytes. Other messages are dropped when they expire.
+// the limit. Other messages are dropped when they expire.
 func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 	f.until = cmp.Or(f.until, now+timeout)
 	over := now >= f.until
@@ -63,7 +64,7 @@ func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 		for i := range m.Replies {
 			size += m.Replies[i].Bytes()
 		}
-		if over || u.readBytes > 0 && u.readBytes+size > maxUnsentBytes {
+		if over || u.readBytes > 0 && u.readBytes+size > u.maxBytes {
 			// A read can be repeated, so a small refusal takes the place of its answer.
 			f.until = now + timeout
 			f.Message = &wire.ForwardReply{ID: m.ID, Journey: m.Journey, Err: katakv.Errorf(katakv.CodeTryAgain,
@@ -79,7 +80,10 @@ func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 
 // Clogged reports whether large answers wait for capacity in the transport. Then the node should not produce more of
 // them yet.
-func (r *Router) Clogged() bool { return r.unsent.readBytes > katakv.MaxReplyBytes }
+func (r *Router) Clogged() bool {
+	const cloggedShare = 8 // of the limit, which leaves room for the answers that are under way
+	return r.unsent.readBytes > r.unsent.maxBytes/cloggedShare
+}
 
 // PeerDown handles the loss of the connection that carries forwarded requests to and from a node. Requests sent to it
 // may or may not have arrived, so they are retried where that is safe, and otherwise fail with an unknown outcome. The

@@ -195,6 +195,7 @@ func New(timeout time.Duration, boot katakv.BootID) *Router {
 	}
 	r.admission = admission{cluster: &r.cluster, loads: loads{byNode: make(map[katakv.NodeID]*load)}}
 	r.deadlines = deadlines{timeout: timeout, now: &r.now, cluster: &r.cluster, admission: &r.admission}
+	r.LimitUnsent(0)
 	r.trace = tracer{now: &r.now, cluster: &r.cluster}
 	r.transactions.coordinator = coordinator.New(boot, r.cluster.homeOf)
 	r.transactions.availability = availability{cluster: &r.cluster, now: &r.now}
@@ -219,7 +220,7 @@ func (r *Router) Tick(now time.Duration) {
 	// executed only if their clients are still connected.
 	r.detectPause(now)
 	r.now, r.ticked, r.excused = now, now, 0
-	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
+	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{maxBytes: r.unsent.maxBytes}
 	r.deadlines.expire(r.timeOut)
 	r.abandonSharedPrepares()
 	// Send a commit decision that waits to share log entries with the next transaction. The core that has its timer may

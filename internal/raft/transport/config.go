@@ -87,7 +87,10 @@ type Limits struct {
 	// QueueBytes bounds, for each class, the encoded messages that wait for one node or are being written to it. An
 	// empty queue accepts one message of any size.
 	QueueBytes [wire.ClassCount]int
-	// QueueMessages bounds their number.
+	// AnswerBytes, unless zero, is a lower bound than QueueBytes for adding a large answer to a forwarded request. Small
+	// requests may ask for any number of those.
+	AnswerBytes int
+	// QueueMessages bounds the number of the messages.
 	QueueMessages int
 	// MaxInbound bounds the accepted connections, also those in their handshake.
 	MaxInbound int

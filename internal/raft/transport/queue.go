@@ -17,6 +17,7 @@ import (
 // with the next one.
 type queue struct {
 	maxBytes, maxMessages int
+	answerBytes           int // [Limits.AnswerBytes]
 
 	wake chan struct{} // capacity 1; an element says that there may be pending messages
 
@@ -50,8 +51,8 @@ const (
 	stateDown
 )
 
-func newQueue(maxBytes, maxMessages int) queue {
-	return queue{maxBytes: maxBytes, maxMessages: maxMessages, wake: make(chan struct{}, 1)}
+func newQueue(maxBytes, answerBytes, maxMessages int) queue {
+	return queue{maxBytes: maxBytes, answerBytes: answerBytes, maxMessages: maxMessages, wake: make(chan struct{}, 1)}
 }
 
 // Why enqueue drops a message, beside wire.ErrTooLarge.
@@ -90,6 +91,9 @@ func (q *queue) add(m wire.Message) error {
 	if messages >= q.maxMessages || held >= q.maxBytes || held > 0 && held+wire.AtLeast(m) > q.maxBytes {
 		return errFull
 	}
+	if q.answerBytes > 0 && held > q.answerBytes && isLargeAnswer(m) {
+		return errFull
+	}
 	if forward, ok := m.(*wire.Forward); ok {
 		m = q.mu.scripts.Compress(forward)
 	}
@@ -103,6 +107,14 @@ func (q *queue) add(m wire.Message) error {
 	}
 	q.mu.pendingMessages++
 	return nil
+}
+
+// smallAnswerBytes is the size up to which an answer takes no more memory than its request does.
+const smallAnswerBytes = 1 << 10
+
+func isLargeAnswer(m wire.Message) bool {
+	_, isAnswer := m.(*wire.ForwardReply)
+	return isAnswer && wire.AtLeast(m) > smallAnswerBytes
 }
 
 // take returns all queued frames, which may be none. It swaps in the spare buffer, so that messages can be queued

@@ -35,7 +35,7 @@ func drain(q *queue) (data []byte) {
 
 // TestScriptsArrive forwards more scripts than the table holds, while messages are refused and connections break.
 func TestScriptsArrive(t *testing.T) {
-	random, q, conn := rand.New(rand.NewPCG(1, 2)), newQueue(10_000, 10), &bytes.Buffer{}
+	random, q, conn := rand.New(rand.NewPCG(1, 2)), newQueue(10_000, 0, 10), &bytes.Buffer{}
 	frames := newFrameReader(conn, wire.MaxPayloadBytes, readBufferBytes)
 	for range 1000 {
 		if random.IntN(200) == 0 {
@@ -62,7 +62,7 @@ func TestScriptsArrive(t *testing.T) {
 }
 
 func TestScriptIsSentOnce(t *testing.T) {
-	q, m := newQueue(1<<20, 100), forwardScripts(1)
+	q, m := newQueue(1<<20, 0, 100), forwardScripts(1)
 	for range 10 {
 		if err := q.enqueue(m); err != nil {
 			t.Fatal(err)

@@ -42,7 +42,7 @@ func newSender(t *Transport, l peerClass) *sender {
 	return &sender{
 		peerClass: l,
 		t:         t,
-		queue:     newQueue(t.cfg.Limits.QueueBytes[l.class], t.cfg.Limits.QueueMessages),
+		queue:     newQueue(t.cfg.Limits.QueueBytes[l.class], t.cfg.Limits.AnswerBytes, t.cfg.Limits.QueueMessages),
 		random:    rand.New(rand.NewPCG(t.cfg.Seed, uint64(l.node)<<8|uint64(l.class))),
 		retryNow:  make(chan struct{}, 1),
 	}

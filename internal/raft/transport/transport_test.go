@@ -16,6 +16,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
@@ -327,8 +328,24 @@ func TestBlockedReceiveHoldsBackItsClassOnly(t *testing.T) {
 	b.await(t, "message", wire.ClassBulk)
 }
 
+func TestLargeAnswersHaveALowerLimit(t *testing.T) {
+	const answerBytes = 10 * smallAnswerBytes
+	q := newQueue(1<<20, answerBytes, 100)
+	large := &wire.ForwardReply{Replies: []command.Reply{command.BulkReply(make([]byte, answerBytes))}}
+	err := q.enqueue(large)
+	if err != nil || q.enqueue(large) == nil {
+		t.Fatalf("exactly one large answer must fit; the first got %v", err)
+	}
+	for _, other := range []wire.Message{&wire.ForwardReply{}, &wire.MapReply{Map: make([]byte, answerBytes)}} {
+		err = q.enqueue(other)
+		if err != nil {
+			t.Errorf("%T: %v", other, err)
+		}
+	}
+}
+
 func TestOneMessageOfAnySizeFitsAnEmptyQueue(t *testing.T) {
-	q := newQueue(100, 3)
+	q := newQueue(100, 0, 3)
 	large := &wire.MapReply{Map: make([]byte, 1000)}
 	if err := q.enqueue(large); err != nil {
 		t.Fatalf("large into empty: %v", err)
