@@ -30,11 +30,23 @@ func (c *cacheYield) adjust() bool {
 	defer c.mu.Unlock()
 	free := float64(c.memory.Free()) / float64(c.cacheBytes)
 	isShort := c.memory.Used() > int(c.cacheBytes/2) && (free < yieldBelow || c.yields && free < resumeAbove)
+	// The measurement includes the caches, so they return only once there is room for all of them.
+	unused := int64(c.memory.Unused())
+	isShort = isShort || unused < 0 || c.yields && unused < c.cacheBytes
 	if isShort != c.yields {
 		c.yields = isShort
 		c.engine.YieldCaches(isShort)
 	}
 	return isShort
+}
+
+// ObserveMemory is [account.Account.Observe], and makes the caches yield at once if memory is short.
+func (n *Node) ObserveMemory(usedBytes int) {
+	n.Memory.Observe(usedBytes)
+	m := n.backend.Load()
+	if m != nil && n.Memory.Unused() < 0 {
+		m.caches.adjust()
+	}
 }
 
 // A very large request waits up to maxFlushWait for the memtables of the last one, and checks them every flushPoll.

@@ -69,7 +69,7 @@ func liveBytes() int64 {
 // manageMemory reports the process's memory to the node's account, and starts the goroutines that adapt it to the
 // node's load. They end with ctx.
 func manageMemory(ctx context.Context, n *node.Node, memory *config.Memory) {
-	afterCollection(func() { n.Memory.Observe(int(accountedBytes(liveBytes()))) })
+	afterCollection(func() { n.ObserveMemory(int(accountedBytes(liveBytes()))) })
 	go releaseIdleMemory(ctx, n, memory.Small)
 	if !memory.Small { // the program would take most of the page cache
 		go keepProgramCached(ctx, n, memory.GoLimitBytes)

@@ -59,8 +59,9 @@ type Account struct {
 
 	budgets []*Budget
 	total   pool
-	// unreserved is the memory in use less the reservations, and may be negative: see [Account.Observe].
-	unreserved atomic.Int64
+	// measured is the memory in use, and unreserved that less the reservations, which may be negative: see
+	// [Account.Observe].
+	measured, unreserved atomic.Int64
 	// waiting counts the waiters in all lanes, and mu guards their queues.
 	waiting atomic.Int32
 	mu      sync.Mutex
@@ -126,9 +127,14 @@ func (a *Account) portion() int64 {
 // scripts, indexes, other nodes' traffic, or estimates that were too low. Until the next call, that much of the total
 // is withheld from the large lanes. Each still admits one reservation, so the node slows down but does not stop.
 func (a *Account) Observe(usedBytes int) {
+	a.measured.Store(int64(usedBytes))
 	a.unreserved.Store(int64(usedBytes - a.Used()))
 	a.wake()
 }
+
+// Unused returns how much of the total was not in use at the last measurement. If that is negative, the kernel may soon
+// kill the node, and whoever holds memory without a reservation must give up what it can.
+func (a *Account) Unused() int { return int(a.total.limit - a.measured.Load()) }
 
 // Free returns how much of the total is not reserved.
 func (a *Account) Free() int { return int(a.total.limit - a.total.used.Load()) }
