@@ -124,7 +124,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes)
-	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, logger)
+	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -23,6 +24,7 @@ type budgetedNode struct {
 	fakeNode
 	t      *testing.T
 	budget *pubsub.Budget
+	memory *account.Account // of the budget
 	log    bytes.Buffer
 	admin  *testClient
 }
@@ -30,8 +32,8 @@ type budgetedNode struct {
 // testWithBudget runs a test, and then checks that closed connections hold nothing of the budget.
 func testWithBudget(t *testing.T, budgetBytes int64, test func(t *testing.T, n *budgetedNode)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &budgetedNode{t: t}
-		n.budget = pubsub.NewBudget(budgetBytes, slog.New(slog.NewTextHandler(&n.log, nil)))
+		n := &budgetedNode{t: t, memory: account.New(account.Limits{Total: 1 << 30})}
+		n.budget = pubsub.NewBudget(budgetBytes, n.memory, slog.New(slog.NewTextHandler(&n.log, nil)))
 		n.fakeNode = startNodeOn(t, memnet.Listen(), router.Forward, func(c *server.Config, b *fakeBackend) {
 			c.Pushes = n.budget
 		})
@@ -215,5 +217,17 @@ func TestOutputLimitParameter(t *testing.T) {
 		if log := n.log.String(); strings.Count(log, "capped by the node's memory") != 1 {
 			t.Errorf("got the log %q, want one warning", log)
 		}
+	})
+}
+
+func TestBacklogsYieldWhenMemoryIsShort(t *testing.T) {
+	const budgetBytes, messageBytes = 8 << 20, 1 << 20
+	testWithBudget(t, budgetBytes, func(t *testing.T, n *budgetedNode) {
+		n.clients(1, "SUBSCRIBE news")
+		n.publish("news", 4, messageBytes)
+		n.wantDisconnections(0)
+		n.memory.Observe(n.memory.Attainable() + 1)
+		n.publish("news", 1, messageBytes)
+		n.wantDisconnections(1)
 	})
 }

@@ -236,7 +236,7 @@ func (c Config) withDefaults() Config {
 		c.Memory = account.New(account.Limits{})
 	}
 	if c.Pushes == nil {
-		c.Pushes = pubsub.NewBudget(pubsub.DefaultBudgetBytes, c.Logger)
+		c.Pushes = pubsub.NewBudget(pubsub.DefaultBudgetBytes, c.Memory, c.Logger)
 	}
 	if c.Clients == nil {
 		c.Clients = NewClients(c.Activity)

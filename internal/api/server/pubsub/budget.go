@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/bytesize"
 )
 
@@ -20,6 +21,10 @@ const (
 	outputBytes, entryBytes = 64, 12
 	// minInternedBytes is the size from which finding an equal push is worth a lock.
 	minInternedBytes = 256
+	// While the node is short of memory, pushes keep only 1/shortShare of the budget.
+	shortShare = 8
+	// Queued replies, and the buffers in which outputs are combined, each get 1/bufferShare of the budget in addition.
+	bufferShare = 8
 )
 
 // Budget bounds the memory of the pushes that wait for the clients of a node. A push counts once, however many
@@ -27,11 +32,13 @@ const (
 // has the limits for each connection.
 type Budget struct {
 	maxBytes int64
+	memory   *account.Account
 	logger   *slog.Logger
 	seed     maphash.Seed
 
-	used   atomic.Int64
-	limits atomic.Pointer[parameters.OutputLimits]
+	// used is the memory of the pushes, and replyBytes that of the queued replies. clients counts subscribers.
+	used, replyBytes, clients atomic.Int64
+	limits                    atomic.Pointer[parameters.OutputLimits]
 	// enforcing is held while connections are closed, so that concurrent publishers close no more than necessary.
 	enforcing sync.Mutex
 
@@ -42,9 +49,9 @@ type Budget struct {
 }
 
 // NewBudget returns a budget for the ports of a node to share.
-func NewBudget(maxBytes int64, logger *slog.Logger) *Budget {
+func NewBudget(maxBytes int64, memory *account.Account, logger *slog.Logger) *Budget {
 	b := &Budget{
-		maxBytes: maxBytes, logger: logger, seed: maphash.MakeSeed(),
+		maxBytes: maxBytes, memory: memory, logger: logger, seed: maphash.MakeSeed(),
 		subscribers: map[*subscriber]struct{}{}, interned: map[uint64]*output{},
 	}
 	b.limits.Store(new(parameters.DefaultOutputLimits()))
@@ -76,13 +83,23 @@ func (b *Budget) add(s *subscriber) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.subscribers[s] = struct{}{}
+	b.clients.Store(int64(len(b.subscribers)))
 }
 
 func (b *Budget) remove(s *subscriber) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.subscribers, s)
+	b.clients.Store(int64(len(b.subscribers)))
 }
+
+// combinedBytes returns how much output a connection may copy together for one write. A slow client keeps that buffer.
+func (b *Budget) combinedBytes() int {
+	return int(min(b.maxBytes/bufferShare/max(b.clients.Load(), 1), maxCombinedBytes))
+}
+
+// hasManyReplies reports whether connections must wait until their earlier replies are written.
+func (b *Budget) hasManyReplies() bool { return b.replyBytes.Load() > b.maxBytes/bufferShare }
 
 // intern returns a push with this data. If an equal one is queued, as for another monitor or tracking client, it is
 // shared. The caller must hold the result.
@@ -130,7 +147,10 @@ func (b *Budget) release(push *output) {
 	b.used.Add(-int64(charge))
 }
 
-func (b *Budget) isExceeded() bool { return b.used.Load() > b.maxBytes }
+func (b *Budget) isExceeded() bool {
+	used := b.used.Load()
+	return used > b.maxBytes || used > b.maxBytes/shortShare && b.memory.Unused() < 0
+}
 
 // enforce closes connections, from the largest backlog down, while the budget is exceeded. It must follow each push,
 // once the lock of its subscriber is released.

@@ -198,6 +198,7 @@ func (s *subscriber) releaseLocked(outputs []*output) {
 	for _, o := range outputs {
 		if o.isReply {
 			s.replyBytes -= o.size()
+			s.port.Budget.replyBytes.Add(-int64(o.size()))
 		} else {
 			s.pushBytes.Add(-int64(o.size()))
 			s.port.Budget.release(o)
@@ -232,7 +233,8 @@ func (c *Client) AwaitCapacity() {
 func (s *subscriber) isFullLocked() bool {
 	// The bytes include the held messages, which only a reply can release. So waiting with an empty queue could
 	// deadlock.
-	return s.queuedLocked() > int64(s.port.QueuedReplyBytes) && len(s.queue) > 0 && !s.closed
+	holdsMuch := s.queuedLocked() > int64(s.port.QueuedReplyBytes) || s.replyBytes > 0 && s.port.Budget.hasManyReplies()
+	return holdsMuch && len(s.queue) > 0 && !s.closed
 }
 
 // Reply queues a copy of encoded command replies on a connection that also receives push messages, so that both reach
@@ -251,6 +253,7 @@ func (c *Client) Reply(replies []byte) error {
 	if len(replies) > 0 {
 		s.queue = append(s.queue, &output{data: bytes.Clone(replies), isReply: true})
 		s.replyBytes += len(replies)
+		s.port.Budget.replyBytes.Add(int64(len(replies)))
 		s.updateDeadlineLocked()
 	}
 	if !s.pinned {

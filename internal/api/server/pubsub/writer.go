@@ -55,8 +55,8 @@ func (s *subscriber) send() {
 
 // takeBatchLocked moves the outputs for one write from the queue to s.writing.
 func (s *subscriber) takeBatchLocked() []*output {
-	n, size := 1, s.queue[0].size()
-	for n < len(s.queue) && size+s.queue[n].size() <= maxCombinedBytes {
+	n, size, most := 1, s.queue[0].size(), s.port.Budget.combinedBytes()
+	for n < len(s.queue) && size+s.queue[n].size() <= most {
 		size += s.queue[n].size()
 		n++
 	}
@@ -69,8 +69,8 @@ func (s *subscriber) takeBatchLocked() []*output {
 
 func (s *subscriber) writeBatch(batch []*output) error {
 	first := batch[0]
-	isContiguous := len(batch) == 1 && first.tail == nil
-	if isContiguous || first.size() > maxCombinedBytes {
+	needsNoCopy := len(batch) == 1 && (first.tail == nil || first.size() > s.port.Budget.combinedBytes())
+	if needsNoCopy {
 		for part := first; part != nil; part = part.tail {
 			if err := s.write(part.data); err != nil {
 				return err
@@ -113,8 +113,8 @@ func (s *subscriber) setBlocked(blocked bool) {
 	s.updateDeadlineLocked()
 }
 
-// updateDeadlineLocked limits the time of a blocked write while replies wait, whose memory no budget covers. As in
-// Redis, a client that only receives pushes may pause for as long as its backlog is within the limits.
+// updateDeadlineLocked limits the time of a blocked write while replies wait, for whose memory no connection is closed.
+// As in Redis, a client that only receives pushes may pause for as long as its backlog is within the limits.
 func (s *subscriber) updateDeadlineLocked() {
 	needed := s.blocked && (s.replyBytes > 0 || s.awaitsCapacity)
 	if needed == s.hasDeadline {
