@@ -90,7 +90,7 @@ func cacheNodeBytes(data int64) int64 {
 
 // GoLimitProblem returns a warning if the node's memory overrides the variable GOMEMLIMIT, or "".
 func (c *Config) GoLimitProblem(limit int64) string {
-	if limit <= 0 || c.Memory().GoCeilingBytes <= limit {
+	if limit <= 0 || divideMemory(c.MemoryBytes+c.SpareBytes).GoLimitBytes <= limit {
 		return ""
 	}
 	return fmt.Sprintf("GOMEMLIMIT is too low for a node with %s of memory, and is ignored: remove it, and size the "+
@@ -179,6 +179,9 @@ const minUncountedBytes = 64 << 20
 // smallUncountedBytes applies to small nodes, whose peaks are lower.
 const smallUncountedBytes = 44 << 20
 
+// kernelBytes is about what the kernel holds for a busy node besides files: page tables, threads and sockets.
+const kernelBytes = 12 << 20
+
 // A command needs commandCopies times its size, in addition to commandBaseBytes for the rest of a small node.
 const commandCopies, commandBaseBytes = 6, 72 << 20
 
@@ -228,6 +231,11 @@ func (c *Config) Memory() Memory {
 	m.GoCeilingBytes = max(divideMemory(m.SearchBytes).GoLimitBytes, m.GoLimitBytes)
 	if c.MachineBytes > 0 {
 		m.Account.Total = int(max(c.MachineBytes, minContainerBytes) - idleNodeBytes)
+	}
+	fillsContainer := c.MachineBytes > 0 && m.SearchBytes >= c.MachineBytes/containerDenominator*containerNumerator>>20<<20
+	if fillsContainer {
+		// Below the live data, a limit only makes the runtime ration its collections, and then garbage has no bound.
+		m.GoCeilingBytes = max(m.GoCeilingBytes, c.MachineBytes/goLimitDenominator*goLimitNumerator-kernelBytes)
 	}
 	m.Account.Connections = cmp.Or(m.Account.Total/4*3, math.MaxInt) // with its small lane, five sixths of the total
 	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {

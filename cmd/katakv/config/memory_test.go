@@ -33,7 +33,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 		m := cfg.Memory()
 		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||
 			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.Account.Total < 6*m.CommandBytes ||
-			m.GoCeilingBytes < m.GoLimitBytes || m.GoCeilingBytes >= test.search {
+			m.GoCeilingBytes < m.GoLimitBytes || m.GoCeilingBytes >= max(test.search, test.container/8*7) {
 			t.Errorf("%+v: got %s, %+v", test, bytesize.Format(cfg.MemoryBytes), m)
 		}
 	}
