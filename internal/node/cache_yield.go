@@ -24,8 +24,8 @@ type cacheYield struct {
 	yields bool
 }
 
-// adjust is called regularly, and before a very large request runs. It reports whether memory is short.
-func (c *cacheYield) adjust() bool {
+// adjust is called regularly, and before a very large request runs.
+func (c *cacheYield) adjust() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	free := float64(c.memory.Free()) / float64(c.cacheBytes)
@@ -37,7 +37,6 @@ func (c *cacheYield) adjust() bool {
 		c.yields = isShort
 		c.engine.YieldCaches(isShort)
 	}
-	return isShort
 }
 
 // ObserveMemory is [account.Account.Observe], and makes the caches yield at once if memory is short.
@@ -52,19 +51,16 @@ func (n *Node) ObserveMemory(usedBytes int) {
 // A very large request waits up to maxFlushWait for the memtables of the last one, and checks them every flushPoll.
 const maxFlushWait, flushPoll = 5 * time.Second, 5 * time.Millisecond
 
-// makeRoom is called once a very large request has its reservation. If memory is short, the caches yield. Then, and
-// after a very large commit, the engine hurries to write its full memtables: no reservation covers those.
+// makeRoom is called once a very large request has its reservation. If memory is short, the caches yield. The engine
+// then finishes its work for the last such request, which no reservation covers.
 func (n *Node) makeRoom() {
 	m := n.backend.Load()
 	if m == nil {
 		return
 	}
-	isShort := m.caches.adjust()
-	if !isShort && !m.engine.Congested() {
-		return
-	}
+	m.caches.adjust()
 	began := clock.Monotonic()
-	m.engine.HurrySealed(func() bool {
+	m.engine.Hurry(func() bool {
 		<-clock.After(flushPoll)
 		return clock.Monotonic()-began < maxFlushWait
 	})

@@ -232,7 +232,8 @@ func (c *Config) Memory() Memory {
 	if c.MachineBytes > 0 {
 		m.Account.Total = int(max(c.MachineBytes, minContainerBytes) - idleNodeBytes)
 	}
-	fillsContainer := c.MachineBytes > 0 && m.SearchBytes >= c.MachineBytes/containerDenominator*containerNumerator>>20<<20
+	usualShare := c.MachineBytes / containerDenominator * containerNumerator >> 20 << 20
+	fillsContainer := c.MachineBytes > 0 && m.SearchBytes >= usualShare
 	if fillsContainer {
 		// Below the live data, a limit only makes the runtime ration its collections, and then garbage has no bound.
 		m.GoCeilingBytes = max(m.GoCeilingBytes, c.MachineBytes/goLimitDenominator*goLimitNumerator-kernelBytes)

@@ -87,7 +87,7 @@ type Limits struct {
 	// QueueBytes bounds, for each class, the encoded messages that wait for one node or are being written to it. An
 	// empty queue accepts one message of any size.
 	QueueBytes [wire.ClassCount]int
-	// AnswerBytes, unless zero, is a lower bound than QueueBytes for adding a large answer to a forwarded request. Small
+	// AnswerBytes, unless zero, is a lower limit from which a queue refuses large answers to forwarded requests. Small
 	// requests may ask for any number of those.
 	AnswerBytes int
 	// QueueMessages bounds the number of the messages.

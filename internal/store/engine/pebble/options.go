@@ -191,7 +191,8 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	p.Experimental.SpanPolicyFunc = w.fences.spanPolicy
 	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
-		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction, w.countLayers)
+		w.compactions = newScheduler(w.admitsCompaction, w.countLayers)
+		p.Experimental.CompactionScheduler = w.compactions
 		p.TargetByteDeletionRate = compactions * deletedBytesPerSecond
 		// Our own memtables buffer the commits, so Pebble's can be small. More of them may wait, for the same total.
 		p.MemTableSize /= pebbleShare

@@ -77,7 +77,7 @@ func TestSealedMemtablesAreHurriedOnlyWhileAwaited(t *testing.T) {
 	defer e.Close()
 	waiters, waits := &e.writer.throttle.waiters, 0
 	e.writer.sealTokens <- struct{}{}
-	e.HurrySealed(func() bool {
+	e.Hurry(func() bool {
 		waits++
 		if waiters.Load() == 0 {
 			t.Error("the throttle applies")
@@ -89,5 +89,31 @@ func TestSealedMemtablesAreHurriedOnlyWhileAwaited(t *testing.T) {
 	})
 	if waits != 3 || waiters.Load() != 0 {
 		t.Errorf("it has waited %d times, and %d waiters are left", waits, waiters.Load())
+	}
+}
+
+func TestCompactionsOfLargeRecordsRunAlone(t *testing.T) {
+	const largeBytes = 1 << 20
+	e, err := Open("state", Options{FS: vfs.NewMem(), MemTableBytes: largeBytes})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = e.Close() }()
+	e.writer.compactions.running.Add(1)
+	defer e.writer.compactions.running.Add(-1)
+	for _, size := range []int{largeBytes / 2, largeBytes} {
+		b, waits := e.NewBatch(), false
+		b.Set([]byte("key"), make([]byte, size))
+		err := errors.Join(e.Commit(b), e.Flush())
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.Hurry(func() bool {
+			waits = true
+			return false
+		})
+		if waits != (size == largeBytes) || waits && e.writer.admitsCompaction(1) {
+			t.Errorf("after a record of %d bytes: waits %t, or admits a second compaction", size, waits)
+		}
 	}
 }

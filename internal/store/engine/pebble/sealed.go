@@ -46,7 +46,7 @@ func (e *Engine) write(m memtable.Sealed) error {
 func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 	lookup := keyLookup{db: e.db}
 	defer lookup.close()
-	m.CopyTo(w, lookup.exists)
+	m.CopyTo(largeRecordsWriter{w, &e.writer.large}, lookup.exists)
 }
 
 // writeAsBatch copies a sealed memtable into one batch of Pebble, throttled, and applies the batch. The change is

@@ -58,6 +58,9 @@ type tableWriter struct {
 
 	throttle throttle
 	fences   fences
+	large    largeRecords
+	// compactions is nil with ManualCompaction.
+	compactions *scheduler
 	// suspended is set while compactions must wait for disk space.
 	suspended atomic.Bool
 	// cancelManual ends the wait for the last compaction that Reclaim has asked for.
@@ -78,6 +81,7 @@ func newTableWriter(o *Options) *tableWriter {
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 		relieved: o.Relieved,
 	}
+	w.large.leastBytes = int(w.tableBytes / tablesShare)
 	if w.barrier = o.Barrier; w.barrier == nil {
 		w.barrier = func() error { return nil }
 	}
@@ -94,7 +98,8 @@ func newTableWriter(o *Options) *tableWriter {
 
 // admitsCompaction reports whether a compaction may start while so many run.
 func (w *tableWriter) admitsCompaction(running int) bool {
-	return !w.suspended.Load() && w.throttle.admitsCompaction(running)
+	mustWait := w.suspended.Load() || running > 0 && w.large.areRecent()
+	return !mustWait && w.throttle.admitsCompaction(running)
 }
 
 // countLayers records the depth of level 0. It takes Pebble's lock.
