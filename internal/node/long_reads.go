@@ -67,12 +67,19 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 		}
 		l.answerLongRead(c, asked)
 		// The turn lasts while the send queues to other nodes are full, since another answer would only take memory.
-		for c.Reads() && n.ctx.Err() == nil && n.reactor.Clogged() {
-			<-clock.After(reactor.RouterInterval)
+		if c.Reads() {
+			n.awaitUnclogged(nil)
 		}
 	})
 	if !started { // the node stops
 		l.answerLongRead(c, asked)
+	}
+}
+
+// awaitUnclogged waits while large answers do not fit into the send queues, or until gone, which may be nil, is true.
+func (n *Node) awaitUnclogged(gone func() bool) {
+	for n.ctx.Err() == nil && n.reactor.Clogged() && (gone == nil || !gone()) {
+		<-clock.After(reactor.RouterInterval)
 	}
 }
 

@@ -194,16 +194,14 @@ func (l *coreLoop) Do(w *reactor.Work) {
 func (n *Node) answerSearch(c *replica.LongRead) {
 	gone := func() bool { return !n.reactor.Awaited(c.Request()) }
 	started := n.group.Start(func() {
-		for n.ctx.Err() == nil && n.reactor.Clogged() && !gone() { // the answer could not be sent yet
-			<-clock.After(reactor.RouterInterval)
-		}
+		n.awaitUnclogged(gone) // the answer could not be sent yet
 		memory := n.Memory.LongReads.Reserve()
 		defer memory.Release()
 		n.coreAnswered([]replica.Completion{c.Search(func(op *command.Operation, latest int64) command.Reply {
 			return n.Search.Answer(op, c.Request().Shard, latest, &memory, gone)
 		})})
-		if memory.Bytes() >= largeAnswerBytes { // the answer may still be in a send queue
-			awaitDrained(n.transport.Stats, n.Memory.Reads.Limit())
+		if memory.Bytes() > 0 { // the answer may still wait for a send queue
+			n.awaitUnclogged(nil)
 		}
 	})
 	if !started {

@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/scriptsource"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/lualib"
 )
 
@@ -252,6 +253,9 @@ func (c *Config) Memory() Memory {
 	m.Script.HeldBytes = 2 * m.CommandBytes
 	if m.SearchBytes >= MinMemoryBytes {
 		m.Script.HeldBytes = int(m.SearchBytes / 8 * scriptEighths)
+	}
+	if m.Account.Total/2 < kv.MaxHeldBytes { // what a command holds is in memory twice
+		m.HeldBytes = m.Account.Total / 2
 	}
 	if m.CommandBytes < katakv.MaxCommandBytes {
 		m.Script.ChangeBytes = m.CommandBytes

@@ -119,6 +119,9 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation, defersLongR
 	}
 	m.mostHeld, m.share = cmp.Or(memory.HeldBytes, MaxHeldBytes), memory.ShareBytes
 	m.totalBytes = memory.TotalBytes
+	if op.Spec.Group == command.GroupJSON { // the values that it visits have no second copy, for which HeldBytes allows
+		m.mostHeld = max(m.mostHeld, min(memory.TotalBytes/2, MaxHeldBytes))
+	}
 	switch {
 	case m.lender != nil:
 		m.granted = unchargedBytes
