@@ -27,8 +27,8 @@ const (
 	maxCleared, maxClearedManual = 8192, 16
 
 	// minRunRecords is the length from which a batch that fills a memtable becomes a [memtable.Run]. The cells of fewer
-	// records take at most 2 MiB.
-	minRunRecords = 8192
+	// records take at most 2 MiB. minRunRecordsManual is the length with ManualCompaction.
+	minRunRecords, minRunRecordsManual = 8192, 4
 
 	// longGapManual replaces [memtable.LongGap] with ManualCompaction.
 	longGapManual = 3
@@ -43,14 +43,15 @@ const (
 
 // tableWriter has the state of writing memtables to Pebble.
 type tableWriter struct {
-	tableBytes int64
-	manual     bool // Commit writes the tables itself, not a background goroutine
-	maxCleared int
-	log        *slog.Logger
-	fatal      func(error)
-	onFlush    func()
-	relieved   func() // may be nil
-	barrier    func() error
+	tableBytes    int64
+	manual        bool // Commit writes the tables itself, not a background goroutine
+	maxCleared    int
+	minRunRecords int
+	log           *slog.Logger
+	fatal         func(error)
+	onFlush       func()
+	relieved      func() // may be nil
+	barrier       func() error
 
 	// counting guards db, which is nil unless it is open. It also keeps an older count from replacing a newer one.
 	counting sync.Mutex
@@ -79,7 +80,7 @@ func newTableWriter(o *Options) *tableWriter {
 	w := &tableWriter{
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
-		relieved: o.Relieved,
+		relieved: o.Relieved, minRunRecords: minRunRecords,
 	}
 	w.large.leastBytes = int(w.tableBytes / tablesShare)
 	if w.barrier = o.Barrier; w.barrier == nil {
@@ -90,6 +91,7 @@ func newTableWriter(o *Options) *tableWriter {
 	}
 	if w.manual {
 		w.tableBytes, w.maxCleared = o.MemTableBytes/manualShare, maxClearedManual
+		w.minRunRecords = minRunRecordsManual
 		w.throttle.skipPauses()
 		w.throttle.unlimited.Store(true)
 	}
@@ -127,7 +129,7 @@ func (w *tableWriter) follow(db *pebble.DB) {
 
 // addToMemtables makes a batch visible. One with very many records is sealed at once, and may have to wait for that.
 func (e *Engine) addToMemtables(b *memtable.Batch) error {
-	if b.Len() >= minRunRecords && int64(b.Bytes()) >= e.writer.tableBytes {
+	if b.Len() >= e.writer.minRunRecords && int64(b.Bytes()) >= e.writer.tableBytes {
 		run := memtable.NewRun(b)
 		e.awaitSealToken()
 		e.memtables.CommitRun(run)
