@@ -58,6 +58,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 			return nil, problemOf(command.ValueTooLarge(int(r.ContentLength), limit))
 		}
 		declared = int(r.ContentLength)
+		held.bodyBytes = declared
 	}
 	body := http.MaxBytesReader(w, r.Body, int64(limit))
 	connection := http.NewResponseController(w)

@@ -15,7 +15,9 @@ var errNoMemory = katakv.Exhaustedf("this node is busy with large values: try ag
 // share is what one request holds of the node's memory.
 type share struct {
 	input, reply account.Reservation
-	patience     time.Duration
+	// bodyBytes is the declared length of the body, which decides its place in the queue for input.
+	bodyBytes int
+	patience  time.Duration
 }
 
 func (a *API) newShare() share {
@@ -26,7 +28,8 @@ func (a *API) newShare() share {
 // holdInput sets the memory for the request's body and what is made of it, and waits for its turn if necessary. It
 // returns false if the wait times out or ctx ends.
 func (s *share) holdInput(ctx context.Context, bytes int) bool {
-	return s.input.Resize(ctx, max(bytes-account.FreeBytes, 0), s.patience) == nil
+	weight := max(bytes, s.bodyBytes)
+	return s.input.ResizeWeighted(ctx, max(bytes-account.FreeBytes, 0), weight, s.patience) == nil
 }
 
 // holdReply is holdInput for the part of the response that is in memory.

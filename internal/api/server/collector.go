@@ -262,7 +262,10 @@ func (c *collector) writeFollowsReads(w *workspace) bool {
 
 // findWrite looks for a write among the next commands, at most limit, and consumes none. pending is set if it has found
 // none, and input is left that it has not examined.
-func (c *collector) findWrite(limit int) (found, pending bool) {
+func (c *collector) findWrite(limit int) (found, pending bool) { return c.find(limit, mayWrite) }
+
+// find is findWrite for the commands that wanted selects.
+func (c *collector) find(limit int, wanted func(*command.Spec) bool) (found, pending bool) {
 	defer c.parser.Rewind(c.parser.Bookmark())
 	for range limit {
 		args := c.parser.Lookahead()
@@ -270,7 +273,7 @@ func (c *collector) findWrite(limit int) (found, pending bool) {
 			break
 		}
 		spec, refusal := c.resolve(args)
-		if refusal == nil && mayWrite(spec) {
+		if refusal == nil && wanted(spec) {
 			return true, false
 		}
 	}

@@ -151,9 +151,19 @@ func (d *driver) needsTurn() bool {
 	return !holdsInput && !d.gate.hasPause()
 }
 
-// expectsBriefTurn reports whether the input is like that of a client which needs little memory.
+// expectsBriefTurn reports whether the input is like that of a client which needs little memory and time. A search may
+// wait for a minute, however short it is.
 func (d *driver) expectsBriefTurn() bool {
-	return !d.wasLarge && d.parser.PendingBytes() <= briefInputBytes
+	if d.wasLarge || d.parser.PendingBytes() > briefInputBytes {
+		return false
+	}
+	args, _ := d.parser.Declared()
+	if args > 0 { // the rest of a command cannot be examined
+		return true
+	}
+	isSearch := func(s *command.Spec) bool { return s.Group == command.GroupSearch }
+	searches, _ := d.collector.find(maxBatchCommands, isSearch)
+	return !searches
 }
 
 // tryReserveMemory is [driver.awaitMemory] without waiting. It returns false if that is necessary.
@@ -169,10 +179,11 @@ func (d *driver) tryReserveMemory() bool {
 // It returns false if the client has given up while it waited for its turn: it may have sent its writes elsewhere.
 func (d *driver) awaitMemory() (connected bool) {
 	if d.needsTurn() {
-		hasBegun := d.link.turn.TryBegin(d.expectsBriefTurn())
+		isBrief := d.expectsBriefTurn()
+		hasBegun := d.link.turn.TryBegin(isBrief)
 		if !hasBegun { // most connections of the node may be in this queue
 			d.parser.ShrinkBuffer(0)
-			d.link.turn.Begin(d.server.ctx, d.expectsBriefTurn())
+			d.link.turn.Begin(d.server.ctx, isBrief)
 		}
 		if d.link.mayHaveGone(d.server.config.Now()) && d.mayHaveWrites() {
 			d.reader.closeAtLimit(errGoneBeforeTurn) // for a client that has closed only its sending side

@@ -317,8 +317,7 @@ func (p *Parser) refuse(why TooLargeError) {
 	if p.refused = &why; len(p.marks) > 0 {
 		p.refused = p.refused.withName(p.data[:p.marks[0]])
 	}
-	p.data = nil
-	p.marks = p.marks[:0]
+	p.data, p.marks = nil, nil
 }
 
 // fewArgs is the most remaining arguments for which [Parser.expectedBytes] estimates their sizes.
