@@ -98,12 +98,18 @@ func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Er
 }
 
 // load refreshes this node's cached search index definitions from the shard that stores them. The lock keeps a slow
-// refresh from overwriting the result of a later one.
+// refresh from overwriting the result of a later one. Callers that have waited for it share one refresh.
 func (s *Service) load(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
+	begunBefore := s.loadsBegun.Load()
 	s.loading.Lock()
 	defer s.loading.Unlock()
+	if s.lastLoad > begunBefore { // it has begun after this call, and so has seen all earlier changes
+		return s.catalog.Load(), nil
+	}
+	number := s.loadsBegun.Add(1)
 	c, err := s.catalog.Load().Refresh(s.asker(ctx))
 	if err == nil {
+		s.lastLoad = number
 		s.catalog.Store(c)
 		s.loaded.Store(true)
 	}

@@ -48,10 +48,13 @@ type Service struct {
 	// changing queues this node's changes of definitions, which would make each other's compare-and-swap fail.
 	changing sync.Mutex
 	// loading makes catalog get the definitions in order.
-	loading sync.Mutex
-	catalog atomic.Pointer[definitions.Catalog]
-	loaded  atomic.Bool // catalog has been read since the start
-	suspect atomic.Bool // catalog may be outdated
+	// It guards lastLoad, the number of the last load that has succeeded.
+	loading    sync.Mutex
+	lastLoad   uint64
+	loadsBegun atomic.Uint64
+	catalog    atomic.Pointer[definitions.Catalog]
+	loaded     atomic.Bool // catalog has been read since the start
+	suspect    atomic.Bool // catalog may be outdated
 	// defining does the same for the indexer, which has the definitions in defined.
 	defining sync.Mutex
 	defined  atomic.Pointer[definitions.Catalog]
