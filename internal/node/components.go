@@ -107,8 +107,9 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 		Execute: execute, Topology: n.Topology, Go: n.group.Start, Hold: new(n.Memory.NewTurn()).Hold,
 	})
 	n.executor = executor.New(executor.Config{
-		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},
-		Lock: &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,
+		Host:    executorHost{h, make(chan struct{}, computingLanes(n.cfg.MemoryBytes)), make(chan *executor.Lane)},
+		Reserve: func() executor.Memory { return &laneMemory{n.Memory.Workspaces.Reserve(), n.ctx} },
+		Lock:    &sync.Mutex{}, Scripts: n.Supervisor, Accesses: n.accesses,
 		Boot: boot, Timeout: n.cfg.RequestTimeout, Subscribers: n.PubSub.Channels().Counts(), LoadTime: n.cfg.LoadTime,
 	})
 }

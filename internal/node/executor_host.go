@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/router"
@@ -14,8 +15,27 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// maxComputingLanes limits how many lanes run commands at a time, which bounds the memory of scripts.
-const maxComputingLanes = 8
+// A node lets one lane run commands for each bytesPerComputingLane of its memory, within these limits. That bounds the
+// memory of scripts, and of values whose size is not known yet.
+const minComputingLanes, maxComputingLanes, bytesPerComputingLane = 2, 8, 64 << 20
+
+func computingLanes(memoryBytes int64) int64 {
+	return min(max(memoryBytes/bytesPerComputingLane, minComputingLanes), maxComputingLanes)
+}
+
+// laneMemory implements [executor.Memory].
+type laneMemory struct {
+	account.Reservation
+	ctx context.Context
+}
+
+// TryGrow implements [executor.Memory]. The one lane that exceeds the budget gains nothing from another attempt.
+func (m *laneMemory) TryGrow(bytes int) bool {
+	return bytes <= m.Bytes() || m.TryResize(bytes) || m.TryOversize(bytes) || m.IsOversize()
+}
+
+// Await implements [executor.Memory].
+func (m *laneMemory) Await(bytes int) bool { return m.Resize(m.ctx, bytes, inflightPatience) == nil }
 
 // driverLife is how long a goroutine that has driven one lane stays available for further lanes. Growing a new stack
 // for each lane would add a tenth to the CPU time of a short script.
@@ -37,7 +57,7 @@ func (h executorHost) ClusterTime() (now int64, agreed bool) { return h.reactor.
 
 // Compute implements [executor.Host]. It calls run, which executes cross-shard commands, with a snapshot of the local
 // engine, and keeps the engine open meanwhile. If the engine is not open or the node is stopping, run gets nil and
-// reads from the shards' leaders instead. At most maxComputingLanes calls run at a time, to bound scripts' memory.
+// reads from the shards' leaders instead. At most [computingLanes] calls run at a time.
 func (h executorHost) Compute(run func(engine.Reader)) {
 	h.computing <- struct{}{}
 	defer func() { <-h.computing }()

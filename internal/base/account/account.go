@@ -51,6 +51,8 @@ type Account struct {
 	Jobs Budget
 	// Searches is for the results of queries on their clients' node. It has the size of LongReads, which shards use.
 	Searches Budget
+	// Workspaces is for what commands on several shards read and change until they commit. It has that size too.
+	Workspaces Budget
 	// Indexing is for documents on their way into a search index. It has the size of Jobs, but queries wait for it.
 	Indexing Budget
 
@@ -84,6 +86,7 @@ func New(limits Limits) *Account {
 	a.add(&a.Backlogs, limits.Backlogs)
 	a.add(&a.Jobs, limits.Jobs)
 	a.add(&a.Searches, limits.LongReads)
+	a.add(&a.Workspaces, limits.LongReads)
 	a.add(&a.turns, int(a.total.limit/turnShare))
 	a.add(&a.yields, int(a.total.limit))
 	a.turns.smallBytes, a.crowdedBytes = briefTurnBytes, int(a.total.limit/crowdedShare)
@@ -94,7 +97,7 @@ func New(limits Limits) *Account {
 		b.mayOverdraw = true
 	}
 	a.Operations.isEstimated, a.LongReads.isEstimated = true, true
-	for _, b := range []*Budget{&a.Searches, &a.Indexing} {
+	for _, b := range []*Budget{&a.Searches, &a.Workspaces, &a.Indexing} {
 		b.allowsOversize, b.mayOverdraw, b.isEstimated = true, true, true
 	}
 	return a
@@ -119,7 +122,7 @@ func (a *Account) Attainable() int {
 func (a *Account) portion() int64 {
 	// Backlogs may wait behind it too. If they are very large, running beside them could get the node killed.
 	backlogs := min(a.Backlogs.Used(), int(a.total.limit/4))
-	behind := a.Input.Used() + a.turns.Used() + a.Spills.Used() + backlogs
+	behind := a.Input.Used() + a.turns.Used() + a.Spills.Used() + a.Workspaces.Used() + backlogs
 	return int64(a.Attainable()-behind) / 4 * 3
 }
 

@@ -55,6 +55,15 @@ func (r *Reservation) TryResize(bytes int) bool {
 	return grown
 }
 
+// TryOversize grows the reservation in the oversize lane, if that is free and nobody waits for it.
+func (r *Reservation) TryOversize(bytes int) bool {
+	b := r.budget
+	b.account.mu.Lock()
+	defer b.account.unlock()
+	w := waiter{reservation: r, want: int64(bytes)}
+	return len(b.large.queue) == 0 && w.tryGrow()
+}
+
 // Force changes the size of the reservation even beyond the limits, for memory that is in use already. Others then wait
 // until the excess is returned.
 func (r *Reservation) Force(bytes int) {

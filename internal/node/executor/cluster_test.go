@@ -36,6 +36,7 @@ type cluster struct {
 	x       *executor.Executor
 	lane    *executor.Lane
 	scripts supervisor
+	reserve func() executor.Memory // or nil
 	// runTime is how long the executor takes to run its commands once.
 	runTime time.Duration
 	// ahead is how far each shard's time has stepped. The executor's node has the time of the first shard.
@@ -180,7 +181,9 @@ func (c *cluster) run(commands []command.Operation, others func(*cluster), limit
 	for _, op := range commands {
 		request.Calls = append(request.Calls, router.Call{Operation: op})
 	}
-	c.x, c.lane = executor.New(executor.Config{Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout, Scripts: &c.scripts}), nil
+	c.x, c.lane = executor.New(executor.Config{
+		Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout, Scripts: &c.scripts, Reserve: c.reserve,
+	}), nil
 	c.x.Submit(request, func() {})
 	var spent effort
 	for b := c.lane.Next(); b != nil; b = c.lane.Next() {

@@ -19,8 +19,6 @@ const (
 	laneLinger = 500 * time.Millisecond
 	// maxIdleLanes and maxIdleBytes limit the number of idle lanes, and what each of them caches.
 	maxIdleLanes, maxIdleBytes = 128, 1 << 20
-	// maxFetchedBytes limits what all lanes of a node have fetched: four of the largest workspaces.
-	maxFetchedBytes = 16 * katakv.MaxValueBytes
 )
 
 // Host is the node on which an executor runs.
@@ -47,6 +45,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Timeout is the node's request timeout.
 	Timeout time.Duration
+	// Reserve returns an empty reservation; nil: memory has no limit.
+	Reserve func() Memory
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.Subscriptions
 	// Scripts is [kv.SandboxLimits.Scripts].
@@ -62,11 +62,10 @@ type Executor struct {
 	cfg Config
 
 	// lanes are ordered by age, and may include closed ones until the next Tick.
-	lanes   []*Lane
-	byKey   map[kv.UsedKey]*Lane
-	idle    int
-	fetched int    // bytes, of all lanes
-	number  uint64 // of the last lane or reservation
+	lanes  []*Lane
+	byKey  map[kv.UsedKey]*Lane
+	idle   int
+	number uint64 // of the last lane or reservation
 }
 
 // queue is the part of a lane that the executor's lock guards.
@@ -83,7 +82,6 @@ type queue struct {
 	renewal *renewal // nil unless long reservations are being renewed
 	// A detached lane accepts no further requests, and closes when it is done.
 	idle, detached, closed bool
-	fetched                int
 }
 
 // New returns an executor without requests.
@@ -183,7 +181,8 @@ func (x *Executor) detachLocked(l *Lane) {
 
 func (x *Executor) closeLocked(l *Lane) {
 	x.detachLocked(l)
-	l.queue.closed, l.workspace, x.idle = true, nil, x.idle-1
+	l.queue.closed, x.idle = true, x.idle-1
+	l.dropWorkspace()
 }
 
 // becomeIdle marks a lane as idle and returns true, unless requests are queued in it. Afterwards another goroutine may
@@ -195,23 +194,13 @@ func (x *Executor) becomeIdle(l *Lane) (idle bool) {
 		if idle = len(q.waiting) == 0; !idle {
 			return
 		}
-		x.fetched -= q.fetched
-		q.idle, q.fetched, x.idle = true, 0, x.idle+1
-		if q.detached || x.idle > maxIdleLanes || l.workspace == nil || l.workspace.CachedBytes() > maxIdleBytes {
+		q.idle, x.idle = true, x.idle+1
+		holdsMuch := l.workspace != nil && l.workspace.CachedBytes() > maxIdleBytes || l.holding.bytes > maxIdleBytes
+		if q.detached || x.idle > maxIdleLanes || l.workspace == nil || holdsMuch {
 			x.closeLocked(l)
 		}
 	})
 	return idle
-}
-
-// account records how many bytes a lane has fetched from other shards, and reports whether the node's memory budget
-// allows that. A lane with little data always fits, so that large commands cannot make small ones fail.
-func (x *Executor) account(l *Lane, bytes int) (fits bool) {
-	x.locked(func() {
-		x.fetched += bytes - l.queue.fetched
-		l.queue.fetched, fits = bytes, x.fetched <= maxFetchedBytes || bytes <= maxIdleBytes
-	})
-	return fits
 }
 
 // Tick renews long reservations, and closes lanes that have been idle for long. It also requeues the waiting requests

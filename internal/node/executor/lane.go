@@ -39,6 +39,7 @@ type Lane struct {
 
 	workspace *workspace.Workspace
 	limits    kv.SandboxLimits
+	holding   holding
 	// committedAt is when the previous group has committed; zero if none has.
 	committedAt time.Duration
 	contention  contention
@@ -80,13 +81,18 @@ func (l *Lane) Next() *router.Batch {
 // waited long and whose clients have disconnected, prepares the workspace, and continues with reserving contended keys
 // and looking up request ids.
 func (l *Lane) begin() {
+	hasMemory := l.awaitMemory()
 	l.attempt = attempt{members: l.take()}
 	l.remove(func(m *member) bool {
-		abandoned := l.abandoned(m)
-		if abandoned {
+		switch {
+		case l.abandoned(m):
 			m.fail(errGone)
+		case !hasMemory:
+			m.fail(errNoMemory)
+		default:
+			return false
 		}
-		return abandoned
+		return true
 	})
 	if len(l.members) == 0 {
 		return

@@ -28,12 +28,8 @@ const (
 	maxLocalConflicts = 2
 )
 
-var (
-	errManyRuns = katakv.Errorf(katakv.CodeTooLarge, "the script needs more than %d rounds of reads from other "+
-		"nodes, and nothing was changed: name its keys in KEYS, or process fewer at a time", maxRuns)
-	errNoMemory = katakv.Exhaustedf(
-		"too many large commands on several shards are running, and nothing was changed: try again later")
-)
+var errManyRuns = katakv.Errorf(katakv.CodeTooLarge, "the script needs more than %d rounds of reads from other "+
+	"nodes, and nothing was changed: name its keys in KEYS, or process fewer at a time", maxRuns)
 
 // progress is how far an attempt has run its members.
 type progress struct {
@@ -69,6 +65,7 @@ func (l *Lane) run() {
 	switch {
 	case slices.ContainsFunc(l.members, (*member).stopped):
 		l.dropStopped()
+	case !l.hold(l.holding.cached):
 	case complete && !l.joinOlderLane():
 		l.seal()
 	case complete:
@@ -189,8 +186,7 @@ func (l *Lane) fetch() {
 				l.failed(err)
 			case l.needsSync():
 				l.failed(ErrNeedsSync)
-			case !l.executor.account(l, l.workspace.CachedBytes()):
-				l.failed(errNoMemory)
+			case !l.hold(l.workspace.CachedBytes()):
 			case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):
 				l.retry()
 			default:

@@ -84,8 +84,7 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 		l.failed(err)
 	case from.bytes+to.bytes > maxSwappedBytes:
 		l.failed(errSwapLarge)
-	case !l.executor.account(l, from.bytes+to.bytes):
-		l.failed(errNoMemory)
+	case !l.hold(from.bytes + to.bytes):
 	case len(from.unread) == 0:
 		// All deletions come first, because both databases may have a key of the same name.
 		writes := slices.Concat(from.deletions, to.deletions, from.copies, to.copies)
