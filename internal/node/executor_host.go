@@ -26,7 +26,7 @@ func computingLanes(memoryBytes int64) int64 {
 // laneMemory implements [executor.Memory].
 type laneMemory struct {
 	account.Reservation
-	ctx context.Context
+	node *Node
 }
 
 // TryGrow implements [executor.Memory]. The one lane that exceeds the budget gains nothing from another attempt.
@@ -35,7 +35,13 @@ func (m *laneMemory) TryGrow(bytes int) bool {
 }
 
 // Await implements [executor.Memory].
-func (m *laneMemory) Await(bytes int) bool { return m.Resize(m.ctx, bytes, inflightPatience) == nil }
+func (m *laneMemory) Await(bytes int) bool {
+	err := m.Resize(m.node.ctx, bytes, inflightPatience)
+	if m.IsOversize() {
+		m.node.makeRoom()
+	}
+	return err == nil
+}
 
 // driverLife is how long a goroutine that has driven one lane stays available for further lanes. Growing a new stack
 // for each lane would add a tenth to the CPU time of a short script.

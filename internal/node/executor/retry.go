@@ -20,6 +20,9 @@ var errContended = katakv.Errorf(katakv.CodeTryAgain,
 // retry discards the attempt, and queues its remaining members for another one.
 func (l *Lane) retry() {
 	l.workspace.Reset()
+	for _, m := range l.members {
+		m.result.Replies = nil // they may be large, and the member may wait for long
+	}
 	l.putBack(0)
 	l.release()
 }
