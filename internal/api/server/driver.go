@@ -134,7 +134,7 @@ func (d *driver) expectedBatchBytes() int {
 	expected := min(d.parser.BufferedBytes()/commandBytes, maxBatchCommands) * callBytes
 	// A connection that holds memory must not wait for more: its batches end early instead.
 	holdsMemory := d.w != nil || d.reader.memory.Bytes() > 0
-	if holdsMemory || expected <= 2*freeBatchBytes {
+	if holdsMemory || d.parser.Skipping() || expected <= 2*freeBatchBytes {
 		return d.batchMemory.Bytes()
 	}
 	return expected
@@ -142,7 +142,8 @@ func (d *driver) expectedBatchBytes() int {
 
 // needsTurn reports whether the next batch begins a turn that must reserve its memory.
 func (d *driver) needsTurn() bool {
-	if !d.link.turn.Needed() || d.w != nil {
+	// A command that is being discarded would otherwise queue for each of its reads.
+	if !d.link.turn.Needed() || d.w != nil || d.parser.Skipping() {
 		return false
 	}
 	// Few connections can hold much input or its oversize lane, and those that have turns may wait for that.

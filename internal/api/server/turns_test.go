@@ -291,3 +291,34 @@ func TestClientThatKeepsATurnMustRead(t *testing.T) {
 		return nil
 	})
 }
+
+func TestRefusedCommandIsDiscardedWithoutWaiting(t *testing.T) {
+	const turns, limitBytes = 3, 64 << 10
+	var running atomic.Int64
+	release := make(chan struct{})
+	n, clients, sender := startCrowded(t, func(config *server.Config, b *fakeBackend) {
+		config.MaxCommandBytes = limitBytes
+		b.before = func(context.Context, int) {
+			running.Add(1)
+			<-release
+		}
+	})
+	defer close(release)
+	large := encode("SET", "k", strings.Repeat("v", 10*limitBytes))
+	const headBytes = 100
+	want := n.Metrics().ReceivedBytes + headBytes
+	sender.send(large[:headBytes])
+	for n.Metrics().ReceivedBytes < want {
+		runtime.Gosched()
+	}
+	for _, c := range clients {
+		c.send(encode("SET", "k", strings.Repeat("v", 500)))
+	}
+	for running.Load() < turns {
+		runtime.Gosched()
+	}
+	sender.send(large[headBytes:])
+	if got := sender.next(); !strings.Contains(got, "over the limit") {
+		t.Errorf("got %.100s", got)
+	}
+}

@@ -148,6 +148,9 @@ func (p *Parser) ComingBytes() int {
 // Declared returns the number of arguments of the incomplete command, and the bytes of those that have begun.
 func (p *Parser) Declared() (args, bytes int) { return p.argCount, p.bytes }
 
+// Skipping reports whether the incomplete command is too large, so that its further input is discarded.
+func (p *Parser) Skipping() bool { return p.refused != nil }
+
 // BufferBytes returns the part of [Parser.HeldBytes] that the buffer takes.
 func (p *Parser) BufferBytes() int { return cap(p.in.data) }
 
