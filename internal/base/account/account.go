@@ -100,6 +100,7 @@ func New(limits Limits) *Account {
 	for _, b := range []*Budget{&a.Searches, &a.Workspaces, &a.Indexing} {
 		b.allowsOversize, b.mayOverdraw, b.isEstimated = true, true, true
 	}
+	a.Input.isWeighted, a.Operations.isWeighted, a.Searches.isWeighted = true, true, true
 	return a
 }
 
@@ -188,6 +189,8 @@ type Budget struct {
 	// isEstimated is set if sizes are estimates for the worst case. A reservation beyond the limit then gets
 	// [Account.portion] at most.
 	isEstimated bool
+	// isWeighted is set if a request waits only behind those of its magnitude: see [Budget.nextPlaceLocked].
+	isWeighted bool
 	// lastPlaces has the last [Reservation.place] given to a request of each magnitude. Account.mu guards it.
 	lastPlaces [bits.UintSize + 1]uint64
 }

@@ -9,8 +9,10 @@
 //
 // # Fairness
 //
-// Waiting is first come, first served, and a reservation that grows again keeps its place. For input, that order holds
-// among requests of similar size. Each budget has three lanes, and a reservation is in one of them:
+// Waiting is first come, first served, and a reservation that grows again keeps its place. For input, operations and
+// searches, that order holds among requests of similar size.
+//
+// Each budget has three lanes, and a reservation is in one of them:
 //
 //	small      an eighth of the limit, in addition, for reservations of up to 1/128 of it. They wait behind no large one
 //	large      the limit

@@ -88,11 +88,11 @@ func (a *Account) enqueue(l *lane, w *waiter) (grants uint64) {
 	return r.budget.progressLocked(l)
 }
 
-// nextPlaceLocked returns the place for a new request. That is the end of the queue, except for input and searches,
-// where very large ones would make all others wait for minutes. There each magnitude of weight has a queue of its own,
+// nextPlaceLocked returns the place for a new request. That is the end of the queue, unless the budget is weighted:
+// there very large requests would make all others wait for minutes. So each magnitude of weight has a queue of its own,
 // in effect, and all advance by equal numbers of bytes (weighted fair queuing).
 func (b *Budget) nextPlaceLocked(weight int) uint64 {
-	if b != &b.account.Input && b != &b.account.Searches {
+	if !b.isWeighted {
 		b.lastPlaces[0]++
 		return b.lastPlaces[0]
 	}
