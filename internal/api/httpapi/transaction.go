@@ -127,8 +127,11 @@ func (x *exchange) executeHeld(op command.Operation, held *share) (*command.Repl
 		return held.holdRead(x.r.Context(), execute)
 	}
 	// The results of a write cannot be dropped. So none begins while earlier ones exceed the budget.
-	if op.ReturnsValues() && x.api.config.Memory.Replies.AwaitCapacity(x.r.Context(), held.patience) != nil {
-		return nil, problemOf(errNoMemory)
+	if op.ReturnsValues() {
+		err := x.api.config.Memory.Replies.AwaitCapacity(x.r.Context(), held.patience)
+		if err != nil {
+			return nil, problemOf(errNoMemory)
+		}
 	}
 	reply := execute()
 	held.keepReply(reply)

@@ -34,8 +34,8 @@ type holding struct {
 	cached, denied int
 }
 
-// hold reserves the memory of the attempt, of which cached bytes are the values that it has read. If that fails, it
-// discards the attempt and returns false.
+// hold reserves the memory of the attempt, of which cached bytes are the values that it has read. If it returns false,
+// the caller must retry.
 func (l *Lane) hold(cached int) bool {
 	h, reserve := &l.holding, l.executor.cfg.Reserve
 	h.cached = cached
@@ -47,12 +47,11 @@ func (l *Lane) hold(cached int) bool {
 		h.memory = reserve()
 	}
 	h.bytes = max(h.bytes, bytes)
-	if h.memory.TryGrow(bytes) {
-		return true
+	granted := h.memory.TryGrow(bytes)
+	if !granted {
+		h.denied = bytes + bytes/2 // a command that is still growing then runs again only a few times
 	}
-	h.denied = bytes + bytes/2 // a command that is still growing then runs again only a few times
-	l.retry()
-	return false
+	return granted
 }
 
 // awaitMemory precedes an attempt. It gives up the lane's cache if others need the memory, and waits for what the last
@@ -64,7 +63,8 @@ func (l *Lane) awaitMemory() bool {
 	}
 	wanted := h.denied
 	if wanted == 0 && !h.memory.DelaysOthers() && l.workspace != nil {
-		h.cached = l.workspace.CachedBytes()
+		h.memory.Release() // the last attempt may have needed much more than the next one
+		h.bytes, h.cached = 0, l.workspace.CachedBytes()
 		return true
 	}
 	l.dropWorkspace()

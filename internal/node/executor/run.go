@@ -66,6 +66,7 @@ func (l *Lane) run() {
 	case slices.ContainsFunc(l.members, (*member).stopped):
 		l.dropStopped()
 	case !l.hold(l.holding.cached):
+		l.retry()
 	case complete && !l.joinOlderLane():
 		l.seal()
 	case complete:
@@ -187,6 +188,7 @@ func (l *Lane) fetch() {
 			case l.needsSync():
 				l.failed(ErrNeedsSync)
 			case !l.hold(l.workspace.CachedBytes()):
+				l.retry()
 			case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):
 				l.retry()
 			default:

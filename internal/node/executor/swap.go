@@ -85,6 +85,7 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 	case from.bytes+to.bytes > maxSwappedBytes:
 		l.failed(errSwapLarge)
 	case !l.hold(from.bytes + to.bytes):
+		l.retry()
 	case len(from.unread) == 0:
 		// All deletions come first, because both databases may have a key of the same name.
 		writes := slices.Concat(from.deletions, to.deletions, from.copies, to.copies)

@@ -31,10 +31,12 @@ func (m stepMemory) reserve(bytes int, goOn func() bool) (release func(), ok boo
 		}
 		return r.Release, true
 	}
-	if !m.oversize.Acquire(goOn) {
+	hasTurn := m.oversize.Acquire(goOn)
+	if !hasTurn {
 		return nil, false
 	}
-	if r.Resize(context.Background(), bytes, memoryPatience) != nil {
+	err := r.Resize(context.Background(), bytes, memoryPatience)
+	if err != nil {
 		r.Force(min(bytes, max(m.account.Free()/4*3, r.Limit())))
 	}
 	return func() {

@@ -22,9 +22,10 @@ type CommandMemory struct {
 	// BriefBytes is what the reads of one request may hold on a core. Larger ones wait for their turn as long reads.
 	// Zero means no limit.
 	BriefBytes int
-	// Large may be nil.
+	// Large, unless nil, knows the collections whose subkeys need memory before they are loaded.
 	Large *largeelements.Table
-	// TotalBytes, unless zero, is all that the node has for requests. It limits the writes of one operation.
+	// TotalBytes, unless zero, is all that the node has for requests. It limits the writes of one operation, and
+	// half of it a JSON command.
 	TotalBytes int
 }
 
@@ -119,7 +120,8 @@ func (m *meter) limitTo(memory CommandMemory, op *command.Operation, defersLongR
 	}
 	m.mostHeld, m.share = cmp.Or(memory.HeldBytes, MaxHeldBytes), memory.ShareBytes
 	m.totalBytes = memory.TotalBytes
-	if op.Spec.Group == command.GroupJSON { // the values that it visits have no second copy, for which HeldBytes allows
+	// HeldBytes leaves room for a second copy, which the visited values of a document do not have.
+	if op.Spec.Group == command.GroupJSON {
 		m.mostHeld = max(m.mostHeld, min(memory.TotalBytes/2, MaxHeldBytes))
 	}
 	switch {

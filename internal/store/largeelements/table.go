@@ -52,7 +52,8 @@ func (t *Table) Admit(prefix []byte, mayLoad func(bytes int) bool) bool {
 	if uint32(known>>32) != hash || bytes < leastBytes {
 		return true
 	}
-	if !mayLoad(loadedBlocks * bytes) {
+	hasMemory := mayLoad(loadedBlocks * bytes)
+	if !hasMemory {
 		return false
 	}
 	place.CompareAndSwap(known, known-uint64(bytes/4))

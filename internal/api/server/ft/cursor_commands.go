@@ -41,7 +41,8 @@ func (x execution) fill(c *cursor) error {
 			break
 		}
 		x.memory.Release()
-		if !page.TryResize(c.rowBytes) {
+		hasMemory := page.TryResize(c.rowBytes)
+		if !hasMemory {
 			break
 		}
 		// x is a copy. From here on it runs the FT.AGGREGATE that opened the cursor, not the FT.CURSOR READ.

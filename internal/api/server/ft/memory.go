@@ -62,7 +62,8 @@ func (m *queryMemory) firstLimit() int {
 	m.Release()
 	free := m.budget.Limit() - m.budget.Used()
 	limit := min(free/firstShare/resultCopies, maxFirstBytes)
-	if limit > minFirstBytes && m.TryResize(resultCopies*limit) {
+	isReserved := limit > minFirstBytes && m.TryResize(resultCopies*limit)
+	if isReserved {
 		return limit
 	}
 	return minFirstBytes
@@ -70,7 +71,8 @@ func (m *queryMemory) firstLimit() int {
 
 // await reserves the memory for an attempt with a limit. It holds nothing while it waits.
 func (m *queryMemory) await(ctx context.Context, limit int, timeout time.Duration) error {
-	if m.TryResize(resultCopies * limit) { // needs no timer
+	isReserved := m.TryResize(resultCopies * limit) // needs no timer
+	if isReserved {
 		return nil
 	}
 	m.Release()
@@ -79,7 +81,8 @@ func (m *queryMemory) await(ctx context.Context, limit int, timeout time.Duratio
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if m.Resize(ctx, resultCopies*limit, timeout) != nil {
+	err := m.Resize(ctx, resultCopies*limit, timeout)
+	if err != nil {
 		return errLargeQueries
 	}
 	return nil
