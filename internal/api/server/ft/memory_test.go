@@ -1,6 +1,7 @@
 package ft
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,7 @@ func TestQueriesShareTheBudget(t *testing.T) {
 			}
 		}
 		err = newQueryMemory(budget).await(t.Context(), minLargeBytes, time.Second)
-		if err != errLargeQueries {
+		if !errors.Is(err, errLargeQueries) {
 			t.Errorf("a third large query: got %v, want a timeout", err)
 		}
 		large.Release()

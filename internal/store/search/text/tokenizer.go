@@ -5,9 +5,10 @@ const (
 	minStemBytes, minPhoneticBytes = 4, 3
 	// maxCachedWords covers most of a natural text with about 2 MB.
 	maxCachedWords = 14_000
-	// TokenBytes is the memory of a token until its document is in a segment, and TermBytes that of a distinct term
-	// besides its text.
-	TokenBytes, TermBytes = 64, 170
+	// TokenBytes is the memory of a token until its document is in a segment.
+	TokenBytes = 64
+	// TermBytes is that of a distinct term, besides its text.
+	TermBytes = 170
 )
 
 // Tokenizer splits the texts of one index into tokens. It caches stems, and does not allocate for a cached word.
