@@ -113,6 +113,33 @@ func TestMapRoundTrip(t *testing.T) {
 	}
 }
 
+// A map with the pipeline order that release 0.9.0 had as its default still opens, but no change can choose it.
+func TestStoredPipelineOrder(t *testing.T) {
+	set := func(m *placement.Map, order placement.PipelineOrder) error {
+		_, err := m.Apply(placement.Change{SetPipelineOrder: &placement.SetPipelineOrder{Order: order}})
+		return err
+	}
+	m := newMap(t, 3, 12, 3)
+	if err := set(m, "except-bulk"); err == nil || errors.Is(err, placement.ErrNoChange) {
+		t.Errorf("choosing except-bulk: got %v, want a refusal", err)
+	}
+	if err := set(m, placement.PipelineStrict); !errors.Is(err, placement.ErrNoChange) {
+		t.Errorf("choosing strict: got %v, want no change", err)
+	}
+	m.Settings.PipelineOrder = "except-bulk"
+	stored, err := placement.Decode(m.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := set(stored, placement.PipelinePerShard); err != nil {
+		t.Errorf("choosing per-shard: %v", err)
+	}
+	m.Settings.PipelineOrder = "any"
+	if _, err := placement.Decode(m.Encode()); err == nil {
+		t.Error("a map with an unknown order opens")
+	}
+}
+
 // Every violation is made from a good map by one stroke.
 func TestValidateFindsEveryViolation(t *testing.T) {
 	for _, c := range []struct {

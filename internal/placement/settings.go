@@ -187,12 +187,12 @@ var SettingTable = []Setting{{
 		format: "set the placement of leaders to %s",
 	},
 }, {
-	Name: "pipeline-order", Default: "except-bulk",
-	Usage: "order of a pipeline's commands on the plain port; except-bulk: as in Redis, except within a run of 8" +
-		" or more of one write command; strict: always as in Redis; per-shard: only within each shard",
+	Name: "pipeline-order", Default: "strict",
+	Usage: "order of a pipeline's commands on the plain port; strict: as in Redis; per-shard: only within each " +
+		"shard, which is faster",
 	value: &typed[SetPipelineOrder, PipelineOrder]{
 		field:  func(s *Settings) *PipelineOrder { return &s.PipelineOrder },
-		syntax: oneOf(PipelineExceptBulk, PipelineStrict, PipelinePerShard),
+		syntax: oneOf(PipelineStrict, PipelinePerShard), check: checkPipelineOrder, admit: admitPipelineOrder,
 		format: "set the order of pipelines to %s",
 	},
 }, {

@@ -80,8 +80,26 @@ func TestPipelinesKeepTheirOrder(t *testing.T) {
 	checkChain(t, c, "undeclared", 4, func(i int, key string, n int) []any {
 		return [][]any{{"EVAL", "return redis.call('set', ARGV[1], ARGV[2])", 1, "q:", key, n}, {"SET", key, n}}[i%2]
 	})
-	harness.Change(t, c, "set", "pipeline-order=strict")
-	checkChain(t, c, "strict", 12, set)
+	checkChain(t, c, "bulk", 20, set)
+	checkChain(t, c, "ids", 8, func(_ int, key string, n int) []any {
+		return []any{"KATA", "ONCE", fmt.Sprint(key, "-", n), "SET", key, n}
+	})
+	checkChain(t, c, "each", 8, func(_ int, key string, n int) []any {
+		return []any{"KATA", "EACH", "MSET", key, n, "other", n}
+	})
+	checkScriptOrder(t, harness.Dial(t, c.Nodes[0].Plain))
+}
+
+// checkScriptOrder pipelines calls of one script, which declare keys of many shards and append to one list.
+func checkScriptOrder(t *testing.T, conn *client.Conn) {
+	t.Helper()
+	var calls [][]any
+	var want []string
+	for i := range 20 {
+		want = append(want, strconv.Itoa(i))
+		calls = append(calls, []any{"EVAL", "redis.call('rpush', 'list', KEYS[1])", 1, i})
+	}
+	wantLast(t, conn, fmt.Sprint(want), append(calls, []any{"LRANGE", "list", 0, -1})...)
 }
 
 // While the leader of a job's shard hangs, a producer gets errors or waits, but never queues a job that it has not

@@ -53,7 +53,7 @@ func (c *collector) collect(w *workspace) sequencer.Batch {
 	last := c.addCommands(w)
 
 	b := sequencer.Batch{
-		Commands: len(w.calls) + len(w.deferred), Calls: len(w.calls), HasDeferred: w.defers,
+		Commands: len(w.calls) + len(w.deferred), Calls: len(w.calls),
 		HasControl: w.control != nil, Last: last, TrackedCalls: c.push.Tracking().On(), ReceivesPushes: c.push.Active(),
 	}
 	if b.HasControl {

@@ -44,7 +44,7 @@ func (d *dispatcher) run(w *workspace) {
 	calls, group := w.calls[due.From:due.To], &w.running
 	refused, reason := d.check(calls)
 	if reason != nil {
-		d.submitter.SetBatch(group, refused, &dispatch.Options{Order: d.order(w)})
+		d.submitter.SetBatch(group, refused, &dispatch.Options{Order: d.routing.order(w.topology)})
 		group.Refuse(reason)
 		return
 	}
@@ -99,7 +99,7 @@ func (d *dispatcher) prepareGroup(w *workspace) {
 			break
 		}
 	}
-	o := d.routing.options(mode, d.order(w), e, w.topology)
+	o := d.routing.options(mode, d.routing.order(w.topology), e, w.topology)
 	o.Receiver, o.Probes = d.output.receiver(), true
 	d.submitter.SetBatch(&w.running, w.calls[due.From:end], &o)
 	if !w.writes { // otherwise the loan would be held while the writes wait
@@ -110,13 +110,6 @@ func (d *dispatcher) prepareGroup(w *workspace) {
 // runsApart reports whether a call is a group of its own, as a KATA TRANSACTION over several slots is.
 func runsApart(call *router.Call) bool {
 	return call.Multi == router.NoMulti && isCrossSlotTxn(&call.Operation)
-}
-
-func (d *dispatcher) order(w *workspace) router.Order {
-	if d.sequencer.NeedsStrictOrder() {
-		return router.OrderStrict
-	}
-	return d.routing.order(w.topology)
 }
 
 // complete tells the sequencer that the running group has its replies. It does not block.

@@ -47,15 +47,13 @@ func (r *routing) options(
 // order returns the ordering guarantee for the connection's pipelined commands. Order across shards needs cross-shard
 // transactions, and applies only on the plain port, by the setting pipeline-order.
 func (r *routing) order(topology *router.Topology) router.Order {
-	switch setting := topology.Map.Settings.PipelineOrder; {
+	switch {
 	case !r.acceptsSeveralSlots():
 		return router.Unordered
-	case r.clustered, setting == placement.PipelinePerShard:
+	case r.clustered, topology.Map.Settings.PipelineOrder == placement.PipelinePerShard:
 		return router.OrderPerShard
-	case setting == placement.PipelineStrict:
-		return router.OrderStrict
 	}
-	return router.OrderExceptBulk
+	return router.OrderStrict
 }
 
 // mode returns whether an operation is forwarded to the leader or answered with a redirect. The plain port forwards

@@ -17,7 +17,7 @@
 //	serial    commands on one shard, whose leader executes them in order
 //	reads     reads of several shards, sent in parallel and validated by the versions of their keys
 //	joined    commands on any shards, committed as one cross-shard transaction
-//	parallel  commands that need no order between shards, such as a long run of SETs
+//	parallel  one command, or those of a client that needs no order between shards
 //
 // The sequence also repeats reads that found their shards in different states, and scripts that need keys of other
 // shards. docs/decisions/0059-pipeline-order.md has the reasons.

@@ -1,8 +1,6 @@
 package pipeline
 
 import (
-	"bytes"
-
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
@@ -11,9 +9,8 @@ import (
 )
 
 const (
-	// minBulk is the length from which a run of one write command counts as a bulk write. Shorter runs, like a SET of
-	// data and a SET of a flag, often depend on their order. Ordering a longer one would halve its throughput.
-	minBulk = 8
+	// minOwnStage is the length from which commands that need no transaction are worth a stage of their own.
+	minOwnStage = 8
 	// maxWriteStages is how many stages with writes wait for each other before one transaction replaces them. The
 	// transaction replies after one consensus round, but writes twice as many log entries and locks its keys.
 	maxWriteStages = 3
@@ -73,19 +70,19 @@ func (p *planner) plan(calls []router.Call) step {
 		return first
 	}
 	length := p.joinable(calls)
-	if tail := trailingReads(calls[:length]); tail >= minBulk { // validation is cheaper than locks
+	if tail := trailingReads(calls[:length]); tail >= minOwnStage { // validation is cheaper than locks
 		length -= tail
 	}
 	// A transaction gains little if the plain stage already covers many commands, and at least half of these.
-	if length <= first.length || first.length >= max(minBulk, length/2) || !p.worthJoining(calls[:length]) {
+	if length <= first.length || first.length >= max(minOwnStage, length/2) || !p.worthJoining(calls[:length]) {
 		return first
 	}
 	return step{joined, length}
 }
 
 // firstStep returns the longest prefix of a pipeline that can be sent at once without a transaction, and still keeps
-// the order that the client needs: commands on one shard, reads that are validated, or a bulk write. If the first call
-// itself spans shards, it returns a transaction of only that call.
+// the order that the client needs: commands on one shard, or reads that are validated. If the first call itself spans
+// shards, it returns a transaction of only that call.
 func (p *planner) firstStep(calls []router.Call) step {
 	switch {
 	case p.isCrossShard(&calls[0]):
@@ -103,9 +100,6 @@ func (p *planner) firstStep(calls []router.Call) step {
 	}
 	if n := p.readRun(calls); n > best.length {
 		best = step{reads, n}
-	}
-	if n := p.bulkRun(calls); n > best.length {
-		best = step{parallel, n}
 	}
 	return best
 }
@@ -184,32 +178,6 @@ func (p *planner) readRun(calls []router.Call) int {
 		op := &call.Operation
 		return !op.Writes() && !op.PerShard && !op.UsesKeyspace() && !p.isCrossShard(call)
 	})
-}
-
-// bulkRun returns how many leading calls of a pipeline may run on their shards in parallel, without keeping their
-// order. Those are a run of at least minBulk calls of one write command, or of writes with request ids, which a client
-// retries in any order. Commands that the client lets each shard execute independently (KATA EACH) need no minimum.
-// With strict order it returns zero.
-func (p *planner) bulkRun(calls []router.Call) int {
-	first := &calls[0].Operation
-	if p.order == router.OrderStrict || !first.Writes() && !first.PerShard {
-		return 0
-	}
-	n := leading(calls, func(call *router.Call) bool {
-		op := &call.Operation
-		return (sameCommand(op, first) || op.Idempotent != nil && first.Idempotent != nil) &&
-			!isMulti(call) && !p.isCrossShard(call)
-	})
-	if n < minBulk && !first.PerShard {
-		return 0
-	}
-	return n
-}
-
-func sameCommand(a, b *command.Operation) bool {
-	scriptA, _ := scripting.ScriptOf(a)
-	scriptB, _ := scripting.ScriptOf(b)
-	return a.Spec == b.Spec && a.PerShard == b.PerShard && bytes.Equal(scriptA, scriptB)
 }
 
 // unorderedRun returns how many of the first calls can be sent together if only the calls on one shard keep their

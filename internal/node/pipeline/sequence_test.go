@@ -88,24 +88,22 @@ func TestStages(t *testing.T) {
 		order      router.Order
 		text, want string
 	}{
-		{router.OrderExceptBulk, "hset A f v; lpush B 1", "parallel 1, parallel 1"},
-		{router.OrderExceptBulk, "set A 1; get A2; incr A; set B 1", "serial 3, parallel 1"},
-		{router.OrderExceptBulk, "set A 1; set B 1; set C 1; set A 1", "joined 4"},
-		{router.OrderExceptBulk, "del A B; set C 1; del A B; set C 1", "joined 4"},
-		{router.OrderExceptBulk, "mset A 1 A2 1; rename A A2; get A", "serial 3"},
-		{router.OrderExceptBulk, "eval x 2 A B; eval x 2 A B", "joined 2"},
-		{router.OrderExceptBulk, "eval x 1 A; eval y 1 A", "serial 2"},
-		{router.OrderExceptBulk, strings.Repeat("eval x 1 A; eval x 1 B;", 4), "parallel 8"},
-		{router.OrderExceptBulk, strings.Repeat("eval x 1 A; eval y 1 B;", 4), "joined 8"},
-		{router.OrderExceptBulk, gets, "reads 10"},
-		{router.OrderExceptBulk, "del A B; incr C;" + gets, "joined 2, reads 10"},
-		{router.OrderExceptBulk, sets, "parallel 10"},
-		{router.OrderExceptBulk, sets + "lpush C 1", "parallel 10, parallel 1"},
-		{router.OrderExceptBulk, strings.Repeat(sets+"incr C;", 3), "joined 33"},
-		{router.OrderExceptBulk, "kata each del A B; kata each del A B", "parallel 2"},
-		{router.OrderExceptBulk, strings.Repeat("kata once x incr A; kata once y lpush B 1;", 4), "parallel 8"},
-		{router.OrderExceptBulk, "kata once x del A A2; del A B", "joined 1, joined 1"},
+		{router.OrderStrict, "hset A f v; lpush B 1", "parallel 1, parallel 1"},
+		{router.OrderStrict, "set A 1; get A2; incr A; set B 1", "serial 3, parallel 1"},
+		{router.OrderStrict, "set A 1; set B 1; set C 1; set A 1", "joined 4"},
+		{router.OrderStrict, "del A B; set C 1; del A B; set C 1", "joined 4"},
+		{router.OrderStrict, "mset A 1 A2 1; rename A A2; get A", "serial 3"},
+		{router.OrderStrict, "eval x 2 A B; eval x 2 A B", "joined 2"},
+		{router.OrderStrict, "eval x 1 A; eval y 1 A", "serial 2"},
+		{router.OrderStrict, strings.Repeat("eval x 1 A; eval x 1 B;", 4), "joined 8"},
+		{router.OrderStrict, gets, "reads 10"},
+		{router.OrderStrict, "del A B; incr C;" + gets, "joined 2, reads 10"},
 		{router.OrderStrict, sets, "joined 10"},
+		{router.OrderStrict, sets + "lpush C 1", "joined 11"},
+		{router.OrderStrict, strings.Repeat(sets+"incr C;", 3), "joined 33"},
+		{router.OrderStrict, "kata each del A B; kata each del A B", "parallel 1, parallel 1"},
+		{router.OrderStrict, "kata once x incr A; kata once y incr A2; kata once z incr B", "serial 2, parallel 1"},
+		{router.OrderStrict, "kata once x del A A2; del A B", "joined 1, joined 1"},
 		{router.OrderPerShard, "set A 1; lpush B 1; get C; del A B; set C 1", "parallel 3, joined 2"},
 		{router.Unordered, "del A B; mget A B; get C; set A 1", "parallel 3, parallel 1"},
 	} {
@@ -162,10 +160,6 @@ func TestRepetitionsAndFailures(t *testing.T) {
 			}
 		}, "serial 3, serial 2", "---"},
 		{"undeclared keys", "set A 1; eval x 1 A; get A", failing(0, 1, command.ErrLacksSlots), "serial 3, joined 2", "---"},
-		{
-			"undeclared keys in bulk", strings.Repeat("eval x 1 A; eval x 1 B;", 4), failing(0, 2, command.ErrLacksSlots),
-			"parallel 8, joined 1", "--------",
-		},
 		{"new last value", "get A; get B", tearing(1, 1), "reads 2", "--"},
 		{"new value", "get B; get A; get A2; get B; get C", tearing(1, 1), "reads 5, reads 2", "-----"},
 		{"torn MGET", "get C; mget A B; get C", tearing(1, 1), "reads 3, reads 2", "---"},
@@ -175,7 +169,7 @@ func TestRepetitionsAndFailures(t *testing.T) {
 			stage.Calls[0].Reply = command.BulkReply(make([]byte, katakv.MaxReplyBytes))
 		}, "parallel 1", "-nn"},
 	} {
-		batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, tt.text)}
+		batch := router.Batch{Order: router.OrderStrict, Calls: parse(t, tt.text)}
 		got, errors := run(sharded(), batch, tt.spoil), ""
 		for i := range batch.Calls {
 			switch err := batch.Calls[i].Reply.Err; err {
@@ -198,7 +192,7 @@ func TestLocksAtOnceUnderContention(t *testing.T) {
 	var memory router.TornReads
 	count := func(spoil fault, want string) (n int) {
 		for range 100 {
-			batch := router.Batch{Order: router.OrderExceptBulk, Calls: parse(t, "mget A B"), TornReads: &memory}
+			batch := router.Batch{Order: router.OrderStrict, Calls: parse(t, "mget A B"), TornReads: &memory}
 			if run(sharded(), batch, spoil) == want {
 				n++
 			}
@@ -225,7 +219,7 @@ func TestTransactionsShareStages(t *testing.T) {
 		{strings.Repeat("incr A; incr A | incr B; incr B |", 4) + "incr C; incr C", "joined 18", nil},
 		{"incr A; incr B | incr A; incr C", "joined 4, joined 2, joined 2", refuseFirst},
 	} {
-		batch := router.Batch{Order: router.OrderExceptBulk}
+		batch := router.Batch{Order: router.OrderStrict}
 		for text := range strings.SplitSeq(tt.text, "|") {
 			commands := parse(t, text)
 			call, ok := pipeline.MultiCall([]command.Operation{commands[0].Operation, commands[1].Operation})

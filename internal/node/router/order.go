@@ -15,14 +15,12 @@ const (
 	Unordered Order = iota
 	// OrderPerShard also runs shards in parallel, but each command on several slots is atomic.
 	OrderPerShard
-	// OrderExceptBulk keeps the order of all calls, except within a long run of one write command.
-	OrderExceptBulk
 	// OrderStrict keeps the order of all calls.
 	OrderStrict
 )
 
 // AcrossShards reports whether calls on different shards keep their order.
-func (o Order) AcrossShards() bool { return o >= OrderExceptBulk }
+func (o Order) AcrossShards() bool { return o == OrderStrict }
 
 var (
 	errPostponed = katakv.Errorf(katakv.CodeNoRoom, "the command must wait for those before it: send it again")

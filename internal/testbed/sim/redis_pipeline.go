@@ -99,10 +99,10 @@ func (c *redisClient) drawPipeline() *redisPipeline {
 	if chance(c.rng, 0.15) {
 		length, padding = 60, 1200
 	}
-	for i := range length {
+	for range length {
 		key := pick(c.rng, c.keys...)
 		switch draw := c.rng.IntN(100); {
-		case draw < 35 && i%7 < 6: // a longer run would be a bulk write, which has no order
+		case draw < 35:
 			c.addAppend(p, key)
 		case draw < 50:
 			p.add(c.acceptValue(p, key), "GET", key)

@@ -41,10 +41,6 @@ func (s *Sequencer) StartsWholeTurn() bool {
 	return s.hasOneBatch() && s.batch.attempt == First && !s.HasRunCalls()
 }
 
-// NeedsStrictOrder reports whether each write of the batch must follow the previous one, whatever the setting
-// pipeline-order says. That setting exempts bulk writes, but writes with control commands between them are none.
-func (s *Sequencer) NeedsStrictOrder() bool { return s.batch.HasDeferred }
-
 // Started reports that calls are running.
 func (s *Sequencer) Started() { s.step = Await }
 

@@ -46,7 +46,7 @@
 //  3. Nothing is written while a shared sync is open. Confirm precedes each Write, and the end of a turn or connection.
 //  4. A command that is held back does not hold back earlier replies: Write precedes Wait.
 //  5. After a failed write, later writes and messages are refused until the client can know of the failure: see
-//     order.go. Writes with control commands between them therefore run in strict order.
+//     order.go.
 //  6. After a failed WATCH, EXEC aborts if the client has continued before it could know of the failure.
 //  7. An invalidation does not overtake the reply to the read that it concerns: pushes are held from the start of
 //     tracked commands until their replies are encoded. A client's own message follows the reply to its PUBLISH,

@@ -15,8 +15,8 @@ type Arrival struct {
 type Batch struct {
 	// Commands counts all of them, also rejected ones, and Calls the data commands to execute.
 	Commands, Calls int
-	// HasDeferred is set if control commands stand between the calls, and HasControl if one ends the batch.
-	HasDeferred, HasControl bool
+	// HasControl is set if a control command ends the batch.
+	HasControl bool
 	// Last is set if the parser has no further complete command.
 	Last bool
 	// TrackedCalls is set if CLIENT TRACKING covers the data commands, and TrackedControl if the control command is an

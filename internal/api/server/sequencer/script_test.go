@@ -61,9 +61,6 @@ func (p *player) describeBatch() string {
 		sequencer.First: "first", sequencer.AfterPostponement: "after postponement", sequencer.AfterDrop: "after drop",
 	}
 	text := fmt.Sprintf("due %d-%d, %s", p.Due().From, p.Due().To, attempts[p.Attempt()])
-	if p.NeedsStrictOrder() {
-		text += ", strict"
-	}
 	if p.RefusesDeferred() {
 		text += ", refuses deferred"
 	}
@@ -112,7 +109,7 @@ func (p *player) repeat(line string) {
 func (p *player) events(has func(string) bool) map[string]func() {
 	now := time.Unix(0, 0).Add(p.elapsed)
 	batch := sequencer.Batch{
-		Commands: 1, HasControl: has("control"), HasDeferred: has("deferred"), Last: has("last"),
+		Commands: 1, HasControl: has("control"), Last: has("last"),
 		TrackedCalls: has("tracked"), TrackedControl: has("tracked-exec"), ReceivesPushes: has("subscribed"),
 	}
 	if has("several") {
