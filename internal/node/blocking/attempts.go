@@ -56,6 +56,20 @@ func (*pop) after(int) string { return "" }
 func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 	call := &p.batch.Calls[0]
 	keys := call.Operation.Wait.Keys
+	if keys > 1 {
+		whole := call.Operation
+		whole.Wait = nil
+		batch := p.batch
+		batch.Calls, batch.Atomic = []router.Call{{Operation: whole}}, &router.Atomic{}
+		p.execute(ctx, batch)
+		result := batch.Calls[0]
+		ignoresType := blocked && result.Reply.WrongType()
+		if !ignoresType {
+			result.Operation = call.Operation
+			*call = result
+			return call.Reply.NoElements()
+		}
+	}
 	var exists []command.Reply // of the keys after the first
 	var served []katakv.Served
 	conclusive = true
