@@ -248,7 +248,7 @@ func (r *request) writeExecuted(
 			// A script's messages were kept in its reply, to stay in order with the transaction's PUBLISH commands.
 			r.output.publishMessages(&answers[0])
 			if isFlush(q.spec) && answers[0].Err == nil { // as in Redis, a flush also drops search indexes
-				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
+				answers[0] = command.ReplyUnless(r.dropIndexes(q.spec, id), answers[0])
 			}
 			r.server.recorder.CountQueuedReply(q.spec, &answers[0])
 			r.output.writeElement(r.W, topology, &answers[0])

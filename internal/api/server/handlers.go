@@ -31,6 +31,9 @@ var handlerNames = map[string]func(*request){
 	"unwatch":    (*request).unwatch,
 	"kata|watch": (*request).kataWatch,
 
+	"flushdb":  (*request).flush,
+	"flushall": (*request).flush,
+
 	"client|id":      (*request).clientID,
 	"client|getname": (*request).clientGetName,
 	"client|setname": (*request).clientSetName,

@@ -77,7 +77,7 @@ func New(config Config) *Server {
 	s.cluster.Backend = config.Backend
 	s.keys = config.Activity.NewKeyspace(s.countedRanges)
 	s.keyspace = &fanout.Port{
-		Context: s.ctx, Now: config.Now, DropIndexes: config.DropIndexes, KillScripts: config.KillScripts,
+		Context: s.ctx, Now: config.Now, KillScripts: config.KillScripts,
 		FlushPeerScripts: config.FlushPeerScripts, CountKeysSoon: s.keys.CountSoon,
 		MaxListedBytes: config.MaxListedBytes,
 	}

@@ -14,7 +14,7 @@ import (
 //
 //	commands of a pipeline, also traced ones and complete MULTIs  dispatcher.run, driver.handOver
 //	a command that runs alone: EXEC, BLPOP, MOVE                  request.runAlone
-//	the operations of a handler: KEYS, FLUSHDB, MIGRATE           request.Forward
+//	the operations of a handler: KEYS, SCAN, MIGRATE              request.Forward
 type submitter struct {
 	dispatch.Caller
 	sequencer interface {

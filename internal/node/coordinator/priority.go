@@ -1,6 +1,11 @@
 package coordinator
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/katakv/katakv/internal/store/command"
+)
 
 // A prepare waits for a lock only if its priority is higher than the holder's. Otherwise its attempt is aborted. So
 // contended transactions are cheapest if each has a higher priority than those that reached the shard before it: then
@@ -13,6 +18,8 @@ import "time"
 // A transaction that has not waited or lost has turn zero. Others take the coordinator's next turn, one stride after
 // the previous one. A coordinator that loses learns the turn of the holder, and moves just ahead of the holder's next
 // turn, so all contending coordinators keep their places in one rotation. Safety does not depend on any of this.
+//
+// A flush conflicts with every transaction, and would lose on one shard or another. So it stands above the rotation.
 
 const (
 	// turnStride is how many coordinators fit into one rotation.
@@ -23,6 +30,8 @@ const (
 	maxBoost = 8
 	// immediateRepeats is how often a transaction loses before it pauses between attempts.
 	immediateRepeats = 3
+	// flushRank is the bit in the priority of a transaction with a flush. No turn gets that high.
+	flushRank = 1 << 62
 )
 
 // priority returns the lock priority of a transaction's next attempt. A prepare waits for a lock only if it outranks
@@ -34,7 +43,16 @@ func (c *Coordinator) priority(t *Transaction) uint64 {
 		turn = c.nextTurn
 		c.nextTurn += turnStride
 	}
-	return turn<<attemptBits | min(t.repeats, 1<<attemptBits-1)
+	priority := turn<<attemptBits | min(t.repeats, 1<<attemptBits-1)
+	if t.flushes() {
+		priority |= flushRank
+	}
+	return priority
+}
+
+// flushes reports whether the transaction has FLUSHDB or FLUSHALL, the only commands without keys.
+func (t *Transaction) flushes() bool {
+	return slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.NumKeys() == 0 })
 }
 
 // lostTo retries a transaction that was aborted by a lock of the given priority. It raises the coordinator's turn above
@@ -44,7 +62,7 @@ func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
 	// The lead doubles with each loss, so that a transaction does not starve. One less than a whole stride avoids a tie
 	// with the holder's next turn.
 	lead := uint64(turnStride)<<min(t.repeats, maxBoost) - 1
-	c.nextTurn = max(c.nextTurn, priority>>attemptBits+lead)
+	c.nextTurn = max(c.nextTurn, (priority&^flushRank)>>attemptBits+lead)
 	// Losing to a live transaction counts as progress: those queued after t keep waiting, and t's deadlines restart
 	// once half of its time is used.
 	c.recordProgress(t)

@@ -28,6 +28,9 @@ type place struct {
 	locking int
 }
 
+// flushKey stands for the keys of a flush, so that the flushes of one node queue instead of aborting each other.
+var flushKey = []byte("*")
+
 // keys iterates over the keys of a transaction with their databases: first those of its commands, then the watched
 // ones. It stops after maxQueuedKeys, since the router is blocked meanwhile. That is safe, because the coordinator uses
 // these keys only to avoid conflicts: the shards' locks ensure isolation.
@@ -35,6 +38,9 @@ func (t *Transaction) keys(yield func(database uint8, key []byte) bool) {
 	left := maxQueuedKeys
 	for i := range t.Commands {
 		op := &t.Commands[i]
+		if op.NumKeys() == 0 && !yield(0, flushKey) {
+			return
+		}
 		for k := range op.NumKeys() {
 			if left--; left < 0 || !yield(op.DB, op.Key(k)) {
 				return

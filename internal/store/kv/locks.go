@@ -39,7 +39,7 @@ type lockGuard struct {
 	// blocker is the lock because of which the last command was refused, and key the key that it wanted.
 	blocker *locks.Lock
 	key     UsedKey
-	// allKeys is set if the last command waits for all locks of some slots, and is not a participant itself.
+	// allKeys is set if the last command waits for all locks of some slots.
 	allKeys bool
 	// scheduledAt is the time for which the last command waits instead, if blocker is nil.
 	scheduledAt int64
@@ -104,7 +104,7 @@ func (kr *keyReader) awaitsTransactions(slots slot.Range) bool {
 	}
 	if l := kr.locks.held().InSlots(slots); l != nil {
 		kr.locks.block(kr.database, nil, l)
-		kr.locks.allKeys = !kr.locks.inParticipant
+		kr.locks.allKeys = true
 		return true
 	}
 	if kr.locks.acquiring != nil && kr.database != 0 {

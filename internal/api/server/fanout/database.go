@@ -19,8 +19,7 @@ import (
 type Port struct {
 	Context     context.Context // ends when the port stops
 	Now         func() time.Time
-	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error // may be nil
-	KillScripts func(ctx context.Context, functions bool) *katakv.Error                                   // may be nil
+	KillScripts func(ctx context.Context, functions bool) *katakv.Error // may be nil
 	// FlushPeerScripts empties the script caches of the other nodes. It may be nil.
 	FlushPeerScripts func(context.Context)
 	// MaxListedBytes limits the keys that one KEYS returns. It is at most keyspace.MaxListedBytes.
@@ -56,8 +55,6 @@ var Handlers = control.Handlers[Database]{
 	"keys":                    Database.keys,
 	"scan":                    Database.scan,
 	"randomkey":               Database.randomKey,
-	"flushdb":                 Database.flushDatabase,
-	"flushall":                Database.flushAll,
 	"cluster|countkeysinslot": Database.clusterCountKeysInSlot,
 	"cluster|getkeysinslot":   Database.clusterGetKeysInSlot,
 	"script|load":             Database.scriptLoad,
@@ -145,12 +142,11 @@ func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 	return page, nil
 }
 
-// forwardAll is the scatter-gather loop of commands such as DBSIZE, KEYS and FLUSHDB. It runs an operation for each
-// slot range, atOnce ranges per batch, and passes each resulting page to take. It stops after the first batch with an
-// error. answers counts the successful replies, so that a caller can detect partial success.
+// forwardAll is the scatter-gather loop of commands such as DBSIZE and KEYS. It runs an operation for each slot range,
+// atOnce ranges per batch, and passes each resulting page to take. It stops after the first batch with an error.
 func (d Database) forwardAll(
 	ranges []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
-) (answers int, failed *katakv.Error) {
+) (failed *katakv.Error) {
 	for len(ranges) > 0 && failed == nil {
 		now := ranges[:min(len(ranges), atOnce)]
 		ranges = ranges[len(now):]
@@ -164,7 +160,6 @@ func (d Database) forwardAll(
 				failed = err
 				continue
 			}
-			answers++
 			take(page)
 			// The shard may have been split meanwhile, and have answered for fewer slots. The rest is requested again.
 			if page.Next <= uint64(now[i].Last) {
@@ -172,13 +167,13 @@ func (d Database) forwardAll(
 			}
 		}
 	}
-	return answers, failed
+	return failed
 }
 
 // dbSize answers DBSIZE with the sum of the shards' key counts.
 func (d Database) dbSize(r *control.Request) {
 	total := int64(0)
-	_, err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), shardsAtOnce, keyspace.CountRange,
+	err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), shardsAtOnce, keyspace.CountRange,
 		func(p keyspace.KeyPage) { total += p.Count })
 	if !r.Failed(err) {
 		r.W.Int(total)
@@ -201,7 +196,7 @@ func (d Database) keys(r *control.Request) {
 		return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
 	}
 	// One shard at a time, so that each is limited to the bytes that the previous ones have left.
-	_, err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
+	err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
 	if err != nil && err.Code == katakv.CodeTooLarge {
@@ -224,38 +219,6 @@ func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.K
 			}
 		}
 	}
-}
-
-func (d Database) flushDatabase(r *control.Request) { d.flushSlots(r, d.slotsOf(nil), false) }
-
-func (d Database) flushAll(r *control.Request) { d.flushSlots(r, slot.All, true) }
-
-// flushSlots answers FLUSHDB or, if all is set, FLUSHALL. It makes each shard delete its keys in the slots, and then
-// drops the search indexes. The flush is not atomic across shards.
-func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
-	if r.Failed(keyspace.CheckFlush(r.Args)) {
-		return
-	}
-	operationFor := func(fragment slot.Range) command.Operation { return keyspace.FlushRange(fragment, all) }
-	// A flush ignores LocalOnly: a leader could move between the commands that a cluster client sends to each node.
-	answers, err := d.forwardAll(d.shardRanges(slots, false), shardsAtOnce, operationFor, func(keyspace.KeyPage) {})
-	// Other shards have already deleted their keys, so the client must not get an error that means "not applied".
-	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
-		err = katakv.Errorf(katakv.CodeUnknown,
-			"only some shards have deleted their keys (%s): retry the command", err.Message)
-	}
-	if !r.Failed(err) && !r.Failed(d.FinishFlush(all, nil)) {
-		r.OK()
-	}
-}
-
-// FinishFlush drops the search indexes of the database, or of all, as Redis does. id is the request id of the
-// flush, or nil.
-func (d Database) FinishFlush(all bool, id *command.Idempotent) *katakv.Error {
-	if d.Port.DropIndexes == nil {
-		return nil
-	}
-	return d.Port.DropIndexes(d.Port.Context, d.Number, all, id)
 }
 
 // clusterGetKeysInSlot answers CLUSTER GETKEYSINSLOT slot count with up to count keys of the slot. The request is

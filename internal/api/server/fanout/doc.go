@@ -1,4 +1,4 @@
-// Package fanout answers commands on whole databases, such as SCAN and FLUSHDB, by asking the shards and combining
+// Package fanout answers commands on whole databases, such as SCAN and DBSIZE, by asking the shards and combining
 // their replies. That includes the internal databases of SCRIPT and FUNCTION.
 //
 // # Concurrency

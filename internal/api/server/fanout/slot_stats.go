@@ -39,7 +39,7 @@ func (d Database) SlotStats(r *control.Request) {
 			slots = append(slots, s)
 		}
 	}
-	_, err := d.forwardAll(ranges, shardsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
+	err := d.forwardAll(ranges, shardsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
 		maps.Insert(keys, p.SlotCounts())
 	})
 	if r.Failed(err) {
