@@ -46,11 +46,12 @@ func (n *Node) execute(ctx context.Context, batch *router.Batch) {
 		n.readOrRoute(ctx, batch)
 		return
 	}
-	n.executeProvisional(ctx, *batch)
+	n.executeProvisional(ctx, batch)
 }
 
-// executeProvisional is [Node.execute] for a batch that accepts provisional replies. It may change its copy.
-func (n *Node) executeProvisional(ctx context.Context, batch router.Batch) {
+// executeProvisional is [Node.execute] for a batch that accepts provisional replies.
+func (n *Node) executeProvisional(ctx context.Context, original *router.Batch) {
+	batch := *original // Execute may change it
 	batch.Execute(func(b router.Batch) { n.readOrRoute(ctx, &b) })
 }
 

@@ -75,13 +75,15 @@ func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 // that still wait for capacity are dropped, and so are those that wait for a leader beyond [router.StaleTime]. The
 // batch's session is used until Run returns. The caller must not change the operations afterwards either: one with an
 // unknown outcome may still be in a queue.
-func (n *Node) Run(ctx context.Context, batch router.Batch) {
+func (n *Node) Run(ctx context.Context, batch router.Batch) { n.runBatch(ctx, &batch) }
+
+// runBatch is [Node.Run] by reference. A batch is large, and each copy would stay on the stack of a waiting client.
+func (n *Node) runBatch(ctx context.Context, batch *router.Batch) {
 	if batch.Meta { // not client traffic
-		n.execute(ctx, &batch)
+		n.execute(ctx, batch)
 		return
 	}
-	// The batch is passed on by reference. It is large, and each copy would stay on the stack of every waiting client.
-	audience := n.runClientBatch(ctx, &batch)
+	audience := n.runClientBatch(ctx, batch)
 	if len(audience) > 0 {
 		n.PubSub.AwaitDelivery(ctx, audience)
 	}
@@ -104,7 +106,7 @@ func (n *Node) runClientBatch(ctx context.Context, batch *router.Batch) channels
 		defer func() { <-n.readingScripts }()
 	}
 	if n.fence.Needed(batch) {
-		n.fence.Run(ctx, *batch, func(ctx context.Context, fenced router.Batch) { n.dispatch(ctx, &fenced) })
+		n.dispatchFenced(ctx, batch)
 	} else {
 		n.dispatch(ctx, batch)
 	}
@@ -153,19 +155,32 @@ func (n *Node) AskWith(ctx context.Context, level katakv.Consistency, ops []comm
 	return calls
 }
 
+// dispatchFenced is [Node.dispatch] behind the read fence of a standby.
+func (n *Node) dispatchFenced(ctx context.Context, batch *router.Batch) {
+	n.fence.Run(ctx, *batch, func(ctx context.Context, fenced router.Batch) { n.dispatch(ctx, &fenced) })
+}
+
 // dispatch chooses how to execute a client's batch, once its script hashes are resolved, and waits for the replies. A
-// transaction runs as one stage. A blocking command or stream read on several slots goes to package blocking. Any other
-// batch is a pipeline, which is divided into stages that preserve the order of its commands.
+// blocking command or stream read on several slots goes to package blocking. A transaction or another blocking command
+// runs as one stage. Any other batch is a pipeline.
 func (n *Node) dispatch(ctx context.Context, batch *router.Batch) {
 	switch {
-	case batch.Atomic != nil:
-		n.executeStage(ctx, batch)
 	case blocking.Handles(batch):
 		n.blocking.Run(ctx, *batch)
+	case batch.Atomic != nil, batch.Waits():
+		n.executeStage(ctx, batch)
 	default:
-		sequence := pipeline.New(*batch)
-		n.executeStages(ctx, &sequence)
+		n.executePipeline(ctx, batch)
 	}
+}
+
+// executePipeline divides a batch into stages that preserve the order of its commands, and executes them. Its
+// large frame must stay out of dispatch, which is on the stack of each blocked client.
+//
+//go:noinline
+func (n *Node) executePipeline(ctx context.Context, batch *router.Batch) {
+	sequence := pipeline.New(*batch)
+	n.executeStages(ctx, &sequence)
 }
 
 // executeStages executes the stages that a sequence has left.

@@ -42,7 +42,8 @@ var submissions = sync.Pool{New: func() any { return new(submission) }}
 // lone write on a single node, which then runs without hand-overs. In a cluster, a client must not depend on one node's
 // disk.
 func (n *Node) StartBatch(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
-	if batch.Provisional != nil || n.fence.Needed(batch) {
+	mayBlock := batch.Waits() || blocking.Handles(batch)
+	if mayBlock || batch.Provisional != nil || n.fence.Needed(batch) {
 		return n.runLater(ctx, batch, done)
 	}
 	if router.AnyWrites(batch.Calls) {
@@ -62,7 +63,7 @@ func (n *Node) StartBatch(ctx context.Context, batch *router.Batch, done func())
 
 func (n *Node) runLater(ctx context.Context, batch *router.Batch, done func()) (execute func()) {
 	return func() {
-		n.Run(ctx, *batch)
+		n.runBatch(ctx, batch)
 		done()
 	}
 }
@@ -71,7 +72,7 @@ func (n *Node) runLater(ctx context.Context, batch *router.Batch, done func()) (
 // false if it would have to wait.
 func (n *Node) trySubmit(ctx context.Context, batch *router.Batch, done func()) (lone func(), ok bool) {
 	m := n.backend.Load()
-	if m == nil || batch.Journey != nil || batch.Waits() || blocking.Handles(batch) {
+	if m == nil || batch.Journey != nil {
 		return nil, false
 	}
 	scripted, ok := n.scripts.PrepareCached(batch.Calls)

@@ -23,7 +23,7 @@ var errTooManyBlocked = katakv.Exhaustedf("this node has no memory for more bloc
 
 // runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
 // It first sends the replies to earlier commands, which must not wait with it.
-func (r *request) runBlocking(op command.Operation, e envelope) {
+func (r *request) runBlocking(op *command.Operation, e envelope) {
 	inPipeline := r.W.Len() > 0 || r.input.Pending()
 	if !r.obligations.awaitAdmission(r.w, candidate{writes: true}) {
 		return
@@ -41,7 +41,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// The pipeline of a client that has closed its sending side takes the elements that are there. A lone command more
 	// likely comes from a worker that has given up on this node, and would lose them.
 	draining := inPipeline && r.link.net.Gone() && !r.link.net.failed()
-	hasRoom := op.Wait != nil && r.makeRoomToBlock(&op)
+	hasRoom := op.Wait != nil && r.makeRoomToBlock(op)
 	if !hasRoom { // it ends soon, so others can wait for its memory
 		defer r.reader.releaseAnswered()
 		if r.Failed(r.reserveInput(op.MemoryBytes())) {
@@ -56,12 +56,12 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 	// offered to hot keys and MONITOR here, and sampled keeps that from happening again afterwards.
 	r.submitter.RetryWrites, r.sampled = true, true
 	var t dispatch.Tally
-	r.stats.meter.Pick(&t, &op, r.Args, dispatch.ReplyAt{Call: dispatch.NoCall})
+	r.stats.meter.Pick(&t, op, r.Args, dispatch.ReplyAt{Call: dispatch.NoCall})
 	r.stats.meter.Report(&t)
 	if op.Wait != nil {
 		defer r.stats.meter.Restart() // as in Redis, waiting does not make a command slow
 	}
-	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
+	calls := []router.Call{{Operation: *op, Tracked: r.push.TracksReads()}}
 	withError := false
 	// If a read runs again, it finds the same entries, because the router has put ids in place of $.
 	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch *router.Batch) {
@@ -102,13 +102,13 @@ func (r *request) makeRoomToBlock(op *command.Operation) bool {
 
 // tryWithoutWaiting answers a blocking command whose elements are there, so that the replies before it need not be sent
 // yet. An attempt in vain must leave no trace, which rules out request ids and traces.
-func (r *request) tryWithoutWaiting(op command.Operation, e envelope) (answered bool) {
+func (r *request) tryWithoutWaiting(op *command.Operation, e envelope) (answered bool) {
 	if op.Idempotent != nil || e.trace != nil {
 		return false
 	}
 	wait, shared := op.Wait, r.output.shared
-	op.Wait, r.submitter.RetryWrites = nil, true
-	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
+	calls := []router.Call{{Operation: *op, Tracked: r.push.TracksReads()}}
+	calls[0].Operation.Wait, r.submitter.RetryWrites = nil, true
 	var popped command.Reply
 	call := r.runAlone(calls, nil, e, func(ctx context.Context, batch *router.Batch) {
 		r.submitter.runBatch(ctx, batch)
@@ -197,10 +197,25 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch *router.Batch)
 		*reply = command.ErrorReply(err)
 		return
 	}
-	r.submitter.runBatch(ctx, batch)
+	r.runShallow(ctx, batch)
 	if w.revoked.Load() && poppedNothing(reply) {
 		*reply = command.ErrorReply(cmp.Or(r.identity.recheck(&w.op), errBrieflyRevoked))
 	}
+}
+
+// runShallow is [submitter.runBatch] for a blocking command. It copies no batch, which keeps the stack of the waiting
+// client under 3 KiB. The runtime then shrinks it to 8 KiB, as [account.Turn.Block] expects.
+func (r *request) runShallow(ctx context.Context, batch *router.Batch) {
+	admitted := r.submitter.admit(batch)
+	if !admitted {
+		return
+	}
+	execute := r.server.config.Backend.StartBatch(ctx, batch, r.link.transport.Unpark)
+	if execute != nil {
+		execute()
+	}
+	r.link.transport.Park()
+	r.submitter.recordFailure(batch.Calls, batch.Order)
 }
 
 // revoke ends the wait because the user has lost the permission.

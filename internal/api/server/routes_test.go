@@ -43,8 +43,10 @@ var routes = map[string]route{
 	"cross-shard EXEC": {
 		pipeline: "MULTI; GET k; EVAL return 1 other; EXEC", counted: "exec", reads: true, writes: true,
 	},
-	"blocking write":      {pipeline: "BLPOP k 1", counted: "blpop", writes: true},
-	"blocking read":       {pipeline: "XREAD BLOCK 1 STREAMS k 0", counted: "xread", reads: true},
+	"blocking write": {pipeline: "BLPOP k 1", entry: "StartBatch", counted: "blpop", writes: true},
+	"blocking read": {
+		pipeline: "XREAD BLOCK 1 STREAMS k 0", entry: "StartBatch", counted: "xread", reads: true,
+	},
 	"traced":              {pipeline: "KATA JOURNEY EVAL return 1 k; TIME", counted: "eval", reads: true, writes: true},
 	"cross-database copy": {pipeline: "COPY k other DB 2", counted: "copy", writes: true},
 	"fan-out":             {pipeline: "DBSIZE", counted: "dbsize", internal: true},

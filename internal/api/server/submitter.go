@@ -26,13 +26,21 @@ type submitter struct {
 
 // runBatch executes a batch of a handler, and waits for its replies.
 func (s *submitter) runBatch(ctx context.Context, batch *router.Batch) {
+	admitted := s.admit(batch)
+	if admitted {
+		s.Run(ctx, *batch)
+		s.recordFailure(batch.Calls, batch.Order)
+	}
+}
+
+// admit prepares a batch of a handler, or refuses it.
+func (s *submitter) admit(batch *router.Batch) bool {
 	if s.overtakesFailedWrite(batch) {
 		batch.Refuse(pipeline.ErrSkipped)
-		return
+		return false
 	}
 	s.output.joinSharedSync(batch)
-	s.Run(ctx, *batch)
-	s.recordFailure(batch.Calls, batch.Order)
+	return true
 }
 
 // overtakesFailedWrite reports whether a batch must be refused. Package pipeline keeps the order within a batch, and
@@ -54,16 +62,23 @@ func (r *request) runAlone(
 	calls []router.Call, atomic *router.Atomic, e envelope, run func(context.Context, *router.Batch),
 ) *router.Call {
 	batch := r.attempt(calls, atomic, e, run)
-	if atomic != nil {
-		calls = make([]router.Call, 1)
-		batch.FoldInto(&calls[0])
-		r.output.replies.hold(&calls[0].Reply)
-	} else {
+	if atomic == nil {
 		dropped := r.output.holdReplies(calls)
 		if dropped { // a read has waited for the budget without its reply
 			r.attempt(calls, nil, e, run)
 			r.output.keepReplies(calls)
 		}
+	}
+	return r.resultOf(batch)
+}
+
+// resultOf returns the result of an answered batch of [request.runAlone], and clears the batch.
+func (r *request) resultOf(batch *router.Batch) *router.Call {
+	calls := batch.Calls
+	if batch.Atomic != nil {
+		calls = make([]router.Call, 1)
+		batch.FoldInto(&calls[0])
+		r.output.replies.hold(&calls[0].Reply)
 	}
 	*batch = router.Batch{} // the workspace must not keep the replies alive
 	r.limitSharedSync(calls)

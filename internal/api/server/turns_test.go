@@ -18,8 +18,8 @@ import (
 	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-// crowd connections leave about 370 KiB of crowdedBytes: three turns, or 16 blocked clients.
-const crowd, crowdedBytes = 40, 1 << 20
+// crowd connections leave about 370 KiB of crowdedBytes: three turns, or room blocked clients.
+const crowd, crowdedBytes, room = 40, 1 << 20, 26
 
 // startCrowded returns a node with crowd connections, and one more.
 func startCrowded(t *testing.T, change func(*server.Config, *fakeBackend)) (fakeNode, []*testClient, *testClient) {
@@ -65,7 +65,6 @@ func TestCrowdedConnectionsTakeTurns(t *testing.T) {
 }
 
 func TestBlockedClientsOfACrowdedNodeLeaveRoom(t *testing.T) {
-	const room = 16
 	blocked, release := make(chan struct{}, crowd), make(chan struct{})
 	n, clients, other := startCrowded(t, func(_ *server.Config, b *fakeBackend) {
 		b.written = func(op *command.Operation) {
@@ -267,7 +266,6 @@ func TestClosedClientFinishesInOneTurn(t *testing.T) {
 // The blocked clients leave no room for a further turn to be yielded.
 func TestClientThatKeepsATurnMustRead(t *testing.T) {
 	t.Parallel()
-	const room = 16
 	blocked, release := make(chan struct{}, crowd), make(chan struct{})
 	n, clients, deaf := startCrowded(t, func(config *server.Config, b *fakeBackend) {
 		config.WriteTimeout = time.Hour

@@ -19,7 +19,7 @@ func mayBlock(op *command.Operation) bool {
 
 func (u *unbatched) handle(r *request) {
 	if mayBlock(&u.op) {
-		r.runBlocking(u.op, u.envelope)
+		r.runBlocking(&u.op, u.envelope)
 	} else {
 		r.copyElsewhere(&u.op, u.envelope)
 	}

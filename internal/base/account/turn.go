@@ -9,6 +9,8 @@ const (
 	// turnBytes is what a busy connection takes besides its own reservation: a deep stack, a short batch and small
 	// replies. A brief turn has one short command. A yielded one has little but the stack.
 	turnBytes, briefTurnBytes, yieldedBytes = 32 << 10, 24 << 10, 16 << 10
+	// blockedBytes replaces yieldedBytes while a command waits for elements, because its stack is then shallow.
+	blockedBytes = 10 << 10
 	// Turns get 1/turnShare of what the connections leave. The rest is for the requests in them.
 	turnShare = 3
 	// While connections of 16 KiB take less than 1/crowdedShare of the total, their turns cannot exceed that.
@@ -62,7 +64,7 @@ func (t *Turn) Yield() bool { return t.active.Bytes() == 0 || t.Hold(yieldedByte
 
 // Block is Yield for a command that waits for elements, and holds so many bytes for its keys. It also charges a
 // connection that needs no turn.
-func (t *Turn) Block(bytes int) bool { return t.Hold(yieldedBytes + bytes) }
+func (t *Turn) Block(bytes int) bool { return t.Hold(blockedBytes + bytes) }
 
 // Hold replaces the turn by so many bytes that may be held for ever. It returns false if the node has no room for them,
 // and never blocks.
