@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/node"
@@ -76,6 +77,20 @@ type backend struct {
 	config     *Config
 	advertised placement.Addresses
 	series     metrics.Source
+	pauses     *dispatch.Pauses
+}
+
+// Run implements admin.Backend. The writes of a restore wait during CLIENT PAUSE, like those of other clients.
+func (b *backend) Run(ctx context.Context, batch router.Batch) {
+	if router.AnyWrites(batch.Calls) {
+		_, err := b.pauses.Admit(ctx, nil, true)
+		if err != nil {
+			batch.Refuse(err)
+			return
+		}
+		defer b.pauses.Finish(true)
+	}
+	b.Node.Run(ctx, batch)
 }
 
 // Readiness implements admin.Backend.

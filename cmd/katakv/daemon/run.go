@@ -13,10 +13,12 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
+	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/membership"
@@ -124,7 +126,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	var open, maxOpen atomic.Int64 // connections of the client ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Changes, n.Search, n.Activity, &n.Memory.Searches, memory.SearchBytes)
-	clients, pushes := server.NewClients(n.Activity), pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
+	pauses := dispatch.NewPauses()
+	clients, pushes := server.NewClients(n.Activity, pauses), pubsub.NewBudget(memory.PushBytes, n.Memory, logger)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
@@ -148,13 +151,13 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
 	b := &backend{
 		Node: n, Changer: n.Changes, Service: n.Backups, Standby: n.Standby, config: cfg, advertised: ports.advertised,
-		series: metrics.Source{
+		pauses: pauses, series: metrics.Source{
 			Node: n, Log: out.Stderr, MemoryBytes: cfg.MemoryBytes,
 			Redis: map[string]*server.Server{"cluster": clusterServer, "plain": plainServer},
 		},
 	}
 	kv := httpapi.New(httpapi.Config{
-		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge,
+		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge, Pauses: pauses,
 		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
 	})
 	httpServer = admin.New(admin.Config{
@@ -204,7 +207,7 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 	}
 }
 
-// startNode starts the node, and waits until it and its Redis ports have the current users and settings.
+// startNode starts the node, and waits until it and its Redis ports have the current users, settings and pause.
 func startNode(
 	ctx context.Context, n *node.Node, cfg *Config, mode mode, logger *slog.Logger, ports ...*server.Server,
 ) error {
@@ -231,7 +234,26 @@ func startNode(
 			return fmt.Errorf("apply the configuration: %w", err)
 		}
 	}
+	adoptPause(ctx, n, ports[0])
 	return recordStart(n, cfg.Data, logger)
+}
+
+// joinPoll is how soon a node notices that it has joined a cluster.
+const joinPoll = 10 * time.Millisecond
+
+// adoptPause applies the cluster's CLIENT PAUSE to a member before its ports open, and to a new node after its join.
+func adoptPause(ctx context.Context, n *node.Node, port *server.Server) {
+	isMember := func() bool { return n.Topology().Map != nil }
+	if isMember() {
+		port.AdoptPause()
+		return
+	}
+	go func() {
+		joined := clock.Poll(ctx, joinPoll, isMember)
+		if joined {
+			port.AdoptPause()
+		}
+	}()
 }
 
 // startAll starts the servers of the client ports. The cluster and HTTP ports may be closed under `katakv

@@ -43,11 +43,18 @@ func (x *exchange) serveActivity() *Problem {
 	return nil
 }
 
-// metered runs an operation, and reports it to the activity hub (hot keys, slow commands, MONITOR) as the equivalent
-// Redis commands. run fills in the reply of its only call.
+// metered runs an operation once no CLIENT PAUSE holds it back, and reports it to the activity hub (hot keys, slow
+// commands, MONITOR) as the equivalent Redis commands. run fills in the reply of its only call.
 func (x *exchange) metered(op command.Operation, run func([]router.Call)) *router.Call {
 	op.DB = x.database
 	calls := []router.Call{{Operation: op}}
+	writes := op.Writes()
+	err := x.awaitUnpause(writes)
+	if err != nil {
+		calls[0].Reply = command.ErrorReply(err)
+		return &calls[0]
+	}
+	defer x.api.config.Pauses.Finish(writes)
 	meter := dispatch.NewMeter(x.api.config.Activity, meteredExchange{x}, clock.Wall)
 	var tally dispatch.Tally
 	meter.PickCall(&tally, &op, op.Args, 0)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -69,6 +70,8 @@ type Config struct {
 	StopGrace       time.Duration
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
+	// Pauses is shared by the ports of a node; nil: the port is never paused.
+	Pauses *dispatch.Pauses
 	// FollowAge returns a standby's replication lag, which is negative during the initial copy. follows is false if the
 	// cluster is not a standby. FollowAge may be nil.
 	FollowAge func() (age time.Duration, follows bool)
@@ -88,6 +91,9 @@ func (c Config) withDefaults() Config {
 	invariant.Check(c.Backend != nil, "httpapi: config is incomplete")
 	if c.Memory == nil {
 		c.Memory = account.New(account.Limits{})
+	}
+	if c.Pauses == nil {
+		c.Pauses = dispatch.NewPauses()
 	}
 	if c.Activity == nil {
 		c.Activity = activity.New(activity.Config{Shards: c.Backend})

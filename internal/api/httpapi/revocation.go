@@ -19,6 +19,24 @@ func (x *exchange) refreshUser() *katakv.Error {
 	return nil
 }
 
+// awaitUnpause waits while CLIENT PAUSE holds back an operation. It fails if the user has changed meanwhile, because
+// the request was permitted by the old rules. Unless it fails, the caller must call [dispatch.Pauses.Finish].
+func (x *exchange) awaitUnpause(writes bool) *katakv.Error {
+	pauses, permitted := x.api.config.Pauses, x.user
+	waited, err := pauses.Admit(x.r.Context(), x.api.stopped, writes)
+	if err != nil || !waited {
+		return err
+	}
+	err = x.refreshUser()
+	if err == nil && x.user != permitted {
+		err = katakv.Errorf(katakv.CodeTryAgain, "the user was changed during CLIENT PAUSE: retry the request")
+	}
+	if err != nil {
+		pauses.Finish(writes)
+	}
+	return err
+}
+
 // checkScan returns an error unless the user may list keys now.
 func (x *exchange) checkScan() *katakv.Error {
 	if err := x.refreshUser(); err != nil || x.user.HasFullKeyAccess() || x.user.MayRun("scan") {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
@@ -25,11 +26,12 @@ const (
 	maxKillWait = clientQueryTimeout / 2
 )
 
-// Clients gives ids to the connections of a node's Redis ports, and lets all nodes find them.
+// Clients gives ids to the connections of a node's Redis ports, and lets all nodes find and pause them.
 type Clients struct {
 	// idOffset is where this process begins in the node's range. It is random, so that an id from before a restart does
 	// not name another client, and so that nodes which have no id yet do not collide.
 	idOffset uint64
+	pauses   *dispatch.Pauses
 
 	mu struct {
 		sync.Mutex
@@ -39,13 +41,14 @@ type Clients struct {
 }
 
 // NewClients returns the Clients of a node. Call it before the node receives messages.
-func NewClients(peers *activity.Hub) *Clients {
+func NewClients(peers *activity.Hub, pauses *dispatch.Pauses) *Clients {
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails
-	all := &Clients{idOffset: binary.LittleEndian.Uint64(random[:]) % (idsPerNode / 2)}
+	all := &Clients{idOffset: binary.LittleEndian.Uint64(random[:]) % (idsPerNode / 2), pauses: pauses}
 	activity.Handle(peers, activity.QueryClients, func(_ context.Context, q clientQuery) *clientReport {
 		return all.execute(&q, nil)
 	})
+	activity.Handle(peers, activity.QueryPause, all.answerPause)
 	pubsub.ReceiveRedirects(peers, all.find)
 	return all
 }

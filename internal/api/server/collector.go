@@ -84,7 +84,7 @@ func (c *collector) useSettings(topology *router.Topology) {
 // addCommands parses buffered commands until the batch is full, or has ended at a control command or at input that is
 // not RESP. It returns true if it has stopped because no complete command is left.
 func (c *collector) addCommands(w *workspace) (last bool) {
-	paused := c.server.pauses.active()
+	paused := c.server.pauses.Active()
 	for w.control == nil && w.malformed == nil {
 		if !c.parser.Pending() { // the usual end of a batch
 			return true

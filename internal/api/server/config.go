@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/ft"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/api/server/parameters"
@@ -239,7 +240,7 @@ func (c Config) withDefaults() Config {
 		c.Pushes = pubsub.NewBudget(pubsub.DefaultBudgetBytes, c.Memory, c.Logger)
 	}
 	if c.Clients == nil {
-		c.Clients = NewClients(c.Activity)
+		c.Clients = NewClients(c.Activity, &dispatch.Pauses{Now: c.Monotonic})
 	}
 	return c
 }

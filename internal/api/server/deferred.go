@@ -28,7 +28,7 @@ func (c *collector) deferControl(w *workspace, q queuedCommand) (added bool) {
 	if !savesSync || !c.routing.order(w.topology).AcrossShards() {
 		return false
 	}
-	mayBeHeldBack := c.sequencer.RefusesWrites() || c.server.pauses.active()
+	mayBeHeldBack := c.sequencer.RefusesWrites() || c.server.pauses.Active()
 	if mayBeHeldBack {
 		return false
 	}

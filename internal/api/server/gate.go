@@ -49,8 +49,8 @@ type gate struct {
 	writing atomic.Bool
 }
 
-// hasPause reports whether the port has a pause, which may have expired. [gate.exemptScripts] may then block.
-func (g *gate) hasPause() bool { return g.server.pauses.current.Load() != nil }
+// hasPause reports whether the node is paused. [gate.exemptScripts] may then block.
+func (g *gate) hasPause() bool { return g.server.pauses.Active() }
 
 // admit reports whether the candidate may run now. It does not block.
 func (g *gate) admit() bool { return g.beginAnswering() && g.beginWriting() && !g.link.killed.Load() }
@@ -85,27 +85,19 @@ func (g *gate) beginAnswering() bool {
 // beginWriting sets the flag for which CLIENT PAUSE waits, if the candidate writes. It returns false if a pause holds
 // the candidate back. A pause of the kind WRITE lets reads pass.
 func (g *gate) beginWriting() bool {
-	next, pauses := &g.candidate, &g.server.pauses
+	next := &g.candidate
 	if next.passesPause {
 		return true
 	}
 	g.setWriting(next.writes || g.sequencer.SharesSync())
-	p := pauses.current.Load()
-	switch {
-	case p == nil:
-		return true
-	case pauses.now() >= p.until:
-		pauses.current.CompareAndSwap(p, nil)
-		return true
-	}
-	return !p.all && !next.writes
+	return !g.server.pauses.Current().Holds(next.writes)
 }
 
 // exemptScripts lets calls count as reads if their only writes are scripts that declare no-writes, as in Redis. It may
 // have to fetch their source.
 func (g *gate) exemptScripts() {
 	next := &g.candidate
-	if next.writes && next.calls != nil && g.server.pauses.active() {
+	if next.writes && next.calls != nil && g.server.pauses.Active() {
 		next.writes = slices.ContainsFunc(next.calls, func(call router.Call) bool { return g.mayWrite(call.Operation) })
 	}
 }
@@ -150,11 +142,11 @@ func (g *gate) awaitResume() {
 
 // awaitUnpause returns false if the server is stopping.
 func (g *gate) awaitUnpause() (running bool) {
-	p := g.server.pauses.current.Load()
+	p := g.server.pauses.Current()
 	if p == nil {
 		return true
 	}
 	g.link.status.block(true)
 	defer g.link.status.block(false)
-	return g.link.transport.Sleep(p.until-g.server.pauses.now(), p.ended)
+	return g.link.transport.Sleep(p.Until-g.server.pauses.Now(), p.Ended)
 }

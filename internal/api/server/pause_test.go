@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -46,4 +47,34 @@ func TestPauseHoldsBackNoEarlierReply(t *testing.T) {
 			operator.do("CLIENT", "UNPAUSE")
 		})
 	}
+}
+
+// TestPauseAwaitsTheWritesOfOtherNodes also checks that a write which outlasts the wait prevents OK.
+func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, disk := startLinked(t, false), make(chan struct{})
+		operator, _ := l.connect(1, "operator")
+		writer, _ := l.connect(2, "writer")
+		l.nodes[1].backend.before = func(context.Context, int) { <-disk }
+		writer.send(encodePipeline("INCR n"))
+		synctest.Wait()
+		runSteps(t, operator, []step{{"CLIENT PAUSE 60000 WRITE",
+			"-UNKNOWN the pause has begun, but nodes [n2] may still execute writes: retry, or send CLIENT UNPAUSE"}})
+		close(disk)
+		runSteps(t, operator, []step{{"CLIENT PAUSE 60000 WRITE", "+OK"}, {"CLIENT UNPAUSE", "+OK"}})
+	})
+}
+
+func TestPauseFailsWithoutEffectIfANodeIsUnreachable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLinked(t, false)
+		operator, _ := l.connect(1, "operator")
+		l.cut.Store(true)
+		paused := operator.do("CLIENT", "PAUSE", "3600000", "WRITE")
+		runSteps(t, operator, []step{{"SET a 1", "+OK"}})
+		unpaused := operator.do("CLIENT", "UNPAUSE")
+		if !strings.HasPrefix(paused, "-CLUSTERDOWN") || !strings.HasPrefix(unpaused, "-UNKNOWN") {
+			t.Errorf("got %s and %s, want -CLUSTERDOWN and -UNKNOWN", paused, unpaused)
+		}
+	})
 }

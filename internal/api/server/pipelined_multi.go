@@ -22,7 +22,7 @@ func (c *collector) addMulti(w *workspace) (added bool) {
 	if watches || unusual || !c.routing.order(topology).AcrossShards() {
 		return false
 	}
-	if c.server.pauses.active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
+	if c.server.pauses.Active() { // EXEC checks all permissions again after the pause, also those for PUBLISH
 		return false
 	}
 	bookmark := c.parser.Bookmark()

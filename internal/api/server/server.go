@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/dispatch"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/fanout"
@@ -52,7 +53,8 @@ type Server struct {
 	// warned has the monotonic time of each message of warnRarely.
 	warned sync.Map
 
-	pauses pauses
+	// pauses is shared by the ports of the node.
+	pauses *dispatch.Pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
 
@@ -71,7 +73,7 @@ func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{config: config}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.pauses.now = config.Monotonic
+	s.pauses = config.Clients.pauses
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend

@@ -59,6 +59,9 @@ const (
 	QuerySaving
 	// QueryMemory reserves memory for a very large batch. Package peermemory defines its bodies.
 	QueryMemory
+	// QueryPause carries CLIENT PAUSE and UNPAUSE. It needs no feature level: the empty response of an older node is
+	// recognized. Package server defines its bodies.
+	QueryPause
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so
@@ -166,6 +169,15 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 		}
 	}
 	return ids
+}
+
+// Others returns all other nodes of the cluster, also those that have been declared dead.
+func (h *Hub) Others() []katakv.NodeID {
+	t := h.cfg.Shards.Topology()
+	if t.Map == nil || h.cfg.Send == nil {
+		return nil
+	}
+	return t.Map.Others(t.Self)
 }
 
 func (h *Hub) send(to katakv.NodeID, id uint64, body []byte) bool {

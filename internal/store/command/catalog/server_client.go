@@ -47,7 +47,7 @@ func clientControlSpecs() []*command.Spec {
 			"2.4.0", "O(N) for N connections",
 			"Closes connections: of all nodes under redis-server or by id or address, else of this port"),
 		command.ServerSpec("pause", -3, intervening, "timeout [WRITE | ALL]", "3.0.0", "O(1)",
-			"Pauses all commands or only writes on this port, for a number of milliseconds"),
+			"Pauses all commands or only writes, for a number of milliseconds"),
 		command.ServerSpec("unpause", 2, observing|command.SpecWhilePaused, "", "6.2.0", "O(N) for N clients that wait",
 			"Ends CLIENT PAUSE"),
 		command.ServerSpec("unblock", -3, intervening, "client-id [TIMEOUT | ERROR]", "5.0.0", "O(1)",
