@@ -25,7 +25,7 @@ var errTooManyBlocked = katakv.Exhaustedf("this node has no memory for more bloc
 // It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op *command.Operation, e envelope) {
 	inPipeline := r.W.Len() > 0 || r.input.Pending()
-	if !r.obligations.awaitAdmission(r.w, candidate{writes: true}) {
+	if !r.obligations.awaitAdmission(r.w, candidate{writes: op.Writes()}) {
 		return
 	}
 	if r.output.shared != nil && r.tryWithoutWaiting(op, e) {

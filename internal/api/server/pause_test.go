@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/testbed/memnet"
@@ -47,6 +48,19 @@ func TestPauseHoldsBackNoEarlierReply(t *testing.T) {
 			operator.do("CLIENT", "UNPAUSE")
 		})
 	}
+}
+
+func TestPauseOfWritesLetsStreamsBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNodeOn(t, memnet.Listen(), router.Forward, nil)
+		operator, reader := run(t, n.address(), "CLIENT PAUSE 3600000 WRITE => +OK"), connect(t, n.address())
+		began := time.Now()
+		reply := reader.do("XREAD", "BLOCK", "1", "STREAMS", "a", "0")
+		if waited := time.Since(began); !strings.Contains(reply, "nil") || waited > time.Minute {
+			t.Errorf("got %s after %v, want nil during the pause", reply, waited)
+		}
+		operator.do("CLIENT", "UNPAUSE")
+	})
 }
 
 // TestPauseAwaitsTheWritesOfOtherNodes also checks that a write which outlasts the wait prevents OK.
