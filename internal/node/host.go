@@ -123,6 +123,9 @@ func (h host) Publish(t *router.Topology) {
 		if have != nil && have.Version >= t.Version {
 			return
 		}
+		if have != nil {
+			h.lostSlots.record(have, t) // first, so that a listing finds the slots in one place or the other
+		}
 		if h.topology.CompareAndSwap(have, t) {
 			if have != nil && have.Map != t.Map {
 				h.accessStats.shareWithSplits(t.Map)

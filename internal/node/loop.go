@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
@@ -256,9 +255,10 @@ func (n *Node) publishKeyEvents(events []keyevent.Event) {
 	if len(events) == 0 {
 		return
 	}
-	wanted := n.Topology().Map.Settings.KeyspaceEvents
+	m := n.Topology().Map
+	publish := func(channel, data []byte) { n.PubSub.PublishEvent(m.FeatureLevel, channel, data) }
 	for i := range events {
-		events[i].Publish(wanted, func(channel, data []byte) { n.PubSub.Publish(channels.Channel, channel, data) })
+		events[i].Publish(m.Settings.KeyspaceEvents, publish)
 	}
 }
 

@@ -37,8 +37,9 @@ type Node struct {
 	replyLoops     replyLoops
 	loneWrites     loneWrites
 
-	topology atomic.Pointer[router.Topology]
-	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
+	topology  atomic.Pointer[router.Topology]
+	lostSlots lostSlots
+	backend   atomic.Pointer[backend] // nil while the node waits for a cluster
 	// grants are the lease grants of other nodes to this one.
 	grants    atomic.Pointer[map[katakv.NodeID]replica.Grant]
 	disk      diskWatch

@@ -133,6 +133,11 @@ func (n *Node) afterReplies(calls []router.Call, scripted bool) (audience channe
 // FlushPeerScripts empties the script caches of the other nodes.
 func (n *Node) FlushPeerScripts(ctx context.Context) { n.scripts.FlushPeers(ctx) }
 
+// FindPeerScript returns the script with a lowercase hash from the cache of another node, or nil.
+func (n *Node) FindPeerScript(ctx context.Context, hash []byte) []byte {
+	return n.scripts.FindOnPeers(ctx, hash)
+}
+
 // IsReadOnlyScript reports whether op is a script or function that declares no-writes. It may wait for the source.
 func (n *Node) IsReadOnlyScript(ctx context.Context, op command.Operation) bool {
 	calls := []router.Call{{Operation: op}}

@@ -223,7 +223,7 @@ func TestEventsReachAllNodes(t *testing.T) {
 			return nil
 		})
 	}
-	next := listen(t, c.Nodes[2].Cluster, 0)
+	next := listen(t, c.Nodes[2].Plain, 0)
 	const keys = 30
 	for i := range keys {
 		d.must(t, c.Nodes[1].Plain, "SET", fmt.Sprint("key", i), "x", "PX", "500")

@@ -40,6 +40,7 @@ func TestMembersActAsOneServer(t *testing.T) {
 
 	const evalSHA = "EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0 => "
 	m[0].want(`EVAL "return 1" 0 => 1`)
+	m[2].want("SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db => 1")
 	m[1].want(evalSHA + "1")
 	m[2].want("SCRIPT FLUSH => OK")
 	for _, s := range m {

@@ -135,10 +135,10 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
-			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) },
-			DropIndexes: n.Search.DropAll, Reclaim: func() { httpServer.Reclaim() },
-			Confirm: n.Confirmer(), Clients: clients, FlushPeerScripts: n.FlushPeerScripts, Pushes: pushes,
-			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes,
+			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) }, Clients: clients,
+			DropIndexes: n.Search.DropAll, SlotsLostFor: n.SlotsLostFor, Reclaim: func() { httpServer.Reclaim() },
+			Confirm: n.Confirmer(), FlushPeerScripts: n.FlushPeerScripts, FindPeerScript: n.FindPeerScript,
+			Memory: n.Memory, MaxCommandBytes: memory.CommandBytes, MaxListedBytes: memory.ListedBytes, Pushes: pushes,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -147,7 +147,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, shared)
 	plainServer := redis(ports.plainClients(), router.Forward, discovery.Plain, ports.plainBackend(shared))
 	n.Changes.EnforceUsersWith(clusterServer.EnforceUsers, plainServer.EnforceUsers)
-	n.Steering.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), plainServer.Dismiss)
+	handOffWhenDrained(n, cfg, clusterServer, plainServer)
 	sentinelServer := newSentinel(cfg, ports, n, plainServer, out)
 	b := &backend{
 		Node: n, Changer: n.Changes, Service: n.Backups, Standby: n.Standby, config: cfg, advertised: ports.advertised,
@@ -190,6 +190,14 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	n.Supervisor.BeginShutdown()
 	return shutDown(n, cfg, mode, failure, logger, servers{
 		writers: []stopper{clusterServer, plainServer, kv}, sentinel: sentinelServer, http: httpServer, tasks: &group,
+	})
+}
+
+// handOffWhenDrained moves the clients that no redirect reaches to other nodes, once the node is drained.
+func handOffWhenDrained(n *node.Node, cfg *Config, cluster, plain *server.Server) {
+	n.Steering.HandOffWhenDrained(max(cfg.ShutdownDelay, minDrainDelay), func() {
+		cluster.MoveShardSubscribers()
+		plain.Dismiss()
 	})
 }
 

@@ -273,5 +273,8 @@ func (r *request) clientUnblock() {
 	if how == "error" {
 		action = actionUnblockWithError
 	}
-	r.W.Int(int64(r.onClients(action, &clientFilter{IDs: clientIDs{uint64(id): true}}).Affected))
+	unblocked, ok := r.changeClients(action, &clientFilter{IDs: clientIDs{uint64(id): true}})
+	if ok {
+		r.W.Int(int64(unblocked))
+	}
 }

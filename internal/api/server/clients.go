@@ -105,8 +105,8 @@ type (
 		Kind   activity.QueryKind
 		Action clientAction
 		Filter clientFilter
-		// Clustered selects the port, unless the filter has ids.
-		Clustered bool
+		// Clustered selects the port, unless BothPorts is set or the filter has ids.
+		Clustered, BothPorts bool
 	}
 	clientReport struct {
 		// Matched counts the connections that pass the filter, and Affected those that were closed or unblocked.
@@ -121,7 +121,8 @@ type (
 func (all *Clients) execute(q *clientQuery, asker *request) *clientReport {
 	report := new(clientReport)
 	for _, s := range all.ports() {
-		if q.Filter.IDs == nil && s.clustered() != q.Clustered {
+		coversPort := q.BothPorts || q.Filter.IDs != nil || s.clustered() == q.Clustered
+		if !coversPort {
 			continue
 		}
 		now := s.config.Now()
@@ -166,45 +167,63 @@ func (q *clientQuery) applyTo(c *conn, asker *request) bool {
 	return false
 }
 
-// onClients executes a CLIENT command on the nodes that it covers, and sums their reports. It leaves out the nodes that
-// do not answer.
-func (r *request) onClients(action clientAction, f *clientFilter) *clientReport {
+// onClients executes a CLIENT command on the nodes that it covers, and sums their reports. The plain port stands for
+// one server, and so covers both ports of all nodes. Nodes that seem to be down are left out. silent are the others
+// that have not answered, unless all connections that the filter names were found.
+func (r *request) onClients(action clientAction, f *clientFilter) (sum *clientReport, silent []katakv.NodeID) {
 	s := r.server
-	q := &clientQuery{Kind: activity.QueryClients, Action: action, Filter: *f, Clustered: s.clustered()}
-	sum := new(clientReport)
+	q := &clientQuery{
+		Kind: activity.QueryClients, Action: action, Filter: *f, Clustered: s.clustered(), BothPorts: !s.clustered(),
+	}
+	sum = new(clientReport)
 	if f.Node == 0 || f.Node == r.Topology.Self {
 		sum = s.config.Clients.execute(q, r)
 	}
 	var peers []katakv.NodeID
 	someAreElsewhere := sum.Matched < f.named()
-	coversCluster := f.named() == 0 && s.sharesClients()
+	coversCluster := f.named() == 0 && !s.clustered()
 	switch {
 	case f.Node != 0:
 		peers = slices.DeleteFunc(s.clientPeers(), func(id katakv.NodeID) bool { return id != f.Node })
 	case someAreElsewhere || coversCluster:
 		peers = s.clientPeers()
 	}
-	for _, theirs := range activity.AskAll[clientReport](s.ctx, s.config.Activity, peers, q, clientQueryTimeout) {
-		if theirs != nil {
-			sum.Affected += theirs.Affected
-			sum.Lines = append(sum.Lines, theirs.Lines...)
+	for i, theirs := range activity.AskAll[clientReport](s.ctx, s.config.Activity, peers, q, clientQueryTimeout) {
+		if theirs == nil {
+			silent = append(silent, peers[i])
+			continue
 		}
+		sum.Matched += theirs.Matched
+		sum.Affected += theirs.Affected
+		sum.Lines = append(sum.Lines, theirs.Lines...)
 	}
-	return sum
+	foundAll := f.named() > 0 && sum.Matched >= f.named()
+	if foundAll {
+		return sum, nil
+	}
+	return sum, silent
 }
 
-// sharesClients reports whether CLIENT LIST and CLIENT KILL cover all nodes by default, because the port stands in for
-// one Redis server.
-func (s *Server) sharesClients() bool { return s.config.Directives != nil && !s.clustered() }
+// changeClients kills or unblocks connections, and returns how many. If a node has not answered, its clients may go on
+// as before. changeClients then writes an error, and returns false.
+func (r *request) changeClients(action clientAction, f *clientFilter) (affected int, ok bool) {
+	sum, silent := r.onClients(action, f)
+	if len(silent) > 0 {
+		r.Error(katakv.Errorf(katakv.CodeUnknown,
+			"nodes %v have not answered, so their clients may be unaffected: retry", silent))
+	}
+	return sum.Affected, len(silent) == 0
+}
 
 // clientPeers returns the other nodes that seem to be up.
 func (s *Server) clientPeers() (ids []katakv.NodeID) {
-	if s.config.Backend.Topology().Map == nil {
+	ids = s.config.Activity.Others()
+	if len(ids) == 0 {
 		return nil
 	}
 	for _, peer := range s.config.Backend.Peers() {
-		if !peer.Suspected {
-			ids = append(ids, peer.Node)
+		if peer.Suspected {
+			ids = slices.DeleteFunc(ids, func(id katakv.NodeID) bool { return id == peer.Node })
 		}
 	}
 	return ids

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/node/activity"
@@ -35,7 +34,7 @@ type linkedBackend struct {
 
 func (b linkedBackend) Peers() []clusterinfo.Peer { return []clusterinfo.Peer{{Node: b.peer}} }
 
-func startLinked(t *testing.T, asRedisServer bool) *linkedNodes {
+func startLinked(t *testing.T) *linkedNodes {
 	l, m := &linkedNodes{t: t}, fakeMap([]string{"a:1", "b:1"}, 1)
 	for i := range l.nodes {
 		self, peer := katakv.NodeID(i+1), katakv.NodeID(2-i)
@@ -49,9 +48,6 @@ func startLinked(t *testing.T, asRedisServer bool) *linkedNodes {
 			b.topo = router.NewTopology(self, m, noLeader)
 			l.hubs[i] = activity.New(activity.Config{Shards: b, Send: send})
 			c.Backend, c.Activity = linkedBackend{b, peer}, l.hubs[i]
-			if asRedisServer {
-				c.Directives = &server.Directives{Renames: new(access.Renames), Databases: 16, MaxBulkBytes: 1 << 20}
-			}
 		})
 	}
 	return l
@@ -93,7 +89,7 @@ func (c *testClient) wantClosed() {
 
 func TestClientsOfAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, true)
+		l := startLinked(t)
 		a, idA := l.connect(1, "a")
 		b, idB := l.connect(2, "b")
 		c, _ := l.connect(2, "c")
@@ -122,16 +118,32 @@ func TestClientsOfAllNodes(t *testing.T) {
 	})
 }
 
-func TestOnlyIDsAndAddressesReachOtherNodesUnderServe(t *testing.T) {
+func TestKillReportsASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, false)
-		a, _ := l.connect(1, "a")
-		b, idB := l.connect(2, "b")
-		wantNames(t, a, "", "a")
-		wantNames(t, a, "NODE 2", "b")
-		wantNames(t, a, "ID "+idB, "b")
-		runSteps(t, a, []step{{"CLIENT KILL TYPE normal", ":0"}, {"CLIENT KILL " + b.conn.LocalAddr().String(), "+OK"}})
+		l := startLinked(t)
+		a, idA := l.connect(1, "a")
+		b, _ := l.connect(2, "b")
+		runSteps(t, a, []step{{"CLIENT KILL " + b.conn.LocalAddr().String(), "+OK"}})
 		b.wantClosed()
+		l.cut.Store(true)
+		runSteps(t, a, []step{
+			{"CLIENT KILL TYPE normal", "-UNKNOWN nodes [n2] have not answered, so their clients may be unaffected: retry"},
+			{"CLIENT UNBLOCK " + idA, ":0"},
+		})
+	})
+}
+
+func TestConfigSetReachesOtherNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLinked(t)
+		a, _ := l.connect(1, "a")
+		b := connect(t, l.nodes[1].address())
+		runSteps(t, a, []step{{"CONFIG SET slowlog-max-len 7", "+OK"}})
+		runSteps(t, b, []step{{"CONFIG GET slowlog-max-len", `["slowlog-max-len" "7"]`}})
+		l.cut.Store(true)
+		runSteps(t, a, []step{
+			{"CONFIG SET slowlog-max-len 8", "-UNKNOWN CONFIG SET has changed some nodes, but not n2: it does not answer: retry"},
+		})
 	})
 }
 
@@ -187,7 +199,7 @@ func TestRedirectToAnotherNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := startLinked(t, false)
+				l := startLinked(t)
 				reader, target, targetID := l.redirected()
 				test(t, l, reader, target, targetID)
 			})

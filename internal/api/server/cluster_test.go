@@ -36,8 +36,10 @@ func TestClusterSlotsCoverEverySlotOnce(t *testing.T) {
 					t.Fatalf("%d shards: slot %d is named %d times", shards, slot, times)
 				}
 			}
-			leaders := min(shards, 3)
-			for i, entry := range reply.Elems[leaders:] {
+			if shards < 3 { // see TestNodeThatLeadsNothing
+				continue
+			}
+			for i, entry := range reply.Elems[3:] {
 				if len(entry.Elems) != 5 {
 					t.Fatalf("%d shards: entry %s has %d nodes, want 3", shards, show(entry), len(entry.Elems)-2)
 				}
@@ -155,7 +157,7 @@ func TestClusterNodes(t *testing.T) {
 	}
 }
 
-// TestNodeThatLeadsNothing shows it as a master without slots, and the others' slots joined where they touch.
+// TestNodeThatLeadsNothing shows it as the master of its anchor, and the others' slots joined where they touch.
 func TestNodeThatLeadsNothing(t *testing.T) {
 	nodes := startCluster(t, router.Redirect, 4)
 	b := nodes[0].backend
@@ -172,14 +174,18 @@ func TestNodeThatLeadsNothing(t *testing.T) {
 		_, after, _ := strings.Cut(strings.TrimSpace(line), "connected")
 		slots = append(slots, after)
 	}
-	if got := fmt.Sprintf("%q", slots); got != `[" 0-8191" " 8192-16383" ""]` {
+	if got := fmt.Sprintf("%q", slots); got != `[" 0-2 4-8191" " 8192-16383" " 3"]` {
 		t.Errorf("got %s in\n%s", got, text)
 	}
 	info := c.do("CLUSTER", "INFO")
-	for _, want := range []string{"cluster_state:ok", "cluster_slots_assigned:16384", "cluster_known_nodes:3", "cluster_size:2"} {
+	for _, want := range []string{"cluster_state:ok", "cluster_slots_assigned:16384", "cluster_known_nodes:3", "cluster_size:3"} {
 		if !strings.Contains(info, want) {
 			t.Errorf("got %s, want %s", info, want)
 		}
+	}
+	b.suspect(3)
+	if info = c.do("CLUSTER", "INFO"); !strings.Contains(info, "cluster_size:2") {
+		t.Errorf("got %s, want no slot for an unreachable node", info)
 	}
 	b.mu.Lock()
 	b.down = []katakv.ShardID{1}

@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/invariant"
+	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/coordinator"
 	"github.com/katakv/katakv/internal/node/refusals"
@@ -134,6 +135,10 @@ type Config struct {
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error
 	// FlushPeerScripts, unless nil, empties the script caches of the other nodes after SCRIPT FLUSH.
 	FlushPeerScripts func(context.Context)
+	// FindPeerScript is [fanout.Port.FindPeerScript].
+	FindPeerScript func(ctx context.Context, hash []byte) []byte
+	// SlotsLostFor returns the slots whose leadership the node has lost within a duration; nil: it never loses any.
+	SlotsLostFor func(time.Duration) []slot.Range
 	// AwaitSync returns when all acknowledged writes are on disk, and SyncMode the value of appendfsync; nil: each
 	// write is synced before it is acknowledged.
 	AwaitSync func(context.Context) error
@@ -181,7 +186,7 @@ type Config struct {
 	StopGrace       time.Duration
 	// Limits apply unless the cluster map has another limit for values.
 	Limits command.Limits
-	// Now reads the wall clock, and Monotonic the clock for CLIENT PAUSE.
+	// Now reads the wall clock, and Monotonic the clock for CLIENT PAUSE and [fanout.Coverage].
 	Now       func() time.Time
 	Monotonic func() time.Duration
 

@@ -76,7 +76,8 @@ func (r *request) clientList() {
 		r.Fail(refusal)
 		return
 	}
-	r.W.Verbatim("txt", string(r.onClients(actionList, &f).Lines))
+	listed, _ := r.onClients(actionList, &f) // diagnostics must also work while a node hangs
+	r.W.Verbatim("txt", string(listed.Lines))
 }
 
 // clientKill is CLIENT KILL ip:port, or CLIENT KILL filter value .... Only the first form returns an error if no client
@@ -85,11 +86,14 @@ func (r *request) clientKill() {
 	args := r.Args[2:]
 	if len(args) == 1 {
 		f := clientFilter{Address: []string{string(args[0])}}
-		if r.onClients(actionKill, &f).Affected == 0 {
+		killed, ok := r.changeClients(actionKill, &f)
+		switch {
+		case !ok:
+		case killed == 0:
 			r.Fail("No such client")
-			return
+		default:
+			r.OK()
 		}
-		r.OK()
 		return
 	}
 	f := clientFilter{SkipMe: true}
@@ -103,7 +107,10 @@ func (r *request) clientKill() {
 			return
 		}
 	}
-	r.W.Int(int64(r.onClients(actionKill, &f).Affected))
+	killed, ok := r.changeClients(actionKill, &f)
+	if ok {
+		r.W.Int(int64(killed))
+	}
 }
 
 // answerOnOff answers a subcommand whose argument is ON or OFF, and passes a valid choice to set.

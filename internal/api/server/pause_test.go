@@ -66,7 +66,7 @@ func TestPauseOfWritesLetsStreamsBeRead(t *testing.T) {
 // TestPauseAwaitsTheWritesOfOtherNodes also checks that a write which outlasts the wait prevents OK.
 func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, disk := startLinked(t, false), make(chan struct{})
+		l, disk := startLinked(t), make(chan struct{})
 		operator, _ := l.connect(1, "operator")
 		writer, _ := l.connect(2, "writer")
 		l.nodes[1].backend.before = func(context.Context, int) { <-disk }
@@ -81,7 +81,7 @@ func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
 
 func TestPauseFailsWithoutEffectIfANodeIsUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLinked(t, false)
+		l := startLinked(t)
 		operator, _ := l.connect(1, "operator")
 		l.cut.Store(true)
 		paused := operator.do("CLIENT", "PAUSE", "3600000", "WRITE")

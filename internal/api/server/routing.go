@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/katakv/katakv/internal/api/dispatch"
+	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/pubsub"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
@@ -60,6 +61,7 @@ func (r *routing) order(topology *router.Topology) router.Order {
 // everything. The cluster port redirects, except for reads of slots of which this node has a replica: it answers them
 // itself if the connection is READONLY, if readsFollower recognizes a client that reads from followers, or if KATA WITH
 // allows any replica. After KATA CROSSSLOT ON it forwards transactions, and commands on several slots.
+// It also forwards what [clusterinfo.IsAnchored] reports.
 func (r *routing) mode(op *command.Operation, options *withOptions, topology *router.Topology) router.Mode {
 	if !r.clustered {
 		return router.Forward
@@ -74,6 +76,9 @@ func (r *routing) modeAtClusterPort(
 		return router.Forward // a script without keys may run on any node
 	}
 	if r.crossSlotOn && (r.transaction.open || r.transaction.watched != nil || !op.OneSlot()) {
+		return router.Forward
+	}
+	if clusterinfo.IsAnchored(topology, op) {
 		return router.Forward
 	}
 	anywhere := r.readOnly || options != nil && !options.Default && options.Read.Anywhere()

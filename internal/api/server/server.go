@@ -81,7 +81,10 @@ func New(config Config) *Server {
 	s.keyspace = &fanout.Port{
 		Context: s.ctx, Now: config.Now, KillScripts: config.KillScripts,
 		FlushPeerScripts: config.FlushPeerScripts, CountKeysSoon: s.keys.CountSoon,
-		MaxListedBytes: config.MaxListedBytes,
+		MaxListedBytes: config.MaxListedBytes, FindPeerScript: config.FindPeerScript,
+	}
+	if s.clustered() && config.SlotsLostFor != nil {
+		s.keyspace.Coverage = fanout.NewCoverage(config.Activity, config.Monotonic, config.SlotsLostFor)
 	}
 	s.recorder = monitoring.NewRecorder(config.Now, config.ResidentBytes)
 	_, port := control.HostPort(s.Addr().String())
@@ -97,6 +100,9 @@ func New(config Config) *Server {
 		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle, MostConnections: MostConnections(),
 		SyncMode: config.SyncMode, OutputBuffers: config.Pushes,
 	}
+	if !s.clustered() {
+		table.Peers, table.Hub = s.clientPeers, config.Activity
+	}
 	s.useDirectives(&table)
 	s.parameters = parameters.New(table)
 	s.pubsub = &pubsub.Port{
@@ -104,7 +110,7 @@ func New(config Config) *Server {
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
 		CountSent: s.recorder.CountSent, Find: config.Clients.find, Locate: s.locateClient,
 		QueuedReplyBytes: queuedFlushes * smallReplyBytes(&config.Memory.Replies),
-		Budget:           config.Pushes, CountOverLimit: s.recorder.CountOverOutputLimit,
+		Budget:           config.Pushes, CountOverLimit: s.recorder.CountOverOutputLimit, Clustered: s.clustered(),
 	}
 	config.Clients.addPort(s)
 	return s
@@ -150,6 +156,7 @@ func (s *Server) Reclaim() bool {
 // hangs in a state engine that has failed, Stop returns without it. Stop may be called again, and without Start.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
+		s.MoveShardSubscribers()
 		s.stopping.Store(true)
 		s.idle.wake()
 		if err := s.config.Listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {

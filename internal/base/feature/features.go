@@ -24,6 +24,9 @@ const (
 	// MeasuredPlacement places replicas by the sizes of shards and disks, and records the reason of a move in the map.
 	// An older node reports no disk, and its controller would move the replicas back.
 	MeasuredPlacement katakv.FeatureLevel = 17
+	// MarkedKeyEvents tells keyspace events from other messages between nodes, so that a cluster port delivers only
+	// those of its own node. An older node would drop them.
+	MarkedKeyEvents katakv.FeatureLevel = 17
 	// PinnedLeaders lets the cluster map record the leader that an operator has chosen for a shard.
 	PinnedLeaders katakv.FeatureLevel = 17
 )

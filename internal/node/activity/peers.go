@@ -62,6 +62,11 @@ const (
 	// QueryPause carries CLIENT PAUSE and UNPAUSE. It needs no feature level: the empty response of an older node is
 	// recognized. Package server defines its bodies.
 	QueryPause
+	// QueryListings asks since when cluster clients have been listing keys. It needs no feature level either. Package
+	// fanout defines its bodies.
+	QueryListings
+	// QueryParameters carries CONFIG SET. Package parameters defines its bodies.
+	QueryParameters
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so

@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -52,6 +53,17 @@ func (b *Broker) Channels() *Hub { return &b.hub }
 func (b *Broker) Publish(kind Kind, channel, data []byte) int {
 	b.links.publish(&wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
 	return b.hub.Publish(kind, string(channel), data)
+}
+
+// PublishEvent is Publish for a keyspace event. Other nodes deliver it with [Message.IsPeerEvent], if the cluster's
+// level allows that.
+func (b *Broker) PublishEvent(level katakv.FeatureLevel, channel, data []byte) {
+	kind := keyEvent
+	if level < feature.MarkedKeyEvents {
+		kind = Channel
+	}
+	b.links.publish(&wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
+	b.hub.Publish(Channel, string(channel), data)
 }
 
 // Maintain retransmits lost publications and finds relays, until stop is closed. It needs a goroutine of its own.

@@ -19,6 +19,17 @@ const (
 	KindCount
 )
 
+// keyEvent takes the place of Channel in the publication of a keyspace event. No subscription has this kind.
+const keyEvent Kind = 0x80
+
+// subscribedKind returns the kind of the subscriptions that get a publication of another node, if that is valid.
+func subscribedKind(published byte) (kind Kind, valid bool) {
+	if Kind(published) == keyEvent {
+		return Channel, true
+	}
+	return Kind(published), Kind(published) <= ShardChannel
+}
+
 // ChannelKind returns ShardChannel or Channel.
 func ChannelKind(sharded bool) Kind {
 	if sharded {
@@ -33,6 +44,8 @@ type Message struct {
 	// Pattern is the subscribed pattern that the channel matches, if Kind is Pattern.
 	Pattern, Channel string
 	Data             []byte
+	// IsPeerEvent marks a keyspace event that another node has published.
+	IsPeerEvent bool
 	// Cache lets the subscribers share their encodings. It lasts for all patterns that the channel matches.
 	Cache any
 }
@@ -113,10 +126,14 @@ func (h *Hub) Unsubscribe(kind Kind, name string, s Subscriber) {
 // Publish delivers a message to this node's subscribers of the channel and of matching patterns, and returns how many
 // will get it. Patterns do not match shard channels. All subscribers share one [Message.Cache].
 func (h *Hub) Publish(kind Kind, channel string, data []byte) (receivers int) {
+	return h.publish(kind, channel, data, false)
+}
+
+func (h *Hub) publish(kind Kind, channel string, data []byte, isPeerEvent bool) (receivers int) {
 	var m *Message // allocated only for a subscriber
 	h.eachSubscription(kind, channel, func(kind Kind, pattern string, subscribers map[Subscriber]struct{}) {
 		if m == nil {
-			m = &Message{Channel: channel, Data: data}
+			m = &Message{Channel: channel, Data: data, IsPeerEvent: isPeerEvent}
 		}
 		m.Kind, m.Pattern = kind, pattern
 		for s := range subscribers {

@@ -44,8 +44,9 @@ func (s *stream) deliver(m *wire.Publication) {
 		}
 		s.expected.Sequence++
 	}
-	if m.Kind <= byte(ShardChannel) {
-		s.hub.Publish(Kind(m.Kind), string(m.Channel), m.Data)
+	kind, valid := subscribedKind(m.Kind)
+	if valid {
+		s.hub.publish(kind, string(m.Channel), m.Data, Kind(m.Kind) == keyEvent)
 	}
 }
 
@@ -62,8 +63,9 @@ func (s *stream) skip(m *wire.PublicationsLost) {
 		s.hub.reportLossToAll()
 	}
 	for _, c := range m.Channels {
-		if c.Kind <= byte(ShardChannel) {
-			s.hub.reportLoss(Kind(c.Kind), c.Name)
+		kind, valid := subscribedKind(c.Kind)
+		if valid {
+			s.hub.reportLoss(kind, c.Name)
 		}
 	}
 }

@@ -188,7 +188,7 @@ func (c *Cache) findScript(ctx context.Context, hash []byte) []byte {
 	calls := c.host.Ask(ctx, scripting.StoredScripts("get", name))
 	source := calls[0].Reply.Bulk
 	if calls[0].Reply.Kind != command.ReplyBulk {
-		source = c.findOnPeers(ctx, name)
+		source = c.FindOnPeers(ctx, name)
 		if source == nil {
 			return nil
 		}

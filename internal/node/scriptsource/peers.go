@@ -60,8 +60,8 @@ func (c *Cache) peers() []katakv.NodeID {
 	return slices.DeleteFunc(all, func(id katakv.NodeID) bool { return slices.Contains(suspects, id) })
 }
 
-// findOnPeers returns the script with a lowercase hash from the cache of another node, or nil.
-func (c *Cache) findOnPeers(ctx context.Context, hash []byte) []byte {
+// FindOnPeers returns the script with a lowercase hash from the cache of another node, or nil.
+func (c *Cache) FindOnPeers(ctx context.Context, hash []byte) []byte {
 	peers := c.peers()
 	if len(peers) > maxSearchedPeers {
 		return nil

@@ -121,13 +121,8 @@ func (c Cluster) Slots(r *control.Request, library string) {
 func (v *view) slotsEntries() []slotsEntry {
 	var alone, entries []slotsEntry
 	most := make(map[*viewNode]int) // largest number of nodes in an entry of the leader
-	for i := range v.topology.Map.Shards {
-		s := &v.topology.Map.Shards[i]
-		leader := v.find(v.topology.Leaders[i])
-		if s.Slots == nil || leader == nil {
-			continue
-		}
-		slots := *s.Slots
+	for _, r := range v.ranges {
+		s, leader, slots := r.shard, r.master, r.slots
 		if most[leader] == 0 {
 			// The leader's first shard gives up its first slot for the one-slot entry. Every entry of the leader will
 			// have at least two nodes: a master and one replica.

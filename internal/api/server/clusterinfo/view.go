@@ -48,12 +48,14 @@ func (c Cluster) Replicas(topology *router.Topology) (addresses []string) {
 	return addresses
 }
 
-// view describes the cluster in Redis's terms: each node is a master that owns the slots it leads. While the leader of
-// a shard is not known, its slots belong to the node that should lead it, so every slot has an owner.
+// view describes the cluster in Redis's terms: each node is a master that owns the slots it leads, or its anchor.
+// While the leader of a shard is not known, its slots belong to the node that should lead it, so every slot has an
+// owner.
 type view struct {
 	topology *router.Topology
 	nodes    []viewNode // By node id.
-	// avoided are the nodes that routingView does not name as replicas.
+	ranges   []ownedRange
+	// avoided are the nodes that get no anchor, and that routingView does not name as replicas.
 	avoided []katakv.NodeID
 }
 
@@ -65,7 +67,7 @@ type viewNode struct {
 	port int
 	// unreachable is set if the local node receives no messages from this node.
 	unreachable bool
-	// slots are the ranges that the node leads, ascending. Adjacent ranges are joined.
+	// slots are the ranges that the node owns, ascending. Adjacent ranges are joined.
 	slots []slot.Range
 	// followers are the followers of all shards that this node leads, sorted by id.
 	followers []katakv.NodeID
@@ -86,13 +88,12 @@ func (c Cluster) view(topology *router.Topology) *view {
 			n.unreachable = p.Suspected
 		}
 	}
-	for i := range topology.Map.Shards {
-		s := &topology.Map.Shards[i]
-		// The meta shard has no slots, and clients do not see it.
-		if n := v.find(topology.Leaders[i]); n != nil && s.Slots != nil {
-			n.slots = append(n.slots, *s.Slots)
-			n.followers = append(n.followers, followers(s, n.node.ID)...)
-		}
+	health := c.Backend.Health()
+	v.avoided = slices.Concat(health.Leaving, health.Readdressed)
+	v.ranges = v.assignSlots()
+	for _, r := range v.ranges {
+		r.master.slots = append(r.master.slots, r.slots)
+		r.master.followers = append(r.master.followers, followers(r.shard, r.master.node.ID)...)
 	}
 	for i := range v.nodes {
 		n := &v.nodes[i]
@@ -107,8 +108,7 @@ func (c Cluster) view(topology *router.Topology) *view {
 // routingView is the view for replies from which clients choose the nodes that they connect to. Those name no replica
 // that is shutting down, or whose host name may lead to a former address: a client would wait there for its timeout.
 func (c Cluster) routingView(topology *router.Topology) *view {
-	v, health := c.view(topology), c.Backend.Health()
-	v.avoided = slices.Concat(health.Leaving, health.Readdressed)
+	v := c.view(topology)
 	for i := range v.nodes {
 		v.nodes[i].followers = v.withoutAvoided(v.nodes[i].followers)
 	}
@@ -142,8 +142,11 @@ func (v *view) reachable(ids []katakv.NodeID) []*viewNode {
 }
 
 // followers returns the nodes of a shard's voters except for the leader. Learners are left out: they cannot lead, and
-// may lag far behind.
+// may lag far behind. s is nil for an anchor, which has no followers.
 func followers(s *placement.Shard, leader katakv.NodeID) []katakv.NodeID {
+	if s == nil {
+		return nil
+	}
 	var ids []katakv.NodeID
 	for _, r := range s.Replicas {
 		if r.Node != leader && r.Votes() {

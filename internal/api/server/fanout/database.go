@@ -22,6 +22,10 @@ type Port struct {
 	KillScripts func(ctx context.Context, functions bool) *katakv.Error // may be nil
 	// FlushPeerScripts empties the script caches of the other nodes. It may be nil.
 	FlushPeerScripts func(context.Context)
+	// FindPeerScript returns the script with a lowercase hash from the cache of another node, or nil. It may be nil.
+	FindPeerScript func(ctx context.Context, hash []byte) []byte
+	// Coverage is nil on the plain port.
+	Coverage *Coverage
 	// MaxListedBytes limits the keys that one KEYS returns. It is at most keyspace.MaxListedBytes.
 	MaxListedBytes int
 	// CountKeysSoon has the shards count their keys in the background.
@@ -38,7 +42,9 @@ type Database struct {
 	Topology *router.Topology
 	// LocalOnly restricts listings and counts to the slots that this node leads.
 	LocalOnly bool
-	Conn      Conn
+	// former are slots that LocalOnly does not exclude: see [Coverage].
+	former []slot.Range
+	Conn   Conn
 }
 
 // Conn is the client's connection.
@@ -52,8 +58,8 @@ type Conn interface {
 // Handlers has the commands on whole databases.
 var Handlers = control.Handlers[Database]{
 	"dbsize":                  Database.dbSize,
-	"keys":                    Database.keys,
-	"scan":                    Database.scan,
+	"keys":                    withFormerSlots(Database.keys),
+	"scan":                    withFormerSlots(Database.scan),
 	"randomkey":               Database.randomKey,
 	"cluster|countkeysinslot": Database.clusterCountKeysInSlot,
 	"cluster|getkeysinslot":   Database.clusterGetKeysInSlot,
@@ -104,7 +110,7 @@ func (d Database) shardRanges(slots slot.Range, onlyLed bool) (ranges []slot.Ran
 	for first := int(slots.First); first <= int(slots.Last); {
 		shard, leader := d.Topology.ShardAt(katakv.Slot(first))
 		fragment := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
-		if !onlyLed || !d.LocalOnly || leader == d.Topology.Self {
+		if !onlyLed || !d.LocalOnly || leader == d.Topology.Self || d.hasLed(fragment) {
 			ranges = append(ranges, fragment)
 		}
 		first = int(fragment.Last) + 1

@@ -57,7 +57,7 @@ func scriptKey(hash []byte) []byte {
 }
 
 // scriptExists answers SCRIPT EXISTS sha1 [sha1 ...] with 1 or 0 for each hash, by looking it up as a key in the
-// replicated database of scripts.
+// replicated database of scripts, and then in the caches of the nodes.
 func (d Database) scriptExists(r *control.Request) {
 	var operations []command.Operation
 	for _, hash := range r.Args[2:] {
@@ -69,20 +69,38 @@ func (d Database) scriptExists(r *control.Request) {
 	}
 	r.W.ArrayHeader(len(calls))
 	for i := range calls {
-		r.W.Int(calls[i].Reply.Int)
+		exists := calls[i].Reply.Int
+		if exists == 0 && d.peerScript(r.Args[2+i]) != nil {
+			exists = 1
+		}
+		r.W.Int(exists)
 	}
+}
+
+// peerScript returns a script that EVAL has brought to another node, or nil.
+func (d Database) peerScript(hash []byte) []byte {
+	if d.Port.FindPeerScript == nil || len(hash) != lualib.HashLength {
+		return nil
+	}
+	return d.Port.FindPeerScript(d.Port.Context, scriptKey(hash))
 }
 
 // scriptShow answers SCRIPT SHOW sha1 with the source of a loaded script, from the replicated database of scripts.
 func (d Database) scriptShow(r *control.Request) {
 	calls, ok := d.forwardInternal(r, scripting.StoredScripts("get", scriptKey(r.Args[2])))
-	switch {
-	case !ok:
-	case calls[0].Reply.Kind == command.ReplyBulk:
-		r.W.Bulk(calls[0].Reply.Bulk)
-	default:
-		r.W.Error("NOSCRIPT No matching script.")
+	if !ok {
+		return
 	}
+	if calls[0].Reply.Kind == command.ReplyBulk {
+		r.W.Bulk(calls[0].Reply.Bulk)
+		return
+	}
+	source := d.peerScript(r.Args[2])
+	if source == nil {
+		r.W.Error("NOSCRIPT No matching script.")
+		return
+	}
+	r.W.Bulk(source)
 }
 
 // scriptFlush answers SCRIPT FLUSH [ASYNC | SYNC] by emptying the replicated database of scripts, and the caches of

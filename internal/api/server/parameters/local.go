@@ -26,9 +26,9 @@ const (
 	maxPercentiles = 64
 )
 
-// localParameters returns the parameters that CONFIG SET changes only in the memory of this port or node. They are not
-// replicated, and their values are lost at a restart. Redis's slowlog-* names and Valkey's commandlog-* names for the
-// slow log share the same variables.
+// localParameters returns the parameters that CONFIG SET changes only in the memory of ports or nodes. Their values
+// are lost at a restart. Redis's slowlog-* names and Valkey's commandlog-* names for the slow log share the same
+// variables.
 func (c *Config) localParameters() []parameter {
 	m := c.Recorder
 	slow := &m.Logs[monitoring.SlowLog]

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
+	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/tracking"
@@ -34,6 +36,9 @@ type Config struct {
 	MostConnections int
 	IdleTimeout     IdleTimeout
 	OutputBuffers   OutputBuffers
+	// Peers returns the other nodes that CONFIG SET also changes, through Hub. It is nil on the cluster port.
+	Peers func() []katakv.NodeID
+	Hub   *activity.Hub
 
 	// The following are set only under `katakv redis-server`.
 
@@ -104,6 +109,9 @@ func New(c Config) *Table {
 	for name, value := range c.Directives.Ignored {
 		t.rememberIgnored(name, value)
 	}
+	if c.Peers != nil {
+		activity.Handle(c.Hub, activity.QueryParameters, t.answerPeer)
+	}
 	return t
 }
 
@@ -152,11 +160,11 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 		return
 	}
 	c := change{database: database}
-	set := make(map[string]bool)
+	set, local := make(map[string]bool), make(map[string]string)
 	for i := 0; i < len(args); i += 2 {
 		name, value := strings.ToLower(string(args[i])), string(args[i+1])
-		p, wrong := t.find(name), ""
-		ignored := (p == nil || p.set == nil) && t.config.Directives.ignores(name, value)
+		p, wrong, localBefore := t.find(name), "", len(c.local)
+		ignored := t.stageIgnored(&c, name, value)
 		if p == nil && !ignored {
 			r.Fail("Unknown option or number of arguments for CONFIG SET - '" + control.Printable(args[i]) + "'")
 			return
@@ -165,7 +173,6 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 		case set[name]:
 			wrong = "duplicate parameter"
 		case ignored:
-			c.local = append(c.local, func() { t.rememberIgnored(name, value) })
 		case p.set != nil:
 			wrong = p.set(&c, value)
 		case strings.EqualFold(value, p.get(scope{r.Topology.Map, database})):
@@ -178,12 +185,27 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 			return
 		}
 		set[name] = true
+		if len(c.local) > localBefore {
+			local[name] = value
+		}
 	}
 	if err := t.apply(&c, by); err != nil {
 		r.Error(err)
 		return
 	}
-	r.OK()
+	if !r.Failed(t.setOnPeers(local)) {
+		r.OK()
+	}
+}
+
+// stageIgnored reports whether a value is that of a directive without effect, and then adds it to a change.
+func (t *Table) stageIgnored(c *change, name, value string) (ignored bool) {
+	p := t.find(name)
+	ignored = (p == nil || p.set == nil) && t.config.Directives.ignores(name, value)
+	if ignored {
+		c.local = append(c.local, func() { t.rememberIgnored(name, value) })
+	}
+	return ignored
 }
 
 // find returns the parameter with a name in lower case, or nil.
@@ -203,6 +225,15 @@ func (t *Table) apply(c *change, by []any) error {
 	if err := t.commit(c, by); err != nil {
 		return err
 	}
+	t.applyLocal(c)
+	if c.snapshot != nil {
+		return c.snapshot()
+	}
+	return nil
+}
+
+// applyLocal makes the staged values take effect that are in this node's memory.
+func (t *Table) applyLocal(c *change) {
 	for _, apply := range c.local {
 		apply()
 	}
@@ -211,10 +242,6 @@ func (t *Table) apply(c *change, by []any) error {
 		log := &t.config.Recorder.Logs[kind]
 		log.Trim(log.MaxEntries.Load())
 	}
-	if c.snapshot != nil {
-		return c.snapshot()
-	}
-	return nil
 }
 
 // commit writes the cluster-wide part of a CONFIG SET to the cluster map, and returns once every reachable node

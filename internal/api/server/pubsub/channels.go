@@ -70,6 +70,23 @@ func (c *Client) Unsubscribe(r *control.Request) {
 	}
 }
 
+// UnsubscribeAtClose makes Close send SUNSUBSCRIBE for each shard channel. Any goroutine may call it.
+func (c *Client) UnsubscribeAtClose() { c.unsubscribesAtClose.Store(true) }
+
+// endShardChannels ends the subscriptions to shard channels, and notifies the client as Redis does when a slot moves.
+func (c *Client) endShardChannels(s *subscriber) {
+	const kind = channels.ShardChannel
+	w := resp.NewWriter(nil, c.protocol)
+	for _, name := range slices.Sorted(maps.Keys(s.names[kind])) {
+		c.port.Backend.Channels().Unsubscribe(kind, name, s)
+		s.setSubscribed(kind, name, false)
+		w.PushHeader(3)
+		w.Strings("sunsubscribe", name)
+		w.Int(c.Subscriptions(kind))
+	}
+	_ = c.Reply(w.Bytes()) // it fails only if the client has gone
+}
+
 // confirm writes the confirmation of a subscribe or unsubscribe command for one channel or pattern, with the
 // connection's number of subscriptions. A nil name is written as null. As in Redis, channels and patterns are counted
 // together, and shard channels separately.

@@ -50,7 +50,9 @@ type Port struct {
 	Refusals     *refusals.Recorder
 	Budget       *Budget
 	WriteTimeout time.Duration
-	CountSent    func(bytes int)
+	// Clustered is set on the cluster port, whose clients subscribe to the keyspace events of each node.
+	Clustered bool
+	CountSent func(bytes int)
 	// CountOverLimit counts a connection that is closed for its backlog.
 	CountOverLimit func()
 	// QueuedReplyBytes is how full a client's queue may be before its own replies wait for capacity.
@@ -79,6 +81,8 @@ type Client struct {
 	// isTarget is set once a REDIRECT has named this client, and missed if an invalidation has found no subscriber.
 	isTarget, missed atomic.Bool
 	wake             func()
+	// unsubscribesAtClose is set by [Client.UnsubscribeAtClose].
+	unsubscribesAtClose atomic.Bool
 }
 
 // Handlers has the commands that need nothing else of the connection.
@@ -230,6 +234,9 @@ func (c *Client) Close(timeout time.Duration) {
 		t.relay.push(t, nil)
 	}
 	if s := c.subscriber.Load(); s != nil {
+		if c.unsubscribesAtClose.Load() {
+			c.endShardChannels(s)
+		}
 		c.Reset()
 		s.finish(timeout)
 	}

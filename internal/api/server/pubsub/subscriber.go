@@ -65,6 +65,9 @@ type subscriber struct {
 // Push queues a published message for this connection without blocking, and reports whether it will be sent. It
 // implements [channels.Subscriber].
 func (s *subscriber) Push(m *channels.Message) bool {
+	if m.IsPeerEvent && s.port.Clustered {
+		return false
+	}
 	defer s.port.Budget.enforce()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -69,7 +69,7 @@ func configSpecs() []*command.Spec {
 		command.HelpSpec("5.0.0"),
 		command.ServerSpec("set", -4, intervening, "parameter value [parameter value ...]", "2.0.0",
 			"O(N) for N parameters",
-			"Changes parameters of this port until the node stops, or of the whole cluster").
+			"Changes parameters of the cluster, or of nodes until they stop").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		command.ServerSpec("resetstat", 2, observing, "", "2.0.0", "O(1)", "Resets this port's counters in INFO").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),

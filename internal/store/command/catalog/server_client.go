@@ -32,7 +32,7 @@ func clientSpecs() []*command.Spec {
 		command.ServerSpec("list", -2, observing,
 			"[NODE node-id] [TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
 			"O(N) for N connections",
-			"Describes connections: of all nodes under redis-server, else of this port").
+			"Describes connections: of all nodes, or on the cluster port of that port").
 			With(command.Spec{Tips: "nondeterministic_output"}),
 		command.HelpSpec("5.0.0"),
 	}
@@ -45,7 +45,7 @@ func clientControlSpecs() []*command.Spec {
 			"ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] "+
 				"[USER username] [ADDR ip:port] [LADDR ip:port] [MAXAGE seconds] [SKIPME <YES | NO>] [NODE node-id]",
 			"2.4.0", "O(N) for N connections",
-			"Closes connections: of all nodes under redis-server or by id or address, else of this port"),
+			"Closes connections: of all nodes, or on the cluster port of that port unless they are named"),
 		command.ServerSpec("pause", -3, intervening, "timeout [WRITE | ALL]", "3.0.0", "O(1)",
 			"Pauses all commands or only writes, for a number of milliseconds"),
 		command.ServerSpec("unpause", 2, observing|command.SpecWhilePaused, "", "6.2.0", "O(N) for N clients that wait",

@@ -49,7 +49,7 @@ func scriptSubcommands() []*command.Spec {
 			"Loads a script for EVALSHA on all nodes, until SCRIPT FLUSH, and returns its SHA-1").
 			With(command.Spec{Tips: "request_policy:all_nodes response_policy:all_succeeded"}),
 		row("exists", -3, "sha1 [sha1 ...]", "O(N) for N scripts",
-			"Returns for each script whether it is loaded, or cached on this node").
+			"Returns for each script whether it is loaded, or cached on a node").
 			With(command.Spec{Tips: "request_policy:all_shards response_policy:agg_logical_and"}),
 		row("flush", -2, "[ASYNC | SYNC]", "O(1)", "Deletes all loaded scripts").
 			With(command.Spec{
