@@ -71,7 +71,8 @@ func drawCommand(rng *rand.Rand) string {
 	d := drawing{rng: rng, group: s.Group, words: strings.Split(s.FullName(), "|")}
 	d.add(commandtest.ParseSyntax(s.Syntax))
 	script := fills[group] + sourceMark + strings.Join(d.words, " ")
-	return strings.ReplaceAll(script, "NAME", "{"+string(group)+"}#")
+	name := pick(rng, []string{"{" + string(group) + "}#", string(group) + "#"}) // in one slot, or in any
+	return strings.ReplaceAll(script, "NAME", name)
 }
 
 // drawing is a command whose arguments are being drawn.

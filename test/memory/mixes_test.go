@@ -23,6 +23,7 @@ var scripts = []string{
 	"SET e:# VALUE PX 200; APPEND a:# VALUE; GETDEL a:#",
 	"MSET <m:@ VALUE>; MGET <m:@>; DEL <m:@>",
 	"RPUSH b:# VALUE; BLPOP b:# 1",
+	"LPUSH q:# VALUE; BLMOVE q:# p:# RIGHT LEFT 1; LPOP p:#",
 	"RPUSH r:# <VALUE@>; LRANGE r:# 0 -1; DEL r:#",
 	"HSET h:# <f@ VALUE>; HGETALL h:#",
 	"XADD x:# MAXLEN 10 * <f@ VALUE>; XRANGE x:# - +",

@@ -48,6 +48,22 @@ func TestUses(t *testing.T) {
 	}
 }
 
+// TestBlockedClients fills the smallest container with the workers of a job queue. None may be refused.
+func TestBlockedClients(t *testing.T) {
+	const workers = 2700
+	for name, script := range map[string]string{"one key": "BLPOP q 1", "several slots": "BLPOP q r s 1"} {
+		t.Run(name, func(t *testing.T) {
+			results := start(t, 1, 128).runUntil(t, nil,
+				load{script: script, connections: workers, rounds: 2},
+				load{script: "RPUSH q VALUE", connections: 4, rounds: 200, valueBytes: 1000},
+			)
+			if r := results[0]; r.errors.Load()+r.closed.Load() > 0 {
+				t.Errorf("got %v", r)
+			}
+		})
+	}
+}
+
 // TestArchive takes the base copy of a shard that is larger than its node's free memory, and restores it with a tool
 // that runs in the group of the target.
 func TestArchive(t *testing.T) {

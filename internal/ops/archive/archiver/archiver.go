@@ -64,6 +64,9 @@ type Archiver struct {
 	wake    chan struct{} // has a token when a writer or copier has ended
 	writers chan struct{} // has a token for each writer
 	copier  chan struct{} // has a token while a shard is copied
+	// reader has a token while a history is read. Reads take turns, because the engine may load several very large
+	// entries for one, and the size of what it returns is reserved only afterwards.
+	reader chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -94,6 +97,7 @@ func New(cfg Config) *Archiver {
 	return &Archiver{
 		cfg: cfg, began: clock.Monotonic(),
 		wake: make(chan struct{}, 1), writers: make(chan struct{}, maxWriters), copier: make(chan struct{}, 1),
+		reader: make(chan struct{}, 1),
 	}
 }
 

@@ -69,6 +69,8 @@ func (a *Archiver) Progress() Progress {
 // the node has just begun to lead, whose previous leader may have left changes unarchived. If the store could not be
 // listed, the whole history of the shard counts as missing.
 func (a *Archiver) recordFirstMissing(s *shard) {
+	endRead := a.beginRead()
+	defer endRead()
 	view := a.cfg.Source.View()
 	if view == nil {
 		return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -62,6 +63,8 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	}
 	memory := a.cfg.Memory.Reserve()
 	defer memory.Release()
+	endRead := a.beginRead()
+	defer endRead()
 	fullBytes, err := a.reserveObject(ctx, &memory, objectBytes)
 	if err != nil {
 		return false, err
@@ -91,6 +94,7 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 		return false, err
 	}
 	memory.Force(objectCopies * changes.Bytes()) // mostly much less, but one entry may exceed fullBytes
+	endRead()
 	p := archive.ChangeObject{Shard: s.id, First: first, Last: next - 1, Timeline: timeline}
 	if err := a.recordTimeline(ctx, s, t, timeline); err != nil {
 		return false, err
@@ -115,6 +119,12 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 		a.cfg.Logger.Debug("cannot compact small objects in the archive", "shard", uint64(s.id), "error", err)
 	}
 	return more, nil
+}
+
+// beginRead waits until no other history is being read. The result ends the read, and may be called again.
+func (a *Archiver) beginRead() (end func()) {
+	a.reader <- struct{}{}
+	return sync.OnceFunc(func() { <-a.reader })
 }
 
 // logGap logs that the archive lacks changes before kept, where the shard's history begins.
