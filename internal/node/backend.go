@@ -152,6 +152,7 @@ func (n *Node) openEngine(m *backend) error {
 		StepBytes:      n.disk.fixedStep(),
 		SpendableBytes: n.measureCompactable,
 		MachineBytes:   n.cfg.MachineBytes,
+		Memory:         &n.Memory.Operations,
 		MustExist:      true, // since the node became a member
 		ReadsYield:     true,
 		Logger:         n.cfg.Logger,

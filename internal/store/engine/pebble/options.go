@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/engine/pebble/tablemap"
 	"github.com/katakv/katakv/internal/store/engine/valuecache"
@@ -127,6 +128,8 @@ type Options struct {
 	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if
 	// the tables are larger than that and the cache seldom has what they want. 0 means never.
 	MachineBytes int64
+	// Memory, unless nil, is where compactions of very large records reserve.
+	Memory *account.Budget
 	// Logger gets Pebble's messages; nil discards them.
 	Logger *slog.Logger
 	// Barrier, unless nil, is called before commits or an ingestion can reach the disk. It syncs the caller's log, so
@@ -191,7 +194,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 	p.Experimental.SpanPolicyFunc = w.fences.spanPolicy
 	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
-		w.compactions = newScheduler(w.admitsCompaction, w.countLayers)
+		w.compactions = newScheduler(w.admitsCompaction, w.countLayers, &w.large)
 		p.Experimental.CompactionScheduler = w.compactions
 		p.TargetByteDeletionRate = compactions * deletedBytesPerSecond
 		// Our own memtables buffer the commits, so Pebble's can be small. More of them may wait, for the same total.

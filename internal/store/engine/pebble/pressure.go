@@ -29,15 +29,12 @@ func (e *Engine) Congested() bool { return e.memtables.RunBytes() > e.writer.mos
 // mostBytes returns the size of the memtables when all are full.
 func (w *tableWriter) mostBytes() int64 { return (maxSealed + 1) * w.tableBytes }
 
-// Hurry writes full memtables, and compacts very large records, at full speed. It calls wait until that is done or wait
-// returns false. It is for a caller that needs their memory: beside reads, the throttle would take seconds.
+// Hurry writes full memtables at full speed. It calls wait until that is done or wait returns false. It is for a caller
+// that needs their memory: beside reads, the throttle would take seconds.
 func (e *Engine) Hurry(wait func() bool) {
 	w := e.writer
 	defer w.throttle.skipPauses()()
-	holdsMemory := func() bool {
-		return len(w.sealTokens) > 0 || w.compactions != nil && w.compactions.running.Load() > 0 && w.large.areRecent()
-	}
-	for waits := true; waits && holdsMemory(); {
+	for waits := true; waits && len(w.sealTokens) > 0; {
 		waits = wait()
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/testbed/require"
 )
@@ -92,28 +93,35 @@ func TestSealedMemtablesAreHurriedOnlyWhileAwaited(t *testing.T) {
 	}
 }
 
-func TestCompactionsOfLargeRecordsRunAlone(t *testing.T) {
+func TestCompactionsOfLargeRecordsReserve(t *testing.T) {
 	const largeBytes = 1 << 20
-	e, err := Open("state", Options{FS: vfs.NewMem(), MemTableBytes: largeBytes})
+	memory := &account.New(account.Limits{Operations: largeBytes}).Operations
+	e, err := Open("state", Options{FS: vfs.NewMem(), MemTableBytes: largeBytes, Memory: memory})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = e.Close() }()
-	e.writer.compactions.running.Add(1)
-	defer e.writer.compactions.running.Add(-1)
-	for _, size := range []int{largeBytes / 2, largeBytes} {
-		b, waits := e.NewBatch(), false
-		b.Set([]byte("key"), make([]byte, size))
-		err := errors.Join(e.Commit(b), e.Flush())
-		if err != nil {
-			t.Fatal(err)
-		}
-		e.Hurry(func() bool {
-			waits = true
-			return false
-		})
-		if waits != (size == largeBytes) || waits && e.writer.admitsCompaction(1) {
-			t.Errorf("after a record of %d bytes: waits %t, or admits a second compaction", size, waits)
-		}
+	request := memory.Reserve()
+	err = request.Resize(t.Context(), 2*largeBytes, time.Minute)
+	if err != nil {
+		t.Fatal(err)
 	}
+	require.Eventually(t, time.Minute, func() error {
+		if request.DelaysOthers() {
+			return nil
+		}
+		b := e.NewBatch()
+		b.Set([]byte("key"), make([]byte, largeBytes))
+		return errors.Join(e.Commit(b), e.Flush(), errors.New("no compaction waits for the request"))
+	})
+	if e.writer.admitsCompaction(1) {
+		t.Error("a second compaction is admitted")
+	}
+	request.Release()
+	require.Eventually(t, time.Minute, func() error {
+		if e.db.Metrics().Compact.Count == 0 || memory.Used() > 0 {
+			return errors.New("the compaction has not returned its memory")
+		}
+		return nil
+	})
 }

@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,12 +17,26 @@ type scheduler struct {
 	admits func(running int) bool
 	// changed is called on the scheduler's goroutine after a compaction has ended, and at some other times.
 	changed func()
+	large   *largeRecords
 	db      pebble.DBForCompaction
 
 	running atomic.Int32
 	// wake makes grant look for compactions, and stop ends it.
-	wake, stop chan struct{}
-	granting   sync.WaitGroup
+	wake     chan struct{}
+	stop     context.CancelFunc
+	granting sync.WaitGroup
+}
+
+// reservedGrant is the handle of a compaction that may hold memory.
+type reservedGrant struct {
+	*scheduler
+	release func()
+}
+
+// Done implements pebble.CompactionGrantHandle.
+func (g reservedGrant) Done() {
+	g.release()
+	g.scheduler.Done()
 }
 
 var (
@@ -29,25 +44,27 @@ var (
 	_ pebble.CompactionGrantHandle = (*scheduler)(nil)
 )
 
-func newScheduler(admits func(running int) bool, changed func()) *scheduler {
-	return &scheduler{admits: admits, changed: changed, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+func newScheduler(admits func(running int) bool, changed func(), large *largeRecords) *scheduler {
+	return &scheduler{admits: admits, changed: changed, large: large, wake: make(chan struct{}, 1)}
 }
 
 // Register implements pebble.CompactionScheduler.
 func (s *scheduler) Register(_ int, db pebble.DBForCompaction) {
-	s.db = db
-	s.granting.Go(s.grant)
+	ctx, stop := context.WithCancel(context.Background())
+	s.db, s.stop = db, stop
+	s.granting.Go(func() { s.grant(ctx) })
 }
 
 // Unregister implements pebble.CompactionScheduler.
 func (s *scheduler) Unregister() {
-	close(s.stop)
+	s.stop()
 	s.granting.Wait()
 }
 
 // TrySchedule implements pebble.CompactionScheduler. After a refusal Pebble does not ask again: it waits for grant.
 func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
-	if s.reserve() {
+	started := !s.large.needMemory() && s.reserve() // only grant may wait for memory
+	if started {
 		return true, s
 	}
 	s.wakeUp()
@@ -82,17 +99,17 @@ func (s *scheduler) reserve() bool {
 // grant is the scheduler's goroutine, which runs until Unregister. It starts the compactions that were refused
 // earlier, since Pebble does not ask again. It tries when it is woken, and after a refusal also on a timer: no event
 // signals that the engine admits compactions again, as when the disk has space again.
-func (s *scheduler) grant() {
+func (s *scheduler) grant(ctx context.Context) {
 	var again <-chan time.Time // nil while no compaction waits
 	for {
 		select {
-		case <-s.stop:
+		case <-ctx.Done():
 			return
 		case <-s.wake:
 			s.changed()
 		case <-again:
 		}
-		if again = nil; !s.startWaiting() {
+		if again = nil; !s.startWaiting(ctx) {
 			again = clock.After(measurePeriod)
 		}
 	}
@@ -100,14 +117,29 @@ func (s *scheduler) grant() {
 
 // startWaiting starts the compactions that Pebble has waiting, as many as the limits allow. It returns true if Pebble
 // has no more to start, and false if a limit stopped it, in which case the caller must retry later.
-func (s *scheduler) startWaiting() bool {
+func (s *scheduler) startWaiting(ctx context.Context) bool {
 	for s.reserve() {
-		if waits, _ := s.db.GetWaitingCompaction(); !waits || !s.db.Schedule(s) {
+		started := s.startNext(ctx)
+		if !started {
 			s.running.Add(-1) // undo the reservation: no compaction has started
 			return true
 		}
 	}
 	return false
+}
+
+// startNext starts one waiting compaction once it has its memory. It returns false if there is none.
+func (s *scheduler) startNext(ctx context.Context) bool {
+	waits, _ := s.db.GetWaitingCompaction()
+	if !waits {
+		return false
+	}
+	release := s.large.reserve(ctx)
+	started := s.db.Schedule(reservedGrant{s, release})
+	if !started {
+		release()
+	}
+	return started
 }
 
 // Done implements pebble.CompactionGrantHandle.

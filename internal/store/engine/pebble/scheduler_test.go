@@ -21,7 +21,8 @@ func TestPostponedCompactionsRunLater(t *testing.T) {
 	}
 	var postponed atomic.Bool
 	opts := &library.Options{FS: vfs.NewMem(), DisableWAL: true, L0CompactionThreshold: l0CompactionThreshold}
-	opts.Experimental.CompactionScheduler = newScheduler(func(int) bool { return !postponed.Load() }, func() {})
+	admits := func(int) bool { return !postponed.Load() }
+	opts.Experimental.CompactionScheduler = newScheduler(admits, func() {}, new(largeRecords))
 	db, err := library.Open("state", opts)
 	must(err)
 	defer func() { must(db.Close()) }()

@@ -82,7 +82,7 @@ func newTableWriter(o *Options) *tableWriter {
 		maxCleared: maxCleared, log: o.logger(), fatal: fatalFunc(o.Fatal), sealTokens: make(chan struct{}, maxSealed),
 		relieved: o.Relieved, minRunRecords: minRunRecords,
 	}
-	w.large.leastBytes = int(w.tableBytes / tablesShare)
+	w.large.leastBytes, w.large.memory, w.large.throttle = int(w.tableBytes/tablesShare), o.Memory, &w.throttle
 	if w.barrier = o.Barrier; w.barrier == nil {
 		w.barrier = func() error { return nil }
 	}
