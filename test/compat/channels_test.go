@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os/exec"
+	"slices"
 	"syscall"
 	"testing"
 )
@@ -57,7 +58,7 @@ func TestShardSubscribersFollowTheirChannels(t *testing.T) {
 	wantAllChannels("at first")
 
 	for _, change := range [][]string{{"drain", "n4", "--wait"}, {"remove", "n4"}} {
-		err := works(to.nodes[0].binary, append(change, "--addr", to.http[0])...)()
+		err := works(slices.Concat([]string{to.nodes[0].binary}, change, []string{"--addr", to.http[0]})...)()
 		if err != nil {
 			t.Fatal(err)
 		}
