@@ -29,6 +29,9 @@ func (d *driver) serve(id uint64) {
 			runtime.Gosched()
 		}
 	}
+	if d.push.UnsubscribesAtClose() { // which needs the socket
+		d.push.Close(lingerTimeout)
+	}
 }
 
 // close closes the socket and releases the connection's memory and subscriptions.

@@ -73,6 +73,9 @@ func (c *Client) Unsubscribe(r *control.Request) {
 // UnsubscribeAtClose makes Close send SUNSUBSCRIBE for each shard channel. Any goroutine may call it.
 func (c *Client) UnsubscribeAtClose() { c.unsubscribesAtClose.Store(true) }
 
+// UnsubscribesAtClose reports whether [Client.UnsubscribeAtClose] was called.
+func (c *Client) UnsubscribesAtClose() bool { return c.unsubscribesAtClose.Load() }
+
 // endShardChannels ends the subscriptions to shard channels, and notifies the client as Redis does when a slot moves.
 func (c *Client) endShardChannels(s *subscriber) {
 	const kind = channels.ShardChannel
