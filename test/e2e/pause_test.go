@@ -58,6 +58,31 @@ func TestPauseCoversTheCluster(t *testing.T) {
 	harness.Do(t, operator, "SET", "free", "v")
 }
 
+// TestBlockedClientsOutlastAPause checks that pops, which a pause interrupts, go on waiting after it.
+func TestBlockedClientsOutlastAPause(t *testing.T) {
+	t.Parallel()
+	c := harness.Borrow(t)
+	operator := harness.Dial(t, c.Nodes[0].Plain)
+	pops := [][]any{
+		{"BLPOP", "jobs", 0},
+		{"BLPOP", "urgent", "other", "jobs", 3600},
+		{"BLMOVE", "jobs", "taken", "LEFT", "RIGHT", 0},
+	}
+	var workers []*client.Conn
+	for i, pop := range pops {
+		workers = append(workers, startHeldWrite(t, c.Nodes[i%len(c.Nodes)].Plain, pop...))
+	}
+	harness.Do(t, operator, "CLIENT", "PAUSE", 600_000, "WRITE")
+	harness.Do(t, operator, "CLIENT", "PAUSE", 600_000, "WRITE")
+	harness.Do(t, operator, "CLIENT", "UNPAUSE")
+	harness.Do(t, operator, "RPUSH", "jobs", 1, 2, 3)
+	for i, conn := range workers {
+		if job, err := conn.Receive(t.Context()); err != nil || job.IsNull() {
+			t.Errorf("%v: got %v and %v, want a job", pops[i], job, err)
+		}
+	}
+}
+
 // startHeldWrite sends a command, and waits until the port holds it back.
 func startHeldWrite(t *testing.T, address string, args ...any) *client.Conn {
 	t.Helper()

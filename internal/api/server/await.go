@@ -175,6 +175,8 @@ type blockingCall struct {
 	// withError is set by CLIENT UNBLOCK ERROR: the client gets an error unless the command has a result.
 	withError atomic.Bool
 	revoked   atomic.Bool
+	// interrupt ends the present wait of a pop, which then continues after CLIENT PAUSE.
+	interrupt atomic.Pointer[context.CancelCauseFunc]
 }
 
 // run executes a blocking command, and publishes it meanwhile so that CLIENT UNBLOCK and ACL changes can cancel it. If
@@ -197,7 +199,11 @@ func (w *blockingCall) run(ctx context.Context, r *request, batch *router.Batch)
 		*reply = command.ErrorReply(err)
 		return
 	}
-	r.runShallow(ctx, batch)
+	if w.op.Writes() {
+		w.runBetweenPauses(ctx, r, batch)
+	} else {
+		r.runShallow(ctx, batch)
+	}
 	if w.revoked.Load() && poppedNothing(reply) {
 		*reply = command.ErrorReply(cmp.Or(r.identity.recheck(&w.op), errBrieflyRevoked))
 	}

@@ -182,6 +182,11 @@ func (all *Clients) awaitWrites(until time.Duration, sleep func(time.Duration, <
 	}
 	for _, s := range all.ports() {
 		for _, c := range s.connections() {
+			c.status.blockingCall.Load().interruptForPause()
+		}
+	}
+	for _, s := range all.ports() {
+		for _, c := range s.connections() {
 			ended := await(func() bool { return c.gate.writing.Load() && !c.isBlocked() })
 			if !ended {
 				return false

@@ -63,6 +63,24 @@ func TestPauseOfWritesLetsStreamsBeRead(t *testing.T) {
 	})
 }
 
+// TestPauseAwaitsRunningPops checks a blocking pop that finds an element, and so is a running write.
+func TestPauseAwaitsRunningPops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, stalled, disk := startStallingNode(t)
+		worker, operator := run(t, n.address(), "RPUSH jobs a => :1"), connect(t, n.address())
+		stalled.Store(true)
+		worker.send(encode("BLPOP", "jobs", "0"))
+		synctest.Wait()
+		operator.send(encode("CLIENT", "PAUSE", "60000", "WRITE") + encode("LLEN", "jobs"))
+		synctest.Wait()
+		close(disk)
+		if paused, length := operator.next(), operator.next(); paused != "+OK" || length != ":0" {
+			t.Errorf("got %s and %s, want +OK and an empty list", paused, length)
+		}
+		operator.do("CLIENT", "UNPAUSE")
+	})
+}
+
 // TestPauseAwaitsTheWritesOfOtherNodes also checks that a write which outlasts the wait prevents OK.
 func TestPauseAwaitsTheWritesOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
