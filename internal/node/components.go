@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/node/peermemory"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
@@ -43,6 +44,7 @@ type components struct {
 	Directory     *membership.Directory
 	Invalidations *tracking.Reporter
 	Joiner        *membership.Joiner
+	Pins          *pinning.Service
 	PubSub        *channels.Broker
 	Refusals      *refusals.Recorder
 	Search        *queries.Service
@@ -70,8 +72,11 @@ type components struct {
 // commands and the cross-shard executor. It starts none of them. boot is the id of this start of the node.
 func (n *Node) wireCommands(boot katakv.BootID) {
 	h := host{n}
+	n.Pins = pinning.New(n.ctx, pinning.Config{
+		Topology: n.Topology, Ask: n.Ask, BetweenCuts: n.fence.BetweenCuts, Go: n.group.Start, Seed: newSeed(),
+	})
 	n.Activity = activity.New(activity.Config{
-		Shards: uncounted{n}, Send: h.Send,
+		Shards: uncounted{n}, Send: h.Send, Pins: n.Pins,
 		Go:         func(f func(context.Context)) bool { return n.group.Start(func() { f(n.ctx) }) },
 		HasLeaders: func() bool { return len(n.Health().Leaderless) == 0 },
 	})

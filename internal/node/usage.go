@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -125,6 +126,7 @@ func (s *survey) completed(completions []replica.Completion) {
 		for j := range c.Request.Operations {
 			switch op := &c.Request.Operations[j]; {
 			case op.NamesShard(), keyspace.AsksKeyCounts(op): // the node's own requests, not a client's
+			case internode.IsPinStep(op): // listings load all shards alike
 			case op.Writes():
 				if writes++; op.AnySlot || txn.IsStep(op) {
 					multiSlot++

@@ -1,7 +1,10 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
+	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -102,5 +105,98 @@ func TestFlushIsAtomic(t *testing.T) {
 		clients.start(samePipeline([]any{flush}, []any{"DEBUG", "SLEEP", "0.01"}), nil)
 	}
 	clients.await(20)
+	clients.stop()
+}
+
+// movingKeys is how many keys startMovers keeps in database 0.
+const movingKeys = 4
+
+// startMovers starts clients that move keys between shards atomically, and one whose keys keep expiring in database 1.
+func startMovers(t *testing.T, clients *repeaters) {
+	conn := harness.Dial(t, clients.cluster.Nodes[0].Plain)
+	for mover := range movingKeys {
+		name := func(round int) string { return fmt.Sprintf("moving:%d:%d", mover, round) }
+		harness.Do(t, conn, "SET", name(0), "x")
+		clients.start(func(round int) [][]any {
+			if mover%2 == 0 {
+				return [][]any{{"RENAME", name(round), name(round + 1)}}
+			}
+			return [][]any{{"MULTI"}, {"DEL", name(round)}, {"SET", name(round + 1), "x"}, {"EXEC"}}
+		}, nil)
+	}
+	clients.start(func(round int) [][]any { return [][]any{{"KATA", "IN", 1, "SET", round, "x", "PX", 50}} }, nil)
+}
+
+func wantCount(count func(client.Value) int, least, most int) func(client.Value) error {
+	return func(reply client.Value) error {
+		got := count(reply)
+		if got < least || got > most {
+			return fmt.Errorf("got %d keys, want %d to %d", got, least, most)
+		}
+		return nil
+	}
+}
+
+func integerOf(reply client.Value) int { return int(reply.Int) }
+func lengthOf(reply client.Value) int  { return len(reply.Elems) }
+
+func TestListingsSeeOneSnapshot(t *testing.T) {
+	c := harness.Borrow(t)
+	clients := newRepeaters(t, c)
+	startMovers(t, clients)
+	scanned := func(reply client.Value) int { return lengthOf(reply.Elems[1]) }
+	reported := func(reply client.Value) (keys int) {
+		_, line, _ := strings.Cut(reply.Text(), "db0:keys=")
+		_, _ = fmt.Sscanf(line, "%d", &keys) // a missing line leaves zero
+		return keys
+	}
+	clients.start(samePipeline([]any{"DBSIZE"}), wantCount(integerOf, movingKeys, movingKeys))
+	clients.start(samePipeline([]any{"KEYS", "moving:*"}), wantCount(lengthOf, movingKeys, movingKeys))
+	clients.start(samePipeline([]any{"SCAN", 0, "COUNT", 100}), wantCount(scanned, movingKeys, movingKeys))
+	clients.start(samePipeline([]any{"INFO", "keyspace"}), wantCount(reported, movingKeys, movingKeys))
+	for range 20 {
+		answer, err := harness.HTTPDo(http.MethodGet, c.Nodes[1].HTTP, "/v1/kv", nil)
+		if err != nil || bytes.Count(answer.Body, []byte("moving:")) != movingKeys {
+			t.Fatalf("got the listing %s (%v), want %d keys", answer.Body, err, movingKeys)
+		}
+	}
+	clients.await(20)
+	clients.stop()
+}
+
+// TestListingsSeeWritesInOrder has a client that always creates its next key before it deletes the last one.
+func TestListingsSeeWritesInOrder(t *testing.T) {
+	c := harness.Borrow(t)
+	harness.Do(t, harness.Dial(t, c.Nodes[0].Plain), "SET", 0, "x")
+	clients := newRepeaters(t, c)
+	clients.start(func(round int) [][]any { return [][]any{{"SET", round + 1, "x"}, {"DEL", round}} }, nil)
+	found := func(reply client.Value) int { return min(len(reply.Bytes), 1) }
+	clients.start(samePipeline([]any{"RANDOMKEY"}), wantCount(found, 1, 1))
+	clients.start(samePipeline([]any{"KEYS", "*"}), wantCount(lengthOf, 1, 2))
+	clients.await(50)
+	clients.stop()
+}
+
+func TestListingsInTransactionsAreIsolated(t *testing.T) {
+	clients := newRepeaters(t, harness.Borrow(t))
+	startMovers(t, clients)
+	last := func(count func(client.Value) int) func(client.Value) int {
+		return func(reply client.Value) int { return count(reply.Elems[len(reply.Elems)-1]) }
+	}
+	clients.start(samePipeline([]any{"MULTI"}, []any{"DBSIZE"}, []any{"EXEC"}),
+		wantCount(last(integerOf), movingKeys, movingKeys+1))
+	clients.start(samePipeline([]any{"EVAL_RO", "return redis.call('keys', 'moving:*')", 0}),
+		wantCount(lengthOf, movingKeys, movingKeys))
+	// Each of these clients creates its key only if no other has one.
+	const claim = `redis.call('del', KEYS[1])
+		local owners = #redis.call('keys', 'owner:*')
+		if owners == 0 and ARGV[1] == '0' then redis.call('set', KEYS[1], 'x') end
+		return owners + redis.call('exists', KEYS[1])`
+	for owner := range 3 {
+		clients.start(func(round int) [][]any {
+			return [][]any{{"EVAL", claim, 1, fmt.Sprint("owner:", owner), round % 2}}
+		}, wantCount(integerOf, 0, 1))
+	}
+	clients.await(10)
 	clients.stop()
 }

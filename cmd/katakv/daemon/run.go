@@ -132,7 +132,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			Open: &open, MaxOpen: &maxOpen, Activity: n.Activity, ResidentBytes: residentBytes, LogLevel: &out.level,
-			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind),
+			Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.encoderFor(kind), Pins: n.Pins,
 			LimitedBytes: n.SharedBytes, Snapshot: mode.rdbWriter(n).temporary, KillScripts: n.Supervisor.Kill,
 			ServeHTTP: func(conn net.Conn) { httpServer.ServeTunnel(conn) }, Refusals: n.Refusals, Spool: n.Spool,
 			AwaitSync: n.AwaitSync, SyncMode: func() string { return string(n.SyncStatus().Mode) }, Clients: clients,
@@ -157,14 +157,14 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		},
 	}
 	kv := httpapi.New(httpapi.Config{
-		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge, Pauses: pauses,
+		Backend: n, Memory: n.Memory, FollowAge: n.Standby.FollowAge, Pauses: pauses, Pins: n.Pins,
 		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search, MaxCommandBytes: memory.CommandBytes,
 	})
 	httpServer = admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.encoderFor(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(), Refusals: n.Refusals,
-		Peers: n.Activity, RedisServer: cfg.Redis != nil, KeptData: cfg.keptData,
+		Peers: n.Activity, Pins: n.Pins, RedisServer: cfg.Redis != nil, KeptData: cfg.keptData,
 		Shared: admin.SharedConnections{Open: &open, Limit: &maxOpen, Memory: &n.Memory.Connections},
 	})
 

@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/standby"
@@ -35,6 +36,7 @@ const (
 // backups serves the routes for backup and restore.
 type backups struct {
 	backend Backend
+	pins    *pinning.Service
 	permits chan struct{}
 	large   sync.Mutex // held while a large frame is restored
 }
@@ -230,20 +232,28 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 		return nil, router.ErrNoCluster
 	}
 	clearDeadlines(w)
-	answer := adminapi.Databases{Databases: []adminapi.Database{}}
+	var answer adminapi.Databases
 	user := auth.UserOf(r.Context())
 	seesAll := user.MayRun("info") // INFO keyspace has the same counts
-	for database := range uint8(slot.Single + 1) {
-		if !seesAll && !user.MayUseDatabase(database) {
-			continue
+	scope := pinning.Scope{Counted: 1<<(slot.Single+1) - 1}
+	err := b.pins.Read(r.Context(), scope, func(s *pinning.Snapshot) *katakv.Error {
+		answer.Databases = []adminapi.Database{}
+		for database := range uint8(slot.Single + 1) {
+			if !seesAll && !user.MayUseDatabase(database) {
+				continue
+			}
+			keys, err := b.count(r.Context(), s.Topology(t), s, database)
+			if err != nil {
+				return err
+			}
+			if keys > 0 {
+				answer.Databases = append(answer.Databases, adminapi.Database{Number: database, Keys: keys})
+			}
 		}
-		keys, err := b.count(r.Context(), t, database)
-		if err != nil {
-			return nil, err
-		}
-		if keys > 0 {
-			answer.Databases = append(answer.Databases, adminapi.Database{Number: database, Keys: keys})
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return answer, nil
 }
@@ -251,7 +261,9 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 // count returns the number of keys in a database. Database 0 is sharded, so each shard counts its slots; any other
 // database lies in a single slot. A shard that was split meanwhile counts only the slots that it still has, so the
 // remaining slots are requested again.
-func (b *backups) count(ctx context.Context, t *router.Topology, database uint8) (keys int64, err error) {
+func (b *backups) count(
+	ctx context.Context, t *router.Topology, snapshot *pinning.Snapshot, database uint8,
+) (keys int64, _ *katakv.Error) {
 	var ranges []slot.Range
 	if database == 0 {
 		for i := range t.Map.Shards {
@@ -266,8 +278,9 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 	for len(ranges) > 0 {
 		calls := make([]router.Call, len(ranges))
 		for i := range ranges {
-			calls[i].Operation = keyspace.CountRange(ranges[i])
-			calls[i].Operation.DB = database
+			op := keyspace.CountRange(ranges[i])
+			op.DB = database
+			calls[i].Operation = snapshot.Reading(op)
 		}
 		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 		var left []slot.Range
@@ -277,7 +290,7 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 			}
 			page, err := keyspace.DecodeKeyPage(&calls[i].Reply)
 			if err != nil {
-				return 0, err
+				return 0, katakv.Errorf(katakv.CodeInternal, "%v", err)
 			}
 			keys += page.Count
 			if page.Next <= uint64(ranges[i].Last) {

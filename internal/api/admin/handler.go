@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/api/httpapi"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/reactor"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/standby"
@@ -73,6 +74,7 @@ func Routes() []string {
 // closes.
 func (h *handler) getRoutes(stopping <-chan struct{}) map[string]http.HandlerFunc {
 	b := newBackups(h.backend)
+	b.pins = h.pins
 	return map[string]http.HandlerFunc{
 		"/healthz":      h.health,
 		"/readyz":       h.ready,
@@ -143,6 +145,7 @@ type handler struct {
 	authorizer   *authorizer
 	exposed      bool                     // Config.Exposed
 	keptData     func() adminapi.KeptData // Config.KeptData
+	pins         *pinning.Service         // Config.Pins
 	requests     *requestMetrics
 	observer     *observer
 	recorder     recorder

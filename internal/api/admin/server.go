@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -71,6 +72,8 @@ type Config struct {
 	Refusals *refusals.Recorder
 	// Peers carries requests between nodes; nil: they use the HTTP ports. It must not be receiving messages yet.
 	Peers *activity.Hub
+	// Pins makes a count of keys see one snapshot; nil: each shard has its own.
+	Pins *pinning.Service
 	// RedisServer says that the node runs as redis-server. Its Redis port then accepts changes of the cluster, and has
 	// a protected mode of its own.
 	RedisServer bool
@@ -102,6 +105,7 @@ func New(config Config) *Server {
 		listenAddress: config.Listener.Addr().String(),
 	})
 	h.exposed, h.requests.refusals, h.keptData = config.Exposed, config.Refusals, config.KeptData
+	h.pins = config.Pins
 	server := newHTTPServer(config.Logger,
 		reportingPanics(admitting(announcing(config.Announce, h.mux(config.KV, stopping)))))
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {

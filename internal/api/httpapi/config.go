@@ -11,6 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/base/account"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/consistentcut"
 	"github.com/katakv/katakv/internal/store/command"
@@ -78,6 +79,8 @@ type Config struct {
 	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
 	// atomic feeds are refused.
 	DrainedCut func(context.Context) (consistentcut.Cut, error)
+	// Pins makes a listing of several shards see one snapshot; nil: each page has its own.
+	Pins *pinning.Service
 	// Search executes the FT.* commands. Without it, the search routes are refused.
 	Search Searcher
 }

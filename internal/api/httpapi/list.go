@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
@@ -27,6 +28,8 @@ type scan struct {
 	held    share
 	// freshness is that of all pages so far.
 	freshness freshness
+	// snapshot, unless nil, is the state that all pages show.
+	snapshot *pinning.Snapshot
 }
 
 // lastLine ends every listing, unless the connection broke.
@@ -62,7 +65,8 @@ func (x *exchange) list() *Problem {
 	}
 	s := newScan(x, ask)
 	defer s.held.release() // releases the last page's share of the memory budget
-	if problem := s.read(); problem != nil {
+	defer func() { s.snapshot.Release() }()
+	if problem := s.begin(); problem != nil {
 		return problem
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
@@ -121,6 +125,20 @@ func newScan(x *exchange, ask *listing) *scan {
 	return s
 }
 
+// begin reads the first page. A strong listing that may cover all shards in this response first takes their snapshot.
+func (s *scan) begin() *Problem {
+	x := s.exchange
+	isWhole := s.page.Next == 0 && s.last == katakv.SlotCount-1 && !s.listing.started
+	if isWhole && x.consistency.Level == katakv.LevelStrong {
+		snapshot, err := x.api.config.Pins.Take(x.r.Context(), pinning.Scope{})
+		if err != nil {
+			return problemOf(err)
+		}
+		s.snapshot = snapshot
+	}
+	return s.read()
+}
+
 func (s *scan) ended() bool { return s.page.Next > int(s.last) }
 
 // read fetches the next page of a key listing from its shard, if there is one, and charges a large page to the memory
@@ -137,7 +155,7 @@ func (s *scan) read() *Problem {
 	ask := internode.Scan{Slot: katakv.Slot(s.page.Next), Start: s.page.Start, Prefix: s.prefix}
 	var call *router.Call
 	reply, problem := s.held.holdRead(s.exchange.r.Context(), func() *command.Reply {
-		call = s.exchange.execute(ask.Operation())
+		call = s.exchange.executeOn(s.snapshot, ask.Operation())
 		return &call.Reply
 	})
 	if problem != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/coordinator"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/refusals"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/spool"
@@ -120,7 +121,9 @@ type Config struct {
 	// Mode is router.Redirect for the cluster port and router.Forward for the plain port.
 	Mode    router.Mode
 	Backend Backend
-	Logger  *slog.Logger
+	// Pins makes listings of several shards see one snapshot; nil: each shard has its own.
+	Pins   *pinning.Service
+	Logger *slog.Logger
 	// Version is KataKV's own.
 	Version string
 	// TLS returns how MIGRATE speaks TLS to other servers; nil: it does not.

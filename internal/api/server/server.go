@@ -77,11 +77,11 @@ func New(config Config) *Server {
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
 	s.cluster.Backend = config.Backend
-	s.keys = config.Activity.NewKeyspace(s.countedRanges)
+	s.keys = config.Activity.NewKeyspace(s.countedRanges, s.clustered())
 	s.keyspace = &fanout.Port{
 		Context: s.ctx, Now: config.Now, KillScripts: config.KillScripts,
 		FlushPeerScripts: config.FlushPeerScripts, CountKeysSoon: s.keys.CountSoon,
-		MaxListedBytes: config.MaxListedBytes, FindPeerScript: config.FindPeerScript,
+		MaxListedBytes: config.MaxListedBytes, FindPeerScript: config.FindPeerScript, Pins: config.Pins,
 	}
 	if s.clustered() && config.SlotsLostFor != nil {
 		s.keyspace.Coverage = fanout.NewCoverage(config.Activity, config.Monotonic, config.SlotsLostFor)

@@ -29,4 +29,6 @@ const (
 	MarkedKeyEvents katakv.FeatureLevel = 17
 	// PinnedLeaders lets the cluster map record the leader that an operator has chosen for a shard.
 	PinnedLeaders katakv.FeatureLevel = 17
+	// SnapshotReads lets a listing pin the states of several shards, and read them as one snapshot.
+	SnapshotReads katakv.FeatureLevel = 17
 )

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	// HasLeaders reports whether all shards have a leader that this node can reach. Without it, a shard that is slow to
 	// count its keys is assumed to be down.
 	HasLeaders func() bool
+	// Pins makes exact counts of keys see one snapshot.
+	Pins *pinning.Service
 }
 
 // Hub records the activity of one node's clients, and collects that of the other nodes.

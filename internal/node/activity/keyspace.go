@@ -10,8 +10,10 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/keycounts"
 )
@@ -85,6 +87,8 @@ type bigKey struct {
 type Keyspace struct {
 	hub    *Hub
 	ranges func(*router.Topology) []ShardRange
+	// ledOnly is set if ranges has only the shards that this node leads.
+	ledOnly bool
 	// private marks the keyspace of one call of [Keyspace.Provisional]. It has provisional, until a shard fails.
 	private     bool
 	provisional *router.Provisional
@@ -109,9 +113,10 @@ type runningCount struct {
 	done    chan struct{}
 }
 
-// NewKeyspace returns a keyspace. ranges is called for each count, with a topology that has a map.
-func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace {
-	return &Keyspace{hub: h, ranges: ranges}
+// NewKeyspace returns a keyspace. ranges is called for each count, with a topology that has a map. ledOnly says
+// that it leaves out the shards that other nodes lead.
+func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange, ledOnly bool) *Keyspace {
+	return &Keyspace{hub: h, ranges: ranges, ledOnly: ledOnly}
 }
 
 // Current returns an exact count that has started after the call. If that takes over currentWait, it returns Recent.
@@ -206,11 +211,14 @@ func (k *Keyspace) run(
 	ctx context.Context, t *router.Topology, c *counter, r *runningCount,
 	previous map[ShardRange]keycounts.Result, forced bool,
 ) {
-	brief, operation := c == &k.brief, keyspace.KeyCountsRange
+	var results map[ShardRange]keycounts.Result
+	var rest time.Duration
+	brief := c == &k.brief
 	if brief {
-		operation = keyspace.EstimateRange
+		results, rest, _ = k.askShards(ctx, t, nil, keyspace.EstimateRange, previous)
+	} else {
+		results, rest = k.countExactly(ctx, t, previous)
 	}
-	results, rest := k.askShards(ctx, t, operation, previous)
 	count := Count{started: r.started, known: true}
 	for shardRange, result := range results {
 		count.estimated = count.estimated || result.Estimated
@@ -242,21 +250,45 @@ func (k *Keyspace) run(
 	close(r.done)
 }
 
-// askShards fetches the key counts of all ranges from their shards, rangesPerBatch at a time. A range whose shard fails
-// keeps its previous result. It also returns the delay by which this work should throttle the next count.
-func (k *Keyspace) askShards(
-	ctx context.Context, t *router.Topology, operation func(slot.Range) command.Operation,
-	previous map[ShardRange]keycounts.Result,
+// countExactly is askShards on one snapshot. While a shard is down there is none, and the others are counted singly.
+func (k *Keyspace) countExactly(
+	ctx context.Context, t *router.Topology, previous map[ShardRange]keycounts.Result,
 ) (results map[ShardRange]keycounts.Result, rest time.Duration) {
+	count := func(s *pinning.Snapshot) (lost *katakv.Error) {
+		results, rest, lost = k.askShards(ctx, s.Topology(t), s, keyspace.KeyCountsRange, previous)
+		return lost
+	}
+	scope := pinning.Scope{LedOnly: k.ledOnly}
+	for _, r := range k.ranges(t) {
+		scope.Counted |= 1 << r.DB
+	}
+	isCounted := k.hub.cfg.HasLeaders() && k.hub.cfg.Pins.Read(ctx, scope, count) == nil
+	if !isCounted {
+		_ = count(nil) // only a snapshot can be lost
+	}
+	return results, rest
+}
+
+// askShards fetches the key counts of all ranges from their shards, rangesPerBatch at a time. A range whose shard fails
+// keeps its previous result. It also returns the delay by which this work should throttle the next count, and an error
+// if the snapshot, which may be nil, is lost.
+func (k *Keyspace) askShards(
+	ctx context.Context, t *router.Topology, snapshot *pinning.Snapshot, operation func(slot.Range) command.Operation,
+	previous map[ShardRange]keycounts.Result,
+) (results map[ShardRange]keycounts.Result, rest time.Duration, lost *katakv.Error) {
 	results = make(map[ShardRange]keycounts.Result)
 	for ranges := k.ranges(t); len(ranges) > 0; {
 		calls := make([]router.Call, min(len(ranges), rangesPerBatch))
 		for i := range calls {
-			calls[i].Operation = operation(ranges[i].Slots)
-			calls[i].Operation.DB = ranges[i].DB
+			op := operation(ranges[i].Slots)
+			op.DB = ranges[i].DB
+			calls[i].Operation = snapshot.Reading(op)
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls, Provisional: k.provisional})
 		for i, r := range ranges[:len(calls)] {
+			if internode.IsPinLost(calls[i].Reply.Err) {
+				return nil, rest, internode.ErrPinLost
+			}
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += costPerRequest + time.Duration(result.Read)*costPerRecord
 			if err != nil || next <= int(r.Slots.First) {
@@ -270,5 +302,5 @@ func (k *Keyspace) askShards(
 		}
 		ranges = ranges[len(calls):]
 	}
-	return results, rest
+	return results, rest, nil
 }

@@ -81,7 +81,7 @@ func withKeyspace(t *testing.T, test func(*testing.T, *countedShard, *Keyspace))
 				return true
 			},
 		})
-		test(t, s, h.NewKeyspace(func(t *router.Topology) []ShardRange { return ShardRanges(t, 0, false) }))
+		test(t, s, h.NewKeyspace(func(t *router.Topology) []ShardRange { return ShardRanges(t, 0, false) }, false))
 	})
 }
 

@@ -48,6 +48,8 @@ type Transaction struct {
 	// since is when the deadlines were set, and contended is set once the transaction has waited for another.
 	since     time.Duration
 	contended bool
+	// rivalsFlushes gives the transaction the rank of a flush; see priority.go.
+	rivalsFlushes bool
 	// extensions counts how often the deadlines were restarted because an attempt was slow.
 	extensions int
 	// repeatAt is when the next attempt begins.

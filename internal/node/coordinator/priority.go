@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // A prepare waits for a lock only if its priority is higher than the holder's. Otherwise its attempt is aborted. So
@@ -20,6 +21,7 @@ import (
 // turn, so all contending coordinators keep their places in one rotation. Safety does not depend on any of this.
 //
 // A flush conflicts with every transaction, and would lose on one shard or another. So it stands above the rotation.
+// A transaction that keeps losing to flushes joins them there, so that a series of flushes cannot starve it.
 
 const (
 	// turnStride is how many coordinators fit into one rotation.
@@ -30,8 +32,6 @@ const (
 	maxBoost = 8
 	// immediateRepeats is how often a transaction loses before it pauses between attempts.
 	immediateRepeats = 3
-	// flushRank is the bit in the priority of a transaction with a flush. No turn gets that high.
-	flushRank = 1 << 62
 )
 
 // priority returns the lock priority of a transaction's next attempt. A prepare waits for a lock only if it outranks
@@ -44,8 +44,8 @@ func (c *Coordinator) priority(t *Transaction) uint64 {
 		c.nextTurn += turnStride
 	}
 	priority := turn<<attemptBits | min(t.repeats, 1<<attemptBits-1)
-	if t.flushes() {
-		priority |= flushRank
+	if t.rivalsFlushes || t.flushes() {
+		priority |= txn.FlushRank
 	}
 	return priority
 }
@@ -62,7 +62,8 @@ func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
 	// The lead doubles with each loss, so that a transaction does not starve. One less than a whole stride avoids a tie
 	// with the holder's next turn.
 	lead := uint64(turnStride)<<min(t.repeats, maxBoost) - 1
-	c.nextTurn = max(c.nextTurn, (priority&^flushRank)>>attemptBits+lead)
+	c.nextTurn = max(c.nextTurn, (priority&^txn.FlushRank)>>attemptBits+lead)
+	t.rivalsFlushes = t.rivalsFlushes || priority&txn.FlushRank != 0 && t.repeats >= immediateRepeats-1
 	// Losing to a live transaction counts as progress: those queued after t keep waiting, and t's deadlines restart
 	// once half of its time is used.
 	c.recordProgress(t)

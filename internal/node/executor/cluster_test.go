@@ -37,6 +37,8 @@ type cluster struct {
 	lane    *executor.Lane
 	scripts supervisor
 	reserve func() executor.Memory // or nil
+	// answered is set once the request of run has its replies.
+	answered bool
 	// runTime is how long the executor takes to run its commands once.
 	runTime time.Duration
 	// ahead is how far each shard's time has stepped. The executor's node has the time of the first shard.
@@ -98,7 +100,8 @@ func (c *cluster) executeBatch(b *router.Batch) {
 		return
 	}
 	for i := range b.Calls {
-		b.Calls[i].Reply, _, _ = c.Execute(&b.Calls[i].Operation)
+		call := &b.Calls[i]
+		call.Reply, call.Served.Shard, call.Served.Index = c.Execute(&call.Operation)
 	}
 }
 
@@ -184,7 +187,8 @@ func (c *cluster) run(commands []command.Operation, others func(*cluster), limit
 	c.x, c.lane = executor.New(executor.Config{
 		Host: c, Boot: 1, Timeout: katakv.DefaultRequestTimeout, Scripts: &c.scripts, Reserve: c.reserve,
 	}), nil
-	c.x.Submit(request, func() {})
+	c.answered = false
+	c.x.Submit(request, func() { c.answered = true })
 	var spent effort
 	for b := c.lane.Next(); b != nil; b = c.lane.Next() {
 		if c.Now += 20 * time.Millisecond; others != nil {

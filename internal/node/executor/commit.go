@@ -29,6 +29,7 @@ func (l *Lane) seal() {
 		l.failed(err)
 		return
 	}
+	o.Watched = append(o.Watched, l.listedWatches()...)
 	// A group that has run at a future time must be validated at that time, or else run again.
 	if !l.applySchedule(&o) {
 		l.retry()
@@ -108,6 +109,7 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 	// A shard delays a prepare until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
 	atomic.Alone = atomic.Alone || l.reservation.renewal != nil // others must keep their deadlines
+	atomic.Alone = atomic.Alone || len(l.watches) > 0           // the locks of others would count as writes
 	// If this group has closely followed the previous one, the next probably will too. Reservations mean that other
 	// writers are waiting for the keys.
 	atomic.Followed = l.committedAt != 0 && l.host.Monotonic()-l.committedAt < router.MaxDecisionDelay &&

@@ -5,7 +5,7 @@
 //
 //	reserve   after conflicts, delay other writers of the contended keys, or of whole shards
 //	inquire   look up request ids, and watched keys that were absent
-//	run       execute the members in turn on a workspace, and fetch what local replicas lack
+//	run       execute the members in turn on a workspace, and fetch what local replicas lack, or listings
 //	commit    write key patches in one transaction that validates all reads; without changes, only validate
 //
 // A group that fails validation runs again, at a scheduled time if its keys keep expiring.

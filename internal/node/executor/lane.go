@@ -54,6 +54,7 @@ type attempt struct {
 	reservation reservation
 	progress    progress
 	schedule    schedule
+	watches     []shardWatch
 }
 
 // Next advances the lane's state machine until it needs a batch executed, and returns that batch for the router. It

@@ -29,7 +29,9 @@ const (
 
 // large reports whether the group reserves shards instead of keys.
 func (l *Lane) large() bool {
-	return slices.ContainsFunc(l.members, func(m *member) bool { return len(m.keys) > largeKeys })
+	return slices.ContainsFunc(l.members, func(m *member) bool {
+		return len(m.keys) > largeKeys || len(m.contendedListing()) > 0
+	})
 }
 
 // commitTime returns by how many milliseconds the size of a commit may delay its validation.
@@ -61,11 +63,11 @@ func (l *Lane) reserveShards(then func()) {
 	})
 }
 
-// usedShards returns the [txn.ShardKey] of each shard with keys of the members.
+// usedShards returns the [txn.ShardKey] of each shard that the members have used or listed.
 func (l *Lane) usedShards() (shards []kv.UsedKey) {
 	var used [katakv.SlotCount]bool
 	for _, m := range l.members {
-		for _, key := range m.keys {
+		for _, key := range slices.Concat(m.keys, m.contendedListing()) {
 			used[slot.In(key.DB, []byte(key.Key))] = true
 		}
 	}

@@ -78,6 +78,8 @@ type member struct {
 	// keys are those that the commands name, and after a run those that they have used.
 	keys   []kv.UsedKey
 	result workspace.Result
+	// listed has the [txn.ShardKey] of each shard whose keys it has listed in any attempt.
+	listed []kv.UsedKey
 	// conflicts counts the attempts that have failed validation.
 	conflicts int
 	// expiries counts those of them during which a key has expired. lead is the [schedule.lead] of the next attempt.

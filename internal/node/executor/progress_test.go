@@ -151,6 +151,26 @@ func TestSlowScriptOverManyExpiringKeysFinishes(t *testing.T) {
 	}, effort{3, 3})
 }
 
+// Another client adds a key before each batch, for as long as it may.
+func TestListingHasKeysOfTheCommit(t *testing.T) {
+	for name, script := range map[string]string{
+		"reads":  "return #redis.call('keys', 'k*')",
+		"writes": "local n = redis.call('dbsize') redis.call('set', 'count', n) return n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, added := newCluster(t), int64(0)
+			add := func(c *cluster) {
+				if len(c.propose(operation("set", keyAt(int(added)), "1")).Replies) > 0 && !c.answered {
+					added++
+				}
+			}
+			if got := lastReply(c, eval(script), add, effort{4, 2}).Int; got != added || added == 0 {
+				t.Errorf("got %d keys, want %d", got, added)
+			}
+		})
+	}
+}
+
 func TestScriptInAFullCacheFinishes(t *testing.T) {
 	c, value, added := newCluster(t), strings.Repeat("v", 1000), 0
 	add := func(c *cluster) {

@@ -47,7 +47,7 @@ func (l *Lane) dropStopped() {
 // request fails instead if its timeout is over and more retries are unlikely to help: it has had too many conflicts, or
 // an earlier commit has an unknown outcome.
 func (l *Lane) conflicted(watched []txn.WatchedIn) {
-	if !l.large() {
+	if !l.large() && len(l.watches) == 0 {
 		l.contention.conflicted(watched, len(l.reservation.keys) > 0)
 	}
 	// If keys keep expiring during the attempts, the next one runs at a future time.

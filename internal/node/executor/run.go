@@ -179,23 +179,27 @@ func (l *Lane) fetch() {
 			l.step = l.run
 			return
 		}
-		l.send(requests, nil, func(calls []router.Call) {
-			switch err := l.workspace.Answer(repliesOf(calls)); {
-			case err == workspace.ErrStale:
-				l.conflicted(nil)
-			case err != nil:
-				l.failed(err)
-			case l.needsSync():
-				l.failed(ErrNeedsSync)
-			case !l.hold(l.workspace.CachedBytes()):
-				l.retry()
-			case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):
-				l.retry()
-			default:
-				l.fetch()
-			}
-		})
+		l.watchShards(requests, func() { l.send(requests, nil, l.fetched) })
 	})
+}
+
+// fetched passes the replies to a fetch to the workspace, and continues with the next.
+func (l *Lane) fetched(calls []router.Call) {
+	watched := l.recordListings(calls)
+	switch err := l.workspace.Answer(repliesOf(calls)); {
+	case err == workspace.ErrStale, !watched:
+		l.conflicted(nil)
+	case err != nil:
+		l.failed(err)
+	case l.needsSync():
+		l.failed(ErrNeedsSync)
+	case !l.hold(l.workspace.CachedBytes()):
+		l.retry()
+	case l.progress.finished < len(l.members) && l.abandoned(l.members[l.progress.finished]):
+		l.retry()
+	default:
+		l.fetch()
+	}
 }
 
 // joinOlderLane is called before a commit, when the keys that the scripts really use are known. If an older lane is

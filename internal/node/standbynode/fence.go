@@ -28,7 +28,7 @@ func hasFence(m *placement.Map) bool {
 
 // Needed reports whether a batch must go through [Fence.Run]: the cluster is a standby, and the batch asks for strong
 // reads and may touch several keys. It could then see a half-applied cut of the primary cluster. Commands on the whole
-// keyspace do not count. They are not atomic on a primary either, and may outlast the time between two cuts.
+// keyspace do not count. They may outlast the time between two cuts, so only their snapshot is taken there.
 func (f *Fence) Needed(batch *router.Batch) bool {
 	if !hasFence(f.Host.Topology().Map) || batch.Read.Level != katakv.LevelStrong || batch.Meta || batch.Waits() {
 		return false
@@ -63,6 +63,12 @@ func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Co
 	if err != nil {
 		batch.Refuse(err)
 	}
+}
+
+// BetweenCuts calls read until no cut of the primary cluster was applied meanwhile.
+func (f *Fence) BetweenCuts(ctx context.Context, read func()) *katakv.Error {
+	_, err := standby.ReadBetweenCuts(f.Reader(ctx), false, read)
+	return err
 }
 
 // fenceReader is the [standby.FenceReader] of one request.

@@ -8,8 +8,8 @@ import (
 )
 
 // Under backpressure, writes stay in the leader's queue: all new ones while the throttle of a nearly full disk is
-// exhausted, and those that have turned out to write indexed keys while the search indexes lag too far behind. Other
-// requests overtake them, as they overtake writes that wait for locked keys.
+// exhausted or a listing holds them (pins.go), and those that have turned out to write indexed keys while the search
+// indexes lag too far behind. Other requests overtake them, as they overtake writes that wait for locked keys.
 
 // backlogNotice is how long before a delayed write's deadline the node reports large work. Gossip needs that time.
 const backlogNotice = time.Second
@@ -27,6 +27,8 @@ func (w *writePath) backpressure() (admits func(*Request) bool) {
 	switch {
 	case w.throttle.exhausted():
 		return func(req *Request) bool { return !req.Writes() || req.EndsTransactions() }
+	case w.pins.holding():
+		return func(req *Request) bool { return passesHold(req) && !req.indexed }
 	case w.backlog() != nil:
 		return func(req *Request) bool { return !req.indexed }
 	}

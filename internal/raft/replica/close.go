@@ -28,6 +28,7 @@ func (r *Replica) shutDown(why string, out *Output) {
 	r.Snapshots.drop()
 	r.Snapshots.closeView()
 	r.Audit.closeView()
+	r.pins.dropAll()
 	r.trace.endPass(out)
 }
 

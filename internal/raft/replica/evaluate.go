@@ -36,6 +36,7 @@ type writePath struct {
 	members *membership
 	split   *splitter
 	pause   *WritePause
+	pins    *pins
 	reads   *reads // takes the requests that turn out to change nothing
 
 	// evaluator evaluates writes while this replica leads, and evaluable is set while it may be used.
@@ -110,7 +111,7 @@ func (w *writePath) comparedClocks() bool {
 func (w *writePath) deletionDue() bool {
 	return w.mayEvaluate() && !w.raft.refusing && len(w.proposals.queue)+len(w.proposals.numbered) == 0 &&
 		w.evaluator.DeletionDue(w.clocks.keys.next(w.cfg.now())) && !w.throttle.exhausted() &&
-		w.raft.hearsMajority(w.cfg.silent)
+		w.raft.hearsMajority(w.cfg.silent) && !w.pins.holding()
 }
 
 // endEvaluating discards the effects of this leadership's proposals, which may never be applied. It is also called when
@@ -118,6 +119,7 @@ func (w *writePath) deletionDue() bool {
 func (w *writePath) endEvaluating() {
 	w.evaluable, w.evaluator, w.limits.evicted = false, nil, 0
 	w.blocked.releases, w.stepping = 0, proposedStep{}
+	w.pins.endAllHolds()
 	w.unblock()
 }
 
@@ -198,6 +200,8 @@ func (w *writePath) optionsFor(req *Request) kv.Options {
 	return kv.Options{
 		WriteRefusal:        req.WriteRefusal,
 		RefusesParticipants: w.refusesParticipants(),
+		HeldForListing:      w.pins.holding(),
+		AwaitsAllKeys:       w.blocked.allKeys,
 		Yields:              req.Writes(),
 		DefersLongReads:     req.deferrals < maxDeferrals,
 		StopsLongReads:      w.answersProvisionally(req) && !req.Writes(),

@@ -36,6 +36,7 @@ func (r *Replica) updateLeadership(out *Output) {
 	out.Leaderships = append(out.Leaderships, r.Leadership())
 	if lost {
 		r.refuseUnproposed(out)
+		r.pins.dropAll()
 	}
 	// A read index round that was addressed to the previous leader may never be answered.
 	r.reads.pending.restart()

@@ -28,6 +28,7 @@ type readPath struct {
 	writes *writePath // takes the reads that must be evaluated, and those of blocked clients
 	// Some reads between nodes ask for the state of these components.
 	pause   *WritePause
+	pins    *pins
 	audit   *Auditor
 	members *membership
 
@@ -154,6 +155,11 @@ func (r *readPath) answerRead(q read, out *Output) {
 	}
 	if step, ok := snapshotStepOf(q.Request); ok {
 		r.answerSnapshotStep(q, step, done, out)
+		return
+	}
+	step, isPinStep := pinStepOf(q.Request)
+	if isPinStep {
+		r.answerPinStep(q, step, done, out)
 		return
 	}
 	if r.awaitDecisions(q, out) {

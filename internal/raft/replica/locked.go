@@ -49,10 +49,10 @@ func (w *writePath) block(req *Request, result *kv.Result) {
 }
 
 // refusesParticipants reports whether new participants of cross-shard transactions are rejected. They are while a
-// request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
+// consistent snapshot or a clock step waits for all prepared ones to be decided.
 func (w *writePath) refusesParticipants() bool {
 	stepWaits := w.wantsShift() && !w.raft.state.Meta().Step.Pending
-	return w.blocked.allKeys || w.pause.frozen() || stepWaits
+	return w.pause.frozen() || stepWaits
 }
 
 func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeyspace() }

@@ -23,7 +23,8 @@ type LongRead struct {
 	// Lender, if set before Answer, has the memory for what the read holds.
 	Lender kv.Lender
 
-	done        Completion // without the replies
+	done        Completion          // without the replies
+	operations  []command.Operation // those of the request, or the reads inside them if it reads a pin
 	view        engine.Snapshot
 	state       *kv.ShardState
 	fork        *kv.Fork // for a provisional read; it uses view and state
@@ -64,7 +65,7 @@ func (r *readPath) longRead(q read, done Completion) *LongRead {
 		return &LongRead{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
 	}
 	c := &LongRead{
-		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
+		done: done, operations: q.Operations, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
 		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
 	}
 	// A count is too slow to repeat if it meets a key that may have expired since the last entry. So a leader tests
@@ -90,12 +91,14 @@ func (c *LongRead) Fast() bool {
 	return !Long(c.done.Request.Operations) && c.allFast()
 }
 
-// Estimates reports whether the request uses the key counts, but reads few records.
-func (c *LongRead) Estimates() bool { return !c.reads && c.allFast() }
+// Estimates reports whether the request uses the key counts or a pin, but reads few records.
+func (c *LongRead) Estimates() bool {
+	return !c.reads && (c.allFast() || !slices.ContainsFunc(c.operations, counts))
+}
 
 func (c *LongRead) allFast() bool {
 	slow := func(op command.Operation) bool { return !op.Spec.Flags.Has(command.SpecFast) }
-	return !slices.ContainsFunc(c.done.Request.Operations, slow)
+	return !slices.ContainsFunc(c.operations, slow)
 }
 
 // Suspend releases the snapshot of a read that must wait. [Replica.ResumeLongRead] must precede Answer then.
@@ -150,11 +153,11 @@ func (c *LongRead) Answer(goOn func() bool) Completion {
 			answers.SetLatestTime(c.latest)
 		}
 	}
-	for i := range c.done.Request.Operations {
+	for i := range c.operations {
 		if !goOn() {
 			break
 		}
-		c.done.Replies = append(c.done.Replies, answers.ReadSpooled(c.state, &c.done.Request.Operations[i], c.Spooler))
+		c.done.Replies = append(c.done.Replies, answers.ReadSpooled(c.state, &c.operations[i], c.Spooler))
 	}
 	err := c.view.Close()
 	if err != nil || !goOn() {

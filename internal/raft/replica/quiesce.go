@@ -98,7 +98,7 @@ func (r *Replica) mustStayAwake() bool {
 	last, queue := r.raft.window.last(), &r.writes.proposals
 	return (r.quiescence.idle > 0 && last != r.quiescence.last) || uint64(r.raft.applied()) != last ||
 		!r.raft.termApplied() || !r.members.settled() || r.split.wanted() || r.History.wantsChange() ||
-		len(queue.queue) > 0 || len(queue.numbered) > 0 ||
+		len(queue.queue) > 0 || len(queue.numbered) > 0 || !r.pins.idle() ||
 		len(r.Snapshots.sending) > 0 || r.reads.pending.busy() || r.raft.state.Meta().Transactions > 0
 }
 

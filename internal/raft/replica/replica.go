@@ -129,6 +129,7 @@ type Replica struct {
 	History   History
 	Pause     WritePause
 
+	pins       pins
 	writes     writePath
 	reads      readPath
 	members    membership
@@ -216,13 +217,14 @@ func (r *Replica) connect() {
 	r.split = splitter{raft: n, target: target, members: &r.members, proposals: proposals}
 	r.Pause = WritePause{cfg: cfg, raft: n, proposals: proposals}
 	r.History = History{cfg: cfg, raft: n, target: target, split: &r.split, pause: &r.Pause, proposals: proposals}
+	r.pins = pins{cfg: cfg}
 	r.writes = writePath{
 		cfg: cfg, raft: n, target: target, clocks: &r.clocks, lease: &r.Lease,
-		members: &r.members, split: &r.split, pause: &r.Pause, reads: &r.reads.pending,
+		members: &r.members, split: &r.split, pause: &r.Pause, pins: &r.pins, reads: &r.reads.pending,
 	}
 	r.reads = readPath{
 		cfg: cfg, raft: n, clocks: &r.clocks, lease: &r.Lease, trace: &r.trace, writes: &r.writes,
-		pause: &r.Pause, audit: &r.Audit, members: &r.members,
+		pause: &r.Pause, pins: &r.pins, audit: &r.Audit, members: &r.members,
 	}
 }
 
@@ -285,9 +287,11 @@ func (r *Replica) Submit(req *Request, out *Output) {
 		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.
 		r.Pause.endHoldFor(req)
 		r.Pause.thawFor(req)
+		r.pins.met(req)
 	default:
-		// The requests that begin such pauses are strong reads. For any other read, these two calls do nothing.
+		// The requests that begin such pauses are strong reads. For any other read, these calls do nothing.
 		r.Pause.freezeFor(req)
+		r.pins.holdFor(req, r.raft.nextIndex()-1, r.writes.proposals.queue)
 		q := read{Request: req, prepared: r.Pause.holdWrites(req, out)}
 		r.reads.pending.queue = append(r.reads.pending.queue, q)
 	}
@@ -313,6 +317,7 @@ func (r *Replica) Tick() {
 	r.writes.refuseWithoutQuorum()
 	r.writes.retryReserved()
 	r.writes.endWaits()
+	r.pins.tick()
 	for _, q := range r.reads.pending.tick(r.cfg.now().Monotonic) {
 		r.writes.answered = append(r.writes.answered, r.reads.referToLeader(q))
 	}

@@ -133,7 +133,7 @@ type Engine interface {
 	// the engine must not be used any more.
 	Commit(b Batch) error
 
-	// NewSnapshot returns a view of everything committed so far. One goroutine at a time uses it.
+	// NewSnapshot returns a view of everything committed so far. Several goroutines may read it: see [Shared].
 	NewSnapshot() Snapshot
 
 	// Flush makes everything durable that was committed before the call. It blocks for disk writes, so call it outside

@@ -48,6 +48,8 @@ type Evaluator struct {
 	// reservations are the advisory locks of cross-shard executors.
 	reservations reservations
 	backpressure indexBackpressure
+	// keysWritten is an index after which no proposed entry has set [writes.writesKeys].
+	keysWritten katakv.Index
 	// expiredKeys counts for TakeExpired.
 	expiredKeys int
 }
@@ -101,7 +103,7 @@ type state struct {
 // NewEvaluator returns an evaluator for the shard of m. r must hold everything that is applied, now and at every call
 // of Applied.
 func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
-	e := &Evaluator{shard: m, settings: DefaultSettings()}
+	e := &Evaluator{shard: m, settings: DefaultSettings(), keysWritten: m.meta.Applied}
 	e.tx = tx{
 		execution: execution{
 			mode: modeEvaluate, random: m.newRandom(), locks: lockGuard{reservations: &e.reservations},
@@ -271,6 +273,9 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	// entry, because the buffers of the pending one are reused.
 	events := d.events
 	d.damageAudited = d.damageAudited || d.auditsDamage
+	if d.writesKeys {
+		e.keysWritten = d.index
+	}
 	e.overlay.add(layer{
 		index: d.index, effects: head.Data, state: d.state,
 		expiring: d.expiring, writes: len(d.list) + d.released,

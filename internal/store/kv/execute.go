@@ -16,6 +16,10 @@ type Options struct {
 	// RefusesParticipants rejects new participants of cross-shard transactions, while something waits for all locks to
 	// be released.
 	RefusesParticipants bool
+	// HeldForListing and AwaitsAllKeys do the same for a listing, and for a request that needs all keys. Those are
+	// ordinary competitors, so the conflict has a priority. AwaitsAllKeys lets flushes pass, which would otherwise
+	// reject each other.
+	HeldForListing, AwaitsAllKeys bool
 	// Yields lets the request stop between two operations once the evaluator is exhausted.
 	Yields bool
 	// DefersLongReads lets it stop at a read with a large reply, with [command.ErrLongRead].

@@ -18,6 +18,7 @@ func (e *Evaluator) Fork(snapshot engine.Reader, frozen *ShardState, time int64)
 	f := NewEvaluator(snapshot, frozen)
 	// The effects never change, and the copy indexes them itself when it needs them.
 	f.overlay = overlay{layers: slices.Clone(e.overlay.layers), cleared: slices.Clone(e.overlay.cleared)}
+	f.keysWritten = e.keysWritten
 	f.Configure(e.settings.ofCommands())
 	last, _ := f.overlay.last()
 	f.Begin(max(last.index, frozen.meta.Applied)+1, layout.Stamp{Time: time})

@@ -39,12 +39,13 @@ func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
 		if keyspace.AsksKeyCounts(&ops[i]) || ops[i].MayHaveScripts() {
-			m.shareKeyCounts(frozen, ops[i].DB)
+			m.ShareKeyCountsOf(frozen, ops[i].DB)
 		}
 	}
 }
 
-func (m *ShardState) shareKeyCounts(frozen *ShardState, db uint8) {
+// ShareKeyCountsOf is [ShardState.ShareKeyCounts] for one database.
+func (m *ShardState) ShareKeyCountsOf(frozen *ShardState, db uint8) {
 	if slot.Internal(db) {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
@@ -63,6 +64,10 @@ func (kw *keyWriter) mayWrite(key []byte) bool {
 		kw.eval.records.rebase(kw.database, key)
 	}
 	kw.read.trackCount(key)
+	d := &kw.eval.pending
+	if !d.writesKeys {
+		d.writesKeys = !slot.Internal(kw.database) && !command.IsStaging(key)
+	}
 	return true
 }
 

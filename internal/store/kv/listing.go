@@ -139,8 +139,8 @@ func (t *tx) countAnew(slots slot.Range, brief bool) keycounts.Result {
 		return counts
 	}
 	state := t.shard.FrozenAt(t.clock.time())
-	if state.keyCountViews = t.shard.keyCountViews; state.keyCountViews == nil { // a [Fork] has its views already
-		t.shard.shareKeyCounts(state, t.database)
+	if state.keyCountViews == nil { // a [Fork] has its views already
+		t.shard.ShareKeyCountsOf(state, t.database)
 	}
 	applied := new(tx)
 	applied.read.view.reader, applied.meter.busy, applied.database = t.read.view.reader, t.meter.busy, t.database

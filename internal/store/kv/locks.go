@@ -107,7 +107,11 @@ func (kr *keyReader) awaitsTransactions(slots slot.Range) bool {
 		kr.locks.allKeys = true
 		return true
 	}
-	if kr.locks.acquiring != nil && kr.database != 0 {
+	switch {
+	case kr.locks.acquiring == nil:
+	case kr.database == 0:
+		kr.locks.acquiring.AddFlush(slots, 0, false)
+	default:
 		kr.locks.acquiring.AddDatabase(kr.database)
 	}
 	return false

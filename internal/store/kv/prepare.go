@@ -2,6 +2,7 @@ package kv
 
 import (
 	"math"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
@@ -69,8 +70,13 @@ func (it internodeTx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		e.pending.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
 	}
-	if e.request.RefusesParticipants {
+	switch {
+	case e.request.RefusesParticipants:
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+	case e.request.HeldForListing:
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, HasPriority: true}
+	case e.request.AwaitsAllKeys && !slices.ContainsFunc(p.Commands, isFlush):
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, HasPriority: true, Priority: txn.FlushRank}
 	}
 	if p.Idempotent != nil {
 		if answer, recalled := t.eval.participant.recallReplies(p); recalled || t.refusal != nil {

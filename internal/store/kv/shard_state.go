@@ -113,6 +113,7 @@ func (m *ShardState) Frozen() *ShardState {
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
 		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses, Memory: m.Memory, Accesses: m.Accesses,
 		Subscribers: m.Subscribers, Standby: m.Standby, ShallowResults: m.ShallowResults,
+		keyCountViews: m.keyCountViews,
 	}
 }
 

@@ -78,6 +78,9 @@ func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
 // AbsentSince implements [command.Tx]. It returns the log index from which WATCH observes an absent key: every later
 // write of the key gets a higher index.
 func (t *tx) AbsentSince(key []byte) katakv.Index {
+	if txn.IsShardKey(key) {
+		return t.shardWatchedSince()
+	}
 	// The record of an expired key is deleted first. Otherwise its later deletion would count as a change.
 	expired := t.read.lookup(key).stored
 	if t.mode == modeRead {
@@ -85,10 +88,12 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 		t.clock.needsLater = t.clock.needsLater || expired
 		return t.read.dating.recent.applied
 	}
-	if expired {
-		t.write.Delete(key)
-	}
 	d := &t.eval.pending
+	if expired {
+		writesKeys := d.writesKeys
+		t.write.Delete(key)
+		d.writesKeys = writesKeys // no listing had the key
+	}
 	if d.hasRecord(t.database, key) {
 		return d.index
 	}
@@ -99,6 +104,9 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 // that WATCH detects a key that was created and deleted again. An evaluator also checks the pending and proposed
 // entries.
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
+	if txn.IsShardKey(key) {
+		return t.shardWrittenAfter(index)
+	}
 	record := layout.AppendRecordKey(nil, t.database, key)
 	if t.mode == modeRead {
 		return t.read.dating.recent.writes.mayHaveWritten(record, index)
@@ -106,6 +114,39 @@ func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	_, pending := t.eval.pending.find(record)
 	return pending || t.eval.overlay.writesAfter(record, index) ||
 		t.shard.recent.writes.mayHaveWritten(record, index)
+}
+
+// An executor validates a listing by watching the [txn.ShardKey] of each listed shard, which stands for all its keys.
+// Only the leader's evaluator can tell the writes of commands from those of expiry, so reads are referred to it.
+
+// shardWatchedSince is [tx.AbsentSince] for all keys of the shard.
+func (t *tx) shardWatchedSince() katakv.Index {
+	if t.mode == modeRead {
+		t.clock.needsLater = true
+		return 0
+	}
+	d := &t.eval.pending
+	if d.writesKeys {
+		return d.index
+	}
+	return d.index - 1
+}
+
+// shardWrittenAfter is [tx.WrittenAfter] for all keys of the shard. A prepared participant counts as a write, because
+// it may be committed. In a participant, it locks all keys, including absent ones.
+func (t *tx) shardWrittenAfter(index katakv.Index) bool {
+	if t.mode == modeRead {
+		t.clock.needsLater = true
+		return true
+	}
+	e := t.eval
+	if e.keysWritten > index || e.pending.writesKeys || len(t.locks.held()) > 0 {
+		return true
+	}
+	if t.locks.acquiring != nil {
+		t.locks.acquiring.AddFlush(*t.shard.meta.Slots, 0, true)
+	}
+	return false
 }
 
 // writesAfter reports whether a proposed entry after index writes or deletes a key, for WATCH. Range deletions do not

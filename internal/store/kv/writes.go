@@ -53,6 +53,8 @@ type writes struct {
 	awaited Awaited
 	// events are the key events to publish once the entry is applied.
 	events []keyevent.Event
+	// writesKeys is set once a command has written a key of a client, or flushed. Expiry and eviction do not count.
+	writesKeys bool
 	// transactions is by how much the entry changes [layout.Meta.Transactions].
 	transactions int
 	// locks are those of the shard after the entry.
@@ -103,7 +105,7 @@ func (w *writes) clear() {
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
 	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedSubkeys = 0, logical.Annotations{}, nil, 0, 0
-	w.temporaries = nil
+	w.temporaries, w.writesKeys = nil, false
 	w.releaseSavepoints()
 }
 
@@ -127,6 +129,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
 	w.cache.Clear()
 	w.changes++
+	w.writesKeys = true
 	for _, span := range spans {
 		w.recordCleared(span)
 		if w.footprint.measured {

@@ -215,6 +215,7 @@ var Packages = map[string]Rule{
 	"internal/node/mapchange":    {Goroutines: true},
 	"internal/node/spool":        {Goroutines: true},
 	"internal/node/queries":      {Goroutines: true},
+	"internal/node/pinning":      {Goroutines: true},
 	"internal/node/blocking":     {Goroutines: true},
 	"internal/node/coordinator":  {Pure: true},
 	"internal/node/executor":     {Pure: true},

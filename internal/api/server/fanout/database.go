@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/node/pinning"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
@@ -28,6 +29,8 @@ type Port struct {
 	Coverage *Coverage
 	// MaxListedBytes limits the keys that one KEYS returns. It is at most keyspace.MaxListedBytes.
 	MaxListedBytes int
+	// Pins takes the snapshots for reads of several shards. It may be nil.
+	Pins *pinning.Service
 	// CountKeysSoon has the shards count their keys in the background.
 	CountKeysSoon func()
 	cursorKeys    cursorKeys
@@ -45,6 +48,8 @@ type Database struct {
 	// former are slots that LocalOnly does not exclude: see [Coverage].
 	former []slot.Range
 	Conn   Conn
+	// snapshot, unless nil, is the state that Forward reads.
+	snapshot *pinning.Snapshot
 }
 
 // Conn is the client's connection.
@@ -125,11 +130,38 @@ func (d Database) Forward(operations ...command.Operation) []router.Call {
 	calls := make([]router.Call, len(operations))
 	for i, op := range operations {
 		op.DB = d.Number
-		calls[i].Operation = op
+		calls[i].Operation = d.snapshot.Reading(op)
 	}
 	d.Conn.Forward(calls)
 	return calls
 }
+
+// atOneMoment calls read with a Database that shows one snapshot of the slots, and returns its error. read may be
+// called again, and must then begin anew. counts says that it uses the cached key counts.
+func (d Database) atOneMoment(slots slot.Range, counts bool, read func(Database) *katakv.Error) *katakv.Error {
+	if slots.Len() == 1 {
+		return read(d)
+	}
+	scope := pinning.Scope{LedOnly: d.LocalOnly && len(d.former) == 0}
+	if counts {
+		scope.Counted = 1 << d.Number
+	}
+	readPinned := func(s *pinning.Snapshot) *katakv.Error {
+		if !s.Covers(d.shardRanges(slots, true)) {
+			return errNotPinned
+		}
+		d.snapshot = s
+		return read(d)
+	}
+	err := d.Port.Pins.Read(d.Port.Context, scope, readPinned)
+	if err == errNotPinned { // a leader has left this node since the command began
+		scope.LedOnly = false
+		err = d.Port.Pins.Read(d.Port.Context, scope, readPinned)
+	}
+	return err
+}
+
+var errNotPinned = katakv.Errorf(katakv.CodeTryAgain, "the snapshot lacks a shard: retry")
 
 // forwardPage is Forward for one operation that returns a page of keys.
 func (d Database) forwardPage(op command.Operation) (keyspace.KeyPage, *katakv.Error) {
@@ -178,9 +210,13 @@ func (d Database) forwardAll(
 
 // dbSize answers DBSIZE with the sum of the shards' key counts.
 func (d Database) dbSize(r *control.Request) {
-	total := int64(0)
-	err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), shardsAtOnce, keyspace.CountRange,
-		func(p keyspace.KeyPage) { total += p.Count })
+	var total int64
+	slots := d.slotsOf(nil)
+	err := d.atOneMoment(slots, true, func(d Database) *katakv.Error {
+		total = 0
+		return d.forwardAll(d.shardRanges(slots, true), shardsAtOnce, keyspace.CountRange,
+			func(p keyspace.KeyPage) { total += p.Count })
+	})
 	if !r.Failed(err) {
 		r.W.Int(total)
 	}
@@ -197,13 +233,18 @@ func (d Database) keys(r *control.Request) {
 		return
 	}
 	var lists []keyspace.KeyList
-	total, left := int64(0), d.Port.MaxListedBytes
-	operationFor := func(fragment slot.Range) command.Operation {
-		return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
-	}
-	// One shard at a time, so that each is limited to the bytes that the previous ones have left.
-	err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
-		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
+	var total int64
+	slots := d.slotsOf(r.Args[1])
+	err := d.atOneMoment(slots, false, func(d Database) *katakv.Error {
+		lists, total = nil, 0
+		left := d.Port.MaxListedBytes
+		operationFor := func(fragment slot.Range) command.Operation {
+			return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
+		}
+		// One shard at a time, so that each is limited to the bytes that the previous ones have left.
+		return d.forwardAll(d.shardRanges(slots, true), 1, operationFor, func(p keyspace.KeyPage) {
+			lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
+		})
 	})
 	if err != nil && err.Code == katakv.CodeTooLarge {
 		err = keyspace.TooManyKeys(d.Port.MaxListedBytes) // a shard does not know this node's limit

@@ -66,6 +66,14 @@ func (d Database) scan(r *control.Request) {
 		}
 	}
 	page, err := d.scanPage(o)
+	// A scan that ends in its first call shows one moment in Redis. Longer scans do not, and so need no snapshot.
+	isWhole := err == nil && o.Cursor == 0 && o.NameCursor == 0 && page.Next == keyspace.ScanEnd
+	if slots := d.slotsOf(o.Pattern); isWhole && slots.Len() > 1 {
+		err = d.atOneMoment(slots, false, func(d Database) (err *katakv.Error) {
+			page, err = d.scanPage(o)
+			return err
+		})
+	}
 	if !r.Failed(err) {
 		r.W.ArrayHeader(2)
 		r.W.Bulk(keyspace.ClientCursor(d.Number, page.Next))
@@ -146,6 +154,13 @@ func (d Database) randomKey(r *control.Request) {
 	var err *katakv.Error
 	if !found {
 		key, found, err = d.scanRandomKey(random)
+	}
+	// Any key that was found is a valid reply. But a key that moves between shards may have evaded the scan.
+	if !found && err == nil && d.Number == 0 {
+		err = d.atOneMoment(slot.All, false, func(d Database) (err *katakv.Error) {
+			key, found, err = d.scanRandomKey(random)
+			return err
+		})
 	}
 	switch {
 	case r.Failed(err):

@@ -32,9 +32,7 @@ type Lister interface {
 
 // listing finds the keys that match a pattern, for a script or transaction.
 //
-// On a workspace, the shards' answers are not validated at commit, which would need locks on all slots. So a listing
-// there has the isolation of the same command outside a script: it has every key that exists from start to end, and a
-// key that another client creates or deletes meanwhile may or may not be in it.
+// On a workspace, the shards answer without locks, and the executor validates that they have not been written since.
 type listing struct {
 	tx    Lister
 	slots slot.Range

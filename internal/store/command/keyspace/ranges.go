@@ -88,6 +88,15 @@ func ReadsRange(op *command.Operation) bool {
 	return AsksKeyCounts(op)
 }
 
+// SurelyRead returns the slots that the [Answer] with a request will read in any case: only the first for a scan.
+func SurelyRead(request *command.Operation) slot.Range {
+	w := walkOf(request.Args)
+	if request.Spec.Name == "scankeys" || request.Spec.Name == "scanslot" {
+		w.Last = w.First
+	}
+	return slot.Range{First: w.First, Last: w.Last}
+}
+
 // FlushRangeOf decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other
 // operations.
 func FlushRangeOf(op *command.Operation) (r slot.Range, all, ok bool) {

@@ -310,6 +310,9 @@ const (
 	ParticipantRefused
 )
 
+// FlushRank is a bit of [Participant.Repeats] that puts a transaction ahead of all without it. Flushes have it.
+const FlushRank = 1 << 62
+
 // ParticipantAnswer is a leader's answer to a prepare. Only after ParticipantLogged does the shard hold locks for the
 // transaction.
 type ParticipantAnswer struct {
@@ -318,7 +321,8 @@ type ParticipantAnswer struct {
 	// DB and Key name the locked key of a ParticipantConflict, if there is one.
 	DB  uint8
 	Key []byte
-	// Priority is the [Participant.Repeats] of the transaction that has locked the key.
+	// Priority is the [Participant.Repeats] of the transaction that has locked the key. A conflict that has a priority
+	// ends soon, so it is no reason to give up.
 	Priority    uint64
 	HasPriority bool
 }
@@ -328,7 +332,7 @@ type ParticipantAnswer struct {
 // [DecodeParticipantAnswer] is the inverse.
 func (a *ParticipantAnswer) Reply() command.Reply {
 	rest := a.Replies
-	if a.Outcome == ParticipantConflict && len(a.Key) > 0 {
+	if a.Outcome == ParticipantConflict && (len(a.Key) > 0 || a.HasPriority) {
 		rest = []command.Reply{command.IntReply(int64(a.DB)), command.BulkReply(a.Key)}
 		if a.HasPriority {
 			rest = append(rest, command.IntReply(int64(a.Priority)))

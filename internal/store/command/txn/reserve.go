@@ -19,8 +19,8 @@ const (
 	shardPrefix = command.StagingPrefix + "shard"
 )
 
-// ShardKey returns a key of database 0 whose reservation covers all keys of the shard with some slots, in all
-// databases.
+// ShardKey returns a key of database 0 whose reservation or watch covers all keys of the shard with some slots, in
+// all databases.
 func ShardKey(slots slot.Range) string { return slots.Key(shardPrefix) }
 
 // IsShardKey reports whether key is a [ShardKey].

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// View shows the tables as they were between two commits. One goroutine at a time may use it.
+// View shows the tables as they were between two commits. It never changes, so goroutines may share it.
 type View struct {
 	tables            *Tables
 	newest            *table  // the newest table when the view was made, even if it was empty
